@@ -7,6 +7,7 @@ import type { Destination, OutgoingRequest } from './destination.ts'
 import type { LeasedOperation } from './dispatch-context.ts'
 import type { AttemptOutcome } from './next-step.ts'
 import { sentKey } from './operation-id.ts'
+import { windowMsOf } from './promise.ts'
 
 /** After the deadline a destination that ignores its signal is no longer waited for, in milliseconds. */
 const graceMs = 250
@@ -50,8 +51,13 @@ export async function callDestination(
       : { kind: 'refused', error, settlesEarlier: false }
   }
   // a process that was stopped meanwhile must not send under a lease that others take for lost
-  const left = contract.leaseMs - (performance.now() - operation.leasedAt)
-  if (left < contract.callMs) return notCalled(kind, 'its lease was too old to begin a call')
+  const leaseAgeMs = performance.now() - operation.leasedAt
+  if (contract.leaseMs - leaseAgeMs < contract.callMs)
+    return notCalled(kind, 'its lease was too old to begin a call')
+  // Nor may it repeat a call that may have had an effect, if the key's window ended during the pause.
+  const reliesOnKey = kind === 'call' && standing.uncertain && contract.idempotency === 'key'
+  if (reliesOnKey && (standing.keyAgeMs ?? 0) + leaseAgeMs >= windowMsOf(contract))
+    return notCalled(kind, 'its idempotency key was too old to begin a call')
   if (calls.stopped) return notCalled(kind, 'the dispatcher is stopping')
   const outgoing = {
     operationId,

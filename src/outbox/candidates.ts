@@ -23,6 +23,8 @@ export interface Candidate {
   readonly blocked: boolean
   /** When it was due, exactly as the database writes it. */
   readonly dueAt: string
+  /** When its ages were read at the earliest, by `performance.now()`. */
+  readonly readAt: number
 }
 
 /** What is read of every operation that a round locks. */
@@ -60,6 +62,7 @@ export async function lockDue(
           where e.order_id = o.order_id and e.destination = o.destination and e.sequence < o.sequence
             and e.state not in ('sent', 'canceled', 'discarded') limit 1), false)`
       : 'false'
+  const readAt = performance.now()
   const rows = await tx.query<CandidateRow>({
     text: `select o.operation_id::text as operation_id, o.state, o.key_generation, o.attempts, o.calls, o.lookups,
         o.flagged, o.order_id, o.while_states, o.next_attempt_at::text as due_at, ${blocked} as blocked,
@@ -90,6 +93,7 @@ export async function lockDue(
     recordedMs: row.recorded_ms,
     blocked: row.blocked,
     dueAt: row.due_at,
+    readAt,
   }))
 }
 

@@ -7,7 +7,7 @@ import type { Database, Executor, Value } from '../postgres/executor.ts'
 import { keyedPlans } from '../postgres/keyed-plans.ts'
 import type { DestinationFigures } from './budget.ts'
 import type { Destinations } from './outbox-port.ts'
-import { promiseOf, windowMsOf } from './promise.ts'
+import { marginMsOf, promiseOf, windowMsOf } from './promise.ts'
 
 /** A dispatcher that is stopped inside its transaction holds up the others for so long, in milliseconds. */
 const idleMs = 3000
@@ -118,9 +118,16 @@ export async function registerDestinations(
       ([name]) =>
         `destination "${name}" does not state whether it honors idempotency keys, so a retry may repeat an operation: set contract.idempotency to 'key' or 'none'`,
     )
+  const raised = rows
+    .filter(([, { contract }]) => contract.idempotency === 'key')
+    .filter(([, { contract }]) => marginMsOf(contract) > contract.marginMs)
+    .map(
+      ([name, { contract }]) =>
+        `destination "${name}" has a margin below its lease, so a late retry could repeat an operation. Retries with one key therefore end after ${windowMsOf(contract)} ms: raise contract.marginMs above contract.leaseMs, or lower contract.callMs and contract.leaseMs`,
+    )
   const waiting = unknown.map(
     ({ destination }) =>
       `operations wait for destination "${destination}", which this configuration does not have: add it to destinations, or start a process that has it`,
   )
-  return [...assumed, ...waiting]
+  return [...assumed, ...raised, ...waiting]
 }

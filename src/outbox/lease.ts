@@ -53,7 +53,7 @@ export async function leaseOperations(
           ? standing.keyAgeMs
           : restarted.has(candidate)
             ? 0
-            : (standing.keyAgeMs ?? 0),
+            : (standing.keyAgeMs ?? 0) + leasedAt - candidate.readAt,
         calls: standing.calls + (isLookup ? 0 : 1),
         lookups: standing.lookups + (isLookup ? 1 : 0),
       },

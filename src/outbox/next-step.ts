@@ -4,7 +4,7 @@
  */
 import { backoffMs } from '../core/backoff.ts'
 import type { CallOutcome, DestinationContract, LookupOutcome, Receipt } from './destination.ts'
-import { windowMsOf } from './promise.ts'
+import { marginMsOf, windowMsOf } from './promise.ts'
 
 /** The facts about an operation that decide its next step. */
 export interface OperationStanding {
@@ -37,8 +37,9 @@ export interface DestinationTraits {
 /** The longest that a destination may still work on a call after the key's window has ended. */
 const longestGraceMs = 600_000
 
-function graceMsOf({ marginMs }: DestinationContract): number {
-  return Math.min(marginMs, longestGraceMs)
+/** The window's last call can last until its lease ends, and the destination can finish it later still. */
+function graceMsOf(contract: DestinationContract): number {
+  return contract.leaseMs + Math.min(marginMsOf(contract), longestGraceMs)
 }
 
 /** The action for a due operation. */
@@ -70,9 +71,9 @@ export function planOf(
       act: 'ask',
       reason: 'its idempotency key has expired at the destination, and there is no lookup',
     }
-  // The destination may still be working on the last call. A lookup would miss it, and a new key
-  // would then repeat the effect.
-  const provesAtMs = windowMs + (contract.replaysFailures ? graceMsOf(contract) : 0)
+  // The destination may still be working on the last call. A lookup would miss it, and the next call
+  // would repeat the effect, because it has a new key or can come after the old one is forgotten.
+  const provesAtMs = windowMs + graceMsOf(contract)
   return age < provesAtMs ? { act: 'wait', forMs: provesAtMs - age } : lookup
 }
 

@@ -10,12 +10,21 @@ export function promiseOf({ contract, assumesIdempotency = false }: Destination)
 }
 
 /**
+ * The margin in force. A call that begins at the end of the window must reach the destination while it
+ * still knows the key, so a declared margin below the lease is raised to it. A short retention keeps half
+ * of its time for retries, as long as the other half covers one call.
+ */
+export function marginMsOf({ marginMs, leaseMs, callMs, retentionMs }: DestinationContract): number {
+  return Math.max(marginMs, callMs, Math.min(leaseMs, Math.floor(retentionMs / 2)))
+}
+
+/**
  * How long after the first call the same key and bytes may be sent again, in milliseconds: the retention
  * less its margin, 0 where no id is honored.
  */
 export function windowMsOf(contract: DestinationContract): number {
   if (contract.idempotency === 'none') return 0
-  return Math.max(0, contract.retentionMs - contract.marginMs)
+  return Math.max(0, contract.retentionMs - marginMsOf(contract))
 }
 
 const positive = [

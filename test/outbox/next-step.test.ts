@@ -11,6 +11,8 @@ import {
 const hour = 3_600_000
 /** The window is the retention of a day less the margin of an hour. */
 const windowMs = 23 * hour
+/** The lease of the window's last call, and ten minutes for the destination to finish it. */
+const graceMs = 630_000
 
 const traits = (
   contract: Partial<DestinationContract> = {},
@@ -57,7 +59,8 @@ describe('planOf', () => {
       false,
       { act: 'call', newWindow: false },
     ],
-    ['at its end, with a lookup: that', windowMs, true, { act: 'lookup' }],
+    ['at its end, with a lookup: a wait', windowMs, true, { act: 'wait', forMs: graceMs }],
+    ['once its last call has ended: the lookup', windowMs + graceMs, true, { act: 'lookup' }],
     ['at its end, without one: a person', windowMs, false, { act: 'ask' }],
   ])('an uncertain operation %s', (_, keyAgeMs, canLookUp, plan) => {
     expect(planOf(standing({ uncertain: true, keyAgeMs }), traits({}, canLookUp))).toMatchObject(
@@ -75,8 +78,17 @@ describe('planOf', () => {
     expect([told(9), told(10)]).toEqual([null, 'operation_uncertain'])
   })
 
+  it.each([
+    ['the lease', { retentionMs: 100_000, marginMs: 1000 }, 70_000],
+    ['half of a short retention', { retentionMs: 24_000, marginMs: 6000 }, 12_000],
+    ['one call', { retentionMs: 12_000, marginMs: 3000 }, 2000],
+  ])('raises a margin below the lease to %s', (_, contract, endsAtMs) => {
+    const planAt = (keyAgeMs) => planOf(standing({ uncertain: true, keyAgeMs }), traits(contract))
+    expect([planAt(endsAtMs - 1).act, planAt(endsAtMs).act]).toEqual(['call', 'ask'])
+  })
+
   it('asks a person once the lookups are used up', () => {
-    const used = standing({ uncertain: true, keyAgeMs: windowMs, lookups: 10 })
+    const used = standing({ uncertain: true, keyAgeMs: windowMs + graceMs, lookups: 10 })
     expect(planOf(used, traits({}, true))).toMatchObject({ act: 'ask' })
     expect(planOf({ ...used, lookups: 9 }, traits({}, true))).toEqual({ act: 'lookup' })
   })

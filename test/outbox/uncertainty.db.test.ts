@@ -5,6 +5,8 @@ import { busy, done, scripted, unknown } from '../support/scripted-destination.t
 
 const hour = 3_600_000
 const windowMs = 23 * hour
+/** A lookup waits for the lease of the window's last call, and ten minutes more. */
+const graceMs = 630_000
 const plain = scripted({ maxAttempts: 4 })
 const looked = scripted({ maxAttempts: 4 }, { lookup: true })
 const replaying = scripted({ maxAttempts: 4, replaysFailures: true }, { lookup: true })
@@ -93,6 +95,10 @@ describe('an operation of which nobody knows', () => {
     await bench.run()
     await bench.age(id, windowMs)
     await again()
+    // The window's last call may still be under way, and a lookup would miss it.
+    expect(looked.arrived.map((call) => call.kind)).toEqual(['call'])
+    await bench.age(id, graceMs)
+    await again()
     expect(looked.arrived.map((call) => call.kind)).toEqual(['call', 'lookup'])
     expect(await bench.operation(id)).toMatchObject({ state: 'sent', receipt: { id: 'found' } })
     expect(await bench.attempts(id)).toMatchObject([
@@ -106,7 +112,7 @@ describe('an operation of which nobody knows', () => {
     looked.nextLookup({ kind: 'absent' })
     const id = await bench.add('looked', 'absent')
     await bench.run()
-    await bench.age(id, windowMs)
+    await bench.age(id, windowMs + graceMs)
     await again()
     expect(looked.arrived.map((call) => [call.kind, call.key])).toEqual([
       ['call', id],
@@ -127,7 +133,7 @@ describe('an operation of which nobody knows', () => {
     await again()
     // a call from just before the end may still be worked on
     expect(replaying.arrived.map((call) => call.kind)).toEqual(['call'])
-    await bench.age(id, 600_000)
+    await bench.age(id, graceMs)
     await again()
     expect(replaying.arrived.map((call) => [call.kind, call.key])).toEqual([
       ['call', id],
@@ -142,7 +148,7 @@ describe('an operation of which nobody knows', () => {
     looked.next(unknown)
     const id = await bench.add('looked', 'silent')
     await bench.run()
-    await bench.age(id, windowMs)
+    await bench.age(id, windowMs + graceMs)
     for (let round = 0; round < 5; round++) await again()
     expect(looked.arrived.filter((call) => call.kind === 'lookup')).toHaveLength(4)
     expect(await bench.operation(id)).toMatchObject({ state: 'uncertain', next_attempt_at: null })
@@ -290,7 +296,7 @@ describe('a lease', () => {
     const zombie = await bench.parts.dispatcher()
     zombie.start()
     await expect.poll(() => replaying.arrived.length).toBe(1)
-    await bench.age(id, windowMs + 600_000)
+    await bench.age(id, windowMs + graceMs)
     const other = bench.another({ replaying }).runOnce({ budgetMs: 5000 })
     await expect
       .poll(() => replaying.arrived.map((call) => call.key), { timeout: 10_000 })

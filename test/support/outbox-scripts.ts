@@ -137,8 +137,8 @@ function add(to: Map<string, number>, name: string, n: number): void {
   to.set(name, (to.get(name) ?? 0) + n)
 }
 
-/** A retention so short that campaigns outlive it. */
-const short = { retentionMs: 1500, marginMs: 700 } as const
+/** A retention so short that campaigns outlive it. The margin covers the lease and the late work. */
+const short = { retentionMs: 2300, marginMs: 1500 } as const
 /** From deciding that a call is still within its window to its attempt's row a busy machine needs some of the margin. */
 const shortWindowMs = short.retentionMs - short.marginMs / 2
 
