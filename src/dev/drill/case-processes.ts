@@ -13,6 +13,11 @@ const stoppedMs = 600
 /** How long a process may fail to start while the database is away, in milliseconds. */
 const startMs = 15_000
 
+/** Whether a child could not start because of the app or its configuration. */
+export function isSetupProblem(error: unknown): error is Error {
+  return error instanceof Error && 'code' in error && error.code === 'HKL_CONFIG_INVALID'
+}
+
 /** The processes of one case. */
 export class CaseProcesses {
   readonly #pool: ChildPool
@@ -36,6 +41,10 @@ export class CaseProcesses {
   readonly faults: string[] = []
   /** When the last process was started again, in milliseconds of `performance.now()`. */
   healedAt: number | null = null
+  /** Whether a process is being started again. A large app takes long to load, which is not the product's time. */
+  isRestarting = false
+  /** Why the app itself could not be started again. */
+  setupProblem: Error | null = null
   /** How many processes were started again. */
   restarts = 0
   #plannedKills = new Set<DrillProcess>()
@@ -56,7 +65,8 @@ export class CaseProcesses {
       if (role === 'reconcile') await child.reconcile()
     } catch (error) {
       // it suffered its fault while it started: whoever runs it starts it again, and so does the keeper
-      if (plan === '' || !(child.isGone || child.fault !== null)) throw error
+      if (plan === '' || isSetupProblem(error) || !(child.isGone || child.fault !== null))
+        throw error
       this.#plannedKills.add(child)
       await child.end()
     }
@@ -141,6 +151,11 @@ export class CaseProcesses {
   }
 
   async #again(role: DrillRole): Promise<void> {
+    this.isRestarting = true
+    await this.#restart(role).finally(() => (this.isRestarting = false))
+  }
+
+  async #restart(role: DrillRole): Promise<void> {
     const until = performance.now() + startMs
     for (;;) {
       try {
@@ -153,6 +168,7 @@ export class CaseProcesses {
         if (child !== undefined) this.#pool.giveBack(child)
         if (performance.now() > until || !this.#keeping) {
           this.refused = error instanceof Error ? error.message : String(error)
+          if (isSetupProblem(error)) this.setupProblem = error
           this.#children.delete(role)
           return
         }

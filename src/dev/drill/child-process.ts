@@ -3,6 +3,7 @@
  * no proof of anything: that it is gone is what counts.
  */
 import { fork, type ChildProcess } from 'node:child_process'
+import { invalid } from '../../config/config-problem.ts'
 import type { FaultAction } from '../testing/fault-plan.ts'
 import type {
   AppActs,
@@ -13,6 +14,7 @@ import type {
   PureReport,
   RecordedHistories,
 } from './messages.ts'
+import { startLimitMs } from './start-limit.ts'
 
 /** How the program that runs children is started. */
 export interface ChildProgram {
@@ -23,8 +25,7 @@ export interface ChildProgram {
   readonly cwd?: string | undefined
 }
 
-/** How long a child may take until it has loaded the configuration, and for one order, in milliseconds. */
-const readyMs = 90_000
+/** How long a child may take for one order, in milliseconds. */
 const orderMs = 30_000
 /** How long it may take to end a role: one that hangs is killed and replaced. */
 const closeMs = 8000
@@ -55,6 +56,7 @@ export class DrillProcess {
   readonly #child: ChildProcess
   readonly #wake: (role: DrillRole) => void
   readonly #refusedAtStartup: Set<string>
+  readonly #startMs: number
   readonly ready: Promise<void>
   /** How it ended. */
   readonly exited: Promise<string>
@@ -102,12 +104,8 @@ export class DrillProcess {
         resolve(how)
       }),
     )
-    const loadMs = Number(program.env['HOOKLEDGER_DRILL_LOAD_SECONDS']) * 1000
-    this.ready = this.#expect(
-      null,
-      'ready',
-      loadMs > 0 ? Math.min(loadMs, 86_400_000) : readyMs,
-    ).then(() => {})
+    this.#startMs = startLimitMs(program.env)
+    this.ready = this.#expect(null, 'ready', this.#startMs).then(() => {})
     this.ready.catch(() => {})
     this.#child.on('message', (report: ChildReport) => this.#receive(report))
   }
@@ -123,7 +121,8 @@ export class DrillProcess {
     this.lastRole = role
     this.lastError = this.outsideWrite = null
     await this.ready
-    return (await this.#expect({ kind: 'open', role, plan }, 'opened')).port
+    return (await this.#expect({ kind: 'open', role, plan }, 'opened', this.#startMs + orderMs))
+      .port
   }
 
   async act(acts: AppActs): Promise<void> {
@@ -191,11 +190,13 @@ export class DrillProcess {
       if (this.isGone) return reject(new ChildGone('is gone'))
       const timer = setTimeout(() => {
         this.#waiting = undefined
-        const how =
+        reject(
           kind === 'ready'
-            ? `was still loading the configuration after ${withinMs / 1000} s: check what its imports wait for, or set HOOKLEDGER_DRILL_LOAD_SECONDS to wait longer`
-            : `did not respond within ${withinMs / 1000} s`
-        reject(new ChildGone(how))
+            ? invalid(
+                `a child process was still loading the configuration after ${withinMs / 1000} s: check what its imports wait for, or set HOOKLEDGER_DRILL_LOAD_SECONDS to wait longer`,
+              )
+            : new ChildGone(`did not respond within ${withinMs / 1000} s`),
+        )
       }, withinMs)
       const finish = (): void => {
         clearTimeout(timer)

@@ -13,6 +13,7 @@ import type { AppActs, ChildOrder, ChildReport, DrillRole, DrillWorld } from './
 import { asStartup } from './own-connections.ts'
 import { userFunctionsOf } from '../../runtime/user-functions.ts'
 import { withHistories } from './played-history.ts'
+import { startLimitMs } from './start-limit.ts'
 import { checkInMemory } from './pure/check-in-memory.ts'
 import { simulatedSources } from '../testing/stripe/simulated-sources.ts'
 
@@ -47,6 +48,26 @@ export function runDrillChild(loaded: ChildConfig, world: DrillWorld, line: Chil
 function failureOf(error: unknown): ChildReport {
   const { code, message } = (error ?? {}) as { readonly code?: unknown; readonly message?: unknown }
   return { kind: 'failed', code: String(code ?? 'error'), message: String(message ?? error) }
+}
+
+/** A start that fails or takes too long is a problem of the set-up, and says nothing about a guarantee. */
+async function requirePrepared(preparing: Promise<void> | undefined): Promise<void> {
+  const limitMs = startLimitMs(process.env)
+  let timer: NodeJS.Timeout | undefined
+  const late = new Promise<never>((_, reject) => {
+    const text = `it was still running after ${limitMs / 1000} s: check what it waits for, or set HOOKLEDGER_DRILL_LOAD_SECONDS to wait longer`
+    timer = setTimeout(() => reject(new Error(text)), limitMs)
+  })
+  try {
+    await Promise.race([preparing, late])
+  } catch (error) {
+    const text = error instanceof Error ? error.message : String(error)
+    throw invalid(
+      `the drill cannot start the app, because prepare failed: ${text.replaceAll(/\s+/g, ' ')}`,
+    )
+  } finally {
+    clearTimeout(timer)
+  }
 }
 
 class DrillChild {
@@ -112,7 +133,7 @@ class DrillChild {
     await this.#requireScratch(product)
     if (role === 'receive') return this.#receive(product)
     const parts = partsOf(product)
-    await asStartup(() => userFunctionsOf(parts).prepared())
+    await requirePrepared(asStartup(() => userFunctionsOf(parts).prepared()))
     await parts.register()
     if (role === 'work') await this.#work(product, plan)
     if (role === 'dispatch') await this.#dispatch(product)

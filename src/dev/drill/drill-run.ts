@@ -45,6 +45,11 @@ export class DrillRun {
     )
   }
 
+  /** Waits until a process has loaded the app. */
+  async loaded(): Promise<void> {
+    this.#pool.giveBack(await this.#pool.take('work'))
+  }
+
   /** Plays in memory in two processes: what differs between them is of no event. */
   async checkInMemory(
     seed: number,

@@ -57,10 +57,14 @@ export async function runDrill(options: DrillOptions): Promise<DrillReport> {
   const recording = recordHistories(options)
   recording.catch(() => {})
   const isPureOnly = options.only?.every((kind) => kind === 'pure') === true
+  let loadedAt = from
   const isTimeLeft = (neededMs: number): boolean =>
     !signal.aborted &&
-    (options.budgetMs === null || performance.now() - from + neededMs < options.budgetMs)
+    (options.budgetMs === null || performance.now() - loadedAt + neededMs < options.budgetMs)
   return withWorld({ ...options, isTimeLeft }, isPureOnly, async (run) => {
+    // The budget starts here, because a large app could otherwise spend all of it on loading.
+    await run.loaded()
+    loadedAt = performance.now()
     const most = options.budgetMs === null ? samples.whole : samples.budgeted
     const recorded = await recording
     const workflows = withHistories(config.workflows, recorded)

@@ -5,7 +5,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ResolvedConfig } from '../../config/options.ts'
 import { HookledgerError } from '../../core/errors.ts'
-import { CaseProcesses } from './case-processes.ts'
+import { CaseProcesses, isSetupProblem } from './case-processes.ts'
 import { ChildFailure, ChildGone, type ChildPool } from './child-process.ts'
 import { nameOf, type DrillCase } from './drill-case.ts'
 import type { DrillRole, DrillWorld } from './messages.ts'
@@ -158,12 +158,12 @@ class CaseRun {
       recoveryMs = since === null ? null : Math.round(performance.now() - since)
       await this.#processes.stop()
       this.#armed?.disarm()
+      if (this.#processes.setupProblem !== null) throw this.#processes.setupProblem
       // what could not connect did not do its work: everything else that is wrong follows from it
       if (this.#processes.elsewhere.size === 0)
         end = await this.#ask((db) => this.#judge(db, quiet))
     } catch (error) {
-      if (error instanceof ChildFailure && error.code === 'HKL_CONFIG_INVALID')
-        throw new HookledgerError(error.code, error.message)
+      if (isSetupProblem(error)) throw new HookledgerError('HKL_CONFIG_INVALID', error.message)
       if (error instanceof ChildFailure) this.#fail('did_not_start', 'P1', error.message)
       else if (error instanceof ChildGone) this.#fail('process_died', 'P5', error.message)
       else throw error
@@ -318,7 +318,7 @@ class CaseRun {
   }
 
   async #untilQuiet(db: Asked): Promise<boolean> {
-    const until = performance.now() + quietMs
+    let until = performance.now() + quietMs
     // a fault that strikes after everything is done still has to be waited for, but not for ever
     const faultUntil = performance.now() + 1500
     let calm = 0
@@ -330,7 +330,9 @@ class CaseRun {
       // asked twice: what was decided may have something sent that is recorded a moment later
       if (calm >= 2 && !waits) return true
       // A case that takes long is checked less often.
-      await sleep(quiet ? 25 : 25 + (quietMs - (until - performance.now())) / 20)
+      const pauseMs = quiet ? 25 : 25 + (quietMs - (until - performance.now())) / 20
+      await sleep(pauseMs)
+      if (this.#processes.isRestarting) until += pauseMs
     }
     return false
   }

@@ -59,6 +59,7 @@ const api =
 
 export const hookledger = createHookledger({
   ...(QUEUE_PORT && { prepare: connectToQueue }),
+  ...(fault === 'no start' && { prepare: () => Promise.reject(new Error('no queue\n  at all')) }),
   // The secret is unset, as in a CI job.
   sources: {
     razorpay: isPlatform

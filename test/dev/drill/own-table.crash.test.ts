@@ -54,6 +54,13 @@ test('a joinable pool survives a kill and a lost event, and connections at start
   expect(report.not_covered.at(-1)).toContain(`127.0.0.1:${QUEUE_PORT}, because an import`)
 })
 
+test('a prepare that throws is a problem of the set-up, and no broken guarantee', async () => {
+  const args = ['--config', 'test/dev/drill/own-table.config.ts', '--only', 'kill']
+  const ran = await runDrillCommand(args, { SHOP: 'handlers', SHOP_FAULT: 'no start' })
+  expect(ran.stderr).toMatch(/prepare failed: .*no queue at all/)
+  expect(ran.stdout).not.toContain('BROKEN')
+})
+
 // The write through the pool leaves the same rows however often it runs.
 test.each(['own connection', 'own pool'])(
   'a handler that writes through its %s is named',
