@@ -82,6 +82,38 @@ it('waits until the workers have stopped', async () => {
   expect((await reset(...confirm)).code).toBe(0)
 })
 
+it("keeps what the app has attached to Hookledger's tables", async () => {
+  const { pool, reset } = await open()
+  await pool.query(
+    `create function public.tell() returns trigger language plpgsql as 'begin return null; end'`,
+  )
+  for (const [name, definition, dropped = name] of [
+    [
+      'trigger mine',
+      'after insert on hookledger.orders execute function public.tell()',
+      'trigger mine on hookledger.orders',
+    ],
+    ['policy mine on hookledger.orders', 'using (true)'],
+    [
+      'rule mine',
+      'as on insert to hookledger.orders do also notify x',
+      'rule mine on hookledger.orders',
+    ],
+    ['index mine', 'on hookledger.orders (state)', 'index hookledger.mine'],
+    ['publication mine', 'for table hookledger.orders'],
+    [
+      'table public.mine',
+      `partition of hookledger.payloads for values from ('2020-01-01') to ('2020-01-02')`,
+    ],
+    ['table hookledger.credit_events', '()'],
+  ]) {
+    await pool.query(`create ${name} ${definition}`)
+    expect((await reset(...confirm)).stderr).toMatch(/move or drop [^,]*(mine|credit_events)/)
+    await pool.query(`drop ${dropped}`)
+  }
+  expect((await reset(...confirm)).code).toBe(0)
+})
+
 it("drops none of the app's objects", async () => {
   const { pool, reset, events } = await open()
   for (const [name, definition] of [

@@ -77,22 +77,40 @@ export function dropTestSchema(
   return retryOnLocks(() => db.transaction(reset, { setup }))
 }
 
-/** What `cascade` would also drop: objects in the schema that no migration names, and outside ones that depend on it. */
+/** The names that the migrations give to objects of these kinds. */
+function createdNames(kinds: string): string[] {
+  const pattern = new RegExp(`\\b(?:${kinds}) (?:if not exists )?(?:/\\* schema \\*/)?(\\w+)`, 'g')
+  return migrations.flatMap(({ sql }) => [...sql.matchAll(pattern)].map(([, name = '']) => name))
+}
+
+/**
+ * What `cascade` would also drop: objects in the schema that no migration names, outside ones that depend on it,
+ * and what the app has attached to Hookledger's tables, such as a trigger or a place in a publication.
+ */
 async function otherObjects(db: Database, schema: string): Promise<string[]> {
-  const ours = migrations.flatMap(({ sql }) => sql.match(/(?<=\/\* schema \*\/)\w+/g) ?? [])
   const rows = await db.query<{ name: string }>({
     text: `select distinct pg_describe_object(d.classid, d.objid, d.objsubid) as name
       from pg_depend d, pg_identify_object(d.classid, d.objid, 0) o, pg_identify_object_as_address(d.classid, d.objid, 0) a
-      where d.deptype = 'n' and case when d.refclassid = 'pg_namespace'::regclass
-        then d.refobjid = $1::regnamespace and coalesce(o.name, a.object_names[2], '') <> all ($2::text[])
+      where d.deptype in ('n', 'a') and case when d.refclassid = 'pg_namespace'::regclass
+        then d.refobjid = $1::regnamespace and d.classid <> 'pg_default_acl'::regclass
+          and coalesce(o.name, a.object_names[2], '') <> all (case d.classid when 'pg_proc'::regclass then $3::text[] else $2::text[] end)
           -- A partition or a column's sequence belongs to its table.
           and not exists (select from pg_depend x where (x.classid, x.objid) = (d.classid, d.objid)
             and x.refobjid <> d.objid and x.deptype in ('a', 'i')
             and (pg_identify_object(x.refclassid, x.refobjid, 0)).schema = o.schema)
         else (pg_identify_object(d.refclassid, d.refobjid, 0)).schema = $1::regnamespace::text
-          and coalesce(o.schema, quote_ident(a.object_names[1])) <> $1::regnamespace::text end
+          and (coalesce(o.schema, quote_ident(a.object_names[1])) <> $1::regnamespace::text
+            or d.deptype = 'a' and (o.type in ('policy', 'rule', 'publication relation')
+              or o.type in ('trigger', 'index') and a.object_names[cardinality(a.object_names)] <> all ($4::text[])
+                -- A partition's copy of an index or a trigger belongs to the original.
+                and not exists (select from pg_depend x where (x.classid, x.objid, x.deptype) = (d.classid, d.objid, 'P')))) end
       order by 1`,
-    values: [schema, ['migrations', ...new Set(ours)]],
+    values: [
+      schema,
+      ['migrations', ...createdNames('table|view|sequence')],
+      createdNames('function'),
+      createdNames('trigger|index'),
+    ],
   })
   return rows.map(({ name }) => name)
 }
