@@ -2,6 +2,7 @@
 import { pipeline, Readable } from 'node:stream'
 import { parse, type Info } from 'csv-parse'
 import { longestLine } from '../text-file.ts'
+import { manglingOf } from '../mangled-name.ts'
 import { parseRecord, type FileRecord } from './json-records.ts'
 
 /** Where the table starts, and its separator. */
@@ -127,6 +128,19 @@ function rowOf(names: readonly string[], cells: readonly string[]): Fields {
   return row
 }
 
+/** The columns whose text is stored as it is, and compared with what the app or a provider sends later. */
+const ids = new Set([
+  'order',
+  'event',
+  'subject',
+  'entitlement',
+  'id',
+  'value',
+  'payment',
+  'reference',
+  'account',
+])
+
 function valueOf(key: string, cell: string): unknown {
   if (lists.has(key) || key === 'expected' || key === 'data') {
     let plain: unknown
@@ -140,5 +154,7 @@ function valueOf(key: string, cell: string): unknown {
   if (/^\d(?:[.,]\d+)?E\+\d+$/i.test(cell))
     throw new Error(`a spreadsheet rounded "${key}" to ${cell}: format the column as text`)
   if (key === 'reversed' && /^(?:t|true|f|false)$/i.test(cell)) return /^t/i.test(cell)
+  const mangling = ids.has(key) ? manglingOf(cell) : null
+  if (mangling !== null) throw new Error(`the value of "${key}" ${mangling}`)
   return cell
 }

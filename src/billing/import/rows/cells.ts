@@ -1,4 +1,5 @@
 /** Reads one value of a row. Each function throws an error that says what is wrong with it. */
+import { manglingOf } from '../../../import/mangled-name.ts'
 import { keyText } from '../../../workflow/checked-text.ts'
 
 /** Whether it is one of the ways in which exports write a missing value. */
@@ -18,11 +19,9 @@ export function nameCell(value: unknown): string {
   const text = Number.isSafeInteger(value) ? String(value) : value
   if (typeof text !== 'string') throw new Error(`${shown(value)} is not text: write it in quotes`)
   refuseRounded(text)
-  if (/^[1-9]\d{0,2}(?:[.,' \u00a0\u202f]\d{3})+$|^\d+[.,]0+$/.test(text))
-    throw new Error(`${shown(text)} is formatted as a number: format the column as text`)
   const name = keyText(text.trim(), 'value')
-  if (/[\p{Cc}\u200b\ufeff]/u.test(name) || /^(?:'|=|#[A-Z/0]+[!?]?$)/.test(name))
-    throw new Error(`${shown(name)} has a hidden character or a spreadsheet's markup: remove it`)
+  const mangling = manglingOf(name)
+  if (mangling !== null) throw new Error(`${shown(name)} ${mangling}`)
   return name
 }
 
