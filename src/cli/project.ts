@@ -80,7 +80,7 @@ export async function withConnection<T>(
   return work(createDatabase(pool, schemaName)).finally(() => pool.end())
 }
 
-function noDatabase(world: CommandWorld): HookledgerError {
+export function noDatabase(world: CommandWorld): HookledgerError {
   return new HookledgerError(
     'HKL_CONFIG_INVALID',
     `no database: set DATABASE_URL, or start "hookledger dev" first (none is running on ${world.environment.dataDir})`,

@@ -221,6 +221,18 @@ describe('hookledger dead and replay', () => {
 })
 
 describe('hookledger migrate, doctor and prune', () => {
+  it('prints SQL without a configuration, on whose result the app can start', async () => {
+    const empty = await createTestDatabase()
+    onTestFinished(() => empty.drop())
+    const variables = { DATABASE_URL: empty.url }
+    const line = ['migrate', '--print', '--environment', 'test']
+    const printed = await run(line, { variables, cwd: '/' })
+    expect([printed.code, printed.stderr]).toEqual([0, expect.stringContaining('no configuration')])
+    await empty.pool().query(printed.stdout)
+    expect(await run(['status', '--config', config], { variables })).toMatchObject({ code: 0 })
+    expect((await run(line, { variables, cwd: '/' })).stdout.trim()).toBe('')
+  })
+
   it('makes a schema, says what it would do first, and is content the second time', async () => {
     const empty = await createTestDatabase()
     try {

@@ -5,6 +5,7 @@
 import type { CommandDef } from 'citty'
 import { statedEnvironment } from '../../config/schema-environment.ts'
 import { HookledgerError } from '../../core/errors.ts'
+import { createDatabase, createPool } from '../../postgres/connection/pool.ts'
 import type { Database } from '../../postgres/executor.ts'
 import {
   migrate,
@@ -15,10 +16,12 @@ import {
 } from '../../postgres/schema/migrate.ts'
 import { makeRoles, renewRights, rolesExist, rolesSql } from '../../postgres/schema/roles.ts'
 import { describeSchema } from '../../postgres/schema-name.ts'
-import { command, usageError } from '../command.ts'
+import type { Environment } from '../../workflow/event.ts'
+import { command, usageError, type CommandWorld } from '../command.ts'
+import { findConfigFile } from '../config-file.ts'
 import type { ExitCode } from '../exit-codes.ts'
 import type { Output } from '../format/output.ts'
-import { openProject, withConnection, type Project } from '../project.ts'
+import { noDatabase, openProject, withConnection, type Project } from '../project.ts'
 import { retireVersion } from './retire-version.ts'
 import { plural } from '../format/table.ts'
 import { actorOf } from '../actor.ts'
@@ -31,7 +34,11 @@ export const migrateCommand: CommandDef = command(
       type: 'boolean',
       description: 'List pending migrations without running them; exit 3 if there are any',
     },
-    print: { type: 'boolean', description: 'Print the SQL that would run, and run nothing' },
+    print: {
+      type: 'boolean',
+      description:
+        'Print the SQL that would run, and run nothing; with --environment it needs no configuration',
+    },
     roles: {
       type: 'boolean',
       description: 'Also create the database roles, or print their SQL with --print',
@@ -52,6 +59,8 @@ export const migrateCommand: CommandDef = command(
       (each) => each === true,
     )
     if (asked.length > 1) throw usageError('use only one of --dry-run, --print and --retire')
+    if (args.print === true && args.environment !== undefined && !hasConfig(world, args.config))
+      return printWithoutConfig(world, out, args.environment, args.roles === true)
     const project = await openProject(world, args.config)
     const { environment } = project.parts.config
     if (args.environment !== undefined && args.environment !== environment) {
@@ -64,7 +73,7 @@ export const migrateCommand: CommandDef = command(
     if (args.print === true && args.roles === true)
       return printRoles(out, project.parts.config.schemaName)
     return withConnection(world, project, async (db) => {
-      if (args.print === true) return print(db, out)
+      if (args.print === true) return print(out, await pendingMigrations(db, args.environment))
       if (args['dry-run'] === true) return plan(db, out)
       if (args.retire !== undefined) return retire(db, out, args.retire, actorOf(world))
       if (args.environment === undefined) await refuseTestByDefault(db, project)
@@ -164,8 +173,35 @@ async function plan(db: Database, out: Output): Promise<ExitCode> {
   return pending.length === 0 ? 0 : 3
 }
 
-async function print(db: Database, out: Output): Promise<ExitCode> {
-  const pending = await pendingMigrations(db)
+function hasConfig({ cwd }: CommandWorld, given: string | undefined): boolean {
+  try {
+    return given !== undefined || findConfigFile(cwd, given) !== ''
+  } catch {
+    return false
+  }
+}
+
+/** For an image that holds only migrations, and cannot load the app's services. */
+async function printWithoutConfig(
+  world: CommandWorld,
+  out: Output,
+  environment: Environment,
+  isForRoles: boolean,
+): Promise<ExitCode> {
+  const { databaseUrl, schema = 'hookledger' } = world.environment
+  out.note(`there is no configuration, so this is for the schema ${schema} (HOOKLEDGER_SCHEMA)`)
+  if (isForRoles) return printRoles(out, schema)
+  if (databaseUrl === undefined) throw noDatabase(world)
+  const pool = createPool({
+    connectionString: databaseUrl,
+    max: 1,
+    applicationName: 'hookledger-cli',
+  })
+  const pending = pendingMigrations(createDatabase(pool, schema), environment)
+  return print(out, await pending.finally(() => pool.end()))
+}
+
+function print(out: Output, pending: readonly { name: string; sql: string }[]): ExitCode {
   if (out.json) out.rows(pending, () => '')
   else out.text(pending.map((each) => `-- ${each.name}\n${each.sql.trim()}\n`).join('\n'))
   return 0

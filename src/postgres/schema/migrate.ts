@@ -142,10 +142,12 @@ export function migrationSql(sql: string, schemaName: string): string {
 
 /**
  * The migrations that have not run yet, as `migrate --print` shows them. Each is a transaction that
- * records itself, so an operator can run it manually.
+ * records itself, so an operator can run it manually. With `environment`, the last one also completes the schema as
+ * `migrate` does, so that an app can start on it.
  */
 export async function pendingMigrations(
   db: Database,
+  environment?: Environment,
 ): Promise<readonly { readonly name: string; readonly sql: string }[]> {
   const version = await schemaVersion(db)
   const { migrations } = await load(import('./migrations.generated.ts'))
@@ -157,6 +159,12 @@ export async function pendingMigrations(
       ...(migration.id === 1 ? baseSql(db.schema).map((statement) => `${statement};`) : []),
       migrationSql(migration.sql, db.schemaName).trim(),
       `${recordSql(db.schema, migration)};`,
+      ...(environment !== undefined && migration.id === newestMigration
+        ? [
+            `insert into ${db.schema}installation (environment) values ('${environment}') on conflict (one_row) do nothing;`,
+            `select ${db.schema}raise_sequences(), ${db.schema}make_payload_partitions(35);`,
+          ]
+        : []),
       'commit;',
       '',
     ].join('\n'),
