@@ -201,8 +201,8 @@ begin
     where (k.event_key is null) = (p.body is null) and (k.evidence_id is null) = (v.body is null)
   loop
     begin
-      event := convert_from(stored.body, 'UTF8')::jsonb;
-      fetched := coalesce(event #> '{hookledger_command,fetched}', convert_from(stored.response, 'UTF8')::jsonb -> 'value');
+      event := /* schema */readable_json(convert_from(stored.body, 'UTF8'));
+      fetched := coalesce(event #> '{hookledger_command,fetched}', /* schema */readable_json(convert_from(stored.response, 'UTF8')) -> 'value');
       figures := jsonb_strip_nulls(case stored.provider
         when 'stripe' then /* schema */stripe_figures(stored.event_type, event, fetched)
         when 'paddle' then /* schema */paddle_figures(stored.event_type, event, fetched)

@@ -21,6 +21,17 @@ exception when character_not_in_repertoire or untranslatable_character then
   return convert_from(decode(replace(replace(encode(bytes, 'escape'), '\\', '\134'), '\000', ''), 'escape'), 'LATIN1');
 end $$;
 
+-- JSON text as `jsonb`, which cannot hold a NUL or half of a surrogate pair. A buyer can type those, and they must not
+-- hide the rest of the document, so they become replacement characters. Other bad input still throws.
+create or replace function /* schema */readable_json(content text) returns jsonb
+language plpgsql immutable strict set search_path = pg_catalog, pg_temp as $$
+begin
+  return content::jsonb;
+exception when data_exception then
+  return regexp_replace(replace(content, '\\', '\u005c'),
+    '\\u(0000|d[89ab]..(?!\\ud[c-f])|(?<!d[89ab]..\\u)d[c-f]..)', '\\ufffd', 'gi')::jsonb;
+end $$;
+
 -- It is inlined, which `set` or `immutable` would prevent. Its names are resolved when it is created.
 create or replace function /* schema */term_hash(secret bytea, term text) returns bigint
 language sql stable
@@ -45,7 +56,7 @@ begin
   if body is null then return; end if;
   if strpos(content, '\') > 0 then
     begin
-      content := replace(replace(replace(content::jsonb::text, '\n', ' '), '\r', ' '), '\t', ' ');
+      content := replace(replace(replace(/* schema */readable_json(content)::text, '\n', ' '), '\r', ' '), '\t', ' ');
     exception when data_exception or program_limit_exceeded then
       null; -- not JSON: index it as it is
     end;
@@ -220,7 +231,7 @@ begin
     from /* schema */inbox_events e where e.event_key = latest;
     continue when (strpos(content, '@') > 0) is not true;
     begin
-      body := content::jsonb;
+      body := /* schema */readable_json(content);
     exception when data_exception or program_limit_exceeded then
       continue;
     end;
@@ -265,7 +276,7 @@ begin
     order by e.event_key
   loop
     begin
-      sale := content::jsonb -> 'sale';
+      sale := /* schema */readable_json(content) -> 'sale';
     exception when data_exception or program_limit_exceeded then
       continue;
     end;

@@ -123,19 +123,36 @@ language sql security definer set search_path = pg_catalog, pg_temp as $$
   returning r.subject
 $$;
 
--- It waits while a subscription runs, which a checkout that was already open may have started.
+-- Erases for the app, unless a subscription runs: its buyer would be billed and have no access. A checkout that was
+-- already open can start one during the search, so this is checked again while the erasure still holds its locks.
+create or replace function /* schema */erase_unsubscribed(asked text, reason text, actor text) returns jsonb
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+declare
+  subjects text[] := /* schema */erasure_subjects(asked, '{}');
+  report jsonb;
+  running jsonb;
+begin
+  loop
+    select jsonb_build_object('problem', 'subscribed', 'id', o.order_id, 'state', o.state) into running from /* schema */orders o
+    where o.subject = any (subjects) and o.workflow like 'billing-%-subscription'
+      and o.state in ('trialing', 'active', 'past_due', 'paused', 'unpaid') limit 1;
+    if found then raise sqlstate 'HL002'; end if;
+    if report is not null then return report; end if;
+    report := /* schema */erase_subject_data(asked, '{}', reason, actor, false, true);
+    subjects := array(select jsonb_array_elements_text(report -> 'subjects'));
+  end loop;
+exception when sqlstate 'HL002' then
+  return running;
+end $$;
+
 create or replace function /* schema */finish_erasure(asked text) returns void
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
   request /* schema */erasure_requests;
 begin
   select * into request from /* schema */erasure_requests r where r.subject = asked;
-  if not found or exists (select from /* schema */orders o
-    where o.subject = any (/* schema */erasure_subjects(asked, '{}')) and o.workflow like 'billing-%-subscription'
-      and o.state in ('trialing', 'active', 'past_due', 'paused', 'unpaid')) then
-    return;
-  end if;
-  if /* schema */erase_subject_data(asked, '{}', request.reason, request.actor, false, true) ->> 'problem' = 'unknown' then
+  if not found then return; end if;
+  if /* schema */erase_unsubscribed(asked, request.reason, request.actor) ->> 'problem' = 'unknown' then
     delete from /* schema */erasure_requests r where r.subject = asked;
   end if;
 end $$;

@@ -159,7 +159,7 @@ begin
       select coalesce(/* schema */address_in(name), name) as name from unnest(names) name
       union select l.customer_id from /* schema */customer_links l where l.subject = any (names[1:subjects])
       union select b.name from /* schema */orders o join /* schema */order_names b using (order_id)
-        where o.subject = any (names[1:subjects]) and char_length(b.name) >= 8) w
+        where o.subject = any (names[1:subjects] || pseudonyms[1:subjects]) and char_length(b.name) >= 8) w
       where /* schema */is_telling(name)) t
   where e.xid = pg_current_xact_id()
   on conflict (term, erasure_id) do nothing;
@@ -218,9 +218,8 @@ begin
   if merged_into is not null then return jsonb_build_object('problem', 'merged', 'into', merged_into); end if;
   if apply then
     -- workers leave locked orders alone; what is found below is what they had committed before
-    select coalesce(array_agg(l.order_id), '{}') into locked from (select o.order_id from /* schema */orders o where o.order_id in (
-      select r.order_id from /* schema */orders r where r.subject = any (targets)
-      union select e.order_id from /* schema */entitlements e where e.subject = any (targets))
+    select coalesce(array_agg(l.order_id), '{}') into locked from (select o.order_id from /* schema */orders o
+    where o.order_id in (select unnest(/* schema */erasure_orders(targets, /* schema */erasure_named_events(mentions))))
     order by o.order_id for no key update) l;
     mentions := /* schema */erasure_mentions(targets, spellings, mentions);
   end if;
@@ -292,6 +291,9 @@ begin
   from /* schema */outbox_attempts t
   where t.operation_id = any (scope.operation_ids) and w.attempt_id = t.attempt_id and w.answer is not null;
   perform /* schema */erase_names(names, pseudonyms, how_many, mentions, scope.order_ids);
+  -- A guest's order gets the pseudonym, so that its later events are recognized as an erased subject's are.
+  update /* schema */orders o set subject = pseudonyms[array_position(names, scope.subjects[1])]
+  where o.order_id = any (scope.order_ids) and o.subject is null and o.workflow = 'app-orders';
   -- A feature with tables of its own joins erasure by defining such a function.
   for step in select p.oid from pg_proc p join pg_class c on c.relnamespace = p.pronamespace and c.relowner = p.proowner
     where c.oid = '/* schema */erasures'::regclass and starts_with(p.proname, 'erase_step_') order by p.proname

@@ -14,9 +14,39 @@ language sql stable set search_path = pg_catalog, pg_temp as $$
     union select m.from_subject from /* schema */subject_merges m join roots r on m.into_subject = r.subject) s
 $$;
 
+-- The stored events that name the person beyond doubt: by an address, or by an id with a prefix. A subject such as
+-- `paid` stands in every sale's body, and must not make all guests' orders its own.
+create or replace function /* schema */erasure_named_events(mentions jsonb) returns bigint[]
+language sql stable set search_path = pg_catalog, pg_temp as $$
+  with named as (select array(select word from unnest((mentions ->> 'words')::text[]) word where word ~ '[@:_%]') as words)
+  select array(
+    select b.event_key from (
+      select event_key, body from /* schema */payloads union all select event_key, body from /* schema */payloads_held) b
+    where b.event_key = any ((mentions ->> 'bodies')::bigint[]) and /* schema */holds_word(b.body, words)
+    union select i.event_key from /* schema */customer_index i
+    where i.terms && array(select /* schema */term_hash(n.secret, word) from /* schema */installation n, unnest(words) word))
+  from named
+$$;
+
+-- The subjects' orders, and a guest's: an order of the `orders` option that has no subject, but an event in `named`.
+create or replace function /* schema */erasure_orders(subjects text[], named bigint[]) returns text[]
+language sql stable set search_path = pg_catalog, pg_temp as $$
+  select array(
+    select r.order_id from /* schema */orders r where r.subject = any (subjects)
+    union select e.order_id from /* schema */entitlements e where e.subject = any (subjects)
+    union select g.order_id from (
+        select order_id from /* schema */ledger_decisions where event_key = any (named) and final
+        union select order_id from /* schema */ledger_decisions where event_key = any (named) and not final) d,
+      lateral (select * from /* schema */orders where order_id = d.order_id offset 0) g
+    where g.subject is null and g.workflow = 'app-orders'
+    order by 1)
+$$;
+
 -- Events that share a provider customer, subscription or payment with these orders. Those that no workflow handles,
 -- such as customer.created, hold the address but not the subject. An id that another subject's order has too is skipped.
-create or replace function /* schema */erasure_linked_events(order_ids text[]) returns setof bigint
+-- From a guest's order and the `named` events, only the sale's own ids are followed, because the person may be the
+-- recipient of a gift. That reaches a PaymentIntent which has the shipping address and no email address.
+create or replace function /* schema */erasure_linked_events(order_ids text[], named bigint[]) returns setof bigint
 language sql stable set search_path = pg_catalog, pg_temp as $$
   with unindexed as materialized (
     select * from /* schema */event_terms(array(
@@ -26,7 +56,14 @@ language sql stable set search_path = pg_catalog, pg_temp as $$
   own as materialized (
     select distinct unnest(i.links) as link
     from (select event_key, links from /* schema */customer_index union all select event_key, links from unindexed) i
-    where i.event_key = any (array(select event_key from /* schema */ledger_decisions where order_id = any (order_ids)))),
+    where i.event_key = any (array(select event_key from /* schema */ledger_decisions where order_id = any (array(
+      select order_id from /* schema */orders where order_id = any (order_ids) and (subject is not null or workflow <> 'app-orders')))))
+    union select /* schema */term_hash(n.secret, s.id) from /* schema */installation n, (
+      select b.name from /* schema */orders o join /* schema */order_names b using (order_id)
+      where o.order_id = any (order_ids) and o.subject is null and o.workflow = 'app-orders' and char_length(b.name) >= 8
+      union select (regexp_matches(/* schema */readable_text(b.body), '"payment_intent": ?"(pi_\w+)"', 'g'))[1] from (
+        select event_key, body from /* schema */payloads union all select event_key, body from /* schema */payloads_held) b
+      where b.event_key = any (named)) s(id)),
   linked as materialized (
     select link, i.event_key from own, lateral (select event_key from /* schema */customer_index where terms @> array[link] offset 0) i
     union select link, event_key from own join unindexed on link = any (terms))
@@ -109,19 +146,18 @@ create or replace function /* schema */erasure_scope(asked text, also text[], me
 language plpgsql stable security definer set search_path = pg_catalog, pg_temp as $$
 declare
   words constant text[] := mentions ->> 'words';
+  named constant bigint[] := /* schema */erasure_named_events(mentions);
   ids text[];
 begin
   subjects := /* schema */erasure_subjects(asked, also);
-  select coalesce(array_agg(o.order_id order by o.order_id), '{}') into order_ids from (
-    select r.order_id from /* schema */orders r where r.subject = any (subjects)
-    union select e.order_id from /* schema */entitlements e where e.subject = any (subjects)) o;
+  order_ids := /* schema */erasure_orders(subjects, named);
   -- an event that nobody has looked at yet may say no more than the order
   select coalesce(array_agg(i.id), '{}') into ids from (
     select n.name as id from /* schema */order_names n where n.order_id = any (order_ids)
     union select unnest(order_ids)) i where char_length(i.id) >= 8;
   select coalesce(array_agg(e.event_key order by e.event_key), '{}') into event_keys from (
     select d.event_key from /* schema */ledger_decisions d where d.order_id = any (order_ids)
-    union select /* schema */erasure_linked_events(order_ids)
+    union select /* schema */erasure_linked_events(order_ids, named)
     union select g.event_key from /* schema */inbox_gathers g where g.order_id = any (order_ids)
     union select v.event_key from /* schema */evidence v where v.order_id = any (order_ids)
     union select f.event_key from /* schema */findings f where f.order_id = any (order_ids)

@@ -3,8 +3,6 @@
  * ids, hashes and decisions stay. One function of the database does it in one transaction, so that whoever may
  * call it can read nothing by it; this asks for it, and says what to do where it would not.
  */
-import { subscriptionsOf } from '../billing/rules/overview.ts'
-import { standings } from '../billing/rules/subscription/decide.ts'
 import { HookledgerError } from '../core/errors.ts'
 import { checkAction } from '../core/unknown-options.ts'
 import { callErasure } from '../maintenance/erasures.ts'
@@ -80,6 +78,7 @@ type Answer =
   | Omit<Erased, 'confirm'>
   | { readonly problem: 'unknown' }
   | { readonly problem: 'merged'; readonly into: string }
+  | { readonly problem: 'subscribed'; readonly id: string; readonly state: string }
 
 /**
  * What erasing would do. Writes nothing.
@@ -135,31 +134,24 @@ export async function eraseSubject(
   checkAction('erase()', request, ['subject', 'reason', 'actor'])
   const subject = key(request?.subject, 'subject')
   const by = { reason: said(request.reason, 'reason'), actor: said(request.actor, 'actor') }
-  const running = (await subscriptionsOf(db.schema, db, subject)).find(
-    ({ state }) => standings[state] !== undefined,
-  )
-  if (running !== undefined)
-    throw new HookledgerError(
-      'HKL_BILLING_SUBSCRIBED',
-      `subscription ${running.id} is ${running.state}, and the provider would go on billing it: erase the subject after it has ended`,
-    )
+  checkedTarget({ subject })
+  const values = [subject, by.reason, by.actor]
   try {
-    await commitErasure(db, { subject, confirm: subject, ...by })
+    const erase = 'erase_unsubscribed($1::text, $2::text, $3::text)'
+    if ((await reportOf(db, subject, callErasure(db, erase, values))).applied)
+      return { status: 'done' }
   } catch (error) {
     const code = error instanceof HookledgerError ? error.code : undefined
     if (code === 'HKL_NOT_FOUND') return { status: 'done' }
     if (code !== 'HKL_ERASE_UNFINISHED') throw error
-    await callErasure(db, 'request_erasure($1::text, $2::text, $3::text)', [
-      subject,
-      by.reason,
-      by.actor,
-    ]).catch(throwExplained)
-    return { status: 'pending' }
   }
-  return { status: 'done' }
+  await callErasure(db, 'request_erasure($1::text, $2::text, $3::text)', values).catch(
+    throwExplained,
+  )
+  return { status: 'pending' }
 }
 
-async function call(
+function call(
   db: Database,
   subject: string,
   [also, reason, actor, giveUp, apply]: readonly [
@@ -170,13 +162,27 @@ async function call(
     apply: boolean,
   ],
 ): Promise<Erased> {
-  const result = await callErasure(
+  const result = callErasure(
     db,
     'erase_subject_data($1::text, $2::text[], $3::text, $4::text, $5::boolean, $6::boolean)',
     [subject, [...also], reason, actor, giveUp, apply],
-  ).catch(throwExplained)
-  const answer = JSON.parse(result ?? '{"problem":"unknown"}') as Answer
+  )
+  return reportOf(db, subject, result)
+}
+
+async function reportOf(
+  db: Database,
+  subject: string,
+  result: Promise<string | undefined>,
+): Promise<Erased> {
+  const text = await result.catch(throwExplained)
+  const answer = JSON.parse(text ?? '{"problem":"unknown"}') as Answer
   if (!('problem' in answer)) return { ...answer, confirm: subject }
+  if (answer.problem === 'subscribed')
+    throw new HookledgerError(
+      'HKL_BILLING_SUBSCRIBED',
+      `the subscription of order ${answer.id} is ${answer.state}, and the provider would go on billing it: erase the subject after it has ended`,
+    )
   if (answer.problem === 'merged')
     throw invalid(
       `this subject was merged into ${answer.into}: erase that subject, which covers both`,

@@ -14,7 +14,12 @@ export function promiseOf({ contract, assumesIdempotency = false }: Destination)
  * still knows the key, so a declared margin below the lease is raised to it. A short retention keeps half
  * of its time for retries, as long as the other half covers one call.
  */
-export function marginMsOf({ marginMs, leaseMs, callMs, retentionMs }: DestinationContract): number {
+export function marginMsOf({
+  marginMs,
+  leaseMs,
+  callMs,
+  retentionMs,
+}: DestinationContract): number {
   return Math.max(marginMs, callMs, Math.min(leaseMs, Math.floor(retentionMs / 2)))
 }
 

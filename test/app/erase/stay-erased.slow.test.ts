@@ -155,6 +155,29 @@ describe('hookledger.erase', () => {
     expect(await store.hookledger.erase(request)).toEqual({ status: 'done' })
   })
 
+  test('refuses a subscription that starts while it searches', async () => {
+    const { store } = await withBuyer()
+    // The search reads this table, which a sale does not need. So this lock stands for a long history.
+    const blocker = await store.bench.pool.connect()
+    await blocker.query('begin; lock table bulk_items')
+    const erasing = store.hookledger.erase({ subject, ...by }).catch(({ code }) => code)
+    await expect
+      .poll(() =>
+        store.column(
+          "select 1 from pg_locks where not granted and relation = 'bulk_items'::regclass",
+        ),
+      )
+      .toEqual([1])
+    store.subscribe('solo', { metadata: ada.metadata })
+    await store.deliver()
+    await blocker.query('commit')
+    blocker.release()
+    expect(await erasing).toBe('HKL_BILLING_SUBSCRIBED')
+    expect(
+      await store.column('select distinct subject from orders where subject is not null'),
+    ).toEqual([subject])
+  })
+
   test.each([{ subject }, { ...by }, { ...by, subject, actor: ' ' }, undefined])(
     'refuses %j',
     async (request) => {

@@ -1,0 +1,68 @@
+/** A guest has no subject, so only the address leads to the order and to the rest of its sale. */
+import { expect, it } from 'vitest'
+import { applyErasure } from '../../../src/app/erase.ts'
+import { indexCustomers } from '../../../src/maintenance/customer-index.ts'
+import { continueErasures } from '../../../src/maintenance/erasures.ts'
+import { useSalesShop } from '../../orders/sales/scene.ts'
+
+const open = useSalesShop()
+const [email, street] = ['ada@example.com', '12 Marker Street']
+const erase = (shop, subject) =>
+  applyErasure(shop.parts.database(), { subject, confirm: subject, reason: 'asked', actor: 'bob' })
+const traces = (shop, text) => shop.column(`select place from erasure_scan('{"${text}"}')`)
+
+/** Stripe copies the shipping address to the PaymentIntent, which has no email address. */
+function buyWithShipping(shop, buyer, line1) {
+  const session = shop.buy({}, { email: buyer })
+  const events = shop.events.splice(0).map((event) => {
+    const { object } = event.data
+    if (object.object !== 'payment_intent') return event
+    return { ...event, data: { object: { ...object, shipping: { address: { line1 } } } } }
+  })
+  return shop.deliver(events).then(() => session)
+}
+
+it.each([
+  ['an order', {}, 1],
+  ['a sale that creates declined', { creates: () => false }, 0],
+])('erases the shipping address of %s, and of no other buyer', async (_, options, orders) => {
+  const shop = await open(options)
+  await buyWithShipping(shop, email, street)
+  await buyWithShipping(shop, 'bob@example.com', '9 Other Road')
+  expect(await traces(shop, street)).not.toEqual([])
+  expect(await erase(shop, email)).toMatchObject({ orders, remaining: [] })
+  expect(await traces(shop, street)).toEqual([])
+  expect(await traces(shop, '9 Other Road')).not.toEqual([])
+})
+
+it('keeps a guest erased through a refund and a reload of the success page', async () => {
+  const shop = await open()
+  const { id, payment_intent: paymentIntent } = await buyWithShipping(shop, email, street)
+  await erase(shop, email)
+  shop.agoMs = -2000
+  shop.stripe.refund({ paymentIntent })
+  await shop.deliver()
+  await shop.hookledger.orders.confirm({ id, source: 'stripe', payment: id })
+  await shop.work()
+  await indexCustomers(shop.parts.database(), Infinity)
+  await continueErasures(shop.parts.database(), Infinity)
+  expect(await traces(shop, email)).toEqual([])
+  expect(await shop.summary()).toBe('refunded delivered')
+  await shop.expectAudited()
+})
+
+it('takes no order for a subject that is a plain word of its sale', async () => {
+  const shop = await open()
+  await buyWithShipping(shop, email, street)
+  expect(await erase(shop, 'paid')).toMatchObject({ orders: 0 })
+})
+
+it.each(['A\0da', 'Ada \ud83d', '\ude00 \ud83d\ude00 \\u0000'])(
+  'reads the sale of the buyer %j',
+  async (name) => {
+    const shop = await open()
+    const { id } = shop.buy({}, { email, name })
+    await shop.deliver()
+    expect(await shop.column(`select order_sale('${id}', 'bob') ->> 'email'`)).toEqual([email])
+  },
+)
