@@ -11,10 +11,12 @@ import type { Source } from '../providers/provider.ts'
 import type { ResolvedOrders } from './orders.ts'
 import { joinableWorkflow } from '../billing/rules/joined-transaction.ts'
 import { createsFromMs } from '../orders/rules/options/setup.ts'
+import { isForOrders } from '../orders/rules/sales/verdict.ts'
 import { RetryAfter } from '../core/errors.ts'
 import { lazily } from '../runtime/load.ts'
 
-const { fetchSale, judgeSale } = lazily(() => import('../orders/rules/sales/fetch.ts'))
+const { fetchSale } = lazily(() => import('../orders/rules/sales/fetch.ts'))
+const { judgeSale } = lazily(() => import('../orders/rules/sales/judge.ts'))
 
 /** Stored in place of what billing gathered. */
 interface Marked {
@@ -104,10 +106,10 @@ async function marked(
   if (sale !== undefined && mayBeOurs && payments.sale !== undefined) {
     const found = await fetchSale(orders, { source, id: sale.id }, signal)
     // A checkout completes a moment after its first invoice.
-    if (found === 'unpaid') throw new RetryAfter(1000)
+    if (typeof found === 'string') throw new RetryAfter(1000)
     // Without `creates`, only a tag announces a sale.
     const isAnnounced = found !== null && (mayBeCreated || Boolean(found.metadata[tagKey]))
-    if (isAnnounced && (await judgeSale(orders, found, event.occurredAt)).parts.length > 0)
+    if (isAnnounced && isForOrders(await judgeSale(orders, found, event.occurredAt)))
       return { ownOrder: { id: sale.id, of: `${found.sale.id} in your orders` } } satisfies Marked
   }
   if (sale === undefined || payment === undefined || sale.subscription !== undefined) return fetched

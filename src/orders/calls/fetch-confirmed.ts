@@ -1,5 +1,7 @@
 /** Fetches what `orders.confirm` names, and makes the events that decide its order. */
 import { HookledgerError, RetryAfter } from '../../core/errors.ts'
+import { ensureSource, type SourceNamespace } from '../../inbox/source.ts'
+import { storeAnswers } from '../../ledger/creates-answers.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { lazily } from '../../runtime/load.ts'
 import { RecordsError, type MadeEvent } from '../../workflow/records.ts'
@@ -9,15 +11,19 @@ import { fetchPayment } from '../rules/options/payment-records.ts'
 import { namedOrder } from '../rules/route/find-order.ts'
 import { saleEvents } from '../rules/sales/events.ts'
 import { withoutTakenPayments } from '../rules/sales/taken-payments.ts'
+import { partsOf } from '../rules/sales/verdict.ts'
 import type { OrdersSetup, PayingSource } from '../rules/options/setup.ts'
 
-const { fetchSale, judgeSale } = lazily(() => import('../rules/sales/fetch.ts'))
+const { fetchSale } = lazily(() => import('../rules/sales/fetch.ts'))
+const { judgeSale } = lazily(() => import('../rules/sales/judge.ts'))
 
 type Request = Readonly<Record<'id' | 'source' | 'payment', string>> & {
   readonly account?: string | null | undefined
+  /** The stored source of an account. Undefined stands for the source's own. */
+  readonly namespaceOf: (account: string | undefined) => SourceNamespace
 }
 type Fetched =
-  { readonly account: string | undefined; readonly events: MadeEvent[] } | 'unknown' | 'pending'
+  { readonly account: string | undefined; readonly events: MadeEvent[] } | 'unknown' | 'pending' | 'failed'
 
 export async function fetchConfirmed(
   db: Database,
@@ -39,7 +45,7 @@ export async function fetchConfirmed(
   const found = needsSale
     ? await fetchSale(setup, { source, account, id: request.payment }, signal)
     : null
-  if (found === null || found === 'unpaid') return { account, events: [fetchedEvent(payment)] }
+  if (found === null || typeof found === 'string') return { account, events: [fetchedEvent(payment)] }
   const parts = [{ payment: paymentJson(payment) }]
   return { account, events: saleEvents({ sale: paymentJson(found.sale), parts }) }
 }
@@ -48,22 +54,30 @@ export async function fetchConfirmed(
 async function fetchCreated(
   db: Database,
   setup: OrdersSetup,
-  { id, source, account: given }: Request,
+  { id, source, account: given, namespaceOf }: Request,
   signal: AbortSignal,
 ): Promise<Fetched> {
   const account = allowedAccount(setup, source, given)
   if (account === null) return 'unknown'
   const found = await fetchSale(setup, { source, account, id }, signal)
   if (found === 'unpaid') return 'pending'
-  const judged = found?.sale.id === id ? await judgeSale(setup, found, null) : undefined
-  if (!judged?.parts[0]?.terms) return 'unknown'
-  const paying = setup.sources.get(source) as PayingSource
-  const [stored] = await db.query<{ id: number }>({
-    text: `select source_id as id from ${db.schema}sources where provider = $1 and provider_account = $2`,
-    values: [paying.provider, account ?? paying.account],
-  })
-  const events = saleEvents(stored ? await withoutTakenPayments(db, stored.id, judged) : judged)
-  return events.length > 0 ? { account, events } : 'unknown'
+  if (found === 'failed') return found
+  if (found?.sale.id !== id) return 'unknown'
+  const judged = partsOf(await judgeSale(setup, found, null), setup.options)
+  const { answer } = judged
+  // Only a sale that `creates` was asked about can have an order with this id.
+  if (answer === undefined) return 'unknown'
+  const sourceId = await ensureSource(db, db.schema, namespaceOf(account))
+  const { parts, sale } = await db.transaction(
+    async (tx) => {
+      const sql = { schema: db.schema, query: tx.query.bind(tx) }
+      await storeAnswers(sql, [{ ...answer, sourceId }])
+      return withoutTakenPayments(sql, sourceId, judged)
+    },
+    // A worker that has stored the same answer may be running other events' hooks.
+    { setup: 'set local lock_timeout = 500' },
+  )
+  return parts.length > 0 ? { account, events: saleEvents({ parts, ...(sale && { sale }) }) } : 'unknown'
 }
 
 /** After such an error, the webhook still finishes the order. */

@@ -6,6 +6,7 @@ import type { ResolvedOrders } from '../../config/orders.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import { checkAction, warnUnknown } from '../../core/unknown-options.ts'
 import { storeMadeEvents } from '../../inbox/made-events.ts'
+import type { SourceNamespace } from '../../inbox/source.ts'
 import { readOrders } from '../../ledger/read-orders.ts'
 import { detailsOf, sourceNames } from '../rules/hooks/order-details.ts'
 import { OrderFacts, statusOf } from '../rules/facts/order-facts.ts'
@@ -105,6 +106,9 @@ type Checked = Required<Omit<OrderConfirmRequest, 'id' | 'timeoutMs'>> & {
 
 const pollMs = 50
 
+/** A sale that has expired or failed has no order. XXX is the ISO code for no currency. */
+const neverPaid = { state: 'unpaid', fulfilled: false, kept: '0', currency: 'XXX' } as const
+
 export function createOrders(parts: CaptureParts): Orders {
   const configured = (): ResolvedOrders => {
     if (parts.config.orders === null) throw invalid('hookledger.orders needs the orders option')
@@ -202,20 +206,22 @@ async function confirm(
       (id === request.payment && known.last('sale') !== undefined))
   )
     return resultOf(id, known)
-  const fetching = fetchConfirmed(db, orders, { ...request, id }, AbortSignal.timeout(timeoutMs))
+  const namespaceOf = (account = configured.account): SourceNamespace => ({
+    provider: configured.source.provider,
+    account,
+    environment: configured.environment,
+  })
+  const signal = AbortSignal.timeout(timeoutMs)
+  const fetching = fetchConfirmed(db, orders, { ...request, id, namespaceOf }, signal)
   const fetched = await withTimeout(timeoutMs, fetching, () => {
     throw new RecordsError('unavailable', 'the provider timed out')
   })
+  if (fetched === 'failed') return { outcome: 'decided', ...statusOf(id, neverPaid) }
   if (typeof fetched === 'string') return { outcome: fetched }
   const { account, events } = fetched
-  const namespace = {
-    provider: configured.source.provider,
-    account: account ?? configured.account,
-    environment: configured.environment,
-  }
   const onError = (error: unknown): void => report(parts, error)
   const decide = async (...made: MadeEvent[]): Promise<OrderFacts | null> => {
-    const keys = await storeMadeEvents(db, 'confirm', namespace, made)
+    const keys = await storeMadeEvents(db, 'confirm', namespaceOf(account), made)
     for (;;) {
       const working = parts.workOff(keys).catch(onError)
       await within(Math.max(0, until - performance.now()), working)

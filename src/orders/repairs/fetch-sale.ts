@@ -38,7 +38,7 @@ export async function fetchRepairSale(
   const asked = { source, account, id: wanted.payment }
   return fetchSale(orders, asked, AbortSignal.timeout(callMs)).then(
     (found) =>
-      found === null || found === 'unpaid' ? failed('it has no such paid sale') : found.sale,
+      found === null || typeof found === 'string' ? failed('it has no such paid sale') : found.sale,
     (error: Error) => failed(error.message),
   )
 }

@@ -72,6 +72,9 @@ export interface FactData extends RequestFacts {
     readonly total: string
     readonly currency: string
     readonly payments: number
+    readonly checkout?: string | null
+    readonly invoice?: string | null
+    readonly subscription?: string | null
   }
   refund: PaymentKey & Partial<Refunded>
   /** A refund that arrived before its payment. It becomes a `refund` when the payment is recorded. */

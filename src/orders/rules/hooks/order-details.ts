@@ -44,8 +44,10 @@ export function detailsOf(
   names: ReadonlyMap<number, string>,
 ): OrderDetails {
   const status = statusOf(id, snapshot)
+  const { checkout, invoice = null, subscription = null } = facts.last('sale') ?? {}
   return Object.freeze({
     ...status,
+    ...(checkout !== undefined && { checkout, invoice, subscription }),
     total: total === null ? null : moneyOf(total, own),
     due: moneyOf(due, own),
     authorized: moneyOf(authorized, own),

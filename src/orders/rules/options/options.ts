@@ -92,6 +92,12 @@ export interface OrderDetails extends OrderStatus {
   readonly reason: string | null
   readonly payments: readonly OrderPayment[]
   readonly requests: readonly OrderRequest[]
+  /** As in the sale that created the order. Absent for an order that began as a row, or before version 0.8.0. */
+  readonly checkout?: string | null
+  /** As in the sale that created the order. See `checkout`. */
+  readonly invoice?: string | null
+  /** As in the sale that created the order. See `checkout`. */
+  readonly subscription?: string | null
 }
 
 /** All that `fulfill` and `changed` receive. */

@@ -148,11 +148,18 @@ export interface SaleNotice {
   readonly isFree: boolean
   /** What it has collected, in minor units, if the object may be only the receipt of another event's payment. */
   readonly receiptAmount?: string | undefined
+  /** True if the customer's credit has paid some or all of it. */
+  readonly usedCredit?: boolean | undefined
 }
+
+/** A sale that may still be paid, and one that has expired or whose debit has failed. */
+export type Unpaid = 'unpaid' | 'failed'
 
 /** A paid sale, as its provider reports it. */
 export interface ProviderSale {
   readonly sale: Omit<Sale, 'source' | 'account'>
+  /** True for an invoice that only returns money or moves it, such as a downgrade's. It makes no order. */
+  readonly buysNothing?: boolean | undefined
   /** When its checkout, invoice or payment was created. */
   readonly createdAt: Date
   /** What `payments` must cover: the total without credit, and without money that was paid elsewhere. */
@@ -193,7 +200,7 @@ export interface Payments<Body = unknown> {
    * With `saleOf`, enables `creates` and `fetchSale`. `id` is that of a sale, a payment, a notice or its event.
    * Return null if it does not exist.
    */
-  sale?(id: string, signal: AbortSignal, account?: string): Promise<ProviderSale | 'unpaid' | null>
+  sale?(id: string, signal: AbortSignal, account?: string): Promise<ProviderSale | Unpaid | null>
   /** Lets `creates` catch up on the refunds and disputes that a deployment without `orders` has received. */
   readonly returns?: {
     readonly types: readonly string[]

@@ -1,9 +1,9 @@
 /** Announces the sales that a provider's events complete, and handles those announcements. */
 import { PermanentError, RetryAfter } from '../../../core/errors.ts'
+import { storeAnswers } from '../../../ledger/creates-answers.ts'
 import { lazily } from '../../../runtime/load.ts'
-import { NotYet, type FollowUps } from '../../../workflow/built-in.ts'
+import type { BuiltInSql, FollowUps, LookupInput, LookupPurpose } from '../../../workflow/built-in.ts'
 import { skip, type Decision } from '../../../workflow/decision.ts'
-import { withExtras, type Extras } from '../../../workflow/extras.ts'
 import { finding } from '../../../workflow/finding-kinds.ts'
 import { RecordsError } from '../../../workflow/records.ts'
 import { name, notOurs } from '../../../workflow/resolution.ts'
@@ -14,10 +14,13 @@ import { tagKey } from '../options/options.ts'
 import type { Payments, ProviderPayment } from '../options/payments.ts'
 import { appNames, capturedName, saleName } from '../route/find-order.ts'
 import { createsFromMs, type OrdersSetup } from '../options/setup.ts'
-import { announcedEvent, saleEvents, type Announcement, type SaleParts } from './events.ts'
+import { announcedEvent, bodyOf, saleEvents, unopened, type SaleParts } from './events.ts'
+import { reportingHandler, reportInvoice, rowExplains } from './tagged-invoices.ts'
 import { withoutTakenPayments } from './taken-payments.ts'
+import { partsOf } from './verdict.ts'
 
-const { fetchReturns, fetchSale, judgeSale } = lazily(() => import('./fetch.ts'))
+const { fetchReturns, fetchSale } = lazily(() => import('./fetch.ts'))
+const { judgeSale } = lazily(() => import('./judge.ts'))
 
 /** The event types whose decisions record that a configuration with `creates` made them. */
 export function followedTypes({ saleTypes = [], returns }: Payments): string[] {
@@ -40,14 +43,15 @@ export function announcer(setup: OrdersSetup): FollowUps {
       if (!isCovered(source)) return undefined
       const notice = sources.get(source.name ?? '')?.payments.saleOf?.(body)
       if (notice == null) return undefined
-      const { id: object, payment, metadata, receiptAmount } = notice
+      const { id: object, payment, metadata, receiptAmount, usedCredit } = notice
       const tag = metadata[tagKey]
       if (!tag)
         return isInTime(occurredAt) ? announcedEvent({ object, payment }, occurredAt) : undefined
       // An event that names its payment pays the tagged order itself.
       const prefix = prefixes.find((each) => tag.startsWith(each))
       if (prefix === undefined || payment !== undefined || notice.isFree) return undefined
-      return announcedEvent({ object, tagged: tag.slice(prefix.length), receiptAmount }, occurredAt)
+      const tagged = tag.slice(prefix.length)
+      return announcedEvent({ object, tagged, receiptAmount, usedCredit }, occurredAt)
     },
   }
 }
@@ -76,30 +80,55 @@ export function announcementHandler(setup: OrdersSetup): AnyHandler {
         effects.length > 0 ? skip('the order already has this sale') : undefined,
     },
     gather: ({ event, signal }) => gatherSale(setup, event, signal),
-    lookup: (sql, inputs) =>
-      Promise.all(
-        inputs.map(async ({ sourceId, fetched }) =>
-          fetched === undefined
-            ? undefined
-            : withoutTakenPayments(sql, sourceId, fetched as SaleParts),
-        ),
-      ),
-    decide: ({
-      evidence,
-      context,
-    }: {
-      readonly evidence: SaleParts
-      readonly context?: SaleParts
-    }) => decideFetched(context ?? evidence),
+    lookup: (sql, inputs, purpose) => compareFetched(setup, sql, inputs, purpose),
+    decide: ({ event, evidence, context }: { readonly event: AnyEvent; readonly evidence: SaleParts; readonly context?: Compared }) =>
+      decideFetched(setup, event, context ?? evidence),
   }
 }
 
-function decideFetched(fetched: SaleParts): Decision {
-  const { reason, isGone, uncounted, returned = [] } = fetched
+/** What was fetched, after its comparison with the ledger. */
+interface Compared extends SaleParts {
+  /** A tagged invoice that no payment has paid, and that its row does not explain. */
+  readonly isUnexplained?: boolean
+}
+
+/** Also stores the answers of `creates`, so that they commit with the decisions that follow from them. */
+async function compareFetched(
+  setup: OrdersSetup,
+  sql: BuiltInSql,
+  inputs: readonly LookupInput<AnyEvent>[],
+  purpose: LookupPurpose,
+): Promise<(Compared | undefined)[]> {
+  const all = inputs.map((each) => ({ ...each, fetched: each.fetched as SaleParts | undefined }))
+  const answers = all.flatMap(({ fetched, sourceId }) =>
+    fetched?.answer && purpose !== 'preview' ? { ...fetched.answer, sourceId } : [],
+  )
+  const [compared] = await Promise.all([
+    Promise.all(
+      all.map(async ({ fetched, sourceId }) => fetched && withoutTakenPayments(sql, sourceId, fetched)),
+    ),
+    storeAnswers(sql, answers),
+  ])
+  const results: (Compared | undefined)[] = []
+  for (const [index, { event }] of inputs.entries()) {
+    const { tagged, uncounted } = compared[index] ?? {}
+    const isUnexplained =
+      tagged?.hasNoPayment === true &&
+      uncounted === undefined &&
+      !(await rowExplains(sql, setup.rows, event, { row: tagged.rows[0], collected: '0' }))
+    results.push(compared[index] && { ...compared[index], isUnexplained })
+  }
+  return results
+}
+
+function decideFetched(setup: OrdersSetup, event: AnyEvent, fetched: Compared): Decision {
+  const { reason, isGone, tagged, uncounted, returned = [] } = fetched
   if (isGone) throw new PermanentError(reason)
+  if (tagged && fetched.isUnexplained)
+    return reportInvoice(setup, event, { row: tagged.rows[0], sale: tagged.sale, collected: '0' })
   const returns = returned.map((each) => fetchedEvent(each as ProviderPayment))
   return unopened(reason, {
-    followUps: [...saleEvents(fetched), ...returns].map((event) => ({ event })),
+    followUps: [...saleEvents(fetched), ...returns].map((each) => ({ event: each })),
     findings: uncounted
       ? [finding('payment_without_order', `sale:${uncounted.sale}`, uncounted)]
       : [],
@@ -134,69 +163,10 @@ async function gatherSale(
   const found = await fetchSale(setup, wanted, signal)
   if (found === null) return notFound(event)
   if (order === undefined)
-    return found === 'unpaid'
-      ? { reason: 'the sale is not complete, and a later event announces it', parts: [] }
-      : judgeSale(setup, found, event.occurredAt, isLate)
+    return partsOf(await judgeSale(setup, found, event.occurredAt, isLate), setup.options)
   // A checkout completes a moment after its payment.
-  if (found === 'unpaid') throw new RetryAfter(1000)
+  if (typeof found === 'string') throw new RetryAfter(1000)
   const parts = [{ command: { order, action: 'review' }, occasion: event['id'] }]
   return { reason: `order ${order} needs its sale`, sale: paymentJson(found.sale), parts }
 }
 
-/** A checkout's receipt does not name its payment, but it has the same amount and is paid within this time. */
-const receiptMs = 120_000
-
-/** Without the options for sales nothing is fetched, so a tagged invoice cannot be counted. It is reported instead. */
-function reportingHandler({ rows, rowWaitMs }: OrdersSetup): Pick<AnyHandler, 'lookup' | 'decide'> {
-  return {
-    async lookup(sql, inputs) {
-      await rows.shape(sql)
-      const ids = inputs.map(({ event }) => rows.canonical(bodyOf(event).tagged ?? ''))
-      const found = await rows.read(sql, ids)
-      const paid = await sql.query<{ order_id: string; amount: string; ms: string | null }>({
-        text: `select p.order_id, p.amount::text, (select min(c.data ->> 'madeMs') from ${sql.schema}fulfillment_effects c
-            where c.order_id = p.order_id and c.effect_type = 'captured' and c.data ->> 'payment' = p.payment_id) as ms
-          from ${sql.schema}ledger_payments p where p.order_id = any ($1::text[])`,
-        values: [ids],
-      })
-      return inputs.map(({ event }, index) => {
-        const id = ids[index] ?? ''
-        const state = found.get(id)?.state
-        const own = paid.filter((each) => each.order_id === id)
-        const isReceipt = own.some(
-          ({ amount, ms }) =>
-            amount === bodyOf(event).receiptAmount &&
-            Math.abs(Number(ms) - Number(event.occurredAt ?? event.receivedAt)) <= receiptMs,
-        )
-        return {
-          isSettled:
-            isReceipt ||
-            state === 'paid' ||
-            state === 'external' ||
-            (own.length > 0 && state !== 'open'),
-        }
-      })
-    },
-    decide({ event, context }: DecideInput & { readonly context?: { isSettled: boolean } }) {
-      const { object, tagged = '' } = bodyOf(event)
-      if (context?.isSettled === true) return unopened('the order was paid in another way')
-      // The invoice may be the receipt of a checkout whose own event is still under way.
-      const leftMs = event.receivedAt.getTime() + rowWaitMs - Date.now()
-      if (leftMs > 0) throw new NotYet(`waits for a payment of order ${tagged}`, leftMs)
-      const reason =
-        'a paid invoice has the tag, but its payment does not: settle the row yourself, and set orders.fetchSale to count such payments'
-      const figures = { row: tagged, sale: object, reason }
-      return unopened(reason, {
-        findings: [finding('payment_without_order', `sale:${object}`, figures)],
-      })
-    },
-  }
-}
-
-function bodyOf(event: AnyEvent): Announcement {
-  return event as unknown as Announcement
-}
-
-export function unopened(reason: string, extras: Extras = {}): Decision {
-  return withExtras(skip(reason), { ...extras, unopened: true })
-}

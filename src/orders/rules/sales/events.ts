@@ -4,7 +4,11 @@
  */
 import { hash } from 'node:crypto'
 import { money, type Money } from '../../../core/money.ts'
+import type { CreatesAnswer } from '../../../ledger/creates-answers.ts'
+import { skip, type Decision } from '../../../workflow/decision.ts'
+import { withExtras, type Extras } from '../../../workflow/extras.ts'
 import type { MadeEvent } from '../../../workflow/records.ts'
+import type { AnyEvent } from '../../../workflow/workflow.ts'
 import type { Sale } from '../options/sale.ts'
 
 export const announcedType = 'hookledger.announced'
@@ -18,7 +22,9 @@ export interface Announcement {
   readonly payment?: string | undefined
   /** The order that the object's tag names. */
   readonly tagged?: string | undefined
+  /** Beside `tagged`: as in `SaleNotice`. */
   readonly receiptAmount?: string | undefined
+  readonly usedCredit?: boolean | undefined
   /** A configuration without `creates` has decided the provider's event. */
   readonly isLate?: true
   /** Beside `isLate`: the event reported a refund or a dispute. */
@@ -27,11 +33,15 @@ export interface Announcement {
   readonly order?: string
 }
 
+/** The provider's ids of what was bought, which `changed` receives. */
+export type SaleIds = Pick<Sale, 'checkout' | 'invoice' | 'subscription'>
+
 /** What the decision of a sale event reads. It has no personal data. */
 export interface Terms {
   readonly order: string
   /** The ids of its invoice and its checkout. */
   readonly names: readonly string[]
+  readonly ids?: SaleIds
   /** What its payments must cover, and how many there are. */
   readonly total: string
   readonly currency: string
@@ -44,9 +54,19 @@ export interface Terms {
   readonly isForeign: boolean
 }
 
-/** A fetched sale as plain data. The parts become events, which share the sale. */
+/**
+ * What the fetch of an announcement stores, usually a verdict. The parts become events, which share the sale. A
+ * worker of an earlier release may decide it, so members can only be added.
+ */
 export interface SaleParts {
   readonly reason: string
+  readonly answer?: CreatesAnswer
+  /** From the verdict `row`. */
+  readonly tagged?: {
+    readonly sale: string
+    readonly rows: readonly [string, ...string[]]
+    readonly hasNoPayment: boolean
+  }
   /** Payments with only their refunds and disputes. They open no order, and are ignored unless one has them. */
   readonly returned?: readonly object[]
   /** The provider no longer has the event, so no retry can succeed. */
@@ -61,6 +81,15 @@ export interface SaleParts {
 export function announcedEvent(body: Announcement, paidAt: Date | null, occasion = ''): MadeEvent {
   const id = `announced:${body.object}${occasion && `:${occasion}`}`
   return madeEvent(announcedType, id, paidAt, body)
+}
+
+export function bodyOf(announcement: AnyEvent): Announcement {
+  return announcement as unknown as Announcement
+}
+
+/** Skips the event without creating the order that it was routed to. */
+export function unopened(reason: string, extras: Extras = {}): Decision {
+  return withExtras(skip(reason), { ...extras, unopened: true })
 }
 
 /** The same facts give the same ids, so they are stored once. */
@@ -79,8 +108,9 @@ export function madeEvent(type: string, id: string, at: Date | null, body: objec
   return { ...event, body: { id, type, ...body } }
 }
 
-/** Restores the amounts and the date of a sale that was stored as JSON. */
-export function readSale(stored: Sale): Sale {
+/** Restores the amounts and the date of a sale that was stored as JSON. The result is a copy that a hook may change. */
+export function readSale(frozen: Sale): Sale {
+  const stored = structuredClone(frozen)
   const exact = ({ amount, currency }: Money): Money => money(amount, currency)
   const items = stored.items.map((item) => ({ ...item, total: exact(item.total) }))
   return { ...stored, total: exact(stored.total), paidAt: new Date(stored.paidAt), items }

@@ -47,7 +47,8 @@ export function saleForHook(setup: OrdersSetup, input: BuiltInApplyInput): Sale 
   const { event, effect, order, ledger } = input
   const { eventType, content } = event
   const stored = eventType === saleType && content.readable ? content.value['sale'] : undefined
-  const sale = stored === undefined ? repairSales.get(effect.data) : readSale(stored as Sale)
+  const known = (stored as Sale | undefined) ?? repairSales.get(effect.data)
+  const sale = known && readSale(known)
   if (sale !== undefined || (!setup.options.creates && !setup.options.fetchSale))
     return sale ?? null
   if (saleToFetch(setup, order.id, OrderFacts.of(ledger)) === undefined) return null

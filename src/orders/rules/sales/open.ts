@@ -6,7 +6,7 @@ import type { OrderInput } from '../decide/decide.ts'
 import type { Report } from '../route/read-report.ts'
 import { OrderFacts } from '../facts/order-facts.ts'
 import type { AppRows } from '../rows/app-rows.ts'
-import { unopened } from './announce.ts'
+import { unopened } from './events.ts'
 import { anyRow, rowOf } from './row.ts'
 
 const lostInRestore = 'the sale may have been fulfilled in the period that a restore has lost'
@@ -37,8 +37,8 @@ export function decideWithSale(
     return unopened(reason, { findings: [{ ...draft, source: 'app' }] })
   }
   if (isNew) {
-    const { total, currency, payments, paidMs } = terms
-    facts.append('sale', { source, ...(account && { account }), total, currency, payments })
+    const { total, currency, payments, paidMs, ids } = terms
+    facts.append('sale', { source, ...(account && { account }), total, currency, payments, ...ids })
     // A sale that was still waiting when the backup was taken has probably been fulfilled since.
     const isLost = lostPeriods.some(([, to]) => paidMs <= to)
     const doubt = isLost ? lostInRestore : terms.doubt

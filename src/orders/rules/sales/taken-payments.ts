@@ -1,33 +1,69 @@
-/** A payment counts for one order. If billing or a deposit's order has it already, its sale is held without it. */
+/** A payment counts for one order. If another order has it already, a new sale is held without it, and a row's is reported. */
 import type { BuiltInSql } from '../../../workflow/built-in.ts'
 import { checkedPayment } from '../route/read-report.ts'
 import { largest, sum } from '../facts/order-facts.ts'
 import { ordersWorkflowName } from '../options/options.ts'
 import type { ProviderPayment } from '../options/payments.ts'
 import { refundedOf } from '../options/payment-records.ts'
+import { saleName } from '../route/find-order.ts'
 import type { SaleParts, Terms } from './events.ts'
+
+interface Owner {
+  readonly payment: string
+  /** The order that has the payment. */
+  readonly id: string
+  readonly workflow: string
+  /** That order has this sale's checkout or invoice among its names. */
+  readonly is_named: boolean
+}
 
 export async function withoutTakenPayments(
   sql: BuiltInSql,
   sourceId: number,
   judged: SaleParts,
 ): Promise<SaleParts> {
-  const whole = judged.parts[0]?.terms
-  if (whole === undefined || whole.isForeign || whole.payments === 0) return judged
-  const payments = judged.parts.map((part) => checkedPayment(part['payment'] as ProviderPayment))
-  const owners = await sql.query<{ payment: string; id: string; workflow: string }>({
-    text: `select k.id as payment, o.order_id as id, o.workflow from unnest($2::text[]) as k(id)
+  const { tagged, parts } = judged
+  const whole = parts[0]?.terms
+  const hasPayments = whole ? !whole.isForeign && whole.payments > 0 : tagged && parts.length > 0
+  if (!hasPayments) return judged
+  const payments = parts.map((part) => checkedPayment(part['payment'] as ProviderPayment))
+  const owners = await sql.query<Owner>({
+    text: `select k.id as payment, o.order_id as id, o.workflow, exists (select from ${sql.schema}order_names n
+        where n.source_id = $1 and n.kind = '${saleName}' and n.name = any ($3::text[]) and n.order_id = o.order_id offset 0) as is_named
+      from unnest($2::text[]) as k(id)
       cross join lateral (select o.order_id, o.workflow from ${sql.schema}ledger_payments p
         join ${sql.schema}orders o on o.order_id = p.order_id
         where p.source_id = $1 and p.payment_id = k.id collate "C" offset 0) o order by 1`,
-    values: [sourceId, payments.map(({ id }) => id)],
+    values: [sourceId, payments.map(({ id }) => id), whole?.names ?? []],
     repeated: true,
   })
-  // The order of a sale's only payment is that sale's order, even under another id.
-  const others = owners.filter(
-    ({ id, workflow }) =>
-      workflow !== ordersWorkflowName || (whole.payments > 1 && !whole.names.includes(id)),
+  if (whole !== undefined) return heldWithout(judged, whole, payments, owners)
+  // Billing reports its own payments, as `fulfilled_twice`.
+  const other = owners.find(
+    ({ id, workflow }) => workflow === ordersWorkflowName && !tagged?.rows.includes(id),
   )
+  if (tagged === undefined || other === undefined) return judged
+  const reason = `order ${other.id} has payment ${other.payment}, so it cannot count for this row: settle the row yourself`
+  return { uncounted: { row: tagged.rows[0], sale: tagged.sale, reason }, ...judged }
+}
+
+/**
+ * Whether the owner is this sale's order, perhaps under another id. While the provider's lists lag, a sale can be
+ * seen as its payment alone, or as its invoice alone. Two invoices or checkouts are always two sales, even if one
+ * payment was moved between them.
+ */
+function isSameSale({ id, payment, workflow, is_named: isNamed }: Owner, sale: Terms): boolean {
+  const isEitherBare = sale.names.length === 0 || (sale.payments === 1 && id === payment)
+  return workflow === ordersWorkflowName && (isNamed || sale.names.includes(id) || isEitherBare)
+}
+
+function heldWithout(
+  judged: SaleParts,
+  whole: Terms,
+  payments: readonly ProviderPayment[],
+  owners: readonly Owner[],
+): SaleParts {
+  const others = owners.filter((each) => !isSameSale(each, whole))
   if (others.length === 0) return judged
   const isTaken = payments.map(({ id }) => others.some(({ payment }) => payment === id))
   const taken = payments.filter((_, index) => isTaken[index])

@@ -1,0 +1,124 @@
+/** Decides whose a fetched sale is. It may call the provider and `creates`, so no lock is held. */
+import { formatMoney } from '../../../core/money.ts'
+import { answerOf } from '../../../ledger/creates-answers.ts'
+import type { ProviderPayment, Unpaid } from '../options/payments.ts'
+import type { SaleConditions } from '../options/sale.ts'
+import { createsFromMs, type OrdersSetup } from '../options/setup.ts'
+import { otherAccount } from '../route/accounts.ts'
+import { namedOrder } from '../route/find-order.ts'
+import { askCreates } from './ask-creates.ts'
+import type { Terms } from './events.ts'
+import type { FetchedSale } from './fetch.ts'
+import type { SaleVerdict } from './verdict.ts'
+
+/**
+ * The first rule that matches wins. A tag comes first, because it was put there on purpose, and `creates` comes
+ * last, so that `() => true` cannot take a sale from a row or from billing.
+ *
+ * @param eventAt the time of the event that reported the payment, which for a debit is days after its charge
+ * @param isLate whether a deployment without `creates` has received that event
+ */
+export async function judgeSale(
+  setup: OrdersSetup,
+  found: FetchedSale | Unpaid,
+  eventAt: Date | null,
+  isLate = false,
+): Promise<SaleVerdict> {
+  if (typeof found === 'string') return { kind: 'incomplete' }
+  const { sale, due, metadata } = found
+  const paidAt = eventAt ?? sale.paidAt
+  const payments = found.payments.map((each) => ({
+    ...each,
+    paidAt,
+    metadata: { ...metadata, ...each.metadata },
+  }))
+  const tagged = judgeByTag(setup, found, payments)
+  if (tagged !== undefined) return tagged
+  const fromMs = createsFromMs(setup)
+  if (paidAt.getTime() < fromMs) return { kind: 'too_early' }
+  if (await isBillings(setup, found)) return { kind: 'billing' }
+  if (found.buysNothing === true) return { kind: 'buys_nothing' }
+  const conditions = await askCreates(setup, sale)
+  const answer = answerOf(sale, conditions !== null)
+  if (conditions === null) return { kind: 'declined', answer }
+  const { checkout, invoice, subscription } = sale
+  const terms: Terms = {
+    order: sale.id,
+    names: [invoice, checkout].filter((id) => id !== null),
+    ids: { checkout, invoice, subscription },
+    total: String(due.amount),
+    currency: due.currency,
+    payments: payments.length,
+    paidMs: paidAt.getTime(),
+    refusal:
+      [shortfall(found, conditions), whyUntracked(found)].filter(Boolean).join('; ') || undefined,
+    doubt: found.createdAt.getTime() < fromMs ? begunEarlier : isLate ? takenEarlier : undefined,
+    isForeign: !isOnAccount(setup, found, conditions),
+  }
+  return terms.isForeign
+    ? { kind: 'other_account', answer, terms, payment: payments[0]?.id }
+    : { kind: 'order', answer, terms, sale, payments }
+}
+
+/** Undefined unless a tag or `idOf` says whose the sale is. Each payment of an invoice can name its own row. */
+function judgeByTag(
+  setup: OrdersSetup,
+  found: FetchedSale,
+  payments: readonly ProviderPayment[],
+): SaleVerdict | undefined {
+  const { sale, metadata } = found
+  const named = (payments.length > 0 ? payments : [{ id: sale.id, metadata }]).map((each) =>
+    namedOrder(setup, each, sale.source, sale.account ?? undefined),
+  )
+  if (named.every((each) => each === undefined)) return undefined
+  const [first, ...others] = named.filter((each) => typeof each === 'string')
+  if (first === undefined) return { kind: 'other_app' }
+  return {
+    kind: 'row',
+    rows: [first, ...others],
+    sale,
+    // Only an invoice's metadata is missing from the events of its payments.
+    payments: sale.invoice === null ? [] : payments.filter((_, index) => named[index]),
+    untracked: whyUntracked(found),
+    hasNoPayment: payments.length === 0 && sale.total.amount > 0n,
+  }
+}
+
+function isOnAccount(
+  { sources }: OrdersSetup,
+  { sale }: FetchedSale,
+  { account }: SaleConditions,
+): boolean {
+  const seller = account && otherAccount(sources, { name: sale.source, account })
+  return (seller ?? null) === sale.account
+}
+
+const begunEarlier =
+  'the sale began before createsFrom, so the previous webhook may have fulfilled it'
+const takenEarlier = 'a deployment without creates received the sale, and may have fulfilled it'
+
+/** Billing sells only on the source's own account. */
+async function isBillings({ catalogueIds }: OrdersSetup, found: FetchedSale): Promise<boolean> {
+  const { source, account, metadata } = found.sale
+  if (account !== null) return false
+  if (metadata['hookledger'] !== undefined) return true
+  const listed = catalogueIds(source)
+  return listed.length > 0 && (await found.catalogueIds()).some((id) => listed.includes(id))
+}
+
+function whyUntracked({ untracked }: FetchedSale): string | undefined {
+  if (!untracked?.amount) return undefined
+  return `${formatMoney(untracked)} was paid by a charge that orders cannot record: check its refunds and disputes at the provider`
+}
+
+/** An invoice counts as paid once a credit note has canceled the rest of it, and it still lists every item. */
+function shortfall(
+  { sale: { total }, canceled }: FetchedSale,
+  { minimum }: SaleConditions,
+): string | undefined {
+  if (canceled?.amount)
+    return `credit notes canceled ${formatMoney(canceled)} of the total of ${formatMoney(total)}`
+  return minimum && (minimum.currency !== total.currency || minimum.amount > total.amount)
+    ? `the sale is for ${formatMoney(total)}, and the minimum is ${formatMoney(minimum)}`
+    : undefined
+}

@@ -1,0 +1,97 @@
+/** Every way in which a sale can end, and the form in which a fetch stores it. */
+import type { CreatesAnswer } from '../../../ledger/creates-answers.ts'
+import type { ProviderPayment } from '../options/payments.ts'
+import type { Sale } from '../options/sale.ts'
+import type { OrdersOptions } from '../options/options.ts'
+import { paymentJson } from '../route/read-report.ts'
+import type { SaleParts, Terms } from './events.ts'
+
+/**
+ * Whose a sale is. Only `order` creates one. For the others, the announcement's decision has the reason, and
+ * `hookledger takings` lists the sale with its outcome.
+ */
+export type SaleVerdict =
+  /** `creates` accepted it. If the terms have a refusal or a doubt, the order is held. */
+  | {
+      readonly kind: 'order'
+      readonly answer: CreatesAnswer
+      readonly terms: Terms
+      readonly sale: Sale
+      readonly payments: readonly ProviderPayment[]
+    }
+  /** A tag or `idOf` names rows of the app. `payments` are those whose own events cannot find their row. */
+  | {
+      readonly kind: 'row'
+      readonly rows: readonly [string, ...string[]]
+      readonly sale: Sale
+      readonly payments: readonly ProviderPayment[]
+      /** Why some of its money cannot be recorded. */
+      readonly untracked: string | undefined
+      /** It has a price, and was settled from credit, by a credit note or outside the provider. */
+      readonly hasNoPayment: boolean
+    }
+  /** `creates` accepted it for another seller than the one who was paid. It opens `foreign_account`. */
+  | {
+      readonly kind: 'other_account'
+      readonly answer: CreatesAnswer
+      readonly terms: Terms
+      readonly payment: string | undefined
+    }
+  | { readonly kind: 'declined'; readonly answer: CreatesAnswer }
+  | { readonly kind: keyof typeof reasons }
+
+/** The verdicts that need nothing but a reason. */
+const reasons = {
+  other_app: "the sale has another app's tag",
+  billing: 'the sale belongs to billing',
+  too_early: 'the sale was paid before createsFrom',
+  buys_nothing: 'the invoice buys nothing',
+  incomplete: 'the sale is not complete, and a later event announces it',
+} as const
+
+/** Whether billing must leave the sale alone. */
+export function isForOrders(verdict: SaleVerdict): boolean {
+  if (verdict.kind === 'row') return verdict.payments.length > 0
+  return ['order', 'other_account', 'buys_nothing'].includes(verdict.kind)
+}
+
+/** The verdict as plain data. Each part becomes a sale event, which its order decides. */
+export function partsOf(verdict: SaleVerdict, { fetchSale }: OrdersOptions): SaleParts {
+  switch (verdict.kind) {
+    case 'order': {
+      const { answer, terms, sale, payments } = verdict
+      // The metadata stays in the sale, which only `fulfill` receives.
+      const parts = payments.map((each) => ({
+        terms,
+        payment: paymentJson({ ...each, metadata: undefined }),
+      }))
+      return {
+        reason: `creates accepted sale ${sale.id}`,
+        answer,
+        sale: paymentJson(sale),
+        // A free sale has no payment, and still needs one event.
+        parts: parts.length > 0 ? parts : [{ terms }],
+      }
+    }
+    case 'row': {
+      const { rows, sale, payments, untracked, hasNoPayment } = verdict
+      return {
+        reason: 'a tag or idOf names the order of the sale',
+        parts: payments.map((each) => ({ payment: paymentJson(each) })),
+        tagged: { sale: sale.id, rows, hasNoPayment },
+        ...(payments.length > 0 && fetchSale && { sale: paymentJson(sale) }),
+        ...(untracked && { uncounted: { row: rows[0], sale: sale.id, reason: untracked } }),
+      }
+    }
+    case 'other_account': {
+      // A stranger's payment is only named, so that its refunds never reach `changed`.
+      const { answer, terms, payment: id } = verdict
+      const payment = id && paymentJson({ id })
+      return { reason: 'creates names another account', answer, parts: [{ terms, payment }] }
+    }
+    case 'declined':
+      return { reason: `creates declined sale ${verdict.answer.sale}`, answer: verdict.answer, parts: [] }
+    default:
+      return { reason: reasons[verdict.kind], parts: [] }
+  }
+}

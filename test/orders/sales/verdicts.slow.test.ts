@@ -1,0 +1,117 @@
+import { describe, expect, it } from 'vitest'
+import { club, useSalesShop } from './scene.ts'
+import { orders, withoutCreates } from './shop.ts'
+
+const open = useSalesShop()
+const tag = { hookledger_order: 'shop:7' }
+const confirm = (shop, id) => shop.hookledger.orders.confirm({ id, payment: id, source: 'stripe' })
+const pay = ({ stripe }, intent) =>
+  stripe.payPaymentIntent(stripe.createPaymentIntent({ amount: 4900, ...intent }).id).id
+
+/** Delivers the events, and ends the wait for a payment that could explain a tagged invoice. */
+async function settle(shop, events?) {
+  await shop.deliver(events)
+  await shop.rows(`update inbox_events set received_at = received_at - interval '1 minute'`)
+  await shop.rows('update inbox_delayed set due_at = now()').then(shop.work)
+}
+
+it('stores each answer of creates, from a webhook and from confirm', async () => {
+  const shop = await open()
+  const sales = [{}, { declined: 'yes' }].map((metadata) => shop.buy({ metadata }))
+  await shop.deliver()
+  for (const metadata of [{}, { declined: 'yes' }]) {
+    sales.push(shop.buy({ metadata }))
+    await confirm(shop, sales.at(-1).id)
+  }
+  const expected = sales.flatMap(({ id, payment_intent: intent }, index) =>
+    [id, intent].map((object) => `${object} ${id} ${index % 2 === 0}`),
+  )
+  const stored = await shop.column('select object_id, sale, accepted from creates_answers')
+  expect(stored.sort()).toEqual(expected.sort())
+})
+
+it("tells changed the sale's ids, and lets fulfill change its copy of the sale", async () => {
+  const told = []
+  const shop = await open({
+    fulfill(input) {
+      input.sale.raw.intents[0].metadata.seen = 'yes'
+      return orders.fulfill(input)
+    },
+    changed: async ({ order }) => told.push(order),
+  })
+  const { id, invoice, subscription } = shop.buy({ lines: club })
+  await shop.deliver()
+  shop.stripe.refund({ paymentIntent: shop.stripe.all('payment_intent')[0].id })
+  await shop.deliver()
+  const ids = { id, checkout: id, invoice, subscription }
+  expect(told).toMatchObject([
+    { ...ids, state: 'paid' },
+    { ...ids, state: 'refunded' },
+  ])
+  expect(await shop.hookledger.orders.get(id)).toMatchObject(ids)
+})
+
+it.each([
+  [{}, 'held paid delivered payment_held'],
+  [tag, 'paid delivered payment_without_order'],
+])('reports an invoice whose payment was moved from another one (%j)', async (metadata, result) => {
+  const shop = await open({ rows: withoutCreates.rows })
+  await shop.rows(`insert into shop.carts (id) values ('7')`)
+  shop.stripe.payInvoice(shop.invoice())
+  await shop.deliver()
+  const right = shop.stripe.payInvoice(shop.invoice({ metadata }))
+  const [moved, own] = shop.stripe
+    .all('invoice_payment')
+    .sort((a) => (a.invoice === right.id ? 1 : -1))
+  const payments = { object: 'list', data: [{ ...own, payment: moved.payment }], has_more: false }
+  shop.stripe.fault({
+    match: { path: `/v1/invoices/${right.id}` },
+    respond: { status: 200, body: { ...right, payments } },
+  })
+  await shop.deliver(shop.events.filter(({ type }) => type === 'invoice.paid'))
+  expect(await shop.summary()).toBe(result)
+})
+
+describe.each([false, true])('a tagged invoice with fetchSale: %s', (fetchSale) => {
+  const withCart = async () => {
+    const shop = await open({ ...withoutCreates, fetchSale })
+    await shop.rows(`insert into shop.carts (id) values ('7')`)
+    return shop
+  }
+  const payFromCredit = (shop) => {
+    const { id, customer } = shop.stripe.payInvoice(shop.invoice())
+    shop.stripe.createCreditNote({ invoice: id, amount: 4900, balance: 4900 })
+    const invoice = shop.invoice({ customer, metadata: tag })
+    if (shop.stripe.all('invoice').find((each) => each.id === invoice).status === 'open')
+      shop.stripe.payInvoice(invoice)
+  }
+
+  it('is reported if credit has paid it', async () => {
+    const shop = await withCart()
+    payFromCredit(shop)
+    await settle(shop)
+    expect(await shop.summary()).toBe('payment_without_order')
+  })
+
+  it.each([
+    ['a card', (shop) => shop.stripe.payInvoice(shop.invoice({ metadata: tag }))],
+    ['credit', payFromCredit],
+  ])('is reported if %s pays it after the row was paid', async (by, payAgain) => {
+    const shop = await withCart()
+    pay(shop, { metadata: tag })
+    await settle(shop)
+    shop.agoMs = -600_000
+    payAgain(shop)
+    await settle(shop)
+    const kind = fetchSale && by === 'a card' ? 'paid_twice' : 'payment_without_order'
+    expect(await shop.summary()).toBe(`paid delivered ${kind}`)
+  })
+
+  it('is not reported if a credit note cancels it after the row was paid', async () => {
+    const shop = await withCart()
+    pay(shop, { metadata: tag })
+    shop.stripe.createCreditNote({ invoice: shop.invoice({ metadata: tag }), amount: 4900 })
+    await settle(shop)
+    expect(await shop.summary()).toBe('paid delivered')
+  })
+})
