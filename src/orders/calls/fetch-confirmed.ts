@@ -23,7 +23,10 @@ type Request = Readonly<Record<'id' | 'source' | 'payment', string>> & {
   readonly namespaceOf: (account: string | undefined) => SourceNamespace
 }
 type Fetched =
-  { readonly account: string | undefined; readonly events: MadeEvent[] } | 'unknown' | 'pending' | 'failed'
+  | { readonly account: string | undefined; readonly events: MadeEvent[] }
+  | 'unknown'
+  | 'pending'
+  | 'failed'
 
 export async function fetchConfirmed(
   db: Database,
@@ -45,7 +48,8 @@ export async function fetchConfirmed(
   const found = needsSale
     ? await fetchSale(setup, { source, account, id: request.payment }, signal)
     : null
-  if (found === null || typeof found === 'string') return { account, events: [fetchedEvent(payment)] }
+  if (found === null || typeof found === 'string')
+    return { account, events: [fetchedEvent(payment)] }
   const parts = [{ payment: paymentJson(payment) }]
   return { account, events: saleEvents({ sale: paymentJson(found.sale), parts }) }
 }
@@ -77,7 +81,9 @@ async function fetchCreated(
     // A worker that has stored the same answer may be running other events' hooks.
     { setup: 'set local lock_timeout = 500' },
   )
-  return parts.length > 0 ? { account, events: saleEvents({ parts, ...(sale && { sale }) }) } : 'unknown'
+  return parts.length > 0
+    ? { account, events: saleEvents({ parts, ...(sale && { sale }) }) }
+    : 'unknown'
 }
 
 /** After such an error, the webhook still finishes the order. */

@@ -101,6 +101,8 @@ export interface FactData extends RequestFacts {
     readonly amount?: string | null
     readonly refunded?: string | null
     readonly restored?: string | null
+    /** The deadline for a response, if the first report of an open dispute had one. */
+    readonly dueMs?: number
     readonly currency?: string
   }
   /** A payment after the fulfillment, and the row and the order at that time. */

@@ -239,8 +239,9 @@ function recordDisputes(
       data = { ...data, ...older, ...withoutNulls(newer) }
       if (sums.every((each) => data[each] === known[each])) continue
     } else if (isStale) continue
+    const due = status === 'open' && reported.dueAt && { dueMs: reported.dueAt.getTime() }
     const number = facts.all('dispute').length + 1
-    facts.add('dispute', `${dispute}:${number}`, { ...data, number })
+    facts.add('dispute', `${dispute}:${number}`, { ...data, ...due, number })
   }
 }
 

@@ -74,6 +74,8 @@ export interface ProviderDispute {
   readonly refunded?: Money | undefined
   /** Beside `won`: how much of a reversal the provider's records show as credited to the seller again. */
   readonly restored?: Money | undefined
+  /** Beside `open`: until when the seller can respond. */
+  readonly dueAt?: Date | undefined
 }
 
 /** Requests the payments that were created, refunded or disputed in `[from, to)`. */

@@ -134,6 +134,7 @@ export function checkedPayment(given: ProviderPayment): ProviderPayment {
       amount: optionalAmount('dispute', each.amount),
       refunded: optionalAmount("dispute's refund", each.refunded),
       restored: optionalAmount('restored reversal', each.restored),
+      dueAt: dateOf('disputes.dueAt', each.dueAt),
     })),
   }
 }

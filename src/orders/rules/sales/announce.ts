@@ -2,7 +2,12 @@
 import { PermanentError, RetryAfter } from '../../../core/errors.ts'
 import { storeAnswers } from '../../../ledger/creates-answers.ts'
 import { lazily } from '../../../runtime/load.ts'
-import type { BuiltInSql, FollowUps, LookupInput, LookupPurpose } from '../../../workflow/built-in.ts'
+import type {
+  BuiltInSql,
+  FollowUps,
+  LookupInput,
+  LookupPurpose,
+} from '../../../workflow/built-in.ts'
 import { skip, type Decision } from '../../../workflow/decision.ts'
 import { finding } from '../../../workflow/finding-kinds.ts'
 import { RecordsError } from '../../../workflow/records.ts'
@@ -81,8 +86,15 @@ export function announcementHandler(setup: OrdersSetup): AnyHandler {
     },
     gather: ({ event, signal }) => gatherSale(setup, event, signal),
     lookup: (sql, inputs, purpose) => compareFetched(setup, sql, inputs, purpose),
-    decide: ({ event, evidence, context }: { readonly event: AnyEvent; readonly evidence: SaleParts; readonly context?: Compared }) =>
-      decideFetched(setup, event, context ?? evidence),
+    decide: ({
+      event,
+      evidence,
+      context,
+    }: {
+      readonly event: AnyEvent
+      readonly evidence: SaleParts
+      readonly context?: Compared
+    }) => decideFetched(setup, event, context ?? evidence),
   }
 }
 
@@ -105,7 +117,9 @@ async function compareFetched(
   )
   const [compared] = await Promise.all([
     Promise.all(
-      all.map(async ({ fetched, sourceId }) => fetched && withoutTakenPayments(sql, sourceId, fetched)),
+      all.map(
+        async ({ fetched, sourceId }) => fetched && withoutTakenPayments(sql, sourceId, fetched),
+      ),
     ),
     storeAnswers(sql, answers),
   ])
@@ -169,4 +183,3 @@ async function gatherSale(
   const parts = [{ command: { order, action: 'review' }, occasion: event['id'] }]
   return { reason: `order ${order} needs its sale`, sale: paymentJson(found.sale), parts }
 }
-

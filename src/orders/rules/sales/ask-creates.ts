@@ -5,7 +5,10 @@ import type { Sale, SaleConditions } from '../options/sale.ts'
 import type { OrdersSetup } from '../options/setup.ts'
 
 /** Null if it declines. Neither its result nor its error's message is quoted, because both may name the buyer. */
-export async function askCreates({ options }: OrdersSetup, sale: Sale): Promise<SaleConditions | null> {
+export async function askCreates(
+  { options }: OrdersSetup,
+  sale: Sale,
+): Promise<SaleConditions | null> {
   const failed = (problem: string, cause?: unknown): HookledgerError =>
     new HookledgerError('HKL_ORDER_CREATES_FAILED', `orders.creates ${problem}`, { cause })
   let result: unknown

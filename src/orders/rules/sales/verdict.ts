@@ -90,7 +90,11 @@ export function partsOf(verdict: SaleVerdict, { fetchSale }: OrdersOptions): Sal
       return { reason: 'creates names another account', answer, parts: [{ terms, payment }] }
     }
     case 'declined':
-      return { reason: `creates declined sale ${verdict.answer.sale}`, answer: verdict.answer, parts: [] }
+      return {
+        reason: `creates declined sale ${verdict.answer.sale}`,
+        answer: verdict.answer,
+        parts: [],
+      }
     default:
       return { reason: reasons[verdict.kind], parts: [] }
   }

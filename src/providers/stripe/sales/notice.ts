@@ -21,7 +21,9 @@ export function saleOf(event: Json): SaleNotice | null {
     return {
       id,
       metadata,
-      isFree: object['amount_paid'] === 0,
+      // An invoice that credit pays has collected nothing, but it is not free.
+      isFree: Number(object['total']) <= 0,
+      usedCredit: Number(object['ending_balance'] ?? NaN) > Number(object['starting_balance']),
       receiptAmount: String(object['amount_paid']),
     }
   if (type === 'payment_intent.succeeded') {
