@@ -26,6 +26,9 @@ export interface CallScope {
   nested(): CallScope
 }
 
+/** Under this key, a connection of `connect` has the object that stands for its session. */
+export const sessionKey: symbol = Symbol.for('hookledger.session')
+
 const storage = processWide('call-scope', () => new AsyncLocalStorage<CallScope | undefined>())
 
 /** Undefined outside a function. What a function has started, such as a timer, is outside once it has committed. */

@@ -26,7 +26,7 @@ export function userFunctionsOf({
   const functions = instances.get(signals) ?? new UserFunctions(signals, config.prepare)
   instances.set(signals, functions)
   // Hookledger's own pool needs no check, and may have no second connection for one.
-  if (typeof config.database === 'object') functions.checkedPools.add(config.database)
+  if (typeof config.database === 'object') functions.checkedPools.set(config.database, undefined)
   return functions
 }
 
@@ -39,8 +39,8 @@ interface Callbacks {
 
 /** The state of one instance. */
 export class UserFunctions {
-  /** The pools of joinable clients that are known to use this instance's database. */
-  readonly checkedPools: WeakSet<object> = new WeakSet()
+  /** The pools of joinable clients that are known to use this instance's database, and how each differs. */
+  readonly checkedPools: WeakMap<object, object | undefined> = new WeakMap()
   readonly #signals: Signals
   readonly #prepare: Prepare | undefined
   readonly #running = new Map<Promise<void>, { readonly key: bigint; readonly at: number }>()

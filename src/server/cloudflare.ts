@@ -9,6 +9,7 @@ import type { HookledgerOptions } from '../config/options.ts'
 import { processEnvironment } from '../config/environment.ts'
 import { warnUnknown } from '../core/unknown-options.ts'
 import { createHookledger, currentInstance, partsOf, type Hookledger } from '../hookledger.ts'
+import { asInvocation } from '../runtime/own-context.ts'
 import { isWorkerd } from '../runtime/workerd.ts'
 import { logProblems } from './log-problems.ts'
 
@@ -90,7 +91,7 @@ export function withHookledger<T>(hookledger: Hookledger, env: unknown, work: ()
       "this Worker lacks Node's timers: set compatibility_date to 2026-03-01 or later, with the flag nodejs_compat",
     )
   }
-  return scope(env, work)
+  return scope(env, () => asInvocation(work))
 }
 
 /**

@@ -1,8 +1,8 @@
 /** Prisma 8 keeps records of a pool's connections, and inside a function every connection is new to it. */
-import type { CallScope } from '../../runtime/call-scope.ts'
+import { sessionKey, type CallScope } from '../../runtime/call-scope.ts'
 import type { Pool, QueryConfig, TransactionClient } from '../../workflow/transaction-client.ts'
 
-const sentSettings = new WeakMap<CallScope['call'], unknown>()
+const sentSettings = new WeakMap<object, unknown>()
 const discardingPools = new WeakSet<Pool>()
 
 export function adaptToPrisma8(client: TransactionClient, pool: Pool, { call }: CallScope): void {
@@ -21,9 +21,10 @@ export function adaptToPrisma8(client: TransactionClient, pool: Pool, { call }: 
       const isSettings =
         config.text?.startsWith('SELECT set_config($1') && config.values?.includes('DateStyle')
       if (!isSettings || !call.isOpen) return query(config, ...rest)
-      // Once is enough. Beside a nested transaction, a repetition would count as a write.
-      if (!sentSettings.has(call)) sentSettings.set(call, query(config))
-      return sentSettings.get(call)
+      // Once is enough, because a later connection takes over the session with its settings.
+      const session = (Reflect.get(client, sessionKey) as object | undefined) ?? call
+      if (!sentSettings.has(session)) sentSettings.set(session, query(config))
+      return sentSettings.get(session)
     },
   })
 }

@@ -8,6 +8,7 @@ import { subscribe } from 'node:diagnostics_channel'
 import type { Socket } from 'node:net'
 import { installFailpoints, type Step } from '../../core/failpoints.ts'
 import { warnUnknown } from '../../core/unknown-options.ts'
+import { inheritedStorages } from '../../runtime/own-context.ts'
 import { watchOutgoingSockets } from './outgoing-sockets.ts'
 
 export type { Step } from '../../core/failpoints.ts'
@@ -140,6 +141,7 @@ function install(): void {
   installFailpoints(atStep)
   if (isWatching) return
   isWatching = true
+  inheritedStorages.add(lives)
   watchOutgoingSockets((socket) => keep(socket, 'outgoing'))
   subscribe('net.server.socket', (message) =>
     keep((message as { readonly socket: Socket }).socket, 'incoming'),

@@ -2,18 +2,19 @@
  * Runs the statements of joinable clients on a function's `db`. Each client believes that it has connections
  * of its own, but savepoints form one stack, so their transactions take turns.
  */
-import { HookledgerError } from '../../core/errors.ts'
 import { guardedClient } from '../../postgres/connection/guarded-client.ts'
 import { connectUnwatched } from '../../postgres/connection/shared-pool-warning.ts'
 import type { Result, Statement } from '../../postgres/executor.ts'
-import { currentScope, withoutScope, type CallScope } from '../../runtime/call-scope.ts'
+import { currentScope, sessionKey, type CallScope } from '../../runtime/call-scope.ts'
 import type {
   Pool,
   PoolClient,
   QueryConfig,
   TransactionClient,
 } from '../../workflow/transaction-client.ts'
+import { JoinedPool } from './joined-pool.ts'
 import { boundaryOf, refused } from './nested-transactions.ts'
+import { setStatement, type Session } from './sessions.ts'
 import type { UserSession } from './user-executor.ts'
 
 /** A function's scope, or that of a nested transaction in it. At most one transaction is open directly in each. */
@@ -21,14 +22,14 @@ export class Level implements CallScope {
   readonly version = 1
   readonly call: UserSession
   /** The pools that are known to use Hookledger's database. */
-  readonly checkedPools: WeakSet<object>
+  readonly checkedPools: WeakMap<object, object | undefined>
   /** The connections whose transactions enclose this level. */
   readonly #owners: readonly object[]
   readonly #parent: Level | undefined
   #child: Level | undefined
   #lastTurn: Promise<void> | undefined
 
-  constructor(call: UserSession, checkedPools: WeakSet<object>, parent?: Level, owner?: object) {
+  constructor(call: UserSession, checkedPools: Level['checkedPools'], parent?: Level, owner?: object) {
     this.call = call
     this.checkedPools = checkedPools
     this.#parent = parent
@@ -43,7 +44,8 @@ export class Level implements CallScope {
       (statement) => connection.run({ ...statement, types: statement.types ?? pool.options.types }),
       (listener) => this.call.onEnd(listener),
     )
-    return Object.assign(client, { release: (error?: Error) => connection.release(error) })
+    const release = (error?: Error): void => connection.release(error)
+    return Object.assign(client, { release, [sessionKey]: connection.session })
   }
 
   nested(): Level {
@@ -88,6 +90,7 @@ interface Turn {
 
 /** What `connect()` of a joinable pool returns. It takes a real connection only for work after the commit. */
 class JoinedConnection {
+  readonly session: Session
   readonly #level: Level
   readonly #call: UserSession
   readonly #pool: Pool
@@ -99,6 +102,9 @@ class JoinedConnection {
   /** As the client sees it. `db` may have ended that transaction's savepoint. */
   #hasBegun = false
   #real: PoolClient | undefined
+  /** Its unfinished statements, and one more until `release`. At zero, another connection may take its session. */
+  #uses = 1
+  #isReleased = false
 
   constructor(level: Level, pool: Pool, waits: boolean, onError: (error: Error) => void) {
     this.#level = level
@@ -106,22 +112,30 @@ class JoinedConnection {
     this.#pool = pool
     this.#waits = waits
     this.#onError = onError
+    this.session = this.#call.sessions.take(pool)
   }
 
   run(statement: Statement): Promise<Result<object>> {
     // The queue handles rejections, but a late one fails no event, so it must reach the app.
     if (!this.#call.isOpen) return this.#enqueue(() => this.#runLate(statement)).then()
-    return this.#enqueue(() => this.#runJoined(statement))
+    this.#uses++
+    return this.#enqueue(() => this.#runJoined(statement).finally(() => this.#endUse()))
   }
 
   /** With an error, the pool closes the connection, which may still be in a transaction. */
   release(error?: Error): void {
+    if (!this.#isReleased && !error) this.#endUse()
+    this.#isReleased = true
     void this.#enqueue(async () => {
       if (this.#turn) this.#call.fail(refused('finish the nested transaction before release()'))
       this.#endTurn()
       this.#real?.off('error', this.#onError).release(error)
       this.#real = undefined
     })
+  }
+
+  #endUse(): void {
+    if (--this.#uses === 0) this.#call.sessions.giveBack(this.#pool, this.session)
   }
 
   #enqueue<T>(work: () => Promise<T>): Promise<T> {
@@ -132,19 +146,19 @@ class JoinedConnection {
   }
 
   async #runJoined(statement: Statement): Promise<Result<object>> {
-    if (!this.#level.checkedPools.has(this.#pool)) await this.#requireSameDatabase()
+    await this.#checkPool()
     const boundary = boundaryOf(statement.text)
     // Outside a transaction PostgreSQL only warns, and code that rolls back twice relies on that.
     if (boundary === 'end' && !this.#hasBegun) return { rows: [], rowCount: 0, fields: [] }
-    if (boundary === 'begin' || this.#waits) this.#turn ??= await this.#level.takeTurn(this)
+    if (boundary === 'begin' || this.#waits) this.#turn ??= await this.#level.takeTurn(this.session)
     // Transactions that were begun inside this one end first.
-    const innerTurn = boundary === 'end' ? await this.#turn?.inner.takeTurn(this) : undefined
+    const innerTurn = boundary === 'end' ? await this.#turn?.inner.takeTurn(this.session) : undefined
     try {
-      const result = await this.#call.send(statement, [this, ...this.#level.owners])
+      const result = await this.#call.send(statement, this.session, this.#level.owners)
       if (boundary !== null) this.#hasBegun = boundary === 'begin'
       return result
     } finally {
-      if (!this.#call.hasTransaction(this)) this.#endTurn()
+      if (!this.#call.hasTransaction(this.session)) this.#endTurn()
       innerTurn?.end()
     }
   }
@@ -163,28 +177,26 @@ class JoinedConnection {
       throw this.#call.endedError(
         `${this.#call.name} started this query, but its work is not known to have committed: await the query there, or use onCommit or outsideTransaction`,
       )
-    this.#real ??= (await connectUnwatched(this.#pool)).on('error', this.#onError)
+    if (this.#real === undefined) {
+      this.#real = (await connectUnwatched(this.#pool)).on('error', this.#onError)
+      const settings = Object.entries(this.session.lasting)
+      const statement = setStatement(settings.map(([name, value]) => [name, value, false]))
+      if (settings.length > 0) await this.#real.query(statement as QueryConfig)
+    }
     return (await this.#real.query(statement as QueryConfig)) as Result<object>
   }
 
-  async #requireSameDatabase(): Promise<void> {
-    const text = `select format('the database %s with the schemas %s, on a server that started at %s UTC',
-      current_database(), current_schemas(false), to_json(pg_postmaster_start_time() at time zone 'UTC')) as place`
+  async #checkPool(): Promise<void> {
+    const { checkedPools } = this.#level
+    const read = <R extends object>(statement: Statement): Promise<R[]> =>
+      this.#call.read<R>(statement)
     try {
-      const [theirs] = (await withoutScope(() => this.#pool.query<Place>(text))).rows
-      const [ours] = await this.#call.read<Place>({ text })
-      if (theirs?.place !== ours?.place)
-        throw new HookledgerError(
-          'HKL_CLIENT_UNSUPPORTED',
-          `this joinable client uses ${theirs?.place}, but Hookledger uses ${ours?.place}: give both the same connection settings, or remove joinable from this client`,
-        )
-      this.#level.checkedPools.add(this.#pool)
+      if (!checkedPools.has(this.#pool))
+        checkedPools.set(this.#pool, await JoinedPool.of(this.#pool, read))
+      const known = (this.session.pool = checkedPools.get(this.#pool) as JoinedPool | undefined)
+      if (known?.needsPolicies(this.#call.hasFailed) === true) await known.readPolicies(read)
     } catch (error) {
       throw this.#call.fail(error)
     }
   }
-}
-
-interface Place {
-  readonly place: string
 }

@@ -91,10 +91,15 @@ export function isInTransaction(open: Savepoints, owner: Owner): boolean {
   return open.some((each) => each.name === null && each.owner === owner)
 }
 
-/** Marks others' transactions. A savepoint without a BEGIN is none: it is set to undo whatever follows it. */
-export function noteWrite(open: Savepoints, owners: readonly Owner[]): void {
-  for (const each of open)
-    each.hasOtherWrite ||= !owners.includes(each.owner) && isInTransaction(open, each.owner)
+/**
+ * Marks others' transactions, except those in whose callbacks the writer works. Their savepoints are marked too.
+ * A savepoint without a BEGIN is no transaction: it is set to undo whatever follows it.
+ */
+export function noteWrite(open: Savepoints, writer: Owner, enclosing: readonly Owner[] = []): void {
+  for (const each of open) {
+    const isOwn = each.owner === writer || (each.name === null && enclosing.includes(each.owner))
+    each.hasOtherWrite ||= !isOwn && isInTransaction(open, each.owner)
+  }
 }
 
 export function refused(fix: string): HookledgerError {

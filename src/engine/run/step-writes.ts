@@ -3,8 +3,8 @@
  * ledger, but a write per event costs more than most functions. So the rows of finished steps are held
  * back and written together, as long as no function can tell:
  *
- * - Before SQL that names the ledger or sets a savepoint, everything is written. From then on each step
- *   writes before its function.
+ * - Before SQL that names the ledger, sets a savepoint or changes a setting, everything is written. From then on
+ *   each step writes before its function.
  * - `watch_ledger` detects any other read. The batch then rolls back, and this process stops holding.
  */
 import { executorFrom, type Executor, type Statement } from '../../postgres/executor.ts'
@@ -88,7 +88,7 @@ export class StepWrites {
         return executorFrom(<R extends object>(statement: Statement) =>
           this.#isHolding &&
           !(this.#isOutboxComplete && statement.isOutboxOnly === true) &&
-          mayNotice(statement.text, this.#ctx.db.schemaName)
+          (statement.changesSettings === true || mayNotice(statement.text, this.#ctx.db.schemaName))
             ? write(step).then(() => step.user.execute<R>(statement))
             : step.user.execute<R>(statement),
         )

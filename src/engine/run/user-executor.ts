@@ -6,19 +6,25 @@ import { sqlstateOf } from '../../postgres/sqlstate.ts'
 import { withoutScope } from '../../runtime/call-scope.ts'
 import type { EndListener, OnCommit } from '../../workflow/transaction-client.ts'
 import type { TransactionClient, TransactionOutcome } from '../../workflow/transaction-client.ts'
-import { isInTransaction, noteWrite, refused, translateControl } from './nested-transactions.ts'
+import { boundaryOf, isInTransaction, noteWrite, refused, translateControl } from './nested-transactions.ts'
 import type { Owner, Savepoints } from './nested-transactions.ts'
+import { sessionChangesOf } from './session-statements.ts'
+import { Sessions, type Session } from './sessions.ts'
 import { control, mayWrite, withoutLeadingComments } from './user-sql.ts'
+
+/** The function's `db`, or the session of a joinable client's connection. */
+type Sender = 'db' | Session
 
 /** One function's access to a transaction. What waits for the transaction's end is added to `listeners`. */
 export class UserSession {
   /** What the user's code receives as `db`. */
   readonly client: TransactionClient = guardedClient(
-    (statement) => this.send(statement, ['db']),
+    (statement) => this.send(statement, 'db'),
     (listener) => this.onEnd(listener),
   )
   readonly name: string
   readonly outcome: Promise<TransactionOutcome>
+  readonly sessions: Sessions = new Sessions()
   isOpen = true
   isCommitted = false
   readonly #tx: Executor
@@ -28,7 +34,9 @@ export class UserSession {
   #timeout: string | undefined
   #savepoints: Savepoints = []
   /** The first error. One inside a savepoint is cleared by rolling that back. */
-  #failure: { readonly error: unknown; readonly isRecoverable: boolean } | null = null
+  #failure: { readonly error: unknown; readonly isRecoverable: boolean; by?: Owner } | null = null
+  /** An error that Hookledger has caused. It is recorded in place of whatever the function makes of it. */
+  #engineError: unknown
   #lastError: unknown
   #queue: Promise<unknown> = Promise.resolve()
   /** The work of joinable clients, which may not have reached the queue. */
@@ -82,6 +90,8 @@ export class UserSession {
     this.close()
     if (this.#failure !== null) throw this.#failure.error
     if (this.hasTransaction('db')) throw refused('finish the nested transaction before returning')
+    for (const statement of this.sessions.switchTo({}))
+      await this.#tx.execute({ ...statement, later: (error) => error })
   }
 
   /** Refuses all further statements. After a timeout, their error is this message. */
@@ -101,6 +111,10 @@ export class UserSession {
     return isInTransaction(this.#savepoints, owner)
   }
 
+  get hasFailed(): boolean {
+    return this.#failure !== null
+  }
+
   get hasJoinedTransaction(): boolean {
     return this.#savepoints.some(({ owner }) => owner !== 'db')
   }
@@ -113,7 +127,7 @@ export class UserSession {
 
   /** The error to record. If PostgreSQL only says that the transaction is aborted, it is the one that aborted it. */
   causeOf(thrown: unknown): unknown {
-    const error = this.#unwrap(thrown)
+    const error = this.#engineError ?? this.#unwrap(thrown)
     if (!(error instanceof Error && 'code' in error)) return error
     const first = this.#failure?.error
     // Prisma copies the code of our own errors into one of its classes.
@@ -138,28 +152,36 @@ export class UserSession {
     return isFromPrisma ? (this.#lastError ?? error) : error
   }
 
-  /** `owners` are the sender, followed by those inside whose transactions it works. */
-  send(statement: Statement, owners: readonly [Owner, ...Owner[]]): Promise<Result<object>> {
+  /** `enclosing` are the owners in whose transactions' callbacks the sender works. */
+  send(statement: Statement, owner: Sender, enclosing?: readonly Owner[]): Promise<Result<object>> {
     return this.#enqueue(async () => {
-      const [owner] = owners
       let isGuarded = false
       try {
         const text = withoutLeadingComments(statement.text)
         if (control.test(text)) return await this.#control(text, owner)
-        if (this.#savepoints.length > 0 && mayWrite(text)) noteWrite(this.#savepoints, owners)
-        isGuarded = owner !== 'db' && /^insert\b/i.test(text) && !this.hasTransaction(owner)
-        return await (isGuarded ? this.#insert(statement) : this.#tx.execute(statement))
+        if (this.#savepoints.length > 0 && mayWrite(text)) noteWrite(this.#savepoints, owner, enclosing)
+        const isInTransaction = this.hasTransaction(owner)
+        isGuarded = owner !== 'db' && /^insert\b/i.test(text) && !isInTransaction
+        const changes = sessionChangesOf(text, statement.values)
+        const sending = { session: this.#sessionOf(owner), changes, isInTransaction }
+        return await this.sessions.run(statement, sending, (each) =>
+          isGuarded ? this.#insert(each) : this.#tx.execute(each),
+        )
       } catch (error) {
         if (isGuarded && sqlstateOf(error) === '23505') this.#lastError = error
-        else this.#noteError(error)
+        else this.#noteError(error, owner)
         throw error
       }
     })
   }
 
+  #sessionOf(owner: Sender): Session {
+    return owner === 'db' ? this.sessions.db : owner
+  }
+
   /** Runs a statement of the engine that writes nothing. */
   read<R extends object>(statement: Statement): Promise<R[]> {
-    return this.#enqueue(() => this.#tx.query<R>(statement))
+    return this.#enqueue(() => this.#tx.query<R>({ ...statement, before: this.sessions.switchTo({}) }))
   }
 
   /**
@@ -168,11 +190,12 @@ export class UserSession {
    */
   guarded<T>(run: (tx: Executor) => Promise<T>): Promise<T> {
     return this.#enqueue(async () => {
-      noteWrite(this.#savepoints, ['db'])
+      noteWrite(this.#savepoints, 'db')
       try {
+        for (const statement of this.sessions.switchTo({})) await this.#tx.execute(statement)
         return await run(this.#tx)
       } catch (error) {
-        if (!(error instanceof HookledgerError || isPermanent(error))) this.#noteError(error)
+        if (!(error instanceof HookledgerError || isPermanent(error))) this.#noteError(error, 'db')
         throw error
       }
     })
@@ -199,7 +222,7 @@ export class UserSession {
     const savepoint = 'savepoint hookledger_insert'
     const release = { text: `release ${savepoint}` }
     try {
-      const result = await this.#tx.execute({ ...statement, before: [savepoint] })
+      const result = await this.#tx.execute({ ...statement, before: [...(statement.before ?? []), savepoint] })
       this.#requireOpen()
       await this.#tx.execute({ ...release, later: (error) => error })
       return result
@@ -210,8 +233,10 @@ export class UserSession {
     }
   }
 
-  async #control(given: string, owner: Owner): Promise<Result<object>> {
-    const translation = translateControl(given, this.#savepoints, owner)
+  async #control(given: string, owner: Sender): Promise<Result<object>> {
+    // PostgreSQL answers the COMMIT of a transaction that has failed with a rollback.
+    const isAborted = owner !== 'db' && this.#failure?.by === owner && boundaryOf(given) === 'end'
+    const translation = translateControl(isAborted ? 'rollback' : given, this.#savepoints, owner)
     const { command, statements, open, undoesAbove = Infinity } = translation
     const losesWrite = this.#savepoints[undoesAbove]?.hasOtherWrite === true
     for (const text of statements) {
@@ -219,6 +244,7 @@ export class UserSession {
       await this.#tx.execute({ text, extended: true })
     }
     this.#savepoints = open
+    this.sessions.controlled(this.#sessionOf(owner), command, open.length, undoesAbove)
     for (const mark of this.#marks) {
       mark.isUndone ||= mark.depth > undoesAbove
       mark.depth = Math.min(mark.depth, open.length)
@@ -233,9 +259,12 @@ export class UserSession {
     return { command, rows: [], rowCount: 0, fields: [] }
   }
 
-  #noteError(error: unknown): void {
-    const isRecoverable = this.#savepoints.length > 0 && !(error instanceof HookledgerError)
-    this.#failure ??= { error, isRecoverable }
+  #noteError(error: unknown, by: Sender): void {
+    if (this.sessions.isEngineError(error, this.#sessionOf(by))) this.#engineError ??= error
+    // On connections of their own, the error of one would not have aborted the other's work.
+    const isOthers = sqlstateOf(error) === '25P02' && this.#failure?.by !== by
+    if (isOthers || error === this.#engineError || error instanceof HookledgerError) this.fail(error)
+    this.#failure ??= { error, isRecoverable: this.#savepoints.length > 0, by }
     this.#lastError = this.#failure.error
   }
 }

@@ -5,6 +5,7 @@ import type { Ledger } from '../../ledger/ledger.ts'
 import type { AddOperation } from '../../outbox/add.ts'
 import type { Executor } from '../../postgres/executor.ts'
 import { inScope } from '../../runtime/call-scope.ts'
+import { inOwnContext } from '../../runtime/own-context.ts'
 import { withTimeout } from '../../runtime/timeout.ts'
 import type { UserFunctions } from '../../runtime/user-functions.ts'
 import { printable } from '../../workflow/checked-text.ts'
@@ -47,7 +48,8 @@ export async function callFunction<T>(
   const { watchdogMs } = ctx.limits
   const db = new UserSession(name, tx, listeners)
   const runToEnd = async (): Promise<T> => {
-    const result = await inScope(new Level(db, ctx.functions.checkedPools), () => run(db))
+    const level = new Level(db, ctx.functions.checkedPools)
+    const result = await inOwnContext(() => inScope(level, () => run(db)))
     await db.finish()
     return result
   }

@@ -6,13 +6,40 @@ export function withoutLeadingComments(text: string): string {
 
 /** Keywords, and the functions that ORMs use in reads. Any other name before a parenthesis may write. */
 const harmless =
-  /\b(?:select|from|join|lateral|on|using|where|and|or|not|in|any|all|exists|as|by|count|sum|min|max|coalesce)\s*\(/gi
+  /\b(?:select|from|join|lateral|on|using|where|and|or|not|in|any|all|exists|as|by|count|sum|min|max|coalesce|set_config)\s*\(/gi
 
 /** False only for a plain `select`, which loses nothing in a rollback. One with `for` would lose its locks. */
 export function mayWrite(text: string): boolean {
   return (
-    !/^select\b/i.test(text) || /[\w"]\s*\(|\b(?:for|into)\b/i.test(text.replace(harmless, ','))
+    !/^(?:select|set|reset|show)\b/i.test(text) || /[\w"]\s*\(|\b(?:for|into)\b/i.test(text.replace(harmless, ','))
   )
+}
+
+/** More keywords and built-in functions. A name that is missing here only costs a check. */
+const builtIn =
+  /\binto\s+[\w".]+(?:\s+as\s+\w+)?\s*\(|\b(?:values|conflict|set|returning|over|filter|when|then|else|cast|row|array|unnest|now|nullif|greatest|least|lower|upper|round|extract|date_trunc|nextval|gen_random_uuid|txid_current|varchar|numeric|(?:jsonb?|array|to|pg)_\w+)\s*\(/gi
+
+/** Whether a statement may run a function or procedure of the app. Triggers are not seen. */
+export function mayCallOwnFunction(text: string): boolean {
+  return /^\s*do\b|[\w"]\s*\(/i.test(text.replace(builtIn, ',').replace(harmless, ','))
+}
+
+const quoted =
+  /--[^\n\r]*|\/\*.*?\*\/|\be'(?:[^'\\]|\\.|'')*'|'[^']*'|"[^"]*"|(?<![\w$])\$([a-z_]\w*)?\$.*?\$\1\$/gis
+
+/** The statement with spaces in place of its strings and comments. The body of a DO block counts as code. */
+export function codeOf(text: string): string {
+  const isBlock = /^do\b/i.test(withoutLeadingComments(text))
+  return text.replace(quoted, (part) => {
+    if (part.startsWith('"')) return part
+    return isBlock && part.startsWith('$') ? ` ${codeOf(part.slice(1))}` : ' '.repeat(part.length)
+  })
+}
+
+/** The names and keywords in a text, in lower case and without quotes. */
+export function wordsOf(text: string): string[] {
+  const words = text.toLowerCase().match(/"[^"]+"|[\p{L}\p{N}_$]+/gu) ?? []
+  return words.map((word) => word.replaceAll('"', ''))
 }
 
 /** Statements that could end the engine's transaction, or take away its right to write. */

@@ -4,7 +4,7 @@
  */
 import type pg from 'pg'
 import { isBehindPooler } from './session-settings.ts'
-import type { Executor, Result, Statement } from '../executor.ts'
+import type { Executor, Result, Row, Statement } from '../executor.ts'
 import { canFly, fly, NotSubmitted, type Landing } from './flight.ts'
 import { withLiterals } from '../literal.ts'
 import { submit } from './older-pg.ts'
@@ -44,7 +44,17 @@ export class Pipeline implements Executor {
   readonly query = async <R extends object>(statement: Statement): Promise<R[]> =>
     (await this.execute<R>(statement)).rows
 
-  readonly execute = <R extends object>(statement: Statement): Promise<Result<R>> =>
+  readonly execute = <R extends object>(statement: Statement): Promise<Result<R>> => {
+    const { between, before = [] } = statement
+    if (between === undefined) return this.#add(statement)
+    return Promise.all([
+      this.query<Row>({ ...between, before }),
+      this.#add<R>({ ...statement, before: [] }),
+      this.query<Row>(between),
+    ]).then(([first, result, last]) => ({ ...result, around: [first, last] }))
+  }
+
+  readonly #add = <R extends object>(statement: Statement): Promise<Result<R>> =>
     new Promise((resolve, reject) => {
       if (this.failure !== undefined) throw this.failure.error
       if (this.#isClosed) throw new Error('a statement was sent after its transaction had ended')
@@ -60,7 +70,7 @@ export class Pipeline implements Executor {
       const isScheduled = this.#isAwaited
       this.#isAwaited = true
       // The app's statements come one at a time. The engine's may be a few microtasks apart.
-      if (statement.extended === true) void this.#send()
+      if (statement.extended === true && statement.between === undefined) void this.#send()
       else if (!isScheduled) queueMicrotask(() => process.nextTick(() => void this.#send()))
     })
 

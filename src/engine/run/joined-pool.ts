@@ -1,0 +1,143 @@
+/** How the connections of a joinable client differ from Hookledger's, on which its statements run. */
+import { HookledgerError } from '../../core/errors.ts'
+import type { Statement } from '../../postgres/executor.ts'
+import { withoutScope } from '../../runtime/call-scope.ts'
+import type { Pool } from '../../workflow/transaction-client.ts'
+import { codeOf, wordsOf } from './user-sql.ts'
+
+type Read = <R extends object>(statement: Statement) => Promise<R[]>
+
+interface Description {
+  readonly place: string
+  readonly role: string
+  /** As JSON text, because the app's pool may have parsers of its own. */
+  readonly settings: string
+}
+
+/** A policy that a migration adds takes effect after at most this many milliseconds. */
+const policiesMs = 1000
+
+/** What is known about one pool. */
+export class JoinedPool {
+  /** The pool's settings that differ, and the values that they replace. */
+  readonly settings: Record<string, string> = {}
+  readonly replaced: Record<string, string> = {}
+  readonly hasOtherRole: boolean
+  readonly #role: string
+  #maySetRole = false
+  /** The tables whose rows depend on the role, and the views, functions and tables that lead to them. */
+  #guarded: ReadonlySet<string> = new Set()
+  #readAt = -Infinity
+
+  private constructor(theirs: Description, ours: Description) {
+    this.#role = theirs.role
+    this.hasOtherRole = theirs.role !== ours.role
+    const own = JSON.parse(ours.settings) as Record<string, string>
+    for (const [name, value] of Object.entries(JSON.parse(theirs.settings) as typeof own)) {
+      if (value === own[name]) continue
+      this.settings[name] = value
+      this.replaced[name] = own[name] ?? ''
+    }
+    if (this.hasOtherRole) this.replaced['role'] = own['role'] ?? 'none'
+    delete this.settings['role']
+  }
+
+  /** @throws HookledgerError HKL_CLIENT_UNSUPPORTED if the pool leads to other tables than `read` */
+  static async of(pool: Pool, read: Read): Promise<JoinedPool> {
+    const { options, connectionString } = pool.options
+    const given = `${options} ${new URLSearchParams(connectionString?.split('?')[1]).get('options')}`
+    const names = given.toLowerCase().match(/\w+(?:\.\w+)+(?==)/g) ?? []
+    const statement = { text: description, values: [`{${names.join()}}`] }
+    const [theirs] = (await withoutScope(() => pool.query<Description>(statement))).rows
+    const [ours] = await read<Description>(statement)
+    if (theirs !== undefined && theirs.place === ours?.place) return new JoinedPool(theirs, ours)
+    throw new HookledgerError(
+      'HKL_CLIENT_UNSUPPORTED',
+      `this joinable client uses ${theirs?.place}, but Hookledger uses ${ours?.place}: give both the same connection settings, or remove joinable from this client`,
+    )
+  }
+
+  /** An aborted transaction can read nothing, so it uses what was read before. */
+  needsPolicies(isAborted: boolean): boolean {
+    if (!this.hasOtherRole || (isAborted && this.#readAt > 0)) return false
+    return performance.now() - this.#readAt > policiesMs
+  }
+
+  async readPolicies(read: Read): Promise<void> {
+    const values = [this.#role]
+    const [row] = await read<{ tables: string; may_set: string }>({ text: policies, values })
+    const guarded = new Set(JSON.parse(row?.tables ?? '[]') as string[])
+    const rows = guarded.size === 0 ? [] : await read<Record<'name' | 'body', string>>(dependents)
+    const users = rows.map(({ name, body }) => ({ name, words: wordsOf(body) }))
+    for (let size = 0; size < guarded.size;) {
+      size = guarded.size
+      for (const { name, words } of users) if (words.some((w) => guarded.has(w))) guarded.add(name)
+    }
+    this.#guarded = guarded.add('current_user').add('current_role')
+    this.#maySetRole = row?.may_set === 'true'
+    this.#readAt = performance.now()
+  }
+
+  /**
+   * The pool's role, if the statement's result could depend on it. `chosen` is a role that the app has set.
+   *
+   * @throws HookledgerError HKL_CLIENT_UNSUPPORTED if Hookledger may not switch to it
+   */
+  roleFor(text: string, chosen: string | null | undefined): string | undefined {
+    if (!this.hasOtherRole || (chosen ?? 'none') !== 'none') return undefined
+    const name = wordsOf(codeOf(text)).find((word) => this.#guarded.has(word))
+    if (name === undefined) return undefined
+    if (this.#maySetRole) return this.#role
+    throw new HookledgerError(
+      'HKL_CLIENT_UNSUPPORTED',
+      `this joinable client has the role ${this.#role}, for which a statement on ${name} can give another result than for Hookledger's role, as under row-level security: grant ${this.#role} to Hookledger's role, which then runs such statements as ${this.#role}`,
+    )
+  }
+}
+
+/** PostgreSQL lists no custom settings, so their names come from the connection's options and from ALTER ROLE. */
+const description = `select current_user::text as role,
+  format('the database %s with the schemas %s, on a server that started at %s UTC',
+    current_database(), current_schemas(false), to_json(pg_postmaster_start_time() at time zone 'UTC')) as place,
+  (select json_object_agg(name, coalesce(current_setting(name, true), ''))::text from (
+    select unnest($1::text[] || '{role,timezone,intervalstyle,default_text_search_config}')
+    union select lower(split_part(s, '=', 1)) from pg_db_role_setting, unnest(setconfig) s
+    where s ~ '^[\\w.]+\\.\\w+=' and lower(split_part(s, '=', 1)) not in (select lower(name) from pg_settings)
+      and s !~ '^(pg|auto_explain|supautils)') n(name)) as settings`
+
+/**
+ * Compares the policies that limit each of the two roles, for each table and command. A role is unlimited if it
+ * bypasses them, or has `using (true)` and no restrictive one. A policy that asks for the role differs for each.
+ */
+const policies = `select pg_has_role(session_user, $1::name,
+    case when current_setting('server_version_num')::int < 160000 then 'member' else 'set' end)::text as may_set,
+  (select coalesce(json_agg(distinct name), '[]')::text from (
+    select lower(c.relname) as name
+    from pg_class c cross join unnest('{r,a,w,d}'::"char"[]) command
+    join pg_roles r on r.rolname in ($1::name, current_user)
+    cross join lateral (
+      select coalesce(string_agg(p.oid || case when t.text ~* '\\m(current_user|current_role|user(?![."])|pg_has_role)\\M' then r.rolname else '' end, ' ' order by p.oid), '') as list,
+        bool_or(p.polpermissive and t.text ~ '^(true ?)+$') and bool_and(p.polpermissive) as is_open
+      from pg_policy p, concat_ws(' ', pg_get_expr(p.polqual, c.oid), pg_get_expr(p.polwithcheck, c.oid),
+        (select string_agg(f.prosrc, ' ') from pg_depend d join pg_proc f on f.oid = d.refobjid
+         where d.classid = 'pg_policy'::regclass and d.objid = p.oid and f.prosrc ~* 'current_(user|role)')) t(text)
+      where p.polrelid = c.oid and p.polcmd in ('*', command)
+        and exists (select from unnest(p.polroles) o where case when o = 0 then true else pg_has_role(r.oid, o, 'usage') end)) p
+    where c.relrowsecurity
+    group by c.oid, c.relname, command
+    having count(distinct case when r.rolsuper or r.rolbypassrls or p.is_open
+      or (pg_has_role(r.oid, c.relowner, 'usage') and not c.relforcerowsecurity) then 'all' else p.list end) > 1) t) as tables`
+
+/** The objects that run SQL as their caller, each with text that names what it uses. */
+const dependents: Statement = {
+  text: `select lower(proname) as name, coalesce(pg_get_function_sqlbody(f.oid), prosrc) as body
+    from pg_proc f join pg_language l on l.oid = prolang
+    where f.oid >= 16384 and not prosecdef and lanname not in ('c', 'internal')
+      and not exists (select from pg_proc o where o.pronamespace = f.pronamespace and o.proname = 'open_batch')
+    union all select lower(relname), pg_get_viewdef(oid) from pg_class
+    where relkind = 'v' and reloptions::text ~ 'security_invoker=(t|on|y|1)'
+    union all select lower(c.relname), f.proname from pg_trigger t
+    join pg_class c on c.oid = t.tgrelid join pg_proc f on f.oid = t.tgfoid where not t.tgisinternal and not f.prosecdef
+    union all select lower(c.relname), concat_ws(' ', pg_get_expr(polqual, c.oid), pg_get_expr(polwithcheck, c.oid))
+    from pg_policy join pg_class c on c.oid = polrelid where row_security_active(c.oid)`,
+}

@@ -1,0 +1,147 @@
+/**
+ * Finds the statements of a user function that would change Hookledger's connection beyond the transaction, and
+ * rewrites them so that they cannot: a setting becomes local, and an advisory lock lasts until the commit.
+ */
+import type { Result, Statement } from '../../postgres/executor.ts'
+import { refused } from './nested-transactions.ts'
+import { codeOf } from './user-sql.ts'
+
+/** What a statement does to its session. Names are in lower case. */
+export interface SessionChanges {
+  /** The text to run in its place. */
+  text: string
+  /** For each setting, whether the app wants it to end with its transaction. */
+  readonly settings: Map<string, boolean>
+  /** The name in a RESET statement, which is not run. */
+  reset?: string
+  /** The keys of session-level advisory locks, as the statement spells them. */
+  readonly locks: string[]
+  readonly unlocks: string[]
+  /** The app's name for each function that was replaced. */
+  readonly renamed: Map<string, string>
+}
+
+const candidate = /^(?:set|reset|listen|create)\b|set_config|pg_(?:try_)?advisory_(?:un)?lock/i
+const setting =
+  /^(set|reset)\s+(?:(local)\s+|session\s+)?((?:"[^"]+"|[\w$]+)(?:\.(?:"[^"]+"|[\w$]+))*)/i
+const calls = /(?<![\w$])(set_config|pg_(?:try_)?advisory_(?:un)?lock(?:_shared|_all)?)"?\s*\(/gi
+const aliases = new Map(
+  Object.entries({
+    time: 'timezone',
+    schema: 'search_path',
+    names: 'client_encoding',
+    xml: 'xmloption',
+  }),
+)
+
+/**
+ * @param text a statement without leading comments
+ * @returns undefined for an ordinary statement
+ * @throws HookledgerError HKL_TRANSACTION_CONTROL for a change that cannot be undone
+ */
+export function sessionChangesOf(
+  text: string,
+  values: Statement['values'] = [],
+): SessionChanges | undefined {
+  if (!candidate.test(text)) return undefined
+  const code = codeOf(text)
+  if (/^listen\b/i.test(code))
+    throw refused('LISTEN would hear nothing, so start it in prepare or outsideTransaction')
+  if (/^create\b(?:.*\bif\s+not\s+exists\b.*\bon\s+commit|.*\bon\s+commit\s+delete)\b/is.test(code))
+    throw refused('ON COMMIT would not empty the temporary table, so drop it yourself')
+  const changes: SessionChanges = {
+    text,
+    settings: new Map(),
+    locks: [],
+    unlocks: [],
+    renamed: new Map(),
+  }
+  const [head = '', verb, local, given] = setting.exec(code) ?? []
+  if (given !== undefined) {
+    const word = given.replaceAll('"', '').toLowerCase()
+    if (word === 'constraints') return undefined
+    const name = restorable(aliases.get(word) ?? word)
+    if (verb?.toLowerCase() === 'reset') return { ...changes, reset: name }
+    changes.settings.set(name, local !== undefined)
+    return { ...changes, text: `set local ${text.slice(head.length - given.length)}` }
+  }
+  // From the end, so that an edit moves nothing that is still to be edited.
+  for (const match of [...code.matchAll(calls)].reverse()) rewriteCall(changes, match, text, values)
+  return changes
+}
+
+function rewriteCall(
+  changes: SessionChanges,
+  { 0: opening, 1: given = '', index, input: code }: RegExpExecArray,
+  text: string,
+  values: readonly unknown[],
+): void {
+  const edit = (at: number, length: number, by: string): void => {
+    changes.text = changes.text.slice(0, at) + by + changes.text.slice(at + length)
+  }
+  const name = given.toLowerCase()
+  const ranges = argumentRanges(code, index + opening.length)
+  const args = ranges.map(([from, to]) => text.slice(from, to))
+  if (name === 'set_config') {
+    const [which, , scope] = args.map((each) => constantOf(each, values))
+    if (which === undefined || scope === undefined)
+      throw refused('give set_config its name and is_local as literals or parameters')
+    const isLocal = /^(?:t|y|on|1)/i.test(scope)
+    changes.settings.set(restorable(which.toLowerCase()), isLocal)
+    // A later call is edited already, and only one inside the value could have moved this argument.
+    if (new RegExp(calls).test(code.slice(...(ranges[1] ?? []))))
+      throw refused('do not nest calls of set_config')
+    if (!isLocal) edit(ranges[2]?.[0] ?? 0, 0, ' true or ')
+    return
+  }
+  const key = args.map((each) =>
+    each.replace(/\$(\d+)/g, (_, n: string) => String(values[Number(n) - 1])),
+  )
+  const keys = name.includes('unlock') ? changes.unlocks : changes.locks
+  keys.push(key.join().replace(/::\s*\w+|[\s']/g, ''))
+  // Taking a lock that is held already returns true, as the unlock would have.
+  const other = name.endsWith('_all')
+    ? 'pg_sleep'
+    : name.replace('advisory_unlock', 'try_advisory_lock').replace('_lock', '_xact_lock')
+  if (other === 'pg_sleep') edit(index + opening.length, 0, '0')
+  edit(index, name.length, other)
+  if (!code.toLowerCase().includes(other)) changes.renamed.set(other, name)
+}
+
+/** A column without an alias is named after its function, so it gets the name that the app expects. */
+export function withOwnNames(result: Result<object>, { renamed }: SessionChanges): Result<object> {
+  if (renamed.size === 0) return result
+  const own = (name: string): string => renamed.get(name) ?? name
+  for (const field of (result.fields ?? []) as { name: string }[]) field.name = own(field.name)
+  const rows = result.rows.map((row) =>
+    Array.isArray(row)
+      ? row
+      : Object.fromEntries(Object.entries(row).map(([name, value]) => [own(name), value])),
+  )
+  return { ...result, rows }
+}
+
+function restorable(name: string): string {
+  if (!/^(?:transaction(?:_\w+)?|(?:session_)?authorization|characteristics)$/.test(name))
+    return name
+  throw refused("do not change the transaction's mode or the session's user")
+}
+
+/** Where each argument begins and ends. `from` is just after the opening parenthesis. */
+function argumentRanges(code: string, from: number): [number, number][] {
+  const ranges: [number, number][] = []
+  for (let at = from, depth = 0; at < code.length && depth >= 0; at++) {
+    if ('(['.includes(code.charAt(at))) depth++
+    else if (')]'.includes(code.charAt(at))) depth--
+    if (depth > 0 || (depth === 0 && code[at] !== ',')) continue
+    ranges.push([from, at])
+    from = at + 1
+  }
+  return ranges
+}
+
+function constantOf(argument: string, values: readonly unknown[]): string | undefined {
+  const [, parameter, quoted, word] =
+    /^\s*(?:\$(\d+)|'([^']*)'|(true|false))\s*(?:::\s*\w+\s*)?$/i.exec(argument) ?? []
+  return parameter === undefined ? (quoted ?? word) : String(values[Number(parameter) - 1])
+}

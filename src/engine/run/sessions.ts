@@ -1,0 +1,191 @@
+/**
+ * A function's `db` and the connections of its joinable clients share one PostgreSQL session, but each must see
+ * only its own settings. So they are kept here, and the session is switched in the round trip of the statement
+ * that needs them. A function that changes no setting sends nothing more.
+ */
+import type { Result, Row, Statement } from '../../postgres/executor.ts'
+import { sqlstateOf } from '../../postgres/sqlstate.ts'
+import type { JoinedPool } from './joined-pool.ts'
+import { refused } from './nested-transactions.ts'
+import { withOwnNames, type SessionChanges } from './session-statements.ts'
+import { mayCallOwnFunction } from './user-sql.ts'
+
+/** Settings by name. They are replaced and never changed, so that a savepoint can keep them. */
+type Values = Readonly<Record<string, string | null>>
+
+/** What one connection would have on the server. */
+export class Session {
+  /** Undefined for `db`, and for Hookledger's own pool. */
+  pool: JoinedPool | undefined
+  /** From SET. */
+  lasting: Values = {}
+  /** From SET LOCAL in its open transaction. */
+  local: Values = {}
+  /** A setting that an SQL function has changed outside a transaction. PostgreSQL does not tell for how long. */
+  unclear: string | undefined
+}
+
+/** An SQL function can change these unseen, so they are read around each statement that may call one. */
+const watched = ['role', 'search_path', 'timezone', 'session_replication_role']
+
+/** The sessions of one function. */
+export class Sessions {
+  /** Joinable clients run on `db`, so they see its settings below their own. */
+  readonly db: Session = new Session()
+  /** The value of each changed setting before the function. */
+  readonly #original: Record<string, string | null> = {}
+  /** What the real session has in place of those. */
+  #applied: Values = {}
+  /** The names that an SQL function may have set for the whole session. */
+  readonly #setUnseen = new Set<string>()
+  /** By depth, the state at each of the function's savepoints. */
+  readonly #saved: (Pick<Session, 'lasting' | 'local'> & { applied: Values })[] = []
+  /** The advisory locks that the app has not unlocked, and how many savepoints enclose each. */
+  #locks: { key: string; session: Session; depth: number; isLost?: boolean }[] = []
+  readonly #idle = new Map<object, Session[]>()
+
+  /** Like a pool, it lends the session that was returned last, with its settings. */
+  take(pool: object): Session {
+    return this.#idle.get(pool)?.pop() ?? new Session()
+  }
+
+  giveBack(pool: object, session: Session): void {
+    this.#idle.set(pool, [...(this.#idle.get(pool) ?? []), session])
+  }
+
+  /** Runs a statement through `execute` with its session's settings, and records what it changes. */
+  async run(
+    statement: Statement,
+    { session, changes, isInTransaction }: Sending,
+    execute: (statement: Statement) => Promise<Result<object>>,
+  ): Promise<Result<object>> {
+    if (changes?.reset !== undefined) return reset(session, changes.reset)
+    if (session.unclear !== undefined)
+      throw refused(
+        `an SQL function has changed ${session.unclear} outside a transaction, so call it in one, or use SET`,
+      )
+    this.#noteLocks(session, changes)
+    const own = { ...this.db.lasting, ...this.db.local, ...session.lasting, ...session.local }
+    const role = session.pool?.roleFor(statement.text, own['role'])
+    Object.assign(this.#original, { ...session.pool?.replaced, ...this.#original })
+    const before = this.switchTo({ ...session.pool?.settings, ...own, ...(role && { role }) })
+    const isWatched = mayCallOwnFunction(statement.text)
+    if (changes === undefined && !isWatched && before.length === 0) return execute(statement)
+
+    const names = [...new Set([...(changes?.settings.keys() ?? []), ...(isWatched ? watched : [])])]
+    const { around, ...result } = await execute({
+      ...statement,
+      text: changes?.text ?? statement.text,
+      before,
+      changesSettings: role !== undefined || (changes?.settings.size ?? 0) > 0,
+      ...(names.length > 0 && { between: { text: read, values: [names], repeated: true } }),
+    })
+    for (const [index, name] of names.entries()) {
+      const [old = null, value = null] = (around ?? []).map((rows) => valueOf(rows[index]))
+      const isLocal = changes?.settings.get(name)
+      if (isLocal === undefined && value === old) continue
+      if (!(name in this.#original)) this.#original[name] = old
+      if (isLocal === undefined) this.#setUnseen.add(name)
+      this.#applied = { ...this.#applied, [name]: value }
+      if (isInTransaction && isLocal !== false) session.local = { ...session.local, [name]: value }
+      else if (isLocal === false || session === this.db) {
+        reset(session, name)
+        session.lasting = { ...session.lasting, [name]: value }
+      } else if (isLocal === undefined) session.unclear = name
+    }
+    return changes === undefined ? result : withOwnNames(result, changes)
+  }
+
+  /** The statements that give the real session these values, and the original ones for all other settings. */
+  switchTo(wanted: Values): Statement[] {
+    const valueIn = (values: Values, name: string): string | null =>
+      values[name] ?? this.#original[name] ?? null
+    const names = Object.keys({ ...this.#applied, ...wanted }).filter(
+      (name) => valueIn(wanted, name) !== valueIn(this.#applied, name),
+    )
+    this.#applied = wanted
+    if (names.length === 0) return []
+    const changes = names.flatMap((name): Change[] => [
+      ...(this.#setUnseen.has(name) ? [[name, valueIn({}, name), false] as const] : []),
+      ...(name === 'role' ? [] : [[name, valueIn(wanted, name), true] as const]),
+    ])
+    if (!('role' in this.#original)) return [setStatement(changes)]
+    // Another role may lack the right to change a setting.
+    const role = (values: Values): Change => ['role', valueIn(values, 'role'), true]
+    return [setStatement([role({}), ...changes, role(wanted)])]
+  }
+
+  /** Follows a statement of transaction control, after which `depth` savepoints are open. */
+  controlled(session: Session, command: string, depth: number, undoesAbove = Infinity): void {
+    const { lasting, local } = session
+    const saved = this.#saved[undoesAbove]
+    if (command === 'BEGIN' || command === 'SAVEPOINT')
+      this.#saved.push({ lasting, local, applied: this.#applied })
+    if (command === 'COMMIT') session.local = {}
+    if (saved !== undefined) {
+      Object.assign(session, { lasting: saved.lasting, local: saved.local })
+      this.#applied = saved.applied
+    }
+    this.#saved.length = depth
+    for (const lock of this.#locks) {
+      lock.isLost ||= lock.depth > undoesAbove
+      lock.depth = Math.min(lock.depth, depth)
+    }
+  }
+
+  /** Whether an error comes from Hookledger's limits, locks or role, so that the app would not have met it. */
+  isEngineError(error: unknown, session: Session): boolean {
+    const state = sqlstateOf(error)
+    if (state === '42501') return session.pool?.hasOtherRole === true && !this.#applied['role']
+    // NOWAIT and RAISE use the same codes.
+    const { routine = 'ProcessInterrupts' } = Object(error) as { routine?: string }
+    if (routine !== 'ProcessInterrupts') return routine === 'DeadLockReport'
+    const limit = state === '55P03' ? 'lock_timeout' : state === '57014' && 'statement_timeout'
+    return limit !== false && !(limit in this.#applied)
+  }
+
+  /** One session never waits for its own lock, and a rollback releases the locks that it has taken. */
+  #noteLocks(session: Session, changes: SessionChanges | undefined): void {
+    for (const key of changes?.unlocks ?? []) {
+      const own = this.#locks.filter((each) => each.session === session)
+      const ended = key === '' ? own : [own.findLast((each) => each.key === key) ?? own.at(-1)]
+      this.#locks = this.#locks.filter((each) => !ended.includes(each))
+    }
+    if (!changes?.unlocks.length && this.#locks.some(({ isLost }) => isLost))
+      throw refused('a rollback has released an advisory lock, so take it before the transaction')
+    for (const key of changes?.locks ?? []) {
+      if (this.#locks.some((each) => each.key === key && each.session !== session))
+        throw refused(
+          'two connections want one advisory lock, so use pg_advisory_xact_lock in a transaction, or await the first',
+        )
+      this.#locks.push({ key, session, depth: this.#saved.length })
+    }
+  }
+}
+
+interface Sending {
+  readonly session: Session
+  readonly changes: SessionChanges | undefined
+  readonly isInTransaction: boolean
+}
+
+type Change = readonly [name: string, value: string | null, isLocal: boolean]
+
+/** Applies the changes in order, and returns no row. */
+export function setStatement(changes: readonly Change[]): Statement {
+  return {
+    text: 'select from unnest($1::text[], $2::text[], $3::boolean[]) s(name, value, is_local) where set_config(name, value, is_local) is null',
+    values: [0, 1, 2].map((column) => changes.map((each) => each[column] ?? null)),
+    repeated: true,
+  }
+}
+
+const read = 'select current_setting(name, true) as value from unnest($1::text[]) name'
+const valueOf = (row: Row | undefined): string | null => (row?.['value'] ?? null) as string | null
+
+function reset(session: Session, name: string): Result<object> {
+  const isKept = (each: string): boolean => (name === 'all' ? each === 'role' : each !== name)
+  for (const scope of ['lasting', 'local'] as const)
+    session[scope] = Object.fromEntries(Object.entries(session[scope]).filter(([n]) => isKept(n)))
+  return { command: 'RESET', rows: [], rowCount: 0, fields: [] }
+}

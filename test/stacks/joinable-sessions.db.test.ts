@@ -1,0 +1,292 @@
+/** Settings, roles, locks and async context in a function. `differential.db.test.ts` combines them at random. */
+import { AsyncLocalStorage } from 'node:async_hooks'
+import { context, createContextKey } from '@opentelemetry/api'
+import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks'
+import { joinable, PermanentError } from 'hookledger'
+import pg from 'pg'
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
+import { probe, workOff } from '../support/probe.ts'
+import { applyOnce, processed, useScene } from './conformance.ts'
+
+const scene = useScene()
+const options = '-c search_path=hookledger,public'
+const [app, worker] = ['app', 'worker'].map((name) => `${name}_${process.pid}_${Date.now()}`)
+let pool
+const pools: pg.Pool[] = []
+function poolOf(username, more = '') {
+  const connectionString = Object.assign(new URL(scene.bench.database.url), username && { username })
+  pools.push(new pg.Pool({ connectionString: connectionString.href, options: `${options} ${more}` }))
+  return pools.at(-1) as pg.Pool
+}
+const password = () => decodeURIComponent(new URL(scene.bench.database.url).password)
+
+beforeAll(async () => {
+  pool = joinable(scene.bench.database.pool({ options }))
+  await scene.bench.pool.query(`
+    create role ${app} login password '${password()}'; create role ${worker} login password '${password()}';
+    create table public.tenants (id text primary key, credits int not null default 0);
+    create schema clinic; create table clinic.teams (id int);
+    alter table tenants enable row level security;
+    create policy own on tenants to ${app} using (id = current_setting('app.tenant', true));
+    create policy everything on tenants to ${worker} using (true);
+    create table public.open_rows (id int); alter table open_rows enable row level security;
+    create policy a on open_rows to ${app} using (true); create policy b on open_rows to ${worker} using (true);
+    create function public.credit() returns void language sql as 'update tenants set credits = credits + 100';
+    create function public.credit_again() returns void language plpgsql as 'begin perform credit(); end';
+    create function public.enter(is_local boolean) returns text language sql
+      as $$ select set_config('search_path', 'clinic', is_local) $$;
+    grant usage on schema hookledger to ${app}, ${worker};
+    grant all on all tables in schema public to ${app}, ${worker};
+    grant all on all tables in schema hookledger to ${worker};
+    grant all on all sequences in schema hookledger to ${worker};
+    grant all on all functions in schema hookledger to ${worker};
+    grant all on clinic.teams to ${app}; grant usage on schema clinic to ${app}`)
+})
+beforeEach(() =>
+  scene.bench.pool.query(
+    `truncate tenants, clinic.teams, open_rows; insert into tenants values ('a'), ('b')`,
+  ),
+)
+afterAll(() => Promise.all(pools.map((each) => each.end())))
+
+const ignore = () => {}
+const fail = () => Promise.reject(new Error('planned'))
+const dead = (text) => ({ state: 'dead', last_error: expect.stringContaining(text) })
+const retried = (text) => ({ ...dead(text), state: 'pending' })
+const credits = () => scene.column('select credits from tenants order by id')
+const show = async (on, name) =>
+  (await on.query('select current_setting($1, true) as value', [name])).rows[0].value ?? ''
+
+async function transaction(on, work) {
+  const client = await on.connect()
+  try {
+    await client.query('begin')
+    const result = await work(client)
+    await client.query('commit')
+    return result
+  } catch (error) {
+    await client.query('rollback')
+    throw error
+  } finally {
+    client.release()
+  }
+}
+
+/** Runs `work` in a function that must succeed, and returns its result. */
+async function inHook(work) {
+  let result
+  expect(await applyOnce(scene, async (input) => void (result = await work(input)))).toEqual(
+    processed,
+  )
+  return result
+}
+
+describe('settings', () => {
+  it.each([
+    ['set local app.tenant = a'],
+    [`/* ' */ SET LOCAL "app"."Tenant" TO 'a'`],
+    [`select pg_catalog.set_config('app.tenant', concat('a', ''), true)`],
+    ['select set_config($1::text, $2, $3)', ['app.tenant', 'a', true]],
+    [`do $$ begin perform set_config('app.tenant', 'a', true); end $$`],
+  ])('ends %s with its transaction, and hides it from the pool', async (text, values?) => {
+    const seen = await inHook(async () => [
+      await transaction(pool, async (tx) => {
+        await tx.query(text, values)
+        return [await show(pool, 'app.tenant'), await show(tx, 'app.tenant')]
+      }),
+      await show(pool, 'app.tenant'),
+    ])
+    expect(seen).toEqual([['', 'a'], ''])
+  })
+
+  it('keeps a plain SET for its connection, also in late work', async () => {
+    let first
+    const seen = await inHook(async () => {
+      first = await pool.connect()
+      await first.query('set app.tenant = a')
+      await pool.query(`select set_config('app.tenant', 'b', false)`)
+      await transaction(pool, (tx) => tx.query('set app.tenant = c').then(fail)).catch(ignore)
+      const values = [await show(first, 'app.tenant'), await show(pool, 'app.tenant')]
+      await pool.query('reset all')
+      return [...values, await show(pool, 'app.tenant'), await show(pool, 'lock_timeout')]
+    })
+    expect([...seen, await show(first, 'app.tenant')]).toEqual(['a', 'b', '', '500ms', 'a'])
+    first.release(true)
+  })
+
+  it.each([
+    'set local search_path = clinic',
+    `set schema 'clinic'`,
+    'select public.enter(true)',
+    'select public.enter(false)',
+    `select set_config('search_path', 'clinic', false), set_config('role', '${app}', true)`,
+  ])("passes nothing of db's %s to the next event, or to the connection", async (text) => {
+    const only = scene.bench.database.pool({ options, max: 1 })
+    await only.query(`set search_path = public, hookledger`)
+    scene.hooks.apply = async ({ db, order }) => {
+      if (Number(order.id) % 2 === 0) await db.query(text)
+      await db.query('insert into teams values ($1)', [order.id])
+    }
+    await scene.bench.deliver(...['1', '2', '3', '4'].map((order) => probe('pay', { order })))
+    await workOff(scene.bench.another({ limits: { workBatchMs: 60_000 } }, only))
+    expect(await scene.column('select id from clinic.teams order by id')).toEqual([2, 4])
+    expect(await scene.column('select id from public.teams order by id')).toEqual([1, 3])
+    expect(await show(only, 'search_path')).toBe('public, hookledger')
+  })
+
+  it("adopts the pool's time zone and custom settings", async () => {
+    const tokyo = joinable(poolOf('', '-c TimeZone=Asia/Tokyo -c app.region=jp'))
+    const seen = await inHook(async ({ db }) => [
+      await show(tokyo, 'timezone'),
+      await show(db, 'timezone'),
+      await show(tokyo, 'app.region'),
+    ])
+    expect(seen).toEqual(['Asia/Tokyo', await show(pool, 'timezone'), 'jp'])
+  })
+
+  it.each([
+    ['listen news', 'LISTEN'],
+    [`select set_config(k, 'secret', true) from unnest('{a.b}'::text[]) k`, 'set_config'],
+    [`select set_config('transaction_read_only', 'on', true)`, 'mode'],
+    ['create temp table if not exists t (n int) on commit drop', 'ON COMMIT'],
+    ['select public.enter(true)', 'an SQL function has changed search_path'],
+  ])('refuses %s', async (text, advice) => {
+    const run = () => pool.query(text).then(() => pool.query('select'))
+    const state = await applyOnce(scene, () => run().catch(ignore))
+    expect(state).toEqual(dead(advice))
+    expect(state.last_error).not.toContain('secret')
+  })
+
+  it('takes no text in a string for a statement', async () => {
+    const text = `select 'set_config(x), pg_advisory_lock(1)' as a, $q$ set_config( $q$ as b`
+    expect((await inHook(() => pool.query(text))).rows).toEqual([
+      { a: 'set_config(x), pg_advisory_lock(1)', b: ' set_config( ' },
+    ])
+  })
+})
+
+describe('another role', () => {
+  const asTenant = (on, text) =>
+    transaction(on, async (tx) => {
+      await tx.query(`select set_config('app.tenant', 'a', true)`)
+      await tx.query(text)
+    })
+  function applyAs(role, apply) {
+    const hookledger = scene.bench.another({}, poolOf(role))
+    return applyOnce({ ...scene, bench: { ...scene.bench, work: () => workOff(hookledger) } }, apply)
+  }
+  const statements = ['update "tenants" set credits = credits + 100', 'select credit_again()']
+
+  it.each(statements)("runs %s as the client's role if it may", async (text) => {
+    const own = joinable(poolOf(app))
+    const user = async (on) => (await on.query('select current_user as name')).rows[0].name
+    const users = await inHook(async ({ db }) => {
+      await asTenant(own, text)
+      return [await user(own), await user(db)]
+    })
+    expect([users, await credits()]).toEqual([
+      [app, await user(pool)],
+      [100, 0],
+    ])
+  })
+
+  it.each(statements)('refuses %s otherwise', async (text) => {
+    const own = joinable(poolOf(app))
+    const state = await applyAs(worker, () => asTenant(own, text).catch(ignore))
+    expect([state, await credits()]).toEqual([dead(`grant ${app} to`), [0, 0]])
+  })
+
+  it('runs what gives both roles the same result', async () => {
+    const own = joinable(poolOf(app))
+    const state = await applyAs(worker, async ({ db }) => {
+      await asTenant(own, 'insert into open_rows values (1)')
+      await own.query(`insert into teams select 1 where 'tenants' <> ''`)
+      await db.query(`update tenants set credits = 1 where id = 'b'`)
+    })
+    expect([state, await credits()]).toEqual([processed, [0, 1]])
+  })
+
+  it("does not let the app catch a right that only Hookledger's role lacks", async () => {
+    const own = joinable(poolOf(app))
+    const step = () => asTenant(own, 'insert into clinic.teams values (1)').catch(ignore)
+    expect(await applyAs(worker, step)).toEqual(retried('42501'))
+  })
+})
+
+describe('locks', () => {
+  async function lockTenants() {
+    const request = await scene.bench.pool.connect()
+    await request.query('begin; select from tenants for update')
+    onTestFinished(() => request.query('rollback').then(() => request.release()))
+  }
+  const caught = (statements, onError) => () =>
+    transaction(pool, async (tx) => {
+      for (const text of statements) await tx.query(text)
+    }).catch(onError)
+  const update = 'update tenants set credits = 1'
+
+  it.each([
+    ['55P03', { lockTimeoutMs: 20 }, ignore],
+    ['55P03', { lockTimeoutMs: 20 }, () => Promise.reject(new PermanentError('gone'))],
+    ['57014', { lockTimeoutMs: 900, statementTimeoutMs: 800 }, ignore],
+  ])("retries after the engine's %s, whatever the app catches", async (code, limits, onError) => {
+    await lockTenants()
+    const hookledger = scene.bench.another({ limits: { ...limits, firstRetryMs: 600_000 } })
+    const bench = { ...scene.bench, work: () => workOff(hookledger) }
+    expect(await applyOnce({ ...scene, bench }, caught([update], onError))).toEqual(retried(code))
+  })
+
+  it.each([[['select from tenants for update nowait']], [['set local lock_timeout = 5', update]]])(
+    'lets the app catch %j',
+    async (statements) => {
+      await lockTenants()
+      expect(await inHook(caught(statements, ({ code }) => code))).toBe('55P03')
+    },
+  )
+
+  it('keeps an advisory lock until the commit, and no longer', async () => {
+    const isFree = async () => (await scene.column('select pg_try_advisory_xact_lock(7)'))[0]
+    const seen = await inHook(async () => [
+      (await pool.query('select pg_try_advisory_lock($1)', [7])).rows,
+      (await pool.query('select * from pg_advisory_unlock(7)')).rows,
+      (await pool.query('select pg_advisory_lock(7), pg_advisory_unlock_all()')).rowCount,
+      await isFree(),
+    ])
+    expect(seen).toEqual([[{ pg_try_advisory_lock: true }], [{ pg_advisory_unlock: true }], 1, false])
+    expect(await isFree()).toBe(true)
+  })
+
+  const lock = (on) => on.query('select pg_advisory_lock(7)')
+  it.each([
+    ['two connections', () => Promise.all([lock(pool), lock(pool)])],
+    [
+      'a rollback',
+      () => transaction(pool, (tx) => lock(tx).then(fail)).catch(() => pool.query(update)),
+    ],
+  ])('refuses an advisory lock that %s would make useless', async (advice, run) => {
+    expect(await applyOnce(scene, () => run().catch(ignore))).toEqual(dead(advice))
+  })
+})
+
+it("gives a function its caller's trace and no other context, and onCommit both", async () => {
+  const [request, key] = [new AsyncLocalStorage(), createContextKey('trace')]
+  context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable())
+  onTestFinished(() => context.disable())
+  const seen: unknown[] = []
+  const note = () => void seen.push([request.getStore(), context.active().getValue(key)])
+  scene.hooks.apply = async ({ onCommit }) => {
+    note()
+    onCommit(note)
+    request.enterWith('hook')
+  }
+  await scene.bench.deliver(probe('pay', { order: '1' }), probe('pay', { order: '2' }))
+  const hookledger = scene.bench.another({ limits: { workBatchMs: 60_000 } })
+  await context.with(context.active().setValue(key, 1), () =>
+    request.run('page', () => workOff(hookledger)),
+  )
+  const [inside, after] = [
+    [undefined, 1],
+    ['page', 1],
+  ]
+  expect(seen).toEqual([inside, inside, after, after])
+})
