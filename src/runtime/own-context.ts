@@ -46,8 +46,9 @@ export function inOwnContext<T>(work: () => T): Promise<Awaited<T>> {
   const { context } = (Reflect.get(globalThis, Symbol.for('opentelemetry.js.api.1')) ??
     {}) as Telemetry
   const trace = context?.active()
-  // It starts in a new promise, so that an `enterWith` cannot change the captured context.
-  const start = async (): Promise<Awaited<T>> => await Promise.resolve().then(work)
+  // It starts in a copy, so that an `enterWith` cannot change the captured context.
+  const start = async (): Promise<Awaited<T>> =>
+    await new AsyncResource('hookledger').runInAsyncScope(async () => await work())
   let run = context ? () => context.with(trace, start) : start
   for (const storage of inheritedStorages) {
     const [store, inner] = [storage.getStore(), run]

@@ -14,8 +14,13 @@ const [app, worker] = ['app', 'worker'].map((name) => `${name}_${process.pid}_${
 let pool
 const pools: pg.Pool[] = []
 function poolOf(username, more = '') {
-  const connectionString = Object.assign(new URL(scene.bench.database.url), username && { username })
-  pools.push(new pg.Pool({ connectionString: connectionString.href, options: `${options} ${more}` }))
+  const connectionString = Object.assign(
+    new URL(scene.bench.database.url),
+    username && { username },
+  )
+  pools.push(
+    new pg.Pool({ connectionString: connectionString.href, options: `${options} ${more}` }),
+  )
   return pools.at(-1) as pg.Pool
 }
 const password = () => decodeURIComponent(new URL(scene.bench.database.url).password)
@@ -173,7 +178,10 @@ describe('another role', () => {
     })
   function applyAs(role, apply) {
     const hookledger = scene.bench.another({}, poolOf(role))
-    return applyOnce({ ...scene, bench: { ...scene.bench, work: () => workOff(hookledger) } }, apply)
+    return applyOnce(
+      { ...scene, bench: { ...scene.bench, work: () => workOff(hookledger) } },
+      apply,
+    )
   }
   const statements = ['update "tenants" set credits = credits + 100', 'select credit_again()']
 
@@ -252,7 +260,12 @@ describe('locks', () => {
       (await pool.query('select pg_advisory_lock(7), pg_advisory_unlock_all()')).rowCount,
       await isFree(),
     ])
-    expect(seen).toEqual([[{ pg_try_advisory_lock: true }], [{ pg_advisory_unlock: true }], 1, false])
+    expect(seen).toEqual([
+      [{ pg_try_advisory_lock: true }],
+      [{ pg_advisory_unlock: true }],
+      1,
+      false,
+    ])
     expect(await isFree()).toBe(true)
   })
 

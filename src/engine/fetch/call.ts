@@ -4,6 +4,7 @@
  */
 import { HookledgerError, type RetryAfter } from '../../core/errors.ts'
 import { toJson } from '../../core/json.ts'
+import { inOwnContext } from '../../runtime/own-context.ts'
 import type { FetchFailure, ProviderApi } from '../../workflow/provider-api.ts'
 import type { FetchOutcome, GatherContext, LeasedFetch } from './context.ts'
 import { RecordsError } from '../../workflow/records.ts'
@@ -99,7 +100,7 @@ async function run(
       ...input,
     })
   if (event === null) throw new Error("the event's payload has expired or is unreadable")
-  return handler.gather?.({ event, order, ...input })
+  return inOwnContext(() => handler.gather?.({ event, order, ...input }))
 }
 
 /** Serializes a result, and checks that a worker will read the same value from those bytes. */

@@ -29,7 +29,12 @@ export class Level implements CallScope {
   #child: Level | undefined
   #lastTurn: Promise<void> | undefined
 
-  constructor(call: UserSession, checkedPools: Level['checkedPools'], parent?: Level, owner?: object) {
+  constructor(
+    call: UserSession,
+    checkedPools: Level['checkedPools'],
+    parent?: Level,
+    owner?: object,
+  ) {
     this.call = call
     this.checkedPools = checkedPools
     this.#parent = parent
@@ -152,7 +157,8 @@ class JoinedConnection {
     if (boundary === 'end' && !this.#hasBegun) return { rows: [], rowCount: 0, fields: [] }
     if (boundary === 'begin' || this.#waits) this.#turn ??= await this.#level.takeTurn(this.session)
     // Transactions that were begun inside this one end first.
-    const innerTurn = boundary === 'end' ? await this.#turn?.inner.takeTurn(this.session) : undefined
+    const innerTurn =
+      boundary === 'end' ? await this.#turn?.inner.takeTurn(this.session) : undefined
     try {
       const result = await this.#call.send(statement, this.session, this.#level.owners)
       if (boundary !== null) this.#hasBegun = boundary === 'begin'

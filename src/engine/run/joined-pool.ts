@@ -46,7 +46,7 @@ export class JoinedPool {
   static async of(pool: Pool, read: Read): Promise<JoinedPool> {
     const { options, connectionString } = pool.options
     const given = `${options} ${new URLSearchParams(connectionString?.split('?')[1]).get('options')}`
-    const names = given.toLowerCase().match(/\w+(?:\.\w+)+(?==)/g) ?? []
+    const names = given.toLowerCase().match(/(?<![\w.])\w+(?:\.\w+)+(?==)/g) ?? []
     const statement = { text: description, values: [`{${names.join()}}`] }
     const [theirs] = (await withoutScope(() => pool.query<Description>(statement))).rows
     const [ours] = await read<Description>(statement)

@@ -6,7 +6,13 @@ import { sqlstateOf } from '../../postgres/sqlstate.ts'
 import { withoutScope } from '../../runtime/call-scope.ts'
 import type { EndListener, OnCommit } from '../../workflow/transaction-client.ts'
 import type { TransactionClient, TransactionOutcome } from '../../workflow/transaction-client.ts'
-import { boundaryOf, isInTransaction, noteWrite, refused, translateControl } from './nested-transactions.ts'
+import {
+  boundaryOf,
+  isInTransaction,
+  noteWrite,
+  refused,
+  translateControl,
+} from './nested-transactions.ts'
 import type { Owner, Savepoints } from './nested-transactions.ts'
 import { sessionChangesOf } from './session-statements.ts'
 import { Sessions, type Session } from './sessions.ts'
@@ -159,7 +165,8 @@ export class UserSession {
       try {
         const text = withoutLeadingComments(statement.text)
         if (control.test(text)) return await this.#control(text, owner)
-        if (this.#savepoints.length > 0 && mayWrite(text)) noteWrite(this.#savepoints, owner, enclosing)
+        if (this.#savepoints.length > 0 && mayWrite(text))
+          noteWrite(this.#savepoints, owner, enclosing)
         const isInTransaction = this.hasTransaction(owner)
         isGuarded = owner !== 'db' && /^insert\b/i.test(text) && !isInTransaction
         const changes = sessionChangesOf(text, statement.values)
@@ -181,7 +188,9 @@ export class UserSession {
 
   /** Runs a statement of the engine that writes nothing. */
   read<R extends object>(statement: Statement): Promise<R[]> {
-    return this.#enqueue(() => this.#tx.query<R>({ ...statement, before: this.sessions.switchTo({}) }))
+    return this.#enqueue(() =>
+      this.#tx.query<R>({ ...statement, before: this.sessions.switchTo({}) }),
+    )
   }
 
   /**
@@ -222,7 +231,10 @@ export class UserSession {
     const savepoint = 'savepoint hookledger_insert'
     const release = { text: `release ${savepoint}` }
     try {
-      const result = await this.#tx.execute({ ...statement, before: [...(statement.before ?? []), savepoint] })
+      const result = await this.#tx.execute({
+        ...statement,
+        before: [...(statement.before ?? []), savepoint],
+      })
       this.#requireOpen()
       await this.#tx.execute({ ...release, later: (error) => error })
       return result
@@ -263,7 +275,8 @@ export class UserSession {
     if (this.sessions.isEngineError(error, this.#sessionOf(by))) this.#engineError ??= error
     // On connections of their own, the error of one would not have aborted the other's work.
     const isOthers = sqlstateOf(error) === '25P02' && this.#failure?.by !== by
-    if (isOthers || error === this.#engineError || error instanceof HookledgerError) this.fail(error)
+    if (isOthers || error === this.#engineError || error instanceof HookledgerError)
+      this.fail(error)
     this.#failure ??= { error, isRecoverable: this.#savepoints.length > 0, by }
     this.#lastError = this.#failure.error
   }

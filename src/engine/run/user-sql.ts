@@ -11,13 +11,14 @@ const harmless =
 /** False only for a plain `select`, which loses nothing in a rollback. One with `for` would lose its locks. */
 export function mayWrite(text: string): boolean {
   return (
-    !/^(?:select|set|reset|show)\b/i.test(text) || /[\w"]\s*\(|\b(?:for|into)\b/i.test(text.replace(harmless, ','))
+    !/^(?:select|set|reset|show)\b/i.test(text) ||
+    /[\w"]\s*\(|\b(?:for|into)\b/i.test(text.replace(harmless, ','))
   )
 }
 
 /** More keywords and built-in functions. A name that is missing here only costs a check. */
 const builtIn =
-  /\binto\s+[\w".]+(?:\s+as\s+\w+)?\s*\(|\b(?:values|conflict|set|returning|over|filter|when|then|else|cast|row|array|unnest|now|nullif|greatest|least|lower|upper|round|extract|date_trunc|nextval|gen_random_uuid|txid_current|varchar|numeric|(?:jsonb?|array|to|pg)_\w+)\s*\(/gi
+  /\binto\s+[\w".]+(?:\s+as\s+\w+)?\s*\(|\b(?:values|conflict|set|returning|over|filter|when|then|else|cast|row|array|unnest|now|nullif|greatest|least|lower|upper|round|extract|date_trunc|nextval|gen_random_uuid|txid_current|current_setting|hashtextextended|format_type|left|length|concat|abs|varchar|numeric|(?:jsonb?|array|to|pg)_\w+)\s*\(/gi
 
 /** Whether a statement may run a function or procedure of the app. Triggers are not seen. */
 export function mayCallOwnFunction(text: string): boolean {

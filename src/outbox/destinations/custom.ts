@@ -4,6 +4,7 @@
  */
 import { isPermanent } from '../../core/errors.ts'
 import { reach } from '../../core/failpoints.ts'
+import { inOwnContext } from '../../runtime/own-context.ts'
 import { warnUnknown } from '../../core/unknown-options.ts'
 import type {
   CallOutcome,
@@ -107,7 +108,7 @@ async function callOnce<Body>(
     await reach('D1')
     if (until.aborted) return { kind: 'retry', error: 'not called in time' }
     const result = await ended(until, async () => {
-      const working = Promise.resolve(options.call(call))
+      const working = inOwnContext(() => options.call(call))
       // It can fail while a drill pauses at the step, which would end the process as an unhandled rejection.
       working.catch(() => undefined)
       await reach('D2')
