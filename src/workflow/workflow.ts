@@ -318,6 +318,8 @@ interface BuiltIn {
     /** Also runs for decisions without effects. */
     readonly projectEvery?: Projection
   }
+  /** True if an order may stay in its initial state for long, so that `order_stuck` does not apply. */
+  readonly mayWait?: boolean
   /** Whether an event carries the data that would otherwise be fetched for it. */
   readonly carriesFetch?: (body: AnyEvent) => boolean
   /** Removes from an effect's data what the release that wrote `recorded` did not record. */

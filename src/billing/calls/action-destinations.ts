@@ -58,7 +58,7 @@ export function allDestinations(parts: AttemptParts): Destinations {
   const all = new Map([
     ...destinations,
     ...purchaseDestinations(parts),
-    ...usageDestinations(parts.config),
+    ...usageDestinations(parts),
   ])
   for (const { name, account, source } of sources.values()) {
     const { calls, billing: { actions } = {} } = source

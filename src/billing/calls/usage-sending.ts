@@ -12,9 +12,12 @@ import { windowMsOf } from '../../outbox/promise.ts'
 import { within } from '../../runtime/timeout.ts'
 import type { ProviderApi } from '../../workflow/provider-api.ts'
 import { failureOf, type Attempt, type AttemptParts } from './action-attempt.ts'
+import { unsentPart } from './usage-after-restore.ts'
 
 /** What `seal_usage` writes as an operation's request. */
 type BatchRequest = Omit<UsageBatch, 'id'> & Record<'meter' | 'price', string>
+
+type SendingParts = Pick<AttemptParts, 'config' | 'database'>
 
 /** One statement seals this many periods, in about a tenth of a second. */
 const periodsAtOnce = 500
@@ -24,7 +27,8 @@ const flushMs = 5000
 /** By source name. Each configuration has one set, so that all dispatchers share its cached meters. */
 const made = new WeakMap<ResolvedConfig, ReadonlyMap<string, Destination>>()
 
-function bySource(config: ResolvedConfig): ReadonlyMap<string, Destination> {
+function bySource(parts: SendingParts): ReadonlyMap<string, Destination> {
+  const { config } = parts
   const { billing, sources } = config
   const destinations =
     made.get(config) ??
@@ -32,7 +36,7 @@ function bySource(config: ResolvedConfig): ReadonlyMap<string, Destination> {
       [...sources.values()].flatMap(({ name, account, source }) => {
         const { calls, billing: { usage } = {} } = source
         if (billing === null || meterNames(billing.catalogue, name).length === 0) return []
-        return calls && usage ? [[name, destinationOf(usage, calls, account)] as const] : []
+        return calls && usage ? [[name, destinationOf(parts, usage, calls, account)] as const] : []
       }),
     )
   made.set(config, destinations)
@@ -40,11 +44,11 @@ function bySource(config: ResolvedConfig): ReadonlyMap<string, Destination> {
 }
 
 /** One destination for each source that sells a meter. Empty for any other configuration. */
-export function usageDestinations(config: ResolvedConfig): Map<string, Destination> {
-  return new Map([...bySource(config)].map(([source, each]) => [`billing:${source}:usage`, each]))
+export function usageDestinations(parts: SendingParts): Map<string, Destination> {
+  return new Map([...bySource(parts)].map(([source, each]) => [`billing:${source}:usage`, each]))
 }
 
-function destinationOf(usage: BillingUsage, calls: ProviderApi, account: string): Destination {
+function destinationOf(parts: SendingParts, usage: BillingUsage, calls: ProviderApi, account: string): Destination {
   const meterOf = meterReader(usage)
   return {
     kind: 'billing',
@@ -71,9 +75,11 @@ function destinationOf(usage: BillingUsage, calls: ProviderApi, account: string)
         ) as BatchRequest
         const api = calls.client(account, signal, priority.change)
         const found = await meterOf(api, price, meter)
+        const target = { usage, api, meter: found, name: meter }
+        const unsent = await unsentPart(parts.database(), target, { id, ...batch })
         isSending = true
-        await usage.send(api, found, { id, ...batch })
-        return { kind: 'sent', receipt: { units: batch.amount } }
+        if (unsent.amount > 0) await usage.send(api, found, unsent)
+        return { kind: 'sent', receipt: { units: unsent.amount } }
       } catch (cause) {
         const failure = failureOf(calls, cause)
         // A missing permission affects every batch, and none of them must die of it.
@@ -90,8 +96,8 @@ function destinationOf(usage: BillingUsage, calls: ProviderApi, account: string)
 /** Makes batches of the usage that is due, or of all of one subscription's. Returns whether more is due. */
 async function seal(parts: AttemptParts, order: string | null): Promise<boolean> {
   const db = parts.database()
-  const destinations = usageDestinations(parts.config)
-  const windows = [...bySource(parts.config)].map(([name, { contract }]) => [
+  const destinations = usageDestinations(parts)
+  const windows = [...bySource(parts)].map(([name, { contract }]) => [
     name,
     windowMsOf(contract),
   ])
@@ -109,7 +115,7 @@ async function seal(parts: AttemptParts, order: string | null): Promise<boolean>
 
 /** The step that a worker and `runOnce` repeat. Undefined without meters, so that nothing polls. */
 export function usageSealer(parts: AttemptParts): (() => Promise<boolean>) | undefined {
-  return bySource(parts.config).size === 0 ? undefined : () => seal(parts, null)
+  return bySource(parts).size === 0 ? undefined : () => seal(parts, null)
 }
 
 /**
@@ -120,7 +126,7 @@ export async function awaitUsage(
   { parts, order, operation }: Attempt,
   command: Command,
 ): Promise<string | undefined> {
-  const destinations = usageDestinations(parts.config)
+  const destinations = usageDestinations(parts)
   if (destinations.size === 0 || command.kind === 'resume' || command.when !== 'now')
     return undefined
   await seal(parts, order)

@@ -25,11 +25,21 @@ export interface CardItem {
 /** A purchase to make. */
 export interface CardPurchase extends CardItem {
   readonly operation: string
+  /** When it was recorded. After a restore, the start of the lost period if that is earlier. */
   readonly recordedAt: Date
+  /** The credit of a top-up. */
+  readonly credit?: string | undefined
   readonly customer: string
   /** Further items. The invoice is `empty` until it has them all. */
   readonly addOns?: readonly CardItem[] | undefined
   readonly tag: { readonly hookledger: string }
+}
+
+/** An earlier top-up that was charged, or whose debit is under way. */
+export interface ChargedTopUp {
+  readonly operation: string
+  readonly invoice: string
+  readonly createdAt: string
 }
 
 /** The provider's side of `buy` and top-up. Errors are classified by the `failureOf` of its actions. */
@@ -42,6 +52,8 @@ export interface PurchaseAdapter<Api = unknown> {
   prices?(api: Api, customer: string, items: readonly CardItem[]): Promise<readonly CurrentPrice[]>
   /** The invoice that an earlier `create` made for this operation. */
   find(api: Api, purchase: CardPurchase): Promise<CardInvoice | undefined>
+  /** The customer's top-ups of this purchase's credit, at least since its `recordedAt`. Called only after a restore. */
+  charged?(api: Api, purchase: CardPurchase): Promise<readonly ChargedTopUp[]>
   /** Creates an invoice that the provider never collects by itself. Undefined if no card is saved. */
   create(api: Api, purchase: CardPurchase): Promise<CardInvoice | undefined>
   fetch(api: Api, invoice: string): Promise<CardInvoice>

@@ -214,6 +214,8 @@ function generate(setup: BillingSetup, kind: OrderKind, shape: Shape): Workflow 
     projection: { schema, project: creditProjection(catalogue), projectEvery },
     carriesFetch: (body) => commandOf(body)?.fetched !== undefined,
     asRecorded: withoutAddedFacts,
+    // An unpaid checkout awaits a debit or a capture, and may not be billing's. Other waits have their own findings.
+    mayWait: kind === 'sale',
   }
   return Object.freeze({ ...base, handlers: new Map(handlers), builtIn })
 }

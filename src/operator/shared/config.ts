@@ -22,8 +22,9 @@ export function configuredWorkflow(
 }
 
 /** The destinations that send an order's operations in sequence, so that one can block another. */
-export function sequencedOf({ config }: Pick<HookledgerParts, 'config'>): ReadonlySet<string> {
-  const sequenced = [...config.destinations, ...usageDestinations(config)].filter(
+export function sequencedOf(parts: Pick<HookledgerParts, 'config' | 'database'>): ReadonlySet<string> {
+  const { config } = parts
+  const sequenced = [...config.destinations, ...usageDestinations(parts)].filter(
     ([, { contract }]) => contract.sequence === 'order',
   )
   const requests = [...(config.orders?.sources.keys() ?? [])].map((source) =>

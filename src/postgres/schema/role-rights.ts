@@ -167,7 +167,7 @@ const worker: readonly Right[] = [
   ...creditWrites,
   ...execute('record_purchase(uuid, text, jsonb, text, text)', 'end_purchase(uuid, text)'),
   ...execute('set_top_up(text, text, jsonb, jsonb, text, text)'),
-  ...execute('remove_top_up(text, text, text, text)'),
+  ...execute('remove_top_up(text, text, text, text)', 'recover_top_ups(uuid, jsonb)'),
   ['update (order_id)', 'table', 'card_purchases'],
   ...usageReads,
   ...usageWrites,

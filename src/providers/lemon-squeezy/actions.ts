@@ -10,7 +10,7 @@ import { orMissing, path, type RestApi } from '../seller/rest-api.ts'
 import { id, optional, read, time } from '../seller/translate.ts'
 import { Vocabulary } from '../vocabulary.ts'
 import { statuses } from './events.ts'
-import { get, pages, paymentStatuses } from './lists.ts'
+import { get, invoicesOf, pages, paymentStatuses } from './lists.ts'
 import { cents, planOf, resource } from './plans.ts'
 
 const subscription = resource(
@@ -82,8 +82,7 @@ async function fetchSubscription(api: RestApi, id: string): Promise<Current> {
   const first = bought ? undefined : await orMissing(get(api, 'order', current.order_id))
   const seats = bought ?? read(optional(ordered), first)?.first_order_item
   const { ids, quantity, interval } = planOf(current, seats, priced).item
-  const listed = await pages('subscription-invoice', 'subscription_id', id)(api, undefined)
-  const invoices = read(z.array(invoice), listed.items)
+  const invoices = read(z.array(invoice), await invoicesOf(api, id))
   const [latest] = invoices
   // Canceling replaces the status `past_due`, but pays nothing.
   const given = status === 'cancelled' && latest?.status === 'pending' ? 'past_due' : status

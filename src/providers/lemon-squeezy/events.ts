@@ -14,7 +14,7 @@ import { orMissing, path, type RestApi } from '../seller/rest-api.ts'
 import { id, metadata, optional, read, time } from '../seller/translate.ts'
 import { Vocabulary } from '../vocabulary.ts'
 import { billsOf, invoiceLines, itemOf, orderLine } from './invoices.ts'
-import { get, pages, paymentStatuses, unpaidStatuses, type Resource } from './lists.ts'
+import { get, invoicesOf, pages, paymentStatuses, unpaidStatuses, type Resource } from './lists.ts'
 import { cents, resource } from './plans.ts'
 
 const common = z.object({
@@ -67,8 +67,7 @@ async function firstOrderOf(api: RestApi, { attributes }: Resource): Promise<Res
 /** The order that started a subscription with its price, and the latest invoices. */
 async function historyOf(api: RestApi, current: Resource): Promise<Json> {
   const first = await firstOrderOf(api, current)
-  const listed = pages('subscription-invoice', 'subscription_id', current.id)
-  const bills = [...(await listed(api, undefined)).items]
+  const bills = await invoicesOf(api, current.id)
   return { first, firstPlan: first && (await priceOfOrder(api, first)), bills }
 }
 

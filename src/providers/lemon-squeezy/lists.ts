@@ -1,6 +1,6 @@
 /** Lemon Squeezy's lists. A refund only changes its order or invoice, so those are rescanned daily. */
 import type { CustomEvent } from '../custom-record-checks.ts'
-import type { Json, Listing } from '../seller/newest-first.ts'
+import { allPages, type Json, type Listing } from '../seller/newest-first.ts'
 import { path, type RestApi } from '../seller/rest-api.ts'
 
 /** A JSON:API object. */
@@ -35,6 +35,14 @@ export function pages(kind: string, field: string, value: string | undefined): L
       next: Number(page) < meta.page.lastPage ? String(Number(page) + 1) : null,
     }
   }
+}
+
+/** A subscription's invoices, newest first, at least back to its last paid renewal. */
+export function invoicesOf(api: RestApi, subscription: string): Promise<Json[]> {
+  return allPages(api, pages('subscription-invoice', 'subscription_id', subscription), [], (each) => {
+    const { billing_reason: reason, status } = (each as Resource).attributes
+    return reason === 'renewal' && !unpaidStatuses.includes(status)
+  })
 }
 
 const eventOf = (type: string, data: Json): CustomEvent => ({

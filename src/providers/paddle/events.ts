@@ -10,6 +10,7 @@ import type { Buyer, SubscriptionStatus } from '../../billing/rules/facts.ts'
 import { money } from '../../core/money.ts'
 import { name } from '../../workflow/resolution.ts'
 import type { AnyEvent } from '../../workflow/workflow.ts'
+import { fieldOf } from '../define-source.ts'
 import { allPages, type Json } from '../seller/newest-first.ts'
 import { path, type RestApi } from '../seller/rest-api.ts'
 import { id, metadata, optional, read, time } from '../seller/translate.ts'
@@ -129,9 +130,13 @@ const adjusted: SaleEvents<RestApi> = {
     object: (event) => name('adjustments', read(adjustment, event['data']).transaction_id),
     fetch: async ({ api, object }) => ({ adjustments: await adjustmentsOf(api, object.value) }),
   },
-  facts(_, fetched) {
+  facts(event, fetched) {
     const words = new Vocabulary()
-    return { ...returnsOf(fetched, words), unknown: words.unknown }
+    const { adjustments } = read(z.object({ adjustments: z.array(z.unknown()) }), fetched)
+    // The list may not show the event's own adjustment yet, and no later event need follow.
+    const isListed = adjustments.some((each) => fieldOf(each, 'id') === fieldOf(event, 'data.id'))
+    const known = isListed ? fetched : { adjustments: [event['data'], ...adjustments] }
+    return { ...returnsOf(known, words), unknown: words.unknown }
   },
 }
 

@@ -211,10 +211,8 @@ async function bills(
  */
 async function deferredInPortal(api: RestApi, current: Current): Promise<number[]> {
   const { id: subscription_id, plan, periodStart: start = '', periodEnd: end = '', raw } = current
-  const listed = await pages('order', { subscription_id, sorting: '-created_at' })(api, undefined)
-  const last = read(orders, listed.items).find(
-    (each) => each.billing_reason !== 'subscription_meter_cycle',
-  )
+  const billsPlan = (each: Json): boolean => each['billing_reason'] !== 'subscription_meter_cycle'
+  const last = read(orders, await ordersOf(api, subscription_id, billsPlan)).find(billsPlan)
   const [count = 1] = (raw.field && last ? last.items : [])
     .toSorted((a, b) => String(b.start_timestamp).localeCompare(String(a.start_timestamp)))
     .flatMap((each) => countsOf(each)?.to ?? [])

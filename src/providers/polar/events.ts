@@ -131,7 +131,7 @@ function opening(
 
 /**
  * A subscription's orders back to the second last paid renewal, because the last one may prorate the
- * period before it. With a proration among them, also the first 100 products.
+ * period before it. With a proration among them, also the products.
  */
 async function historyOf(api: RestApi, subscription_id: string): Promise<Json> {
   const renewals: Json[] = []
@@ -141,7 +141,7 @@ async function historyOf(api: RestApi, subscription_id: string): Promise<Json> {
   const hasProration = orders.some(({ items }) =>
     [items].flat().some((each) => fieldOf(each, 'proration')),
   )
-  const products = hasProration ? (await pages('product', {})(api, undefined)).items : []
+  const products = hasProration ? await allPages(api, pages('product', {})) : []
   return {
     orders: orders.map(({ customer: _, billing_address: __, ...rest }) => rest),
     products: products.map(({ id, prices, recurring_interval, recurring_interval_count }) => ({

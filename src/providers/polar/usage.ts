@@ -118,7 +118,7 @@ async function invoiced(
   const customer_id = recent[0]?.customer_id
   if (customer_id === undefined) return []
   // After a change, an order also bills the prices of the earlier product.
-  const products = read(z.array(product), (await pages('product', {})(api, undefined)).items)
+  const products = read(z.array(product), await allPages(api, pages('product', {})))
   // A label shows the units less those that Polar has credited to the customer.
   const filter = { customer_id, source: 'system', name: 'meter.credited' }
   const credits = await listEvents(api, filter, (each) => String(each['timestamp']) < since)

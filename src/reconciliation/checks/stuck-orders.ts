@@ -46,5 +46,5 @@ export async function stuckOrders(
 /** An order waits for nothing if its initial state is final or already entitles. */
 function leadsOn(workflow: Workflow): boolean {
   const next = workflow.transitions.get(workflow.initial) ?? []
-  return next.length > 0 && !entitles(workflow, workflow.initial)
+  return next.length > 0 && !entitles(workflow, workflow.initial) && !workflow.builtIn?.mayWait
 }

@@ -7,6 +7,7 @@ import { expect, it } from 'vitest'
 import { simulatedSecret } from '../../../src/dev/testing/simulate-seller.ts'
 import { partsOf } from '../../../src/hookledger.ts'
 import { later } from '../../billing/later.ts'
+import { backUpChecked } from '../../support/backup.ts'
 import { compiled } from '../../support/compiled.ts'
 import { actingShop, ids, productsOf } from './acting-shop.ts'
 import { mockPolar } from './mocks.ts'
@@ -107,6 +108,23 @@ it('bills each unit once: after a lost response, late in a period and before a c
   await pass(1)
   await pass(shop.days() - 1)
   expect([shop.billed(), await shop.reconcile()]).toEqual([[1200, 34], []])
+})
+
+it('bills each unit once if the reports are repeated after a restore', async () => {
+  const shop = await meteredShop()
+  const restore = await backUpChecked(shop.pool, shop.hookledger)
+  const send = async (...amounts) => {
+    for (const amount of amounts) await shop.report(amount)
+    await shop.pass(70 * minutes)
+  }
+  await send(100)
+  await send(200)
+  await restore()
+  // Polar would drop this batch, because the first lost one had its id.
+  await send(30, 100)
+  await send(200)
+  await shop.pass(shop.days())
+  expect([shop.billed(), await shop.reconcile()]).toEqual([[330], ['database_went_back']])
 })
 
 it('sends each unit once if the process is killed at any request of a cancellation', async () => {

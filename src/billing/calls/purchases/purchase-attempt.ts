@@ -11,6 +11,7 @@ import type { CallOutcome } from '../../../outbox/destination.ts'
 import type { Database } from '../../../postgres/executor.ts'
 import { presentSubject } from '../../../postgres/present-subject.ts'
 import { failureOf, flagOperation, type Attempt } from '../action-attempt.ts'
+import { lastRestoresSql } from '../last-restores.ts'
 import { billingOf } from '../sellers.ts'
 
 /** What an attempt works with. */
@@ -35,7 +36,9 @@ interface Stored {
   readonly addOns: Readonly<Record<string, number>> | null | undefined
   readonly invoice: string | null
   readonly outcome: Outcome | null
+  /** When it was recorded, or the start of what a restore has lost. */
   readonly recordedMs: number
+  readonly isAfterRestore: boolean
   readonly isLate: boolean
   readonly isLinked: boolean
   /** The threshold of the running rule that asks for this purchase, if there is one. */
@@ -108,6 +111,8 @@ export async function attemptPurchase(attempt: PurchaseAttempt): Promise<CallOut
       }
     }
     if (invoice !== undefined && stored.invoice === null) invoice = await bind(attempt, invoice)
+    if (isFirst && invoice === undefined && stop === undefined)
+      await recoverTopUps(attempt, stored, purchase)
     stored = await read(attempt)
     if (invoice?.state === 'paid') {
       const figures = { action: 'buy', invoice: invoice.id, fix: uncharged }
@@ -126,6 +131,25 @@ export async function attemptPurchase(attempt: PurchaseAttempt): Promise<CallOut
     if (!isFirst && invoice?.state === before?.state)
       return { kind: 'retry', error: 'the provider accepted the call, but does not show it' }
   }
+}
+
+/** Records the top-ups that a restore has lost. If there are any, this one ends, and the rule decides again. */
+async function recoverTopUps(
+  { adapter, api, db, operation, provider }: PurchaseAttempt,
+  { credit, isAfterRestore }: Stored,
+  purchase: CardPurchase,
+): Promise<void> {
+  if (credit === null || !isAfterRestore) return
+  const charged = ((await adapter.charged?.(api, purchase)) ?? []).map((each) => ({
+    ...each,
+    order: billingOrderId(provider, 'sale', each.invoice),
+  }))
+  await db.transaction((tx) =>
+    tx.query({
+      text: `select from ${db.schema}recover_top_ups($1::uuid, $2::text::jsonb)`,
+      values: [operation, JSON.stringify(charged)],
+    }),
+  )
 }
 
 /** Whether the purchase waits for a newer catalogue. If no worker runs that, only a top-up waits, with a finding. */
@@ -150,8 +174,8 @@ function purchaseOf({ catalogue, operation }: PurchaseAttempt, stored: Stored): 
   })
   const addOns = Object.entries(stored.addOns ?? {}).map(itemOf)
   const tag = { hookledger: `${catalogue.app}:${subject}` }
-  const recordedAt = new Date(recordedMs)
-  return { operation, customer, ...itemOf([product, quantity]), addOns, tag, recordedAt }
+  const [recordedAt, credit] = [new Date(recordedMs), stored.credit ?? undefined]
+  return { operation, customer, ...itemOf([product, quantity]), addOns, tag, recordedAt, credit }
 }
 
 /** Why the purchase must not be charged, if there is a reason. */
@@ -221,12 +245,14 @@ async function read({ db, operation }: PurchaseAttempt): Promise<Stored> {
   const [row] = await db.query<Stored>({
     text: `select ${presentSubject(s, 'a.subject')} as subject, c.credit, c.source, c.customer_id as customer, c.product, c.quantity, c.add_ons as "addOns",
         regexp_replace(c.order_id, '^[^:]+:sale:', '') as invoice, c.outcome, r.below::float8 as below,
-        extract(epoch from o.created_at)::float8 * 1000 as "recordedMs", o.created_at < now() - interval '1 hour' as "isLate",
+        extract(epoch from least(o.created_at, lost.since))::float8 * 1000 as "recordedMs", lost.since is not null as "isAfterRestore",
+        o.created_at < now() - interval '1 hour' as "isLate",
         exists (select from ${s}customer_links l
           where l.customer_id = c.customer_id and l.subject = any (${mergedSubjectsSql(s, 'a.subject')})) as "isLinked"
       from ${s}card_purchases c join ${s}credit_accounts a using (account_id) join ${s}outbox_operations o using (operation_id)
       left join ${s}top_up_rules r on r.account_id = c.account_id and r.credit = c.credit and r.stop_reason is null
         and (r.customer_id, r.product, r.quantity, coalesce(r.add_ons, '{}')) = (c.customer_id, c.product, c.quantity, coalesce(c.add_ons, '{}'))
+      left join (${lastRestoresSql(s)}) lost on true
       where c.operation_id = $1::uuid`,
     values: [operation],
   })

@@ -76,11 +76,23 @@ export async function readUnbilled(
   const histories = new Map(rows.map(({ id, seen }) => [id, seen.reverse()]))
   return ended.flatMap((of) => {
     const steps = stepsOf(histories.get(of.orderId) ?? [])
-    const [changes, sincePayment] = [unbilledChanges(terms, of, steps), laterChanges(of, steps)]
+    const sales = withoutClosingCredit(of)
+    const [changes, sincePayment] = [unbilledChanges(terms, sales, steps), laterChanges(sales, steps)]
     // After a free upgrade, even a downgrade can be a charge: Stripe's flexible mode credits only what was billed.
     const mayCharge = (change: Change): boolean =>
       addsUnits(change) || steps.some(({ isWaived }) => isWaived)
     return [...changes, ...sincePayment].some(mayCharge) ? { of, changes, sincePayment } : []
+  })
+}
+
+/** A prorated cancellation credits the time after the end. That removes no item, and bills no change. */
+function withoutClosingCredit({ sales, memo }: Subscription): Sale[] {
+  const endedMs = Date.parse(memo.endedAt ?? '')
+  const isAtEnd = (line: Line): boolean =>
+    buysTime(line) && Math.abs(Date.parse(line.period?.start ?? '') - endedMs) <= 60_000
+  return sales.flatMap((sale) => {
+    const lines = sale.lines.filter((line) => !(isAtEnd(line) && signOf(line) < 0))
+    return lines.length < sale.lines.length && !lines.some(buysTime) ? [] : { ...sale, lines }
   })
 }
 
@@ -95,7 +107,7 @@ function stepsOf(seen: readonly Seen[]): Step[] {
     }))
 }
 
-function laterChanges({ sales }: Subscription, steps: readonly Step[]): Change[] {
+function laterChanges(sales: readonly Sale[], steps: readonly Step[]): Change[] {
   const paidMs = Math.max(...sales.map(({ paidAt }) => Date.parse(paidAt)))
   return steps.flatMap(({ units: to, ms: atMs, before, isWaived, state }) => {
     if (!before || isWaived || state === 'trialing' || atMs <= paidMs + 60_000) return []
@@ -106,7 +118,7 @@ function laterChanges({ sales }: Subscription, steps: readonly Step[]): Change[]
   })
 }
 
-function unbilledChanges(terms: Terms, { sales }: Subscription, steps: readonly Step[]): Change[] {
+function unbilledChanges(terms: Terms, sales: readonly Sale[], steps: readonly Step[]): Change[] {
   const billing = sales.filter(({ lines }) => lines.some(buysTime))
   // A drafted renewal can be paid after the change that follows it.
   const last = billing.toSorted((a, b) => newestLineMs(a) - newestLineMs(b) || 0).at(-1)

@@ -18,7 +18,7 @@ const { readInBulk } = lazily(() => import('./bulk.ts'))
 const { followDefaultCard } = lazily(() => import('./renewal-card.ts'))
 const { checkSetup, createCheckout, createEmbeddedCheckout, findCheckout, findPriceOrProduct } =
   lazily(() => import('./checkout.ts'))
-const { cannotCharge, prices, find, create, fetch, advance, withdraw } = lazily(
+const { cannotCharge, prices, find, charged, create, fetch, advance, withdraw } = lazily(
   async () => (await import('./card-invoices.ts')).stripePurchases,
 )
 
@@ -75,6 +75,6 @@ export const stripeBilling: BillingAdapter<Stripe> = {
   statements: stripeStatements,
   outlook: stripeOutlook,
   // An invoice embeds ten lines.
-  purchases: { mostAddOns: 9, cannotCharge, prices, find, create, fetch, advance, withdraw },
+  purchases: { mostAddOns: 9, cannotCharge, prices, find, charged, create, fetch, advance, withdraw },
   usage: stripeUsage,
 }

@@ -6,8 +6,16 @@ import { invoiceLines, priceFinder, withPrices } from '../subscription/prices.ts
 import { asBilled } from './credited-lines.ts'
 import { timeIn } from './fields.ts'
 import { readInvoiceLine, unknownOfInvoice } from './invoice-lines.ts'
+import { picked } from './renewals.ts'
 
-/** An invoice whose `lines` are all of them, each with its whole price. */
+/** A year of seat changes has many invoices, so only the fields that bills are read with are kept. */
+const invoiceFields = [
+  ...['status', 'billing_reason', 'created', 'due_date', 'currency', 'total', 'discount', 'discounts'],
+  ...['attempted', 'attempt_count', 'next_payment_attempt'],
+  ...['pre_payment_credit_notes_amount', 'post_payment_credit_notes_amount'],
+]
+
+/** Those fields of an invoice. Its `lines` are all of them, each with its whole price. */
 export type PricedInvoice = Json & { readonly id: string; readonly lines: readonly Json[] }
 
 /**
@@ -23,15 +31,21 @@ export async function priceInvoices(
   const priceOf = priceFinder(api, subscription)
   const priced: PricedInvoice[] = []
   const known = newestFirst.map((each) => ({ ...each }))
+  const oldestStart = Math.min(
+    periodStart,
+    ...listIn(subscription, 'items').map((item) => Number(item['current_period_start'] ?? Infinity)),
+  )
   let isEarlier = false
   for (const invoice of newestFirst) {
     const whole = { ...invoice }
-    const lastsOn = listIn(whole, 'lines').some(
-      (line) => Number(recordIn(line, 'period')?.['end']) > periodStart,
-    )
-    if (isEarlier && !lastsOn) continue
-    const lines = await asBilled(api, subscription, await invoiceLines(api, whole), known)
-    priced.push({ ...whole, lines: await withPrices(lines, priceOf) })
+    const lastsOn = (lines: readonly Json[]): boolean =>
+      lines.some((line) => Number(recordIn(line, 'period')?.['end']) > periodStart)
+    // Only an invoice from the longest running period is worth a request for its later lines.
+    if (isEarlier && invoice.created < oldestStart && !lastsOn(listIn(whole, 'lines'))) continue
+    const all = await invoiceLines(api, whole)
+    if (isEarlier && !lastsOn(all)) continue
+    const lines = await withPrices(await asBilled(api, subscription, all, known), priceOf)
+    priced.push({ ...picked(whole, invoiceFields), id: whole.id, lines })
     isEarlier ||= isPaidPeriod(invoice)
   }
   return priced

@@ -7,13 +7,14 @@ import type {
   CardInvoice,
   CardItem,
   CardPurchase,
+  ChargedTopUp,
   PurchaseAdapter,
 } from '../../../billing/rules/purchases.ts'
 import { operationMetadata } from '../destination/stripe-objects.ts'
 import { idIn } from '../records/json-fields.ts'
 import { unlessMissing } from '../subscription/pages.ts'
 import { invalid, priceToSell } from './checkout.ts'
-import { required } from './fields.ts'
+import { required, timeIn } from './fields.ts'
 import { hasInvoicePayments, intentOf } from './invoice-payments.ts'
 import { priceTerms, taxOf } from './price-terms.ts'
 import { invoiceSettings, invoiceTerms } from './saved-card.ts'
@@ -22,6 +23,8 @@ import { invoiceSettings, invoiceTerms } from './saved-card.ts'
 const skewSeconds = 3600
 /** The metadata entry with the number of items, if there are several. */
 const itemCount = 'hookledger_items'
+/** The metadata entry with the credit of a top-up. */
+const topUpCredit = 'hookledger_top_up'
 /** Stripe's smallest charges in minor units, where they are above or below 50. */
 const smallestCharges: Readonly<Record<string, number>> = {
   ...{ aed: 200, czk: 1500, dkk: 250, gbp: 30, hkd: 400, huf: 17_500, mxn: 1000 },
@@ -40,7 +43,7 @@ async function read(api: Stripe, invoice: Stripe.Invoice): Promise<CardInvoice> 
       isUncharged: invoice.amount_due === 0 && Number(invoice.ending_balance) > 0,
     }
   const missing = Number(invoice.metadata?.[itemCount] ?? 1) - lines.data.length
-  if (missing < 0 || new Set(lines.data.map(priceOf)).size < lines.data.length)
+  if (missing < 0 || lines.has_more || new Set(lines.data.map(priceOf)).size < lines.data.length)
     return { id, state: 'altered' }
   if (status === 'draft') return { id, state: missing > 0 ? 'empty' : 'draft' }
   if (status !== 'open' || missing > 0) return { id, state: 'altered' }
@@ -128,15 +131,40 @@ async function pay(api: Stripe, id: string, operation: string, round = 1): Promi
     })
 }
 
+/** For `buy`, the newest hundred always count, because its key can be repeated after a restore that nothing has noticed. */
+async function recentInvoices(
+  api: Stripe,
+  { customer, recordedAt, credit }: CardPurchase,
+): Promise<Stripe.Invoice[]> {
+  const since = Math.floor(recordedAt.getTime() / 1000) - skewSeconds
+  const filter = { customer, ...(credit !== undefined && { created: { gte: since } }) }
+  const all: Stripe.Invoice[] = []
+  for await (const invoice of api.invoices.list({ ...filter, limit: 100 }))
+    if (all.push(invoice) >= 100 && invoice.created < since) break
+  return all
+}
+
 /** The purchases of every Stripe source. */
 export const stripePurchases: PurchaseAdapter<Stripe> = {
-  async find(api, { customer, operation, recordedAt }) {
-    const created = { gte: Math.floor(recordedAt.getTime() / 1000) - skewSeconds }
-    const own: Stripe.Invoice[] = []
-    for await (const invoice of api.invoices.list({ customer, created, limit: 100 }))
-      if (invoice.metadata?.[operationMetadata] === operation) own.push(invoice)
+  async find(api, purchase) {
+    const own = (await recentInvoices(api, purchase)).filter(
+      ({ metadata }) => metadata?.[operationMetadata] === purchase.operation,
+    )
     const found = own.find(({ status }) => status !== 'draft') ?? own[0]
     return found && read(api, found)
+  },
+  async charged(api, purchase) {
+    const found: ChargedTopUp[] = []
+    for (const invoice of await recentInvoices(api, purchase)) {
+      const { [operationMetadata]: operation = '', [topUpCredit]: credit } = invoice.metadata ?? {}
+      // Before 0.8.0 an invoice named no credit. Only a top-up's operation has a random id, of version 4.
+      const isOwn = /^[\da-f]{8}-[\da-f]{4}-4[\da-f-]{21}$/.test(operation)
+      if (!isOwn || (credit ?? purchase.credit) !== purchase.credit) continue
+      const { id, state } = await read(api, invoice)
+      if (state === 'paid' || state === 'processing')
+        found.push({ operation, invoice: id, createdAt: timeIn({ ...invoice }, 'created') })
+    }
+    return found
   },
   async cannotCharge(api, customer) {
     const settings = await invoiceSettings(api, customer)
@@ -153,7 +181,7 @@ export const stripePurchases: PurchaseAdapter<Stripe> = {
     )
   },
   async create(api, purchase) {
-    const { customer, operation, tag } = purchase
+    const { customer, operation, tag, credit } = purchase
     const { length } = itemsOf(purchase)
     const settings = await invoiceSettings(api, customer)
     if (typeof settings !== 'object') return undefined
@@ -169,6 +197,7 @@ export const stripePurchases: PurchaseAdapter<Stripe> = {
       metadata: {
         ...tag,
         [operationMetadata]: operation,
+        ...(credit !== undefined && { [topUpCredit]: credit }),
         ...(length > 1 && { [itemCount]: length }),
       },
     })
@@ -186,7 +215,7 @@ export const stripePurchases: PurchaseAdapter<Stripe> = {
     if (invoice === null || invoice.status === 'void') return
     if (invoice.status !== 'draft') return void (await api.invoices.voidInvoice(id))
     // An item that outlived its draft would be billed with the next renewal.
-    for (const item of (await api.invoiceItems.list({ invoice: id })).data)
+    for (const item of (await api.invoiceItems.list({ invoice: id, limit: 100 })).data)
       await api.invoiceItems.del(item.id)
     await api.invoices.del(id)
   },

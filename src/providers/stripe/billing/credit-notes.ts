@@ -3,13 +3,13 @@ import type Stripe from 'stripe'
 import type { SaleEvents } from '../../../billing/rules/adapter.ts'
 import type { Refund, RefundLine, SaleFacts, UnknownValue } from '../../../billing/rules/facts.ts'
 import { names } from '../../../workflow/resolution.ts'
-import { idIn, listIn, recordsIn, textIn, type Json } from '../records/json-fields.ts'
+import { idIn, listIn, recordIn, recordsIn, textIn, type Json } from '../records/json-fields.ts'
 import { allOf, matching, unlessRefused } from '../subscription/pages.ts'
 import { moneyIn, objectOf, required } from './fields.ts'
 import { integerIn, lineTotal } from './line-amounts.ts'
 import { returnFacts } from './returns.ts'
 
-/** A credit note with the refunds that it names. */
+/** A credit note with all its lines, and the refunds that it names. */
 export interface FetchedNote {
   readonly note: Json
   readonly refunds: readonly Json[]
@@ -19,8 +19,8 @@ export interface FetchedNote {
 export const creditNoteEvents: SaleEvents<Stripe> = {
   types: ['credit_note.created', 'credit_note.voided'],
   route: (event) => ({ names: names({ invoice: idIn(objectOf(event), 'invoice') }) }),
-  isComplete: (event) => linkedRefunds(objectOf(event)).size === 0,
-  gather: ({ api, event }) => withRefunds(api, objectOf(event)),
+  isComplete: (event) => linkedRefunds(objectOf(event)).size === 0 && !hasMoreLines(objectOf(event)),
+  gather: ({ api, event }) => completed(api, objectOf(event)),
   facts: (event, fetched) =>
     creditNoteFacts([
       (fetched as FetchedNote | undefined) ?? { note: objectOf(event), refunds: [] },
@@ -34,7 +34,7 @@ export async function fetchCreditNotes(api: Stripe, invoice: Json): Promise<Fetc
   const [path, filter] = ['GET /v1/credit_notes', { invoice: String(invoice['id']) }]
   const listed = allOf(path, (page) => api.creditNotes.list({ ...filter, ...page }))
   const notes = (await unlessRefused(listed, [403])) ?? []
-  return Promise.all(matching(path, filter, notes).map((note) => withRefunds(api, note)))
+  return Promise.all(matching(path, filter, notes).map((note) => completed(api, note)))
 }
 
 /** A refund keeps its own id, so that it counts once. Only the rest of a note has the note's id. */
@@ -53,12 +53,20 @@ function unknownOf({ note, refunds }: FetchedNote): readonly UnknownValue[] {
   return returnFacts({ refunds }).unknown ?? []
 }
 
-async function withRefunds(api: Stripe, note: Json): Promise<FetchedNote> {
+async function completed(api: Stripe, note: Json): Promise<FetchedNote> {
   const ids = [...linkedRefunds(note).keys()]
   const refunds = await Promise.all(
     ids.map(async (id) => ({ ...(await api.refunds.retrieve(id)) })),
   )
-  return { note, refunds }
+  if (!hasMoreLines(note)) return { note, refunds }
+  const data = await allOf('GET /v1/credit_notes/…/lines', (page) =>
+    api.creditNotes.listLineItems(String(note['id']), page),
+  )
+  return { note: { ...note, lines: { data, has_more: false } }, refunds }
+}
+
+function hasMoreLines(note: Json): boolean {
+  return recordIn(note, 'lines')?.['has_more'] === true
 }
 
 /** How much of each refund belongs to the note. Before 2025-03-31, a note had one whole refund. */

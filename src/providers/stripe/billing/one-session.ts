@@ -22,7 +22,7 @@ export async function oneSession(
   const prefix = `${fingerprint([plan])}:`
   const mark = `${prefix}${fingerprint([JSON.stringify(params)])}`
   const list = async (): Promise<Stripe.Checkout.Session[]> =>
-    (await api.checkout.sessions.list({ customer, limit: 20 })).data.filter(
+    (await recentSessions(api, customer)).filter(
       (each) => each.customer === customer && each.metadata?.[markKey]?.startsWith(prefix),
     )
   const earlier = await list()
@@ -52,6 +52,14 @@ export async function oneSession(
   )
   for (const { id } of fresh.slice(1)) await expire(api, id)
   return created
+}
+
+/** The newest twenty, and all that can still be open: a session lasts a day at most. */
+async function recentSessions(api: Stripe, customer?: string): Promise<Stripe.Checkout.Session[]> {
+  const all: Stripe.Checkout.Session[] = []
+  for await (const session of api.checkout.sessions.list({ customer, limit: 20 }))
+    if (all.push(session) >= 20 && session.created < Date.now() / 1000 - 86_400) break
+  return all
 }
 
 async function expire(api: Stripe, id: string): Promise<void> {

@@ -252,7 +252,7 @@ export async function preview(
   const isOfRenewal = (line: Stripe.InvoiceLineItem): boolean =>
     lineDetails({ ...line })['proration'] !== true &&
     [line.period.start, line.period.end].includes(renewsAt)
-  if (issuedAt >= renewsAt && lines.data.some(isOfRenewal)) return free
+  if (issuedAt >= renewsAt && (lines.has_more || lines.data.some(isOfRenewal))) return free
   const ends = lines.data.flatMap((line) => (line.amount > 0 && timeOf(line.period.end)) || [])
   const billed = { amount, currency, credit: Math.max(0, -total), periodEnd: ends.sort().at(-1) }
   return wasFree && ends.length > 0 ? { ...billed, isNewPeriod: true } : billed

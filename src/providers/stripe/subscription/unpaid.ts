@@ -61,7 +61,8 @@ function startOf(invoice: Stripe.Invoice | null): number | null {
     const { start, end } = recordIn(line, 'period') ?? {}
     return [isMoment(end) && end <= created ? end : start].filter(isMoment)
   })
-  return starts.length === 0 ? created : Math.max(...starts)
+  // The line of the period comes after the pending items, so it may be on a later page.
+  return starts.length === 0 || invoice.lines.has_more ? created : Math.max(...starts)
 }
 
 function isMoment(seconds: unknown): seconds is number {

@@ -49,6 +49,12 @@ const scenes: Record<string, (store: Store) => unknown> = {
     stripe.asyncPaymentFailed(store.buy('solo', {}, { outcome: 'unpaid' }).id)
     stripe.captureSession(store.buy('pack', { manualCapture: true }).id)
   },
+  'a credit note with a second page of lines'({ stripe }) {
+    const lines = Array(11).fill({ price: 'price_pack' })
+    const { id } = stripe.createInvoice({ customer: stripe.createCustomer().id, lines })
+    const line = stripe.find('invoice_lines', `lines_${id}`).data.map((each) => each.id)
+    stripe.createCreditNote({ invoice: stripe.payInvoice(id).id, line, balance: 11_000 })
+  },
   'a subscription with changes, a credit note and a failed renewal'(store) {
     const { stripe } = store
     stripe.createPrice({ id: 'price_calls', unitAmount: 2, interval: 'month', metered: true })
