@@ -36,7 +36,8 @@ it('keeps one checkout of a plan open behind twenty other sessions', async () =>
   const start = (product, quantity = 1) =>
     store.billing.checkout({ subject: 'ada', product, quantity, successUrl: 'https://a.test' })
   const { customer } = store.stripe.find('checkout.session', (await start('team')).id)
-  for (let n = 0; n < 20; n++) store.stripe.createSession({ customer, lines: [{ price: 'price_pack' }] })
+  for (let n = 0; n < 20; n++)
+    store.stripe.createSession({ customer, lines: [{ price: 'price_pack' }] })
   await start('team', 2)
   const plans = store.stripe.all('checkout.session').filter(({ mode }) => mode === 'subscription')
   expect(plans.map(({ status }) => status)).toEqual(['expired', 'open'])

@@ -125,7 +125,9 @@ describe('a saved card', () => {
     const events = store.take()
     await restore()
     await spend(400)
-    await store.bench.rows(`update outbox_operations set next_attempt_at = 'infinity', attempts = 1 where state = 'pending'`)
+    await store.bench.rows(
+      `update outbox_operations set next_attempt_at = 'infinity', attempts = 1 where state = 'pending'`,
+    )
     await store.deliver(events)
     await later(store)
     await settle()
@@ -210,7 +212,9 @@ describe('usage', () => {
 
   it('is sent whole after a move that lost nothing', async () => {
     const { shop } = await withLoss()
-    await (await backUpStore(shop.store))()
+    await (
+      await backUpStore(shop.store)
+    )()
     await send(shop, { c: 30 })
     expect(shop.sent()).toEqual([7, 100, 100, 30])
   })

@@ -5,12 +5,16 @@ import { partsOf } from '../../src/hookledger.ts'
 
 /** Returns a function that restores the rows as they are now, as if on another server. No process may be at work. */
 export async function backUp(pool: pg.Pool): Promise<() => Promise<void>> {
-  const { rows: tables } = await pool.query(`select relname as name, (select string_agg(quote_ident(attname), ', ')
+  const { rows: tables } =
+    await pool.query(`select relname as name, (select string_agg(quote_ident(attname), ', ')
       from pg_attribute where attrelid = c.oid and attnum > 0 and not attisdropped and attgenerated = '') as columns from pg_class c
     where relnamespace = 'hookledger'::regnamespace and relkind in ('r', 'p') and not relispartition`)
   const { rows } = await pool.query(
     tables
-      .map(({ name, columns }) => `select '${name}' as name, '${columns}' as columns, array(select row(t.*)::text from hookledger.${name} t) as data`)
+      .map(
+        ({ name, columns }) =>
+          `select '${name}' as name, '${columns}' as columns, array(select row(t.*)::text from hookledger.${name} t) as data`,
+      )
       .join(' union all '),
   )
   return async () => {

@@ -48,7 +48,12 @@ export function usageDestinations(parts: SendingParts): Map<string, Destination>
   return new Map([...bySource(parts)].map(([source, each]) => [`billing:${source}:usage`, each]))
 }
 
-function destinationOf(parts: SendingParts, usage: BillingUsage, calls: ProviderApi, account: string): Destination {
+function destinationOf(
+  parts: SendingParts,
+  usage: BillingUsage,
+  calls: ProviderApi,
+  account: string,
+): Destination {
   const meterOf = meterReader(usage)
   return {
     kind: 'billing',
@@ -97,10 +102,7 @@ function destinationOf(parts: SendingParts, usage: BillingUsage, calls: Provider
 async function seal(parts: AttemptParts, order: string | null): Promise<boolean> {
   const db = parts.database()
   const destinations = usageDestinations(parts)
-  const windows = [...bySource(parts)].map(([name, { contract }]) => [
-    name,
-    windowMsOf(contract),
-  ])
+  const windows = [...bySource(parts)].map(([name, { contract }]) => [name, windowMsOf(contract)])
   const [row] = await db.transaction((tx) =>
     tx.query<{ periods: number }>({
       text: `select ${db.schema}seal_usage($1::text::jsonb, $2::text, $3::integer) as periods`,

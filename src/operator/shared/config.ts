@@ -22,7 +22,9 @@ export function configuredWorkflow(
 }
 
 /** The destinations that send an order's operations in sequence, so that one can block another. */
-export function sequencedOf(parts: Pick<HookledgerParts, 'config' | 'database'>): ReadonlySet<string> {
+export function sequencedOf(
+  parts: Pick<HookledgerParts, 'config' | 'database'>,
+): ReadonlySet<string> {
   const { config } = parts
   const sequenced = [...config.destinations, ...usageDestinations(parts)].filter(
     ([, { contract }]) => contract.sequence === 'order',

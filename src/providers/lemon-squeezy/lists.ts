@@ -39,10 +39,15 @@ export function pages(kind: string, field: string, value: string | undefined): L
 
 /** A subscription's invoices, newest first, at least back to its last paid renewal. */
 export function invoicesOf(api: RestApi, subscription: string): Promise<Json[]> {
-  return allPages(api, pages('subscription-invoice', 'subscription_id', subscription), [], (each) => {
-    const { billing_reason: reason, status } = (each as Resource).attributes
-    return reason === 'renewal' && !unpaidStatuses.includes(status)
-  })
+  return allPages(
+    api,
+    pages('subscription-invoice', 'subscription_id', subscription),
+    [],
+    (each) => {
+      const { billing_reason: reason, status } = (each as Resource).attributes
+      return reason === 'renewal' && !unpaidStatuses.includes(status)
+    },
+  )
 }
 
 const eventOf = (type: string, data: Json): CustomEvent => ({

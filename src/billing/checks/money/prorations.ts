@@ -77,7 +77,10 @@ export async function readUnbilled(
   return ended.flatMap((of) => {
     const steps = stepsOf(histories.get(of.orderId) ?? [])
     const sales = withoutClosingCredit(of)
-    const [changes, sincePayment] = [unbilledChanges(terms, sales, steps), laterChanges(sales, steps)]
+    const [changes, sincePayment] = [
+      unbilledChanges(terms, sales, steps),
+      laterChanges(sales, steps),
+    ]
     // After a free upgrade, even a downgrade can be a charge: Stripe's flexible mode credits only what was billed.
     const mayCharge = (change: Change): boolean =>
       addsUnits(change) || steps.some(({ isWaived }) => isWaived)

@@ -75,6 +75,16 @@ export const stripeBilling: BillingAdapter<Stripe> = {
   statements: stripeStatements,
   outlook: stripeOutlook,
   // An invoice embeds ten lines.
-  purchases: { mostAddOns: 9, cannotCharge, prices, find, charged, create, fetch, advance, withdraw },
+  purchases: {
+    mostAddOns: 9,
+    cannotCharge,
+    prices,
+    find,
+    charged,
+    create,
+    fetch,
+    advance,
+    withdraw,
+  },
   usage: stripeUsage,
 }

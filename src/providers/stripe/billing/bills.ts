@@ -10,7 +10,16 @@ import { picked } from './renewals.ts'
 
 /** A year of seat changes has many invoices, so only the fields that bills are read with are kept. */
 const invoiceFields = [
-  ...['status', 'billing_reason', 'created', 'due_date', 'currency', 'total', 'discount', 'discounts'],
+  ...[
+    'status',
+    'billing_reason',
+    'created',
+    'due_date',
+    'currency',
+    'total',
+    'discount',
+    'discounts',
+  ],
   ...['attempted', 'attempt_count', 'next_payment_attempt'],
   ...['pre_payment_credit_notes_amount', 'post_payment_credit_notes_amount'],
 ]
@@ -33,7 +42,9 @@ export async function priceInvoices(
   const known = newestFirst.map((each) => ({ ...each }))
   const oldestStart = Math.min(
     periodStart,
-    ...listIn(subscription, 'items').map((item) => Number(item['current_period_start'] ?? Infinity)),
+    ...listIn(subscription, 'items').map((item) =>
+      Number(item['current_period_start'] ?? Infinity),
+    ),
   )
   let isEarlier = false
   for (const invoice of newestFirst) {

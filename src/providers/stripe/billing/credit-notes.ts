@@ -19,7 +19,8 @@ export interface FetchedNote {
 export const creditNoteEvents: SaleEvents<Stripe> = {
   types: ['credit_note.created', 'credit_note.voided'],
   route: (event) => ({ names: names({ invoice: idIn(objectOf(event), 'invoice') }) }),
-  isComplete: (event) => linkedRefunds(objectOf(event)).size === 0 && !hasMoreLines(objectOf(event)),
+  isComplete: (event) =>
+    linkedRefunds(objectOf(event)).size === 0 && !hasMoreLines(objectOf(event)),
   gather: ({ api, event }) => completed(api, objectOf(event)),
   facts: (event, fetched) =>
     creditNoteFacts([

@@ -49,7 +49,9 @@ export const payer: NonNullable<BillingOutlook<Stripe, Subscribed>['payer']> = a
  * then on. After every step, and if the buyer gives up, each subscription is charged as before.
  */
 export async function followDefaultCard(api: Stripe, customer: string, id: string): Promise<void> {
-  const data = await api.subscriptions.list({ customer, limit: 100 }).autoPagingToArray({ limit: 10_000 })
+  const data = await api.subscriptions
+    .list({ customer, limit: 100 })
+    .autoPagingToArray({ limit: 10_000 })
   const subscription = data.find((each) => each.id === id)
   // With Managed Payments, only the portal can change a subscription's card.
   if (subscription === undefined || subscription.managed_payments?.enabled) return
