@@ -102,6 +102,29 @@ begin
   perform setval('/* schema */entitlement_telling_seq', nextval('/* schema */entitlement_telling_seq') + far);
 end $$;
 
+-- False if the database may have been restored without that being recorded: a process's counter is below the value
+-- that it has confirmed, or the server is not the one of the newest incarnation. It has its caller's privileges, so that
+-- it never sees a change that the caller's full check (src/maintenance/fence.ts) could not see and record.
+create or replace function /* schema */is_same_database(mark uuid, confirmed bigint) returns boolean
+language plpgsql volatile set search_path = pg_catalog, pg_temp as $$
+declare
+  known text;
+begin
+  if confirmed > 0 and not exists (select from /* schema */fence_marks where mark_id = mark and beat >= confirmed) then
+    return false;
+  end if;
+  select i.system_identifier || '/' || i.timeline into known from /* schema */incarnations i
+  where not exists (select from /* schema */incarnations n where n.follows = i.incarnation_id);
+  if known is null then return true; end if;
+  begin
+    return known = (select system_identifier || '/' || ('x' || lpad(substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8), 16, '0'))::bit(64)::bigint
+      from pg_control_system());
+  -- Some hosted servers do not tell who they are.
+  exception when syntax_error_or_access_rule_violation or feature_not_supported or object_not_in_prerequisite_state then
+    return true;
+  end;
+end $$;
+
 -- A batch reads all its rows of the app's table before any hook runs. This stops `fulfill` if an earlier hook of the
 -- same batch has changed the row since, as when the sale of the last ticket cancels the other carts.
 create or replace function /* schema */require_same_row(is_same boolean) returns setof boolean

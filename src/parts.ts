@@ -21,6 +21,7 @@ import { connect, type Connected } from './config/connect.ts'
 import { gatherContextOf, workContexts, type WorkContexts } from './app/engine-contexts.ts'
 import { requireFenceFile } from './maintenance/fence-file.ts'
 import type { Fence } from './maintenance/fence.ts'
+import { RestoreCheck } from './maintenance/restore-check.ts'
 import { fenceOf } from './maintenance/create-fence.ts'
 import { emitReport } from './engine/write/outcome-signals.ts'
 import { lookedForTypes } from './workflow/registry.ts'
@@ -72,6 +73,7 @@ export class HookledgerParts {
   #installation: Promise<Installation> | undefined
   #tracing: Tracing | null | undefined
   #registration: Registration | undefined
+  #restoreCheck: RestoreCheck | undefined
   readonly invocations: Invocations = new Invocations(this)
   readonly support: SupportWork = new SupportWork()
 
@@ -207,12 +209,13 @@ export class HookledgerParts {
     const installed = await this.installation()
     const coveredWaits: WorkContexts['sweep']['coveredWaits'] = async (schema, tx) =>
       coveredWaitsOf((await this.features()).flatMap(({ checks }) => checks ?? []))(schema, tx)
-    return workContexts({ db: this.database(), installed, config, signals, tracing, coveredWaits })
+    const [db, restore] = [this.database(), this.restoreCheck]
+    return workContexts({ db, installed, config, signals, tracing, coveredWaits, restore })
   }
 
   /** Tells that this process is at work in these roles. */
   heartbeat(roles: readonly string[]): Heartbeat {
-    return createHeartbeat(this.database(), this.signals, roles, this.fence())
+    return createHeartbeat(this.database(), this.signals, roles, this.restoreCheck)
   }
 
   /** Start check of whoever works. @throws HookledgerError HKL_CONFIG_INVALID where the fence's file cannot be kept */
@@ -228,6 +231,16 @@ export class HookledgerParts {
       signals: this.signals,
       installationId: async () => (await this.installation()).id,
     })
+  }
+
+  /** The one restore check that this process's entry points share. */
+  get restoreCheck(): RestoreCheck {
+    return (this.#restoreCheck ??= new RestoreCheck({
+      db: this.database(),
+      fence: this.fence(),
+      installationId: async () => (await this.installation()).id,
+      register: () => this.register(),
+    }))
   }
 
   async worker(options: WorkerOptions = {}): Promise<Worker> {
@@ -341,6 +354,7 @@ export class HookledgerParts {
       installed,
       config,
       signals,
+      checkRestore: () => this.restoreCheck.require(),
       autoRepair: (signal) => repairs.automatic(config.autoRepair, signal),
       decide:
         work === null
@@ -350,17 +364,12 @@ export class HookledgerParts {
   }
 
   /** What a person, or a rule of the configuration, does about findings. */
-  async repairs(): Promise<Repairs> {
+  async repairs(db: Database = this.database()): Promise<Repairs> {
     const { config, signals } = this
+    const checkRestore = (): Promise<void> => this.restoreCheck.require()
     const { repairsOf } = await load(import('./repair/findings/create-repairs.ts'))
     const { allKinds: kinds } = await load(import('./features/finding-kinds.ts'))
-    return repairsOf({
-      db: this.database(),
-      config,
-      signals,
-      kinds,
-      features: await this.features(),
-    })
+    return repairsOf({ db, config, signals, kinds, checkRestore, features: await this.features() })
   }
 
   /** What a person decides about operations. */
@@ -411,7 +420,9 @@ export class HookledgerParts {
     this.#stopRegistering = undefined
     await this.#stopUpkeep?.()
     this.#stopUpkeep = undefined
-    await this.invocations.close()
+    this.invocations.close()
+    await this.#restoreCheck?.end().catch(() => {})
+    this.#restoreCheck = undefined
     await this.#connected?.close()
     this.#connected = undefined
     this.#sharedPoller = undefined

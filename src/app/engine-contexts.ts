@@ -31,6 +31,7 @@ interface ContextParts {
   readonly signals: Signals
   readonly tracing: Tracing | null
   readonly coveredWaits: SweepContext['coveredWaits']
+  readonly restore: WorkContext['restore']
 }
 
 /** Creates them without a query. */
@@ -59,6 +60,7 @@ export function workContexts(parts: ContextParts): WorkContexts {
     functions: userFunctionsOf(parts),
     worker,
     tracing,
+    restore: parts.restore,
   }
   const onDeadBatches = (leases: number): void => {
     signals.emit('worker.leases.expired', { role: 'work', leases })

@@ -11,7 +11,7 @@ import {
   type RunOnceParts,
   type WorkDone,
 } from '../engine/run-once.ts'
-import type { Fence } from '../maintenance/fence.ts'
+import type { RestoreCheck } from '../maintenance/restore-check.ts'
 import { describeDatabaseError } from '../postgres/sqlstate.ts'
 import { outOfTime } from '../reconciliation/provider/client.ts'
 import type { ReconcileReport } from '../reconciliation/report.ts'
@@ -24,7 +24,7 @@ import { userFunctionsOf } from '../runtime/user-functions.ts'
 export interface RunOnceOptions {
   /** No new work starts after this many milliseconds. Work in progress is finished. */
   readonly budgetMs: number
-  /** Whether to run the restore check and due reconciliation. Default: true. */
+  /** Whether to advance the restore check's counter and run due reconciliation. Default: true. */
   readonly checks?: boolean | undefined
 }
 
@@ -42,8 +42,7 @@ export interface InvocationParts {
   readonly config: ResolvedConfig
   runOnceParts(): Promise<RunOnceParts>
   reconciler(options: ReconcilerOptions): Promise<Reconciler>
-  fence(): Fence
-  register(): Promise<unknown>
+  readonly restoreCheck: RestoreCheck
 }
 
 /** How long processing may continue after a webhook's response, in milliseconds. */
@@ -52,8 +51,6 @@ const afterResponseMs = 10_000
 /** Holds what a warm instance remembers between invocations. No timer outlives an invocation. */
 export class Invocations {
   readonly #parts: InvocationParts
-  #fence: Fence | undefined
-  #checking: Promise<void> | undefined
   #closing = new AbortController()
   #received: bigint[] = []
   #processing: Promise<void> = Promise.resolve()
@@ -139,8 +136,7 @@ export class Invocations {
     const failed = (loop: string) => (error: unknown) =>
       void failures.add(this.#report(loop, error))
 
-    this.#checking ??= this.#checkRestore().finally(() => (this.#checking = undefined))
-    await this.#checking.catch(failed('fence'))
+    await this.#parts.restoreCheck.run().catch(failed('fence'))
     let recovered = 0
     let reconciliation: ReconcileReport | null | undefined
     const decide = async (): Promise<void> => {
@@ -171,19 +167,10 @@ export class Invocations {
     return result
   }
 
-  /** Stops waiting for retries, and removes this instance's restore marker. */
-  async close(): Promise<void> {
+  /** Stops waiting for retries. */
+  close(): void {
     this.#closing.abort()
     this.#closing = new AbortController()
-    await this.#fence?.end().catch(() => {})
-    this.#fence = undefined
-  }
-
-  async #checkRestore(): Promise<void> {
-    this.#fence ??= this.#parts.fence()
-    if (await this.#fence.advance()) return
-    // A restored database may lack the states that this deployment registered.
-    if ((await this.#fence.look()) !== null) await this.#parts.register()
   }
 
   #report(loop: string, error: unknown): string {

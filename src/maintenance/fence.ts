@@ -139,10 +139,21 @@ export class Fence {
   async end(): Promise<void> {
     const { db, file } = this.#parts
     if (file !== null || this.#memory === undefined) return
-    await db.query({
-      text: `delete from ${db.schema}fence_marks where mark_id = $1::uuid`,
-      values: [this.#memory.mark],
-    })
+    const values = [this.#memory.mark]
+    // A batch that still runs must not take the deleted counter for a loss.
+    this.#memory = undefined
+    await db.query({ text: `delete from ${db.schema}fence_marks where mark_id = $1::uuid`, values })
+  }
+
+  /** The counter that the database must have reached. It is zero if neither this process nor the file knows one. */
+  confirmed(installation: string): Pick<FenceMemory, 'mark' | 'beat'> {
+    const { file } = this.#parts
+    try {
+      return this.#memory ?? (file === null ? emptyMemory() : readFenceFile(file, installation))
+    } catch {
+      // `start`, `runOnce` and `doctor` report an unusable file. It must not stop a paid sale.
+      return emptyMemory()
+    }
   }
 
   #remembered(installation: string): FenceMemory {

@@ -27,6 +27,7 @@ export async function reconcile(
   options: RunOptions,
   scheduled: readonly ScheduledRun[] = [],
 ): Promise<ReconcileReport> {
+  await setup.checkRestore?.()
   // 1. Schedule: record one run per source, and keep its heartbeat until the stages end.
   const reports = await withSourceRuns(setup, options, scheduled, async (runs) => {
     const sources = runs.map((run) => ({

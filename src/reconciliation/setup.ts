@@ -48,6 +48,8 @@ export interface ReconcileParts {
   readonly signals: Signals
   /** Decides ready events in this process while a run waits. Default: the workers do. */
   readonly decide?: (() => Promise<unknown>) | undefined
+  /** Records a restore that nobody has noticed yet. */
+  readonly checkRestore?: (() => Promise<void>) | undefined
   /** Applies the configured automatic repairs, verifies earlier ones, and returns how many it applied. */
   readonly autoRepair?: ((signal: AbortSignal) => Promise<number>) | undefined
 }
@@ -59,7 +61,7 @@ export type ReconcileSetup = ScheduleDeps &
   CheckDeps &
   EscalationDeps &
   Pick<ResolvedConfig, 'orders'> &
-  Pick<ReconcileParts, 'autoRepair' | 'features'>
+  Pick<ReconcileParts, 'autoRepair' | 'checkRestore' | 'features'>
 
 export function createSetup(parts: ReconcileParts): ReconcileSetup {
   const { db, installed, config, signals, decide, autoRepair, features } = parts
@@ -75,6 +77,7 @@ export function createSetup(parts: ReconcileParts): ReconcileSetup {
     sources,
     decide,
     autoRepair,
+    checkRestore: parts.checkRestore,
     features,
     featureChecks: features.flatMap(({ checks }) => checks ?? []),
     apiSources: reconciledSources(config),

@@ -5,13 +5,8 @@
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import type { CommandDef } from 'citty'
-import {
-  differences,
-  repairsOf,
-  type GivenPlan,
-  type Repairs,
-} from '../../repair/findings/create-repairs.ts'
-import { adviceFor, allKinds } from '../../features/finding-kinds.ts'
+import { differences, type GivenPlan, type Repairs } from '../../repair/findings/create-repairs.ts'
+import { adviceFor } from '../../features/finding-kinds.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import { toJson } from '../../core/json.ts'
 import type { FindingView } from '../../operator/findings/findings.ts'
@@ -114,13 +109,7 @@ async function withRepairs(
 ): Promise<ExitCode> {
   return withDatabase(world, args.config, async (db, { parts }) => {
     const finding = await requireFinding(db, args.finding)
-    const repairs = await repairsOf({
-      kinds: allKinds,
-      db,
-      config: parts.config,
-      signals: parts.signals,
-      features: await parts.features(),
-    })
+    const repairs = await parts.repairs(db)
     try {
       return await work(repairs, finding)
     } catch (error) {

@@ -27,7 +27,21 @@ export interface ClaimContext {
   readonly limits: Limits
   /** Names this worker in crash markers. */
   readonly worker: string
+  readonly installationId: string
+  readonly restore: RestoreGuard
 }
+
+/** Keeps a batch from deciding on a database whose restore has not been recorded. */
+interface RestoreGuard {
+  /** The arguments of `is_same_database` (sql/ledger.sql). */
+  confirmed(installationId: string): { readonly mark: string; readonly beat: number }
+  /** Records the restore. It needs its own connection, so no transaction may be open. */
+  run(): Promise<void>
+  /** Asks in a statement of its own, and records a restore. */
+  require(): Promise<void>
+}
+
+class DatabaseChanged extends Error {}
 
 interface ClaimHooks extends Pick<TransactionOptions, 'beforeCommit' | 'afterCommit'> {
   /** Receives the keys as soon as any are locked. */
@@ -35,7 +49,15 @@ interface ClaimHooks extends Pick<TransactionOptions, 'beforeCommit' | 'afterCom
 }
 
 /** Runs `work` in a transaction that has locked the selected events. Returns null if there are none. */
-export async function withClaimed<T>(
+export async function withClaimed<T>(...claim: Parameters<typeof claimOnce<T>>): Promise<T | null> {
+  return claimOnce(...claim).catch(async (error: unknown) => {
+    if (!(error instanceof DatabaseChanged)) throw error
+    await claim[0].restore.run()
+    return claimOnce(...claim)
+  })
+}
+
+async function claimOnce<T>(
   ctx: ClaimContext,
   selection: Selection,
   { onClaimed, ...hooks }: ClaimHooks,
@@ -47,6 +69,8 @@ export async function withClaimed<T>(
   let locked: readonly LockedEvent[] = []
   const readAndWork = async (tx: Executor): Promise<T | null> => {
     if (locked.length === 0) return null
+    if (locked[0]?.stored.is_same_database !== 'true')
+      throw new DatabaseChanged('the database was restored or replaced: the batch is retried')
     const rows = locked.map(({ row }) => row)
     onClaimed?.(rows.map(({ key }) => key))
     const open = await readClaimed(db, tx, locked, ctx.reading)
@@ -72,7 +96,7 @@ const genericPlans = { plan_cache_mode: 'force_generic_plan' }
 
 /** The two steps. The marker needs no flush, because a server that loses it has also ended the batch. */
 function markAndLock(
-  { db: { schema }, reading, registry, limits, worker }: ClaimContext,
+  { db: { schema }, reading, registry, limits, worker, installationId, restore }: ClaimContext,
   selection: Selection,
   marker: string,
 ): NonNullable<TransactionOptions['opening']> {
@@ -85,13 +109,16 @@ function markAndLock(
   const mark = `insert into ${schema}inbox_batches (batch_id, event_keys, alone, worker)
     select $${values.length + 1}::uuid, array_agg(event_key), ${selection.kind === 'suspect'}, $${values.length + 2}::text
     from (${text}) c having count(*) > 0`
-  const lock = `select ${claimedColumns(schema, reading)} from ${schema}open_batch($1::uuid) b`
+  const lock = `select ${claimedColumns(schema, reading)},
+    (select ${schema}is_same_database($2::uuid, $3::bigint)::text) as is_same_database from ${schema}open_batch($1::uuid) b`
+  const confirmed = restore.confirmed(installationId)
+  const lockValues = [marker, confirmed.mark, confirmed.beat]
   return [
     {
       settings: { ...settings, ...genericPlans },
       statement: { text: mark, values: [...values, marker, worker], repeated, isPublic: true },
     },
-    { settings, statement: { text: lock, values: [marker], repeated: true, isPublic: true } },
+    { settings, statement: { text: lock, values: lockValues, repeated: true, isPublic: true } },
   ]
 }
 

@@ -18,6 +18,7 @@ interface EventRow extends StoredEvent {
   readonly finished: string | null
   readonly decision_id: string
   readonly body: string | null
+  readonly is_same_database?: string
   /** The source's namespace as JSON, if {@link claimedColumns} selected it. */
   readonly namespace?: string | null
 }

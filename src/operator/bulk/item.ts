@@ -6,8 +6,6 @@ import { HookledgerError } from '../../core/errors.ts'
 import { reach } from '../../core/failpoints.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
 import { assignFinding, dismissFinding } from '../../reconciliation/findings/actions.ts'
-import { allKinds } from '../../features/finding-kinds.ts'
-import { repairsOf } from '../../repair/findings/create-repairs.ts'
 import { replayKeys, type ReplayableState, type ReplayedKeys } from '../../repair/replay/replay.ts'
 import { actsOver } from '../outbox/controls.ts'
 import type { AdminContext } from '../shared/config.ts'
@@ -205,15 +203,7 @@ async function repair({ parts, bulk, item, answer }: Turn, choice: string | null
     await answer(tx)
     isDone = true
   }
-  const { config, signals } = parts
-  const db = guarded(parts.database(), { after })
-  const repairs = await repairsOf({
-    db,
-    config,
-    signals,
-    kinds: allKinds,
-    features: await parts.features(),
-  })
+  const repairs = await parts.repairs(guarded(parts.database(), { after }))
   await repairs.apply(idOf(item.target), bulk, { choice: choice ?? undefined })
 }
 

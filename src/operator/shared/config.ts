@@ -9,7 +9,7 @@ import type { Workflow } from '../../workflow/workflow.ts'
 /** What an operator action needs of a configured Hookledger. */
 export type AdminContext = Pick<
   HookledgerParts,
-  'config' | 'signals' | 'database' | 'installation' | 'features' | 'destinations'
+  'config' | 'signals' | 'database' | 'installation' | 'features' | 'repairs' | 'destinations'
 >
 
 /** The workflow with this name, including built-in ones, or null if it is no longer configured. */

@@ -192,6 +192,7 @@ const worker: readonly Right[] = [
     'table',
     'incarnations',
   ],
+  ...execute('is_same_database(uuid, bigint)'),
   ...execute('skip_told_numbers()', 'require_sequences()', 'sequences_behind()'),
   ['insert, delete, update (starts, attempts, due_at)', 'table', 'inbox_suspects'],
   ['insert, delete', 'table', 'inbox_requeued'],

@@ -42,6 +42,7 @@ export interface RepairParts {
   readonly config: ResolvedConfig
   readonly signals: Signals
   readonly kinds: KindTable
+  readonly checkRestore: RepairContext['checkRestore']
   readonly features: readonly (ReconcileFeature & {
     readonly repair?: () => Promise<FeatureRepairs>
   })[]
@@ -61,6 +62,7 @@ export async function repairsOf(parts: RepairParts): Promise<Repairs> {
     source: sourceOf(config),
     callMs,
     kinds: parts.kinds,
+    checkRestore: parts.checkRestore,
     installationId: installed.id,
     environment,
     workflows: new Map([...registry.workflows, [grantWorkflow.name, grantWorkflow]]),

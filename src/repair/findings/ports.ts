@@ -167,6 +167,8 @@ export interface RepairContext {
   payer(tx: Executor, sourceId: number, paymentId: string): Promise<string | null>
   readonly addOperation: AddOperation
   readonly functions: UserFunctions
+  /** Records a restore that nobody has noticed yet, so that the repair's decision knows of it. */
+  readonly checkRestore: () => Promise<void>
   /** Runs the `apply` of the effects that an outcome makes. */
   runEffects(
     tx: Executor,

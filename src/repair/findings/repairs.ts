@@ -105,6 +105,7 @@ async function apply(
 ): Promise<RepairReport> {
   const { db } = context
   requireReason(by)
+  await context.checkRestore()
   const { given } = options
   let asked = askedOf(options)
   if (given !== undefined) {

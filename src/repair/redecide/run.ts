@@ -31,6 +31,7 @@ export function createRedecider(
   return {
     plan: (event, by) => planRedecision(context, event, by),
     apply: async (planned, by) => {
+      await work.restore.require()
       const applied = await applyRedecision(context, planned, by)
       if (applied.kind === 'redecided') emitOutcomes(signals, [applied.settled])
       return applied
