@@ -6,6 +6,7 @@ import { manySuspectsCondition } from '../engine/upkeep/crashed-batches.ts'
 import type { WorkContexts } from './engine-contexts.ts'
 import { releaseUnasked, rescueGathers } from '../engine/fetch/stranded-events.ts'
 import { rescueWaits, sweepOnce } from '../engine/upkeep/sweep.ts'
+import { stuckEventsJob } from '../engine/upkeep/stuck-events.ts'
 import type { WorkContext } from '../engine/batch.ts'
 import { entitlementNewsCondition } from '../ledger/entitlement-ends.ts'
 import { notifyChanges, type NotifyContext } from '../maintenance/notifications/notify.ts'
@@ -61,6 +62,7 @@ export function backgroundJobs(
       condition: `not exists (select from ${s}retention where ran_at between now() - interval '30 minutes' and now())`,
       turn: () => upkeep(work),
     },
+    stuckEventsJob(db, work.installationId, config.findings),
     shadowJob(db, config, signals) ?? false,
     ...added,
   ]

@@ -87,7 +87,7 @@ export function gatherContextOf(
     settings: config.gather,
     policy: config.findings,
     signals,
-    answerBytes: config.limits.bodyBytes,
+    answerBytes: Math.max(config.limits.fetchedBytes, config.limits.bodyBytes),
     lockTimeoutMs: config.limits.lockTimeoutMs,
     random: Math.random,
   }
@@ -95,5 +95,5 @@ export function gatherContextOf(
 
 /** How stored events are matched to their sources and parsed. */
 export function readingOf({ sources, limits }: ResolvedConfig): EventReading {
-  return { sources: sourceLookup(sources), parse: (bytes) => contentOf(bytes, limits) }
+  return { sources: sourceLookup(sources), parse: (bytes, via) => contentOf(bytes, limits, via) }
 }

@@ -10,6 +10,8 @@ export interface Limits {
   readonly requestTimeoutMs: number
   readonly jsonDepth: number
   readonly jsonKeys: number
+  /** The largest result of one fetch, such as a sale with all its lines. */
+  readonly fetchedBytes: number
   readonly intakeBatch: number
   readonly intakeQueue: number
   readonly workBatch: number
@@ -46,6 +48,7 @@ export const defaultLimits: Limits = Object.freeze({
   requestTimeoutMs: 10_000,
   jsonDepth: 64,
   jsonKeys: 10_000,
+  fetchedBytes: 8 * 1024 * 1024,
   intakeBatch: 200,
   intakeQueue: 5000,
   workBatch: 500,

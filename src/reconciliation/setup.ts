@@ -92,7 +92,7 @@ export function createSetup(parts: ReconcileParts): ReconcileSetup {
     findings: new FindingsWriter(db, ledger, limits.lockTimeoutMs),
     preview: createPreview({ db, ledger, registry, environment, outbox }),
     addOperation: operationAdder(db.schema, installed.id, destinations),
-    parse: (bytes) => contentOf(bytes, limits),
+    parse: (bytes) => contentOf(bytes, limits, 'fetch'),
   }
 }
 

@@ -39,6 +39,7 @@ it('runs each job under a worker and under runOnce', async () => {
     'notifications',
     'customer index',
     'upkeep',
+    'stuck events',
     'shadow',
     'roll-up',
   ])

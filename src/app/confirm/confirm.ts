@@ -164,7 +164,7 @@ function asInboxEvent(
     receivedAt: new Date(),
     occurredAt: made.occurredAt,
     synthetic: true,
-    content: reading.parse(bytesOf(made)),
+    content: reading.parse(bytesOf(made), 'confirm'),
   }
 }
 

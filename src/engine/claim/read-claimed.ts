@@ -63,7 +63,12 @@ export async function readClaimed(
     const body = small ?? bodies.get(stored.event_key)
     claimed.push({
       row,
-      event: eventOf(row.key, stored, source, body === undefined ? expired : reading.parse(body)),
+      event: eventOf(
+        row.key,
+        stored,
+        source,
+        body === undefined ? expired : reading.parse(body, stored.via),
+      ),
       decisionId: BigInt(stored.decision_id),
     })
   }

@@ -107,7 +107,7 @@ type Content = { readonly value: unknown } | { readonly reason: string }
 
 function contentOf(row: EvidenceRow, { parse }: Pick<EventReading, 'parse'>): Content {
   if (!row.is_found || row.body === null) return { value: null }
-  const content = parse(row.body)
+  const content = parse(row.body, 'fetch')
   return content.readable ? { value: freezeJson(content.value['value']) } : content
 }
 

@@ -60,8 +60,10 @@ export function accountResult(outcome: FetchOutcome, isProbe: boolean): BudgetRe
   // One missing object must not open the circuit breaker for the others.
   if (failure.kind === 'refused' && failure.isObjectMissing === true)
     return { counts: 'good', restMs: null, isProbe }
-  if (failure.kind === 'unknown')
-    return { counts: isProbe ? 'bad' : 'nothing', restMs: null, isProbe }
+  // These concern one object or the app's code. After such a probe, the next fetch probes at once: otherwise
+  // a few sales whose `creates` throws would each prolong the pause for all others.
+  if (failure.kind === 'unknown' || outcome.isWait)
+    return { counts: 'nothing', restMs: null, isProbe }
   const restMs =
     failure.kind === 'later' && failure.isRateLimit ? (failure.retryAfterMs ?? 1000) : null
   return { counts: 'bad', restMs, isProbe }

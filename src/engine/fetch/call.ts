@@ -5,6 +5,7 @@
 import { HookledgerError, type RetryAfter } from '../../core/errors.ts'
 import { toJson } from '../../core/json.ts'
 import { inOwnContext } from '../../runtime/own-context.ts'
+import { areAllAnswered } from '../../runtime/provider-requests.ts'
 import type { FetchFailure, ProviderApi } from '../../workflow/provider-api.ts'
 import type { FetchOutcome, GatherContext, LeasedFetch } from './context.ts'
 import { RecordsError } from '../../workflow/records.ts'
@@ -39,7 +40,10 @@ export async function makeRequest(
     return answeredWith(ctx, fetch, await withDeadline(ctx, fetch, api, underWay))
   } catch (error) {
     if (error instanceof Stopped) return { kind: 'released' }
-    return outcomeOf(fetch, failureOf(error, api), settings.maxRetryMs)
+    const outcome = outcomeOf(fetch, failureOf(error, api), settings.maxRetryMs)
+    // Without an API, `RetryAfter` is the only way in which a workflow can report its provider's outage.
+    const isWait = outcome.kind === 'failed' && api !== undefined && isRetryAfter(error)
+    return isWait ? { ...outcome, isWait } : outcome
   }
 }
 
@@ -48,6 +52,9 @@ class Stopped extends Error {}
 
 /** There was no response in time. */
 class TooLate extends Error {}
+
+/** The provider had responded, and the app's code was still running at the deadline. */
+class AppTooLate extends Error {}
 
 async function withDeadline(
   ctx: GatherContext,
@@ -58,7 +65,12 @@ async function withDeadline(
   const { callMs } = ctx.settings
   const controller = new AbortController()
   const { signal } = controller
-  const tooLate = (): Error => new TooLate(`timed out after ${callMs} ms`)
+  const tooLate = (): Error =>
+    areAllAnswered(signal)
+      ? new AppTooLate(
+          `timed out after ${callMs} ms in your code, after the provider had responded`,
+        )
+      : new TooLate(`timed out after ${callMs} ms`)
   let grace: NodeJS.Timeout | undefined
   const abandoned = new Promise<never>((_, reject) => {
     signal.addEventListener('abort', () => (grace = setTimeout(reject, graceMs)))
@@ -70,7 +82,7 @@ async function withDeadline(
     return await Promise.race([run(fetch, api, signal), abandoned])
   } catch (error) {
     if (underWay.stopped) throw new Stopped()
-    throw signal.aborted ? tooLate() : error
+    throw signal.aborted ? signal.reason : error
   } finally {
     clearTimeout(deadline)
     clearTimeout(grace)
@@ -116,12 +128,10 @@ function answeredWith(ctx: GatherContext, fetch: LeasedFetch, value: unknown): F
     return failed('the result is not plain data: return a JSON-serializable value')
   }
   if (body.length > ctx.answerBytes) {
-    const most = `${ctx.answerBytes} bytes (limits.bodyBytes)`
-    return failed(
-      `the result has ${body.length} bytes, more than ${most}: return only the fields that you need`,
-    )
+    const text = `the result has ${body.length} bytes, more than ${ctx.answerBytes} bytes (limits.fetchedBytes)`
+    return { kind: 'failed', failure: { kind: 'unknown' }, text, isTooLarge: true }
   }
-  const content = ctx.reading.parse(body)
+  const content = ctx.reading.parse(body, 'fetch')
   if (!content.readable) return failed(`the result is ${content.reason}`)
   const lost = lostIn(value, content.value['value'], isMirror)
   if (lost !== null) return failed(lost)
@@ -203,6 +213,7 @@ function meaningOf(
   api: ProviderApi | undefined,
 ): FetchFailure & { readonly text: string } {
   if (error instanceof TooLate) return later(error.message)
+  if (error instanceof AppTooLate) return { kind: 'unknown', text: error.message }
   if (isRetryAfter(error)) return { ...later('retry requested'), retryAfterMs: error.delayMs }
   if (api !== undefined) {
     const failure: unknown = api.failureOf(error)

@@ -64,6 +64,10 @@ export type FetchOutcome =
   | { readonly kind: 'answered'; readonly isFound: boolean; readonly body: Uint8Array }
   | ({ readonly kind: 'failed'; readonly text: string } & {
       readonly failure: Exclude<FetchFailure, { kind: 'gone' }>
+      /** The adapter or the app has postponed the fetch, although the provider is healthy. */
+      readonly isWait?: true
+      /** Retrying will not help until the limit is raised. */
+      readonly isTooLarge?: true
     })
   /** The request was not sent, or its process is stopping. It counts as no attempt. */
   | { readonly kind: 'released' }

@@ -2,6 +2,7 @@
 import { closedPart, findingId, findingsPart } from '../../ledger/findings.ts'
 import type { WritePart } from '../../postgres/write-parts.ts'
 import { finding } from '../../workflow/finding-kinds.ts'
+import { originOf } from '../../workflow/kinds/operation.ts'
 import type { FetchTarget } from '../shared/fetch-targets.ts'
 import type { GatherContext } from './context.ts'
 
@@ -27,6 +28,7 @@ export function openOverdue(ctx: GatherContext, fetches: readonly OverdueFetch[]
       attempts,
       waiting_since: waitingSince,
       error,
+      origin: originOf(error),
     }),
     source,
     orderId: target.orderId,

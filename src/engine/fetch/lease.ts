@@ -125,7 +125,7 @@ function requestingEvent(
   row: TakenRow,
   source: DueAccount['identity'],
 ): LeasedFetch['event'] {
-  const content = row.body === null ? undefined : reading.parse(row.body)
+  const content = row.body === null ? undefined : reading.parse(row.body, row.via)
   if (content?.readable !== true) return null
   const stored = { ...row, event_type: row.stored_type }
   const event = eventOf(BigInt(row.event_key), stored, reading.sources.identify(source), content)

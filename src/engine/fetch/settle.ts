@@ -23,6 +23,8 @@ export interface FailedFetch {
   readonly kind: 'later' | 'refused' | 'unknown'
   readonly text: string
   readonly nextInMs: number
+  /** A person must act, so its finding opens at once. */
+  readonly needsAction: boolean
 }
 
 /** What one transaction has stored. */
@@ -105,7 +107,7 @@ async function settleIn(
   )
   // A refusal is outdated if a newer request has been sent.
   const refused = failed.filter(
-    ({ kind, fetch }) => kind === 'refused' && sent.get(targetKey(fetch)) === fetch.number,
+    ({ needsAction, fetch }) => needsAction && sent.get(targetKey(fetch)) === fetch.number,
   )
   const overdue = refused.map(({ fetch, text }) => ({
     target: fetch,
@@ -212,8 +214,8 @@ function failedPart(
   released: readonly LeasedFetch[],
 ): WritePart {
   const rows = [
-    ...failed.map(({ fetch, kind, text, nextInMs }) => {
-      return { fetch, isFailure: true, text, nextInMs, tells: kind === 'refused' }
+    ...failed.map(({ fetch, needsAction, text, nextInMs }) => {
+      return { fetch, isFailure: true, text, nextInMs, tells: needsAction }
     }),
     ...released.map((fetch) => {
       return { fetch, isFailure: false, text: null, nextInMs: 0, tells: false }
@@ -246,13 +248,14 @@ function failedFetch(
   { settings, random }: GatherContext,
 ): FailedFetch[] {
   if (outcome.kind !== 'failed') return []
-  const { failure, text } = outcome
+  const { failure, text, isTooLarge = false } = outcome
   const pauses = { firstMs: settings.firstRetryMs, maxMs: settings.maxRetryMs }
   const pauseMs = backoffMs(fetch.attempts + 1, random(), pauses)
   const asked = failure.kind === 'later' ? (failure.retryAfterMs ?? 0) : 0
-  // A missing object may never appear, so its retries slow down: hourly after a day, daily in the end.
+  // A missing object may never appear, nor a large one shrink, so its retries slow down: hourly after a day, daily in the end.
   const isMissing = failure.kind === 'refused' && failure.isObjectMissing === true
-  const agedMs = isMissing ? Math.min(Math.round(fetch.ageMs / 24), 86_400_000) : 0
+  const agedMs = isMissing || isTooLarge ? Math.min(Math.round(fetch.ageMs / 24), 86_400_000) : 0
   const nextInMs = Math.max(pauseMs, Math.min(asked, settings.maxRetryMs), agedMs)
-  return [{ fetch, kind: failure.kind, text, nextInMs }]
+  const needsAction = failure.kind === 'refused' || isTooLarge
+  return [{ fetch, kind: failure.kind, text, nextInMs, needsAction }]
 }

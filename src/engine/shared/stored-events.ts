@@ -12,12 +12,17 @@ const unreadable = {
   too_many_keys: 'unreadable: the body has too many keys',
 } as const
 
-/** Reads a stored body within the limits of nesting and of keys. */
+/**
+ * Reads a stored body within the limits of nesting and of keys. `via` says how it arrived. What Hookledger has
+ * fetched is limited only by its size, because one invoice of 250 lines has more keys than a webhook may.
+ */
 export function contentOf(
   bytes: Uint8Array,
   limits: { readonly jsonDepth: number; readonly jsonKeys: number },
+  via: string = 'webhook',
 ): EventContent {
-  const read = readStoredBody(bytes, { depth: limits.jsonDepth, keys: limits.jsonKeys })
+  const keys = via === 'webhook' || via === 'app' ? limits.jsonKeys : Infinity
+  const read = readStoredBody(bytes, { depth: limits.jsonDepth, keys })
   if (!read.ok) return { readable: false, reason: unreadable[read.reason] }
   return { readable: true, value: read.value }
 }
@@ -26,7 +31,7 @@ export function contentOf(
 export interface EventReading {
   readonly sources: SourceLookup
   /** Parses stored bytes; never throws. */
-  readonly parse: (bytes: Uint8Array) => EventContent
+  readonly parse: (bytes: Uint8Array, via: string) => EventContent
 }
 
 /** The columns of `sources` that name a source. */

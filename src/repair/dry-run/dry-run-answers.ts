@@ -54,7 +54,7 @@ export async function readKept(
   })
   for (const row of rows) {
     if (row.is_found && row.body === null) continue
-    const content = row.is_found && row.body !== null ? reading.parse(row.body) : null
+    const content = row.is_found && row.body !== null ? reading.parse(row.body, 'fetch') : null
     if (content?.readable === false) continue
     kept.set(row.evidence_id, {
       kind: row.kind,

@@ -188,7 +188,13 @@ async function readBodies(
     const body = bodies.get(each.event.key.toString()) ?? null
     return body === null
       ? each
-      : { ...each, event: { ...each.event, content: reading.parse(body) } }
+      : {
+          ...each,
+          event: {
+            ...each.event,
+            content: reading.parse(body, each.event.synthetic ? 'fetch' : 'webhook'),
+          },
+        }
   })
 }
 

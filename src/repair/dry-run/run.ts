@@ -22,7 +22,10 @@ export async function runConfiguredDryRun(
     {
       db,
       ledger: new Ledger(db, installed, findings),
-      reading: { sources: sourceLookup(sources), parse: (bytes) => contentOf(bytes, limits) },
+      reading: {
+        sources: sourceLookup(sources),
+        parse: (bytes, via) => contentOf(bytes, limits, via),
+      },
       registry,
       environment,
       outbox: createOutboxPort(installed.id, destinations),

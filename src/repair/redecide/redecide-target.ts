@@ -120,7 +120,7 @@ export async function readEventAgain(
     )
   }
   const source = reading.sources.identify(row)
-  const event = eventOf(BigInt(eventKey), row, source, reading.parse(row.body))
+  const event = eventOf(BigInt(eventKey), row, source, reading.parse(row.body, row.via))
   return { event, source: `${row.provider}:${row.account}` }
 }
 

@@ -4,6 +4,7 @@ import type { Evidence, KindTable } from './kind.ts'
 type OperationKind =
   | 'wait_overdue'
   | 'dead_event'
+  | 'event_stuck'
   | 'fetch_overdue'
   | 'operation_dead'
   | 'operation_uncertain'
@@ -37,18 +38,25 @@ export const operationKinds: KindTable<OperationKind> = {
     repairs: null,
     unserved: 'an event failed',
   },
+  event_stuck: {
+    class: 'lag',
+    severity: 'high',
+    meaning: 'Workers have put an event back for 30 minutes without an attempt.',
+    cause:
+      'Event {event} of type {type} is ready, but every worker puts it back. Others may be waiting too.',
+    advice:
+      'Run hookledger status. Have a developer end any long transaction that locks the order’s row, and check that the workers run the newest configuration. If neither applies, report a bug. This closes when the event is processed.',
+    repairs: null,
+    unserved: 'an event is not being processed',
+    resolvesItself: true,
+  },
   fetch_overdue: {
     class: 'lag',
     severity: 'high',
-    meaning: 'A fetch was rejected, returned an unconfirmed 404 or has failed for an hour.',
-    cause: (evidence) =>
-      isAppError(evidence['error'])
-        ? 'Your code fails during a fetch, so the order cannot be updated: {error}.'
-        : 'The provider’s API is not responding, so the order cannot be updated.',
-    advice: (evidence) =>
-      isAppError(evidence['error'])
-        ? 'Have a developer correct the function that the error names. The fetch is then retried, and this closes.'
-        : 'Read the error in the evidence. Check the provider’s status page, and have a developer check the API key. This closes after a successful fetch.',
+    meaning:
+      'A fetch was rejected, returned an unconfirmed 404, exceeded `limits.fetchedBytes` or has failed for an hour.',
+    cause: (evidence) => fetchTexts[originOf(evidence['error'])].cause,
+    advice: (evidence) => fetchTexts[originOf(evidence['error'])].advice,
     repairs: null,
     remedy: 'grant',
     unserved: 'the fetch from the provider keeps failing',
@@ -156,11 +164,38 @@ export const operationKinds: KindTable<OperationKind> = {
   },
 }
 
-/** Whether a fetch's stored error comes from `creates`, `fetch` or `gather`, and not from the provider. */
-export function isAppError(error: unknown): boolean {
-  return /orders\.creates |in fetch or gather|^(fetch|gather) returned |^the result /.test(
-    String(error),
-  )
+const fetchTexts = {
+  provider: {
+    cause: 'The provider’s API is not responding, so the order cannot be updated.',
+    advice:
+      'Read the error in the evidence. Check the provider’s status page, and have a developer check the API key. This closes after a successful fetch.',
+  },
+  app: {
+    cause: 'Your code fails during a fetch, so the order cannot be updated: {error}.',
+    advice:
+      'Have a developer correct the function that the error names. The fetch is then retried, and this closes.',
+  },
+  limit: {
+    cause: 'The fetched data is too large, so the order cannot be updated: {error}.',
+    advice:
+      'Have a developer raise limits.fetchedBytes and run hookledger reconcile. The fetch is then retried, and this closes.',
+  },
+  wait: {
+    cause:
+      'The fetch keeps being postponed, by your code or because the provider does not show the whole object yet.',
+    advice:
+      'Look at the object at the provider, and have a developer check whether your code throws RetryAfter for it. This closes after a successful fetch.',
+  },
+}
+
+/** Who caused a fetch's stored error. `app` is the code of `creates`, `fetch` or `gather`. */
+export function originOf(error: unknown): keyof typeof fetchTexts {
+  const text = String(error)
+  if (text === 'retry requested') return 'wait'
+  if (text.includes('(limits.fetchedBytes)')) return 'limit'
+  const isApps =
+    /orders\.creates |in fetch or gather|in (the|your) code|^(fetch|gather) returned |^the result /
+  return isApps.test(text) ? 'app' : 'provider'
 }
 
 /** Whether a dead event's reason says that its body is gone, so that no replay can succeed. */

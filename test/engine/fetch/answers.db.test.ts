@@ -187,8 +187,8 @@ describe('what an answer must be', () => {
     return failed?.text
   }
   it('is data that a worker can read within its limits, else the request has failed and is told', async () => {
-    expect(await failureOf('x'.repeat(1_048_576))).toMatch(
-      /^the result has 1048\d+ bytes, more than 1048576/,
+    expect(await failureOf('x'.repeat(8_388_608))).toMatch(
+      /^the result has 8388\d+ bytes, more than 8388608/,
     )
     await bench.reset()
     let deep: unknown = 1

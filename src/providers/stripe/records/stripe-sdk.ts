@@ -4,6 +4,7 @@
  */
 import type StripeClient from 'stripe'
 import { priority, type Priority } from '../../../core/priority.ts'
+import { countedRequest } from '../../../runtime/provider-requests.ts'
 import { RecordsError } from '../../../workflow/records.ts'
 import type { RequestLimits } from '../request-limits.ts'
 import { sdkClient, sdkProblem, type MakeRequest, type SdkResponse } from '../sdk.ts'
@@ -85,7 +86,7 @@ function requester(
   signal: AbortSignal,
   seen: SeenAnswer,
 ): MakeRequest {
-  return async (...[, , path, method, headers, data]) => {
+  const send: MakeRequest = async (...[, , path, method, headers, data]) => {
     let hasBegun = false
     try {
       const account = reach.stripeAccount ?? textHeaders(headers)['Stripe-Account'] ?? ''
@@ -110,6 +111,7 @@ function requester(
       throw error
     }
   }
+  return (...request) => countedRequest(signal, () => send(...request))
 }
 
 class TooLong extends Error {}
