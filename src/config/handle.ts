@@ -47,16 +47,32 @@ export function handle<
         'order' | 'state' | 'isSuspect'
       >,
     ) => Promise<Evidence>
+    /**
+     * Makes events with the same key take turns, in any order, across all handlers and processes. `true` uses
+     * the id of a Stripe event's object. It does not cover `gather`. Default: events run concurrently.
+     */
+    readonly oneAtATime?: boolean | ((event: ReceivedEvent<Events<SourceName>[Type]>) => string)
   } = {},
 ): PlainHandler {
-  for (const key of Object.keys(options)) requireKnown('option of handle', key, ['gather'])
-  const { gather } = options
+  for (const key of Object.keys(options))
+    requireKnown('option of handle', key, ['gather', 'oneAtATime'])
+  const { gather, oneAtATime = false } = options
   if (gather !== undefined && typeof gather !== 'function')
     throw invalid("a handler's gather must be a function")
+  if (typeof oneAtATime !== 'boolean' && typeof oneAtATime !== 'function')
+    throw invalid("a handler's oneAtATime must be true, or a function from the event to its key")
   return {
+    ...(oneAtATime && { oneAtATime: oneAtATime === true ? objectIdOf : (oneAtATime as never) }),
     ...(gather && { gather: gather as unknown as PlainHandler['gather'] }),
     source,
     types: typeof types === 'string' ? [types] : [...types],
     run: run as unknown as PlainHandler['run'],
   }
+}
+
+/** Stripe's thin events have the object's id in `related_object`. */
+function objectIdOf(event: unknown): unknown {
+  type Named = { readonly id?: unknown } | undefined
+  const { data, related_object } = event as { data?: { object?: Named }; related_object?: Named }
+  return data?.object?.id ?? related_object?.id
 }

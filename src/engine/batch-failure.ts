@@ -109,12 +109,12 @@ function requestedDelay(error: unknown, maxMs: number): number | null {
   return Math.min(Math.max(error.delayMs, 0), maxMs)
 }
 
-/** Whether the same input can never be written. Another transaction may still resolve a key conflict. */
+/** Whether the same input can never be written. Another transaction may still resolve a key conflict, or a check on a balance. */
 function isHopeless(error: unknown): boolean {
   return (
     isSql(error) &&
     classify(error) === 'poison' &&
-    !['23503', '23505', '23P01'].includes(sqlstateOf(error) ?? '')
+    !['23503', '23505', '23514', '23P01'].includes(sqlstateOf(error) ?? '')
   )
 }
 

@@ -12,14 +12,14 @@ export interface RunReport {
   readonly asked: bigint[]
   /** Events that stay ready, for example because their order is locked or their type needs a newer worker. */
   readonly left: bigint[]
-  /** Events that timed out on a lock, and should not be claimed again at once. */
+  /** Events that timed out on a lock or have a busy key, and should not be claimed again at once. */
   readonly cooling: bigint[]
   /** The error of each event that will be retried. */
   readonly retried: string[]
 }
 
 /** The result of one transaction. */
-export interface BatchReport extends Omit<RunReport, 'cooling'> {
+export interface BatchReport extends RunReport {
   readonly unopened: readonly UnopenedEvent[]
   readonly postponed: readonly Postponed[]
 }
@@ -27,7 +27,7 @@ export interface BatchReport extends Omit<RunReport, 'cooling'> {
 /** Compares what was claimed with what was written. */
 export function reportOf(
   { claimed, moved, unopened }: DecidedBatch,
-  { written, postponed }: WrittenBatch,
+  { written, postponed, cooling }: WrittenBatch,
   tracer: BatchTracer | undefined,
 ): BatchReport {
   const settled = written.flatMap((part) => part.settled)
@@ -38,10 +38,11 @@ export function reportOf(
     settled: tracer?.traced(settled) ?? settled,
     retried: retried.filter(({ isWait }) => !isWait).map(({ error }) => error),
     asked: written.flatMap((part) => part.fetching).map(({ row }) => row.key),
-    left: claimed.open.flatMap(({ row }) =>
-      removed.has(row) || moved.has(row.key) ? [] : row.key,
-    ),
+    left: claimed.open
+      .flatMap(({ row }) => (removed.has(row) || moved.has(row.key) ? [] : row.key))
+      .concat(claimed.unread),
+    cooling: [...cooling],
     unopened,
-    postponed,
+    postponed: [...postponed, ...claimed.unread.map((key) => ({ key, orderId: null }))],
   }
 }

@@ -175,6 +175,7 @@ function collect({ ctx, report }: Attempt, done: BatchReport): void {
   report.retried.push(...done.retried)
   report.asked.push(...done.asked)
   report.left.push(...done.left)
+  report.cooling.push(...done.cooling)
 }
 
 async function delaySuspects(db: Database, keys: readonly bigint[]): Promise<void> {

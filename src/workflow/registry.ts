@@ -27,6 +27,8 @@ export interface PlainHandler {
   }) => Promise<Resolution | void>
   /** Runs before the transaction, and `run` receives its result as `evidence`. */
   readonly gather?: AnyHandler['gather']
+  /** Handlers whose events have the same key never run in two transactions at once. */
+  readonly oneAtATime?: (event: AnyEvent) => unknown
 }
 
 /** One workflow that looks at a type. */

@@ -6,14 +6,14 @@ const limits = { maxAttempts: 10, firstRetryMs: 1000, maxRetryMs: 3_600_000 }
 const sqlError = (code: string): Error => Object.assign(new Error('refused'), { code })
 
 describe('judgeEventFailure', () => {
-  it.each(['23514', '23502', '22P05', '54000'])(
+  it.each(['23502', '22P05', '54000'])(
     'ends an event dead at once whose input can never be written: %s',
     (code) => {
       expect(judgeEventFailure(sqlError(code), 0, limits)).toMatchObject({ dead: true })
     },
   )
 
-  it.each(['23505', '23503', '23P01', '40P01', '55P03', '57014'])(
+  it.each(['23505', '23514', '23503', '23P01', '40P01', '55P03', '57014'])(
     'tries again what another transaction can cure: %s',
     (code) => {
       expect(judgeEventFailure(sqlError(code), 0, limits)).toMatchObject({ dead: false })

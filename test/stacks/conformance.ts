@@ -104,7 +104,7 @@ export function describeInHandler(name: string, scene: Scene, library) {
       const add = (orm) => addTeam(orm, -4711)
       const state = await run(how === 'nested' ? (orm) => nested(orm, add) : add)
       expect(state).toEqual({
-        state: 'dead',
+        state: 'pending',
         last_error: expect.stringContaining('SQLSTATE 23514'),
       })
       expect(state.last_error).not.toContain('4711')

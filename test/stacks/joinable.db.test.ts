@@ -119,8 +119,8 @@ const cases = {
     retried('23505'),
     [],
   ],
-  'fails for any other caught error': [() => add(-1).catch(ignore), dead('23514'), []],
-  'fails for a query that is not awaited': [async () => void add(-1), dead('23514'), []],
+  'fails for any other caught error': [() => add(-1).catch(ignore), retried('23514'), []],
+  'fails for a query that is not awaited': [async () => void add(-1), retried('23514'), []],
   'reports the error that aborted the transaction': [
     ({ db }) =>
       add(1)

@@ -16,6 +16,7 @@ import { keyedSettings } from '../../postgres/keyed-plans.ts'
 import { hasBilling, type Registry } from '../../workflow/registry.ts'
 import type { ClaimedBatch, Selection } from '../shared/batch-data.ts'
 import type { EventReading } from '../shared/stored-events.ts'
+import { BodyBudget } from './body-budget.ts'
 import { claimedColumns, lockedEvent, readClaimed, type LockedEvent } from './read-claimed.ts'
 import { randomUUID } from 'node:crypto'
 
@@ -66,6 +67,7 @@ async function claimOnce<T>(
   const { db } = ctx
   const marker = randomUUID()
   const deleteMarker = `delete from ${db.schema}inbox_batches where batch_id =`
+  const budget = new BodyBudget(ctx.reading)
   let locked: readonly LockedEvent[] = []
   const readAndWork = async (tx: Executor): Promise<T | null> => {
     if (locked.length === 0) return null
@@ -73,9 +75,10 @@ async function claimOnce<T>(
       throw new DatabaseChanged('the database was restored or replaced: the batch is retried')
     const rows = locked.map(({ row }) => row)
     onClaimed?.(rows.map(({ key }) => key))
-    const open = await readClaimed(db, tx, locked, ctx.reading)
-    const openRows = new Set(open.map(({ row }) => row))
-    return work(tx, { selection, rows, open, finished: rows.filter((row) => !openRows.has(row)) })
+    const { open, unread } = await readClaimed(db, tx, locked, ctx.reading, budget)
+    const unfinished = new Set([...open.map(({ row }) => row.key), ...unread])
+    const finished = rows.filter(({ key }) => !unfinished.has(key))
+    return work(tx, { selection, rows, open, unread, finished })
   }
   try {
     return await db.transaction(readAndWork, {
@@ -89,6 +92,8 @@ async function claimOnce<T>(
     // The connection may be lost. If this fails too, the events become suspects, which is slower but safe.
     await db.query({ text: `${deleteMarker} $1`, values: [marker] }).catch(() => {})
     throw error
+  } finally {
+    budget.release()
   }
 }
 

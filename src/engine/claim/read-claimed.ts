@@ -3,9 +3,10 @@ import type { SourceNamespace } from '../../inbox/source.ts'
 import type { Database, Executor, Row } from '../../postgres/executor.ts'
 import type { KnownSource, SourceLookup } from '../../providers/known-source.ts'
 import type { EventContent } from '../../workflow/event.ts'
-import type { ClaimedEvent, ClaimedRow } from '../shared/batch-data.ts'
+import type { ClaimedBatch, ClaimedEvent, ClaimedRow } from '../shared/batch-data.ts'
 import { eventOf, identifyRow } from '../shared/stored-events.ts'
 import type { EventReading, SourceColumns, StoredEvent } from '../shared/stored-events.ts'
+import { readBytes, type BodyBudget } from './body-budget.ts'
 
 /** A row of `open_batch`. The event's columns are null if its record no longer exists. */
 interface EventRow extends StoredEvent {
@@ -52,15 +53,23 @@ export async function readClaimed(
   tx: Executor,
   locked: readonly LockedEvent[],
   reading: EventReading,
-): Promise<ClaimedEvent[]> {
+  budget: BodyBudget,
+): Promise<Pick<ClaimedBatch, 'open' | 'unread'>> {
   const found = locked.filter(({ stored }) => stored.finished !== null)
   const sources = await knownSources(db, tx, found, reading.sources)
   const bodies = await otherBodies(db, tx, found)
+  await budget.room()
   const claimed: ClaimedEvent[] = []
+  const unread: bigint[] = []
   for (const { row, stored, body: small } of found) {
     const source = sources.get(Number(stored.source_id))
     if (source === undefined || stored.finished === 'true') continue
     const body = small ?? bodies.get(stored.event_key)
+    // Every event after the first that does not fit stays too, so that none overtakes it.
+    if (unread.length > 0 || body === null || (body !== undefined && !budget.take(body))) {
+      unread.push(row.key)
+      continue
+    }
     claimed.push({
       row,
       event: eventOf(
@@ -72,7 +81,7 @@ export async function readClaimed(
       decisionId: BigInt(stored.decision_id),
     })
   }
-  return claimed
+  return { open: claimed, unread }
 }
 
 const expired: EventContent = Object.freeze({ readable: false, reason: 'payload expired' })
@@ -117,20 +126,22 @@ interface BodyRow {
   readonly body: Uint8Array | null
 }
 
-/** Bodies that are large, or held beyond their retention. */
+/** Bodies that are large, or held beyond their retention. Those after the first `readBytes` are null. */
 async function otherBodies(
   db: Database,
   tx: Executor,
   events: readonly LockedEvent[],
-): Promise<ReadonlyMap<string, Uint8Array>> {
-  const bodies = new Map<string, Uint8Array>()
+): Promise<ReadonlyMap<string, Uint8Array | null>> {
+  const bodies = new Map<string, Uint8Array | null>()
   const missing = events.filter(({ body, stored }) => body === null && stored.finished === 'false')
   if (missing.length === 0) return bodies
   for (const { event_key: key, body } of await tx.query<BodyRow>({
-    text: `select event_key::text as event_key, body from ${db.schema}claimed_payloads($1::bigint[])`,
+    text: `select p.event_key::text as event_key,
+        case when sum(octet_length(body)) over (order by p.event_key) - octet_length(body) < ${readBytes} then body end as body
+      from ${db.schema}claimed_payloads($1::bigint[]) p where body is not null`,
     values: [missing.map(({ stored }) => stored.event_key)],
   })) {
-    if (body !== null) bodies.set(key, body)
+    bodies.set(key, body)
   }
   return bodies
 }

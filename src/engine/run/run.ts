@@ -13,6 +13,7 @@ import { rowsOf } from '../shared/batch-data.ts'
 import type { DecidedBatch, Postponed, Retried, Settled } from '../shared/batch-data.ts'
 import type { Write } from '../write/write.ts'
 import { applyEffects, runClosers, type Closer } from './effects.ts'
+import { lockHandlerKeys } from './handler-keys.ts'
 import { Steps } from './steps.ts'
 import { runPlainHandler, type FunctionContext } from './user-functions.ts'
 
@@ -27,6 +28,8 @@ export interface RunContext extends FunctionContext {
 export interface WrittenBatch {
   readonly written: readonly DecidedBatch[]
   readonly postponed: readonly Postponed[]
+  /** Events whose `oneAtATime` key is busy. Running them again at once would not help. */
+  readonly cooling: readonly bigint[]
 }
 
 /** Runs the batch's functions, and calls `write` for every event that is not postponed. */
@@ -41,13 +44,15 @@ export async function runAndWrite(
     batch.settled.filter((each) => each.companion ?? hasEffectSql(ctx.registry, each.outcome)),
   )
   const functions = batch.plain.length + withFunction.size
-  ctx.pacing?.claimed(batch.claimed.rows.length, functions)
-  let result: WrittenBatch = { written: [batch], postponed: [] }
+  const { rows, unread } = batch.claimed
+  if (unread.length < rows.length) ctx.pacing?.claimed(rows.length - unread.length, functions)
+  let result: WrittenBatch = { written: [batch], postponed: [], cooling: [] }
   if (functions === 0) {
     tracer?.decided(batch)
     await write(tx, batch, batch.settled)
   } else {
-    const steps = new Steps(ctx, tx, batch, write)
+    const keys = await lockHandlerKeys(ctx.db.schema, tx, batch)
+    const steps = new Steps(ctx, tx, batch, write, keys)
     const retried = (): Retried[] => [...batch.retried, ...steps.retried]
     await runHandlers(ctx, steps, batch)
     tracer?.decided({ ...batch, settled: [...batch.settled, ...steps.settled], retried: retried() })
@@ -56,7 +61,11 @@ export async function runAndWrite(
     await runClosers(ctx, afterSteps, closers)
     ctx.pacing?.measured(steps.savepoints.quickestMs)
     ctx.pacing?.nested(steps.finished, steps.savepoints.userSavepoints)
-    result = { written: steps.writes.written, postponed: postponedOf(batch, steps) }
+    result = {
+      written: steps.writes.written,
+      postponed: postponedOf(batch, steps),
+      cooling: [...keys.busy],
+    }
     tracer?.written(batch, result.written)
   }
   // A fault at W5 must come after the writes that were not waited for.
@@ -144,13 +153,13 @@ function voidIfStale(voided: Voided, { orderId, wait, findings }: Outcome): void
     voided.add(orderId)
 }
 
-function postponedOf(batch: DecidedBatch, { writes, slow, contended }: Steps): Postponed[] {
+function postponedOf(batch: DecidedBatch, { writes, slow, contended, keys }: Steps): Postponed[] {
   const written = new Set(writes.written.flatMap(rowsOf).map(({ key }) => key))
   return [
     ...batch.plain.map(({ claimed }) => ({ key: claimed.row.key, orderId: null })),
     ...batch.settled.map(({ row, outcome }) => ({ key: row.key, orderId: outcome.orderId })),
     ...batch.fetching.map(({ row, claim }) => ({ key: row.key, orderId: claim.orderId })),
   ]
-    .filter(({ key }) => !written.has(key))
+    .filter(({ key }) => !written.has(key) && !keys.busy.has(key))
     .map((each) => ({ ...each, alone: slow.has(each.key), contended: contended.has(each.key) }))
 }

@@ -3,7 +3,7 @@
  *
  * - If a function throws, only its step rolls back. Its event is retried or becomes a dead letter.
  * - If it hangs, `callFunction` gives up after `watchdogMs`, which counts as throwing.
- * - If it waits for a lock, its event is postponed without using an attempt.
+ * - If it waits for a lock, or its `oneAtATime` key is busy, its event is postponed without using an attempt.
  * - If the batch's time is up or a second step meets a lock, the finished steps commit and the rest are
  *   postponed.
  * - If it ends the process, the whole batch rolls back, and `upkeep/crashed-batches.ts` finds the culprit.
@@ -22,6 +22,7 @@ import type { ClaimedEvent, Settled } from '../shared/batch-data.ts'
 import type { ClaimedRow, DecidedBatch, Retried } from '../shared/batch-data.ts'
 import { addNote } from '../shared/event-notes.ts'
 import type { Write, WriteContext } from '../write/write.ts'
+import type { HandlerKeys } from './handler-keys.ts'
 import { Savepoints, type Step } from './savepoints.ts'
 import { StepWrites } from './step-writes.ts'
 import type { FunctionContext } from './user-functions.ts'
@@ -45,6 +46,7 @@ export class Steps {
   readonly slow: Set<bigint> = new Set()
   /** Events that gave way in a lock conflict. */
   readonly contended: Set<bigint> = new Set()
+  readonly keys: HandlerKeys
   readonly savepoints: Savepoints
   readonly writes: StepWrites
   /** How many steps have run, with or without success. */
@@ -60,7 +62,9 @@ export class Steps {
     tx: Executor,
     batch: DecidedBatch,
     write: Write,
+    keys: HandlerKeys,
   ) {
+    this.keys = keys
     this.#ctx = ctx
     this.#tx = tx
     this.#isShared = batch.claimed.rows.length > 1
@@ -75,6 +79,7 @@ export class Steps {
   ): Promise<boolean> {
     const { pacing, functions } = this.#ctx
     const { key, eventType } = of.event
+    if (this.keys.busy.has(key) || this.keys.unlocked.has(key)) return false
     if (this.#isShared && pacing?.isSlow(eventType) === true) this.slow.add(key)
     if (this.slow.has(key) || this.#isFull()) return false
     const startedAt = performance.now()
@@ -83,7 +88,10 @@ export class Steps {
     this.#tx.onEnd?.((outcome) =>
       functions.notify(key, listeners, isKept ? outcome : 'rolled_back'),
     )
-    const failure = await this.savepoints.run((step) => work(step, listeners))
+    const failure = await this.savepoints.run(async (step) => {
+      if (this.keys.failed.has(key)) throw new EventFailure(key, this.keys.failed.get(key))
+      await work(step, listeners)
+    })
     isKept = failure === null
     this.writes.throwFailure()
     pacing?.ran(eventType, performance.now() - startedAt, failure?.yielded === true)

@@ -86,6 +86,8 @@ export interface ClaimedBatch {
   readonly rows: readonly ClaimedRow[]
   /** The events without a final decision. */
   readonly open: readonly ClaimedEvent[]
+  /** The events whose bodies did not fit into the batch's memory. A later batch takes them. */
+  readonly unread: readonly bigint[]
   /** The other rows, which only have to be removed. */
   readonly finished: readonly ClaimedRow[]
 }

@@ -201,7 +201,7 @@ describe("an effect's apply", () => {
   const raising = (sqlstate: string): string =>
     `do $$ begin raise exception 'planned' using errcode = '${sqlstate}'; end $$`
 
-  it.each(['40001', '40P01', '55P03', '57014', '53300', '42P01', '23505', '23503'])(
+  it.each(['40001', '40P01', '55P03', '57014', '53300', '42P01', '23505', '23503', '23514'])(
     'is tried again when its SQL failed for what can pass (%s)',
     async (sqlstate) => {
       hooks.apply = async ({ db }) => void (await db.query(raising(sqlstate)))
@@ -246,7 +246,7 @@ describe("an effect's apply", () => {
     expect([await credits('a'), await credits('b')]).toEqual([2, 2])
   })
 
-  it.each(['22P02', '22003', '23514', '23502', '54000'])(
+  it.each(['22P02', '22003', '23502', '54000'])(
     'ends its event dead when what it wrote can never be written (%s)',
     async (sqlstate) => {
       hooks.apply = async ({ db }) => void (await db.query(raising(sqlstate)))
