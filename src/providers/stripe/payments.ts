@@ -15,10 +15,19 @@ import { metadataIn, moneyIn, objectOf, required, unexpected } from './billing/f
 import { fetchReturns, returnFacts, type Returns } from './billing/returns.ts'
 import { operationMetadata } from './destination/stripe-objects.ts'
 import { plainCaptureVersion, stripeRequests, type StripeAccess } from './payment-requests.ts'
-import { idIn, listIn, recordIn, recordsIn, textIn, type Json } from './records/json-fields.ts'
+import {
+  amountOf,
+  idIn,
+  listIn,
+  objectIn,
+  recordIn,
+  recordsIn,
+  textIn,
+  type Json,
+} from './records/json-fields.ts'
 import { chargeOf } from './records/stripe-facts.ts'
 import { kindOfId } from './records/stripe-kinds.ts'
-import { saleOf, saleTypes } from './sales/notice.ts'
+import { saleOf, saleTypes, sessionMetadata } from './sales/notice.ts'
 import { tagKey } from '../../orders/rules/options/options.ts'
 
 const { fetchReturned, fetchSaleObjects } = lazily(() => import('./sales/fetch.ts'))
@@ -100,8 +109,10 @@ export function stripePayments(records: Records, access: StripeAccess): Payments
     async sale(id, signal, account) {
       const api = calls.client(accountOf(account), signal) as Stripe
       const objects = await fetchSaleObjects(api, id).catch(failed)
-      if (objects === null || objects === 'unpaid') return objects
-      const fetching = objects.intents.map((intent) => wholePayment(() => api, intent, records))
+      if (objects === null || typeof objects === 'string') return objects
+      const fetching = objects.intents.map((intent) =>
+        wholePayment(() => api, intent, records, true),
+      )
       const payments = await Promise.all(fetching).catch(failed)
       const { catalogueIds, translateSale } = await load(import('./sales/translate.ts'))
       return {
@@ -118,15 +129,32 @@ async function wholePayment(
   api: () => Stripe,
   intent: Json,
   { apiVersion }: Records,
+  waits = false,
 ): Promise<ProviderPayment> {
   const charge = chargeOf(intent) ?? {}
   const payment = intentPayment(intent, dateOfSeconds(charge['created']), apiVersion)
   const listed = recordIn(charge, 'refunds') ?? {}
-  const returns =
-    charge['disputed'] === true || listed['has_more'] === true
+  const refunds = recordsIn(listed, 'data')
+  const returns: Returns =
+    charge['disputed'] === true || listed['has_more'] === true || lacksRefunds(charge, refunds)
       ? await fetchReturns(api(), [payment.id])
-      : { refunds: recordsIn(listed, 'data') }
+      : { refunds }
+  // A sale whose money has already gone back must not be fulfilled because a list is late.
+  const isLate =
+    lacksRefunds(charge, returns.refunds) ||
+    (charge['disputed'] === true && returns.disputes?.length === 0)
+  if (waits && isLate) {
+    const { patienceMs, waitIfYoung } = await load(import('./origins.ts'))
+    waitIfYoung(charge['created'], patienceMs.some)
+  }
   return { ...payment, ...returnsOf(returns) }
+}
+
+/** The released rest of an authorization can count as refunded without having a refund. */
+function lacksRefunds(charge: Json, refunds: readonly Json[] = []): boolean {
+  const listed = refunds.reduce((sum, each) => sum + amountOf(each, 'amount'), 0n)
+  const isWhole = charge['captured'] === true && charge['amount_captured'] === charge['amount']
+  return isWhole && listed < amountOf(charge, 'amount_refunded')
 }
 
 /** The buyer has instructions for a transfer, a voucher or microdeposits, and the money can take days. */
@@ -225,11 +253,6 @@ function sessionPayment(
   }
 }
 
-function sessionMetadata(session: Json): Record<string, string> {
-  const reference = textIn(session, 'client_reference_id')
-  return { ...(reference !== null && { client_reference_id: reference }), ...metadataIn(session) }
-}
-
 function returnsOf({
   refunds = [],
   disputes = [],
@@ -245,9 +268,12 @@ function returnsOf({
       const operationId = metadataIn(refund)[operationMetadata]
       return { id, amount: money, status, operationId, createdAt: dateOfSeconds(refund['created']) }
     }),
-    disputes: facts.disputes?.flatMap(({ id, status, money }) =>
-      status === 'inquiry' ? [] : [{ id, status, amount: money }],
-    ),
+    disputes: facts.disputes?.flatMap(({ id, status, money }) => {
+      const dispute = disputes.find((each) => each['id'] === id) ?? {}
+      // Stripe writes 0 if the bank takes no response.
+      const dueAt = dateOfSeconds(objectIn(dispute, 'evidence_details')['due_by'] || undefined)
+      return status === 'inquiry' ? [] : [{ id, status, amount: money, ...(dueAt && { dueAt }) }]
+    }),
   }
 }
 

@@ -141,6 +141,7 @@ describe('creates', () => {
   it('makes no second order if the session was not listed at first', async () => {
     const shop = await open()
     shop.stripe.setListLag(60_000)
+    shop.agoMs = 10_000
     shop.buy()
     shop.buy({ lines: club, trialDays: 7 })
     await shop.deliver(shop.events.filter(({ type }) => !type.startsWith('checkout')))

@@ -146,7 +146,7 @@ export interface SaleNotice {
   /** The payment, if `read` reports it for the same event. */
   readonly payment?: string | undefined
   readonly metadata: Readonly<Record<string, string>>
-  /** True if the provider has collected nothing. */
+  /** True if there was nothing to pay. A sale that the customer's credit has paid is not free. */
   readonly isFree: boolean
   /** What it has collected, in minor units, if the object may be only the receipt of another event's payment. */
   readonly receiptAmount?: string | undefined
@@ -159,7 +159,14 @@ export type Unpaid = 'unpaid' | 'failed'
 
 /** A paid sale, as its provider reports it. */
 export interface ProviderSale {
-  readonly sale: Omit<Sale, 'source' | 'account'>
+  readonly sale: Omit<Sale, 'source' | 'account' | 'firstCheckout' | 'raw'> & {
+    readonly firstCheckout?: Sale['firstCheckout'] | undefined
+    readonly raw: {
+      readonly session: Readonly<Record<string, unknown>> | null
+      readonly invoice: Readonly<Record<string, unknown>> | null
+      readonly intents: readonly Readonly<Record<string, unknown>>[]
+    }
+  }
   /** True for an invoice that only returns money or moves it, such as a downgrade's. It makes no order. */
   readonly buysNothing?: boolean | undefined
   /** When its checkout, invoice or payment was created. */

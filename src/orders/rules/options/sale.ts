@@ -1,4 +1,5 @@
 /** A sale, as the app and a source see it. It holds personal data, so it is stored only in payloads and evidence. */
+import type Stripe from 'stripe'
 import type { Money } from '../../../core/money.ts'
 
 /** A paid checkout, invoice or payment. What the provider does not know is null. Its texts come from the buyer. */
@@ -17,18 +18,26 @@ export interface Sale {
   readonly metadata: Readonly<Record<string, string>>
   readonly buyer: Readonly<Record<'email' | 'name' | 'customer', string | null>>
   readonly shipping: SaleAddress | null
-  /** Without prorations and negative lines. A bare payment has no items. */
+  /** Without negative lines, and without the prorations of a change. A bare payment has no items. */
   readonly items: readonly SaleItem[]
   readonly checkout: string | null
   readonly invoice: string | null
   readonly subscription: string | null
-  /** True for the invoice of a subscription's next period. */
+  /** The checkout that began the subscription. Stripe does not copy its metadata to later invoices. */
+  readonly firstCheckout: {
+    readonly id: string
+    readonly metadata: Readonly<Record<string, string>>
+  } | null
+  /** True for the invoice of the next period of a subscription that goes on. */
   readonly isRenewal: boolean
-  /** The provider's objects, in the source's API version. */
+  /**
+   * A copy of the provider's objects, which you may change. Stripe's have all their lines, and each intent has its
+   * `latest_charge` with `refunds`. Their API version is the source's `apiVersion`, or else the SDK's.
+   */
   readonly raw: {
-    readonly session: Readonly<Record<string, unknown>> | null
-    readonly invoice: Readonly<Record<string, unknown>> | null
-    readonly intents: readonly Readonly<Record<string, unknown>>[]
+    readonly session: (Stripe.Checkout.Session & Record<string, unknown>) | null
+    readonly invoice: (Stripe.Invoice & Record<string, unknown>) | null
+    readonly intents: (Stripe.PaymentIntent & Record<string, unknown>)[]
   }
 }
 
@@ -37,6 +46,7 @@ export interface SaleItem {
   readonly price: string | null
   readonly product: string | null
   readonly description: string | null
+  /** An invoice's line can have a fraction. */
   readonly quantity: number
   readonly total: Money
 }

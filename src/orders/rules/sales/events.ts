@@ -113,5 +113,8 @@ export function readSale(frozen: Sale): Sale {
   const stored = structuredClone(frozen)
   const exact = ({ amount, currency }: Money): Money => money(amount, currency)
   const items = stored.items.map((item) => ({ ...item, total: exact(item.total) }))
-  return { ...stored, total: exact(stored.total), paidAt: new Date(stored.paidAt), items }
+  // Version 0.7.0 stored none.
+  const firstCheckout = stored.firstCheckout ?? null
+  const paidAt = new Date(stored.paidAt)
+  return { ...stored, total: exact(stored.total), paidAt, items, firstCheckout }
 }

@@ -24,7 +24,8 @@ export async function fetchSale(
   try {
     const found = await payments.sale(id, signal, account)
     if (found === null || typeof found === 'string') return found
-    const sale = { ...found.sale, source, account: account ?? null }
+    const firstCheckout = found.sale.firstCheckout ?? null
+    const sale = { ...found.sale, firstCheckout, source, account: account ?? null } as Sale
     return { ...found, sale, payments: found.payments.map(checkedPayment) }
   } catch (error) {
     throw error instanceof RetryAfter ? error : failure('sale', error)

@@ -14,7 +14,9 @@ export function lineTotal(line: Json): number | undefined {
   // Where it exists, this list has the discounts as well as Stripe's own credit grants.
   const pretax = recordsIn(line, 'pretax_credit_amounts')
   const reductions = pretax.length > 0 ? pretax : recordsIn(line, 'discount_amounts')
-  const added = [...recordsIn(line, 'taxes'), ...recordsIn(line, 'tax_amounts')].filter(
+  // Versions before 2025-03-31 can have the same tax in both fields.
+  const taxes = recordsIn(line, 'taxes')
+  const added = (taxes.length > 0 ? taxes : recordsIn(line, 'tax_amounts')).filter(
     (tax) => tax['tax_behavior'] === 'exclusive' || tax['inclusive'] === false,
   )
   return amount - sumOf(reductions) + sumOf(added)

@@ -53,11 +53,15 @@ export function chargeOf(intent: Json): Json | null {
   return recordIn(intent, 'latest_charge') ?? tried[0] ?? null
 }
 
-/** Older versions name the invoice on top, newer ones as the reference of what is paid. */
+/**
+ * Older versions name the invoice on top, newer ones as the reference of what is paid. Stripe can cut that
+ * reference to 25 characters, so it cannot be fetched. An app's own, such as `in_store`, is no invoice.
+ */
 export function invoiceOf(intent: Json): string | null {
-  const named =
-    idIn(intent, 'invoice') ?? textIn(recordIn(intent, 'payment_details') ?? {}, 'order_reference')
-  return named !== null && kindOfId(named) === 'invoice' ? named : null
+  const named = idIn(intent, 'invoice')
+  if (named !== null) return kindOfId(named) === 'invoice' ? named : null
+  const reference = textIn(recordIn(intent, 'payment_details') ?? {}, 'order_reference') ?? ''
+  return /^in_[A-Za-z\d]{14,}$/.test(reference) ? reference : null
 }
 
 function chargeFact(charge: Json): PaymentFact {
@@ -102,14 +106,18 @@ function sessionFacts(session: Json, account: string): readonly Fact[] {
 
 function invoiceFacts(invoice: Json): readonly Fact[] {
   const status = textIn(invoice, 'status')
-  const intents = listIn(invoice, 'payments').map((payment) =>
-    idIn(recordIn(payment, 'payment') ?? {}, 'payment_intent'),
-  )
+  // Only these payments share the invoice's status. A deposit is paid while it is open, and so is a detached one.
+  const shared = status === 'paid' ? 'paid' : 'open'
+  const hasDeposit = status !== 'paid' && amountOf(invoice, 'amount_paid') > 0n
+  const named = hasDeposit ? [] : [idIn(invoice, 'payment_intent'), idIn(invoice, 'charge')]
+  const intents = listIn(invoice, 'payments')
+    .filter((payment) => (payment['status'] ?? shared) === shared)
+    .map((payment) => idIn(recordIn(payment, 'payment') ?? {}, 'payment_intent'))
   return [
     {
       fact: 'payment',
       id: textIn(invoice, 'id') ?? '',
-      aliases: present([idIn(invoice, 'payment_intent'), idIn(invoice, 'charge'), ...intents]),
+      aliases: present([...named, ...intents]),
       standing: status === 'paid' ? 'paid' : status === 'void' ? 'failed' : 'unpaid',
       ...moneyOf(invoice, status === 'paid' ? 'amount_paid' : 'amount_due'),
       refunded: 0n,

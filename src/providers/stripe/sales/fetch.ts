@@ -1,23 +1,33 @@
 /** Leads from a session, an invoice or a PaymentIntent to the whole sale, before and after API version 2025-03-31. */
 import type Stripe from 'stripe'
 import { RetryAfter } from '../../../core/errors.ts'
-import { fetchPayments, hasInvoicePayments, listPayments } from '../billing/invoice-payments.ts'
-import { idIn, recordIn, recordsIn, type Json } from '../records/json-fields.ts'
-import { invoiceOf } from '../records/stripe-facts.ts'
+import type { Unpaid } from '../../../orders/rules/options/payments.ts'
+import { hasInvoicePayments } from '../billing/invoice-payments.ts'
+import {
+  intentIdOf,
+  isFirstInvoice,
+  listedSession,
+  originOfIntent,
+  patienceMs,
+  sessionOfInvoice,
+  waitIfYoung,
+  wholePayments,
+  type Found,
+  type OriginSearch,
+} from '../origins.ts'
+import { idIn, objectIn, recordIn, type Json } from '../records/json-fields.ts'
 import { kindOfId } from '../records/stripe-kinds.ts'
-import { allOf, matching, unlessMissing } from '../subscription/pages.ts'
+import { allOf, unlessMissing, unlessRefused } from '../subscription/pages.ts'
 import { invoiceLines, sessionLines } from '../subscription/prices.ts'
 import { saleOf } from './notice.ts'
-import { subscriptionDetails, type SaleObjects } from './translate.ts'
-
-type Found = Json & { readonly id: string }
-const sessionsPath = 'GET /v1/checkout/sessions'
+import { needsSubscription } from './periods.ts'
+import { buyerOf, subscriptionDetails, type SaleObjects } from './translate.ts'
 
 /** `id` may also be that of an event. Null if Stripe has no such object. */
 export async function fetchSaleObjects(
   api: Stripe,
   id: string,
-): Promise<SaleObjects | 'unpaid' | null> {
+): Promise<SaleObjects | Unpaid | null> {
   // An event that was made from an object has the id `object:TYPE:ID`.
   if (id.startsWith('object:')) return fetchSaleObjects(api, id.split(':')[2] ?? '')
   if (kindOfId(id) !== 'event') return unlessMissing(new SaleReader(api).read(id))
@@ -40,128 +50,135 @@ export async function fetchReturned(api: Stripe, event: string): Promise<Json | 
 /** Reads each object of one sale once. */
 class SaleReader {
   readonly #api: Stripe
+  readonly #search: OriginSearch
   readonly #intents = new Map<string, Json>()
   #session: Found | null = null
   #invoice: Found | null = null
   #payments: readonly Json[] = []
-  #charges: readonly Json[] = []
 
   constructor(api: Stripe) {
     this.#api = api
+    this.#search = { api, withItems: true, intent: (id) => this.#intent(id) }
   }
 
-  async read(id: string): Promise<SaleObjects | 'unpaid' | null> {
+  async read(id: string): Promise<SaleObjects | Unpaid | null> {
     const kind = kindOfId(id)
-    if (kind === 'checkout.session') await this.#fromSession(id)
-    else if (kind === 'invoice') await this.#fromInvoice(id)
+    if (kind === 'checkout.session') {
+      const expand = ['line_items']
+      await this.#fromSession({ ...(await this.#api.checkout.sessions.retrieve(id, { expand })) })
+    } else if (kind === 'invoice') await this.#fromInvoice(id)
     else if (kind === 'payment_intent') await this.#fromIntent(id)
     else return null
     const session = this.#session
     if (session?.['mode'] === 'setup') return null
     // In payment mode an invoice is only the receipt, which Stripe may create later.
     const invoice = session?.['mode'] === 'payment' ? null : this.#invoice
-    if (invoice ? invoice['status'] !== 'paid' : session && session['status'] !== 'complete')
-      return 'unpaid'
+    const status = (invoice ?? session)?.['status']
+    if (status === 'void' || status === 'expired') return 'failed'
+    if (status !== undefined && status !== (invoice ? 'paid' : 'complete')) return 'unpaid'
     // The session of a paid invoice usually completes in a moment. If it expires instead, no event announces the sale.
     if (session?.['status'] === 'open') throw new RetryAfter(1000)
-    const payments = invoice ? this.#payments : []
-    const ids = invoice
-      ? payments.map(intentIdOf)
-      : [session ? idIn(session, 'payment_intent') : id]
+    const paid = invoice ? this.#payments : []
+    const ids = invoice ? paid.map(intentIdOf) : [session ? idIn(session, 'payment_intent') : id]
     const intents: Json[] = []
     for (const each of new Set(ids)) if (each !== null) intents.push(await this.#intent(each))
-    if (intents.some(({ status }) => status !== 'succeeded')) return 'unpaid'
-    if (!invoice && intents.length === 0 && session?.['payment_status'] === 'unpaid')
-      return 'unpaid'
+    const unpaid = intents.find((each) => each['status'] !== 'succeeded')
+    if (unpaid !== undefined) return whileUnpaid(unpaid, session, invoice)
+    if (session && !invoice && intents.length === 0) {
+      if (session['payment_status'] === 'unpaid') return 'unpaid'
+      // The session does not show its payment or subscription yet, and must not pass for one that has none.
+      const lacksSubscription = session['mode'] === 'subscription' && !session['subscription']
+      if (session['amount_total'] !== 0 || lacksSubscription)
+        waitIfYoung(session['created'], 2 * patienceMs.proof)
+    }
     const lines = session
       ? await sessionLines(this.#api, session.id, recordIn(session, 'line_items'))
       : []
-    return {
+    return this.#completed({
       session: session && { ...session, line_items: wholeList(lines) },
       invoice: invoice && { ...invoice, lines: wholeList(await invoiceLines(this.#api, invoice)) },
       receipt: invoice ? null : this.#invoice,
       intents,
-      payments,
-      charges: invoice ? this.#charges : [],
+      payments: paid.filter((each) => intentIdOf(each) !== null),
+      charges: paid.filter(
+        (each) => intentIdOf(each) === null && idIn(objectIn(each, 'payment'), 'charge') !== null,
+      ),
+    })
+  }
+
+  /** Adds the objects that only some sales need. A restricted key may lack the customer and the subscription. */
+  async #completed(objects: SaleObjects): Promise<SaleObjects> {
+    const { session, invoice, intents } = objects
+    const { id: subscription } = subscriptionDetails(invoice ?? {})
+    const isLater = subscription !== null && invoice?.['billing_reason'] !== 'subscription_create'
+    const customer = idIn(session ?? invoice ?? intents[0] ?? {}, 'customer')
+    const optional = async (request: Promise<object>): Promise<Json> => ({
+      ...(await unlessRefused(request, [403, 404])),
+    })
+    return {
+      ...objects,
+      firstSession: isLater
+        ? await listedSession({ api: this.#api }, { subscription })
+        : session?.['mode'] === 'subscription'
+          ? session
+          : null,
+      ...(customer !== null &&
+        buyerOf(objects).email === null && {
+          customer: await optional(this.#api.customers.retrieve(customer)),
+        }),
+      ...(subscription !== null &&
+        needsSubscription(invoice ?? {}) && {
+          subscription: await optional(this.#api.subscriptions.retrieve(subscription)),
+        }),
     }
   }
 
-  async #fromSession(id: string): Promise<void> {
-    const session = {
-      ...(await this.#api.checkout.sessions.retrieve(id, { expand: ['line_items'] })),
-    }
+  async #fromSession(session: Found): Promise<void> {
     this.#session = session
-    if (session.mode !== 'subscription') return
+    if (session['mode'] !== 'subscription') return
     const invoice = idIn(session, 'invoice') ?? (await this.#firstInvoice(session))
     if (invoice !== null) await this.#readInvoice(invoice)
   }
 
-  /** A session that never completed may name only its subscription. */
+  /** A session that never completed, or that has only just completed, may name only its subscription. */
   async #firstInvoice(session: Json): Promise<string | null> {
     const subscription = idIn(session, 'subscription')
-    if (session['status'] !== 'expired' || subscription === null) return null
+    if (subscription === null || session['status'] === 'open') return null
     const all = await allOf('GET /v1/invoices', (page) =>
       this.#api.invoices.list({ subscription, ...page }),
     )
     const first = all.find(
       (each) =>
         each['billing_reason'] === 'subscription_create' &&
-        subscriptionDetails(each).id === subscription,
+        subscriptionDetails(each).id === subscription &&
+        isFirstInvoice(session, each),
     )
     return idIn(first ?? {}, 'id')
   }
 
   async #fromInvoice(id: string): Promise<void> {
     const invoice = await this.#readInvoice(id)
-    const { id: subscription } = subscriptionDetails(invoice)
-    const [intent, ...others] = this.#payments.map(intentIdOf)
-    if (subscription !== null) {
-      if (invoice['billing_reason'] === 'subscription_create')
-        await this.#findSession({ subscription })
-    } else if (intent && others.length === 0) await this.#findSession({ payment_intent: intent })
-    else if (!intent) await this.#findReceiptsSession(invoice)
+    if (invoice['status'] === 'paid')
+      this.#session = await sessionOfInvoice(this.#search, invoice, this.#payments)
   }
 
   async #fromIntent(id: string): Promise<void> {
-    const named = invoiceOf(await this.#intent(id))
-    if (named !== null) return this.#fromInvoice(named)
-    await this.#findSession({ payment_intent: id })
-    if (this.#session !== null || !hasInvoicePayments(this.#api)) return
-    const filter = { 'payment[type]': 'payment_intent', 'payment[payment_intent]': id }
-    const page = await listPayments(this.#api, filter, { limit: 100 })
-    const paying = recordsIn({ ...page }, 'data').find(
-      (each) => intentIdOf(each) === id && each['status'] !== 'canceled',
-    )
-    const invoice = paying && idIn(paying, 'invoice')
-    if (invoice) await this.#fromInvoice(invoice)
+    const intent = await this.#intent(id)
+    if (intent['status'] !== 'succeeded') return
+    const { session, invoice } = await originOfIntent(this.#search, intent)
+    if (invoice !== undefined) await this.#fromInvoice(invoice)
+    else if (session !== undefined) await this.#fromSession(session)
+    // An app has copied the reference of a subscription's session to a payment of its own.
+    const isOthers = session && this.#payments.length > 0
+    if (isOthers && !this.#payments.some((each) => intentIdOf(each) === id))
+      this.#session = this.#invoice = null
   }
 
   async #readInvoice(id: string): Promise<Found> {
     const expand = hasInvoicePayments(this.#api) ? ['payments'] : []
     const invoice: Found = { ...(await this.#api.invoices.retrieve(id, { expand })) }
-    const paid = await fetchPayments(this.#api, invoice, recordIn(invoice, 'payments'))
-    this.#payments = paid.filter((each) => intentIdOf(each) !== null)
-    this.#charges = paid.filter(
-      (each) =>
-        intentIdOf(each) === null && idIn(recordIn(each, 'payment') ?? {}, 'charge') !== null,
-    )
+    this.#payments = await wholePayments(this.#api, invoice, recordIn(invoice, 'payments'))
     return (this.#invoice = invoice)
-  }
-
-  async #findSession(filter: { subscription: string } | { payment_intent: string }): Promise<void> {
-    const page = await this.#api.checkout.sessions.list({ ...filter, expand: ['data.line_items'] })
-    const [session = null] = matching(sessionsPath, filter, recordsIn({ ...page }, 'data'))
-    this.#session = session as Found | null
-  }
-
-  /** The receipt of a free checkout has no payment that leads to its session, and must not become a second sale. */
-  async #findReceiptsSession(invoice: Found): Promise<void> {
-    const customer = idIn(invoice, 'customer')
-    if (customer === null) return
-    const { sessions } = this.#api.checkout
-    const all = await allOf(sessionsPath, (page) => sessions.list({ customer, ...page }))
-    this.#session = (all.find((each) => idIn(each, 'invoice') === invoice.id) ??
-      null) as Found | null
   }
 
   async #intent(id: string): Promise<Json> {
@@ -175,8 +192,14 @@ class SaleReader {
   }
 }
 
-function intentIdOf(invoicePayment: Json): string | null {
-  return idIn(recordIn(invoicePayment, 'payment') ?? {}, 'payment_intent')
+/** A paid invoice or session has had its last event, so an intent that is behind it must be waited for. */
+function whileUnpaid(intent: Json, session: Json | null, invoice: Json | null): Unpaid {
+  // The buyer cannot try again in a completed session, as after a debit that has failed.
+  const isOver = session !== null && !invoice && intent['status'] === 'requires_payment_method'
+  if (invoice) waitIfYoung(objectIn(invoice, 'status_transitions')['paid_at'], patienceMs.proof)
+  else if (session?.['payment_status'] === 'paid')
+    waitIfYoung(session['created'], 2 * patienceMs.proof)
+  return isOver || intent['status'] === 'canceled' ? 'failed' : 'unpaid'
 }
 
 function wholeList(data: readonly Json[]): Json {

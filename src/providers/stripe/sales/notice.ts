@@ -35,3 +35,8 @@ export function saleOf(event: Json): SaleNotice | null {
   const payment = idIn(object, 'payment_intent') ?? undefined
   return { id, metadata, payment, isFree: object['amount_total'] === 0 }
 }
+
+export function sessionMetadata(session: Json): Record<string, string> {
+  const reference = textIn(session, 'client_reference_id')
+  return { ...(reference !== null && { client_reference_id: reference }), ...metadataIn(session) }
+}

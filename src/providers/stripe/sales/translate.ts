@@ -2,7 +2,7 @@
 import type Stripe from 'stripe'
 import { money, type Money } from '../../../core/money.ts'
 import type { ProviderSale } from '../../../orders/rules/options/payments.ts'
-import type { SaleAddress, SaleItem } from '../../../orders/rules/options/sale.ts'
+import type { Sale, SaleAddress, SaleItem } from '../../../orders/rules/options/sale.ts'
 import { metadataIn, moneyIn, required, timeIn, wholeNumber } from '../billing/fields.ts'
 import { integerIn, lineTotal } from '../billing/line-amounts.ts'
 import { idIn, listIn, objectIn, recordIn, textIn, type Json } from '../records/json-fields.ts'
@@ -15,6 +15,8 @@ import {
   priceIds,
   withPrices,
 } from '../subscription/prices.ts'
+import { sessionMetadata } from './notice.ts'
+import { buysNothing, isRenewal } from './periods.ts'
 
 /** The session and the invoice have all their lines. */
 export interface SaleObjects {
@@ -27,12 +29,18 @@ export interface SaleObjects {
   readonly payments: readonly Json[]
   /** Those of its payments that are charges without a PaymentIntent. */
   readonly charges: readonly Json[]
+  /** The session that began the sale's subscription. */
+  readonly firstSession?: Json | null
+  /** Read only if no other object has the buyer's email address. */
+  readonly customer?: Json
+  /** Read only if the invoice does not show whether it is a renewal. */
+  readonly subscription?: Json
 }
 
 export function translateSale(
   objects: SaleObjects,
 ): Omit<ProviderSale, 'payments' | 'catalogueIds'> {
-  const { session, invoice, intents, payments } = objects
+  const { session, invoice, intents, payments, firstSession } = objects
   const [checkout, bill, intent] = [session ?? {}, invoice ?? {}, intents[0] ?? {}]
   const main = session ?? invoice ?? intent
   const charge = chargeOf(intent)
@@ -43,18 +51,13 @@ export function translateSale(
       total.currency,
     )
   const subscription = subscriptionDetails(bill)
-  const reference = textIn(checkout, 'client_reference_id')
-  const metadata = {
-    ...(reference !== null && { client_reference_id: reference }),
-    ...metadataIn(bill),
-    ...metadataIn(checkout),
-  }
-  const buyer = (field: 'email' | 'name'): string | null =>
-    textIn(objectIn(checkout, 'customer_details'), field) ??
-    textIn(bill, `customer_${field}`) ??
-    (field === 'email' ? textIn(intent, 'receipt_email') : null) ??
-    textIn(objectIn(charge ?? {}, 'billing_details'), field)
+  const metadata = { ...metadataIn(bill), ...sessionMetadata(checkout) }
+  // A first invoice is a proration if its subscription has an anchor. A later one only pays for a change.
+  const isBought = (line: Json): boolean =>
+    !isCreditLine(line) &&
+    (lineDetails(line)['proration'] !== true || bill['billing_reason'] === 'subscription_create')
   return {
+    ...(!session && invoice && buysNothing(invoice, objects.subscription) && { buysNothing: true }),
     due: invoice ? collected(payments) : total,
     untracked: collected(objects.charges),
     canceled: money(integerIn(bill, 'pre_payment_credit_notes_amount') ?? 0, total.currency),
@@ -76,7 +79,7 @@ export function translateSale(
         ...metadata,
         ...(intents.length === 1 && metadataIn(intent)),
       },
-      buyer: { email: buyer('email'), name: buyer('name'), customer: idIn(main, 'customer') },
+      buyer: buyerOf(objects),
       shipping: addressOf(
         recordIn(objectIn(checkout, 'collected_information'), 'shipping_details') ??
           recordIn(checkout, 'shipping_details') ??
@@ -85,15 +88,31 @@ export function translateSale(
           recordIn(bill, 'customer_shipping'),
       ),
       items: linesOf(objects)
-        .filter((line) => !isCreditLine(line) && lineDetails(line)['proration'] !== true)
+        .filter(isBought)
         .map((line) => itemOf(line, total.currency)),
       checkout: textIn(checkout, 'id'),
       invoice: textIn(invoice ?? objects.receipt ?? {}, 'id') ?? idIn(checkout, 'invoice'),
       subscription: subscription.id ?? idIn(checkout, 'subscription'),
-      isRenewal: bill['billing_reason'] === 'subscription_cycle',
-      raw: { session, invoice, intents },
+      firstCheckout: firstSession
+        ? { id: String(firstSession['id']), metadata: sessionMetadata(firstSession) }
+        : null,
+      isRenewal: isRenewal(bill, objects.subscription),
+      // As in a stored sale, the SDK's decimals become strings.
+      raw: JSON.parse(JSON.stringify({ session, invoice, intents })) as ProviderSale['sale']['raw'],
     },
   }
+}
+
+export function buyerOf({ session, invoice, intents, customer }: SaleObjects): Sale['buyer'] {
+  const intent = intents[0] ?? {}
+  const part = (field: 'email' | 'name'): string | null =>
+    textIn(objectIn(session ?? {}, 'customer_details'), field) ??
+    textIn(invoice ?? {}, `customer_${field}`) ??
+    (field === 'email' ? textIn(intent, 'receipt_email') : null) ??
+    textIn(objectIn(chargeOf(intent) ?? {}, 'billing_details'), field) ??
+    textIn(customer ?? {}, field)
+  const main = session ?? invoice ?? intent
+  return { email: part('email'), name: part('name'), customer: idIn(main, 'customer') }
 }
 
 /** Since 2025-03-31 an invoice's line lacks its lookup key, so its price is fetched. */
@@ -113,7 +132,7 @@ export function subscriptionDetails(invoice: Json): {
   }
 }
 
-/** The invoice of a downgrade can have a negative total, for which nothing was bought. */
+/** An invoice's total is negative if it credits more unused time than it bills. */
 function totalOf({ session, invoice, intents }: SaleObjects): Money {
   if (invoice)
     return moneyIn({ ...invoice, total: Math.max(0, integerIn(invoice, 'total') ?? NaN) }, 'total')
@@ -131,9 +150,15 @@ function itemOf(line: Json, currency: string): SaleItem {
     price: textIn(price, 'id') ?? idIn(details, 'price'),
     product: idIn(price, 'product') ?? idIn(details, 'product'),
     description: textIn(line, 'description'),
-    quantity: wholeNumber(line['quantity'] ?? 1, 'quantity'),
+    quantity: quantityOf(line),
     total: money(required(total, 'amount'), currency),
   }
+}
+
+/** `quantity` drops the decimals, so half an hour would be 0. Newer SDKs make an object of the exact one. */
+function quantityOf(line: Json): number {
+  const decimal = Number(line['quantity_decimal'] ?? NaN)
+  return decimal >= 0 ? decimal : wholeNumber(line['quantity'] ?? 1, 'quantity')
 }
 
 function addressOf(shipping: Json | null): SaleAddress | null {

@@ -1,0 +1,46 @@
+/** What an invoice buys. Its `billing_reason` does not say, because a closing invoice can have that of a renewal. */
+import { listIn, objectIn, recordIn, type Json } from '../records/json-fields.ts'
+import { isCreditLine, lineDetails } from '../subscription/prices.ts'
+
+/** Whether the invoice bills the next period of a subscription that goes on. */
+export function isRenewal(invoice: Json, subscription: Json = {}): boolean {
+  if (invoice['billing_reason'] !== 'subscription_cycle') return false
+  if (!needsSubscription(invoice)) return true
+  if (subscription['status'] === undefined) return !listIn(invoice, 'lines').some(isCreditLine)
+  const ended = subscription['ended_at']
+  return typeof ended !== 'number' || ended > Number(invoice['created'])
+}
+
+/** A metered subscription bills only past usage, so its renewal looks like its closing invoice. */
+export function needsSubscription(invoice: Json): boolean {
+  return invoice['billing_reason'] === 'subscription_cycle' && !billsAhead(invoice)
+}
+
+/** Whether the invoice costs nothing, and has neither a new period nor an item of its own. */
+export function buysNothing(invoice: Json, subscription?: Json): boolean {
+  if (Number(invoice['total']) > 0 || invoice['billing_reason'] === 'subscription_create')
+    return false
+  // Someone made this empty invoice on purpose, and its metadata may say what for.
+  if (invoice['billing_reason'] === 'manual' && listIn(invoice, 'lines').length === 0) return false
+  const hasItem = plainLines(invoice).some((line) => !isOfSubscription(line))
+  return !hasItem && !billsAhead(invoice) && !isRenewal(invoice, subscription)
+}
+
+/** An invoice's `period_end` is where the past period ends. */
+function billsAhead(invoice: Json): boolean {
+  const now = Number(invoice['period_end'] ?? invoice['created'])
+  return plainLines(invoice).some(
+    (line) => isOfSubscription(line) && Number(objectIn(line, 'period')['end']) > now,
+  )
+}
+
+function plainLines(invoice: Json): readonly Json[] {
+  return listIn(invoice, 'lines').filter(
+    (line) => !isCreditLine(line) && lineDetails(line)['proration'] !== true,
+  )
+}
+
+function isOfSubscription(line: Json): boolean {
+  const details = recordIn(objectIn(line, 'parent'), 'subscription_item_details')
+  return details !== null || line['type'] === 'subscription'
+}
