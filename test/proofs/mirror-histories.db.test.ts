@@ -15,7 +15,7 @@ describe('histories of subscriptions of which a shop hears late, twice, or never
         { histories: 150, livesPerWorld: 30, withinMs: Infinity },
         { workflow },
       )
-      expect(campaign.wrong).toEqual([])
+      expect(campaign.wrong, campaign.explanation).toEqual([])
       expect(campaign.histories).toBe(150)
       expect([...campaign.arrivals.keys()]).toEqual(Object.keys(arrivals))
       expect(campaign.healed).toBeGreaterThan(7)

@@ -14,11 +14,16 @@ describe.runIf(isFull)(
       const campaign = await playSubscriptions(
         { histories: size, livesPerWorld, withinMs: 1_700_000 },
         { workflow: stripeWorkflow() },
-      )
+      ).catch((error) => {
+        // Vitest reports failures only at the end of a run, which may be cut short.
+        process.stderr.write(`${error.stack}\n`)
+        throw error
+      })
+      process.stderr.write(campaign.explanation ?? '')
       const seconds = Math.round((performance.now() - startedAt) / 1000)
       const { histories, events, calls, healed } = campaign
       process.stdout.write(`${JSON.stringify({ histories, events, calls, healed, seconds })}\n`)
-      expect(campaign.wrong).toEqual([])
+      expect(campaign.wrong, campaign.explanation).toEqual([])
       expect(histories).toBeGreaterThanOrEqual(size)
       for (const kind of Object.keys(arrivals))
         expect(campaign.arrivals.get(kind), kind).toBeGreaterThan(size * 0.15)

@@ -151,9 +151,11 @@ async function complaints({
     }
     const arrival = arrivals['neighbors swapped']
     if (arrival === undefined) throw new Error('no such arrival')
-    return (
-      await proveSubscriptions(proof, 'mutants', { lives: 90, ticks: 25, arrival }, work)
-    ).wrong.join('\n')
+    const shape = { lives: 90, ticks: 25, arrival }
+    const { wrong, explanation } = await proveSubscriptions(proof, 'mutants', shape, work)
+    if (wrong.some((line) => line.includes('sub_')))
+      expect(explanation).toMatch(/HOOKLEDGER_SEED=mutants.*provider\n +tick.*ledger\n +\{"ledger_decisions/s)
+    return wrong.join('\n')
   } finally {
     await proof.close()
   }

@@ -6,6 +6,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { installFailpoints } from '../../src/core/failpoints.ts'
 import { createRandom, type Random } from '../../src/dev/testing/stripe/double/random.ts'
+import { explainFailure } from './subscription-explaining.ts'
 import {
   unlistedLives,
   orderOfLife,
@@ -35,6 +36,8 @@ export interface MirrorCampaign {
   /** Losses that only a pass could heal. */
   readonly healed: number
   readonly wrong: readonly string[]
+  /** The seed and both histories of what was wrong. */
+  readonly explanation?: string
 }
 
 /** How events can come: what is named here is covered. */
@@ -77,12 +80,21 @@ export async function proveSubscriptions(
   name: string,
   { lives, ticks = 60, arrival }: { lives: number; ticks?: number; arrival: Arrival },
   work?: WorkShape,
-): Promise<{ wrong: string[]; events: number; calls: number; healed: number; slept: number }> {
+) {
   const random = createRandom(name)
   const base = Math.floor(Date.now() / 1000) - agoSeconds
   const world = makeSubscriptionWorld(random.fork('world'), { lives, ticks, arrival, base })
   const how = work ?? drawWork(random.fork('work'))
   const slept = fallAsleep(random.fork('sleep'), how)
+  const explain = (lines: readonly string[]) => explainFailure(proof, { name, world, how }, lines)
+  const proven = await playAndJudge(proof, name, world, how).catch(async (error: unknown) => {
+    throw new Error(await explain([String(error)]), { cause: error })
+  })
+  const explanation = proven.wrong.length === 0 ? null : await explain(proven.wrong)
+  return { ...proven, explanation, slept: slept() }
+}
+
+async function playAndJudge(proof: SubscriptionProof, name: string, world, how: WorkShape) {
   const played = await proof.play(name, world, how)
   const wrong = await wrongAfterPlay(proof, played)
   let healed = 0
@@ -107,7 +119,6 @@ export async function proveSubscriptions(
     events: played.sent.length,
     calls: played.provider.calls.length,
     healed,
-    slept: slept(),
   }
 }
 
@@ -163,7 +174,8 @@ export async function playSubscriptions(
       const [kind, arrival] = kinds[at % kinds.length] as (typeof kinds)[number]
       const lives = limits.livesPerWorld
       const proven = await proveSubscriptions(proof, `${seed}.${at}`, { lives, arrival })
-      if (proven.wrong.length > 0) return { ...sum, arrivals: played, wrong: proven.wrong }
+      if (proven.explanation !== null)
+        return { ...sum, arrivals: played, wrong: proven.wrong, explanation: proven.explanation }
       sum.histories += lives
       sum.events += proven.events
       sum.calls += proven.calls
