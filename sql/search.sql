@@ -132,6 +132,7 @@ begin
   keys := array(select e.event_key from /* schema */inbox_events e where e.event_key > done
     and not exists (select from /* schema */customer_index i where i.event_key = e.event_key and i.event_key > done) order by 1 limit batch);
   insert into /* schema */customer_index select * from /* schema */event_terms(keys);
+  perform /* schema */keep_sale_items(keys);
   -- Keys can commit out of order, so recent ones are checked again.
   insert into /* schema */customer_index_progress (event_key)
   select e.event_key from /* schema */inbox_events e
@@ -261,25 +262,15 @@ set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan 
 declare
   why constant text := 'see the buyer of order ' || asked;
   key bigint;
-  content text;
   sale jsonb;
 begin
-  for key, content in
-    select e.event_key, /* schema */readable_text(coalesce(
-      (select p.body from /* schema */payloads p where p.event_key = e.event_key and p.received_on = (e.received_at at time zone 'UTC')::date),
-      (select h.body from /* schema */payloads_held h where h.event_key = e.event_key)))
-    from /* schema */inbox_events e
-    where e.event_type = 'hookledger.sale' and e.via <> 'webhook' and e.event_key = any (array(
-      select d.event_key from /* schema */ledger_decisions d where d.order_id = asked
-      union all select y.event_key from /* schema */inbox_delayed y where y.order_id = asked
-      union all select x.event_key from /* schema */inbox_dead x where x.order_id = asked))
-    order by e.event_key
+  for key in
+    select d.event_key from /* schema */ledger_decisions d where d.order_id = asked and d.event_key is not null
+    union select y.event_key from /* schema */inbox_delayed y where y.order_id = asked
+    union select x.event_key from /* schema */inbox_dead x where x.order_id = asked
+    order by 1
   loop
-    begin
-      sale := /* schema */readable_json(content) -> 'sale';
-    exception when data_exception or program_limit_exceeded then
-      continue;
-    end;
+    sale := /* schema */event_sale(key);
     continue when sale is null;
     if reader is null then
       return jsonb_build_object('email', null, 'items', sale -> 'items');

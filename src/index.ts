@@ -145,6 +145,7 @@ export type {
   OrderDetails,
   OrderDispute,
   OrderHookContext,
+  OrderResendContext,
   OrderHookInput,
   OrderPayment,
   OrderPaymentStatus,

@@ -963,6 +963,17 @@ interface Requests {
     query: Record<string, never>
     body: undefined
   }
+  'POST /orders/{order_id}/resend': {
+    params: {
+      order_id: string
+    }
+    query: Record<string, never>
+    body: {
+      key: string
+      reason: string
+      to?: string
+    }
+  }
   'POST /reveal/event': {
     params: Record<string, never>
     query: Record<string, never>
@@ -2268,6 +2279,8 @@ interface Responses {
             total: string
           }[]
         }
+        can_resend?: boolean
+        dispute_due_at?: string
         from_sale?: boolean
         requests: {
           key: string
@@ -2702,6 +2715,7 @@ interface Responses {
       environment: 'live' | 'test'
       schema: string
       unused_pages: ('orders' | 'customers' | 'outbox' | 'reconciliation' | 'grant' | 'sales' | 'workflows')[]
+      is_shop: boolean
       approval: {
         bulk_from: number | null
       }
@@ -3617,6 +3631,11 @@ interface Responses {
     answer: {
       amount: string
       currency: string
+    }
+  }
+  'POST /orders/{order_id}/resend': {
+    answer: {
+      outcome: 'added' | 'existed'
     }
   }
   'POST /reveal/event': {

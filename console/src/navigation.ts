@@ -105,3 +105,17 @@ export const navigationGroups: readonly {
     ],
   },
 ]
+
+/** What the owner of a shop needs every day comes first, and the machinery under one heading below. */
+export function shopGroups(): typeof navigationGroups {
+  const entries = navigationGroups
+    .flatMap((group) => group.entries)
+    .map((entry) => (entry.text === 'Findings' ? { ...entry, text: 'Problems' } : entry))
+  const first = ['Overview', 'Orders', 'Payments', 'Problems'].flatMap((text) =>
+    entries.filter((entry) => entry.text === text),
+  )
+  return [
+    { name: '', entries: first },
+    { name: 'More', entries: entries.filter((entry) => !first.includes(entry)) },
+  ]
+}

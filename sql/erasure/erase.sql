@@ -283,6 +283,9 @@ begin
   insert into /* schema */erased_events (event_key, erasure_id)
   select k.event_key, erasure from unnest(scope.event_keys) as k(event_key) on conflict (event_key) do nothing;
   delete from /* schema */customer_index i where i.event_key = any (scope.event_keys);
+  -- A product's name can name the buyer. The tax stays for the accounts.
+  perform /* schema */keep_sale_items(scope.event_keys);
+  update /* schema */sale_items k set summary = summary || '{"items": []}' where k.event_key = any (scope.event_keys);
   delete from /* schema */payloads p where p.event_key = any (scope.event_keys);
   delete from /* schema */payloads_held h where h.event_key = any (scope.event_keys);
   update /* schema */evidence v set body = null where v.body is not null and v.evidence_id = any (scope.evidence_ids);

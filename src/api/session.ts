@@ -7,7 +7,7 @@ import { count, flag, text, time } from '../operator/shared/columns.ts'
 import { idText } from '../operator/shared/inputs.ts'
 import { defineRoute, type ApiRoute } from '../operator/shared/route.ts'
 import { openApi } from './openapi.ts'
-import { optionalPage, unusedPages } from '../operator/status/unused-pages.ts'
+import { isShop, optionalPage, unusedPages } from '../operator/status/unused-pages.ts'
 
 const role = z.enum(roles as [Role, ...Role[]])
 
@@ -25,6 +25,8 @@ const session = z.strictObject({
   schema: text,
   /** The pages that the configuration cannot fill. */
   unused_pages: z.array(optionalPage),
+  /** True if the app only sells, through `orders`. The console then leads with its orders. */
+  is_shop: z.boolean(),
   /** The bulk acts that a second person must approve. */
   approval: z.strictObject({ bulk_from: count.nullable() }),
 })
@@ -68,6 +70,7 @@ export function sessionRoutes(
           schema: schemaName,
           // The console must open without the database too, and then offers every page.
           unused_pages: identity ? await unusedPages(parts).catch(() => []) : [],
+          is_shop: identity !== null && isShop(parts.config),
           approval: { bulk_from: settings.approval.bulkFrom },
         }
       },

@@ -145,6 +145,7 @@ const optionNames = [
   'accounts',
   'fulfill',
   'changed',
+  'resend',
   'idOf',
   'autoCapture',
   'acceptPaidRows',
@@ -188,7 +189,7 @@ function checkOptions(options: OrdersOptions): void {
     throw invalid(
       'orders.rows must be an SQL query that returns id, total, currency and state; without a table of orders, set orders.creates',
     )
-  for (const hook of ['fulfill', 'changed', 'idOf', 'creates'] as const)
+  for (const hook of ['fulfill', 'changed', 'resend', 'idOf', 'creates'] as const)
     if (typeof options[hook] !== 'function' && (hook === 'fulfill' || options[hook] !== undefined))
       throw invalid(`orders.${hook} must be a function`)
 }

@@ -56,6 +56,7 @@ const permissions: Readonly<Record<string, Permission>> = {
   'POST /orders/{order_id}/refund/preview': 'operate',
   'POST /orders/{order_id}/refund': 'operate',
   'POST /orders/{order_id}/refund-requests': 'operate',
+  'POST /orders/{order_id}/resend': 'operate',
   'POST /subjects/{subject}/cancel/preview': 'operate',
   'POST /subjects/{subject}/cancel': 'operate',
   'POST /grants/preview': 'operate',

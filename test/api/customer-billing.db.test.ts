@@ -125,7 +125,7 @@ it('sums the applied payments and the unreversed refunds of the exports', async 
   const exported = async (name: string) =>
     parse(await api.get(`/export/${name}.csv`, { from, to }), { columns: true, bom: true })
   const [payments, refunds] = [await exported('payments'), await exported('refunds')]
-  expect(Object.keys(payments[0]).slice(-2)).toEqual(['product', 'paid_at'])
+  expect(Object.keys(payments[0]).slice(10, 12)).toEqual(['product', 'paid_at'])
   expect([payments.length, refunds.length]).toEqual([5, 2])
   const sold = days.filter((row) => row.payments > 0)
   expect(sold.map((row) => [row.day, row.product ?? '', row.currency, row.sales]).sort()).toEqual(

@@ -39,7 +39,7 @@ describe('hookledger replay --dry-run', () => {
     const { code, stdout } = await replay('--dry-run', '--since', '2020-01-01')
     expect([code, stdout]).toEqual([
       0,
-      '2 events and 2 orders since 2020-01-01T00:00:00.000Z re-evaluated; nothing was written\nthe current code decides the same\n',
+      '2 events and 2 orders since 2020-01-01T00:00:00.000Z re-evaluated; nothing was written\nthe current code decides the same; hooks such as fulfill were not run, so what they write was not compared\n',
     ])
   })
 

@@ -34,7 +34,12 @@ it.each([1100, 390])('speaks to the support staff of a shop at %i px', async (wi
   await go('/')
   await capture('overview')
   const pages = await page.locator('.side .navigation a').allTextContents()
-  expect(pages).toEqual(expect.arrayContaining(['Orders', 'Findings', 'Sales']))
+  expect(pages.filter((name) => name !== 'Payments').slice(0, 3)).toEqual([
+    'Overview',
+    'Orders',
+    'Problems',
+  ])
+  expect(pages).toContain('Sales')
   expect(pages).not.toContain('Grant')
   expect(pages).not.toContain('Workflows')
   const edges = await page

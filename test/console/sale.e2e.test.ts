@@ -12,7 +12,7 @@ const email = 'ada@example.com'
 const name = '<b>Mug</b>'
 
 async function sell(orders = {}) {
-  const shop = await openShop(orders)
+  const shop = await openShop({ resend: async () => {}, ...orders })
   const product = shop.stripe.createProduct({ name }).id
   const price = shop.stripe.createPrice({ product, unitAmount: 900 }).id
   const { id } = shop.buy({ lines: [{ price, quantity: 2 }] }, { email })
@@ -46,7 +46,7 @@ it.each([
     const reads = () => shop.column('select actor, reason from payload_reads order by read_id')
     expect((await read('operator')).join()).not.toContain(email)
     expect(await reads()).toEqual([])
-    for (const path of [`/orders/${id}`, `/search?q=${id}`])
+    for (const path of [`/orders/${id}`, `/search?q=${id}`, '/orders'])
       expect((await read('privacy', [path])).join()).toContain(email)
     expect(await reads()).toEqual([`eve see the buyer of order ${id}`])
     for (const text of await read('viewer'))

@@ -154,7 +154,9 @@ async function complaints({
     const shape = { lives: 90, ticks: 25, arrival }
     const { wrong, explanation } = await proveSubscriptions(proof, 'mutants', shape, work)
     if (wrong.some((line) => line.includes('sub_')))
-      expect(explanation).toMatch(/HOOKLEDGER_SEED=mutants.*provider\n +tick.*ledger\n +\{"ledger_decisions/s)
+      expect(explanation).toMatch(
+        /HOOKLEDGER_SEED=mutants.*provider\n +tick.*ledger\n +\{"ledger_decisions/s,
+      )
     return wrong.join('\n')
   } finally {
     await proof.close()

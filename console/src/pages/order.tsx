@@ -15,6 +15,7 @@ import type { PageProps } from './types.ts'
 import { useGet } from '../use-api.ts'
 import { visibleText } from '../visible-text.ts'
 import { sentence } from '../words.ts'
+import { Operations } from './event/made.tsx'
 import { Answers, OrderActs } from './order/acts.tsx'
 import { AppRow } from './order/app-row.tsx'
 import { OrderGraph } from './order/graph.tsx'
@@ -42,8 +43,8 @@ export function OrderPage({ params }: PageProps): ReactNode {
         (order === null || own ? 'Order' : `Order of workflow ${visibleText(order.workflow)}`)
       }
       heading={sold ? visibleText(sold.products) : idLine}
-      lead={sold && idLine}
-      actions={order !== null && <OrderActs order={order} />}
+      lead={sold && !own ? idLine : undefined}
+      actions={order !== null && <OrderActs order={order} own={own} />}
       facts={
         order !== null && (
           <>
@@ -73,12 +74,21 @@ interface SoldItem {
   readonly quantity: number
 }
 
-/** What one of billing's orders sold: a sale's items, or those that a subscription last had. */
+/** What an order sold: a sale's items, a row's description, or the items that a subscription last had. */
 function soldOf({
   order,
   effects,
   decisions,
+  app_order: own,
 }: OrderRecord): { kind: string; products: string } | undefined {
+  const bought =
+    own?.row?.description ??
+    own?.sale?.items
+      .map(({ description, quantity }) =>
+        quantity > 1 ? `${description} × ${quantity}` : description,
+      )
+      .join(' + ')
+  if (bought) return { kind: 'Order', products: bought }
   const kind = /^billing-.+-(sale|subscription)$/.exec(order?.workflow ?? '')?.[1]
   if (kind === undefined) return undefined
   const memos = decisions.flatMap(
@@ -94,7 +104,7 @@ function soldOf({
 }
 
 function OrderBody({ id, record }: { id: string; record: OrderRecord }): ReactNode {
-  const { open, refused, timeline, decisions, omitted_decisions: omitted, app_order: own } = record
+  const { open, app_order: own } = record
   return (
     <>
       {record.payments
@@ -112,13 +122,47 @@ function OrderBody({ id, record }: { id: string; record: OrderRecord }): ReactNo
           {visibleText(problem)}
         </Banner>
       ))}
-      {own && record.order === null ? <AppRow of={own} /> : <Why record={record} />}
+      {own?.dispute_due_at !== undefined && (
+        <Banner tone="bad">
+          <strong>A dispute is open.</strong> Respond at the provider by{' '}
+          <Moment at={own.dispute_due_at} show="both" />.
+        </Banner>
+      )}
+      {!own && <Why record={record} />}
       {open.length > 0 && <OpenThings open={open} />}
+      {own && (
+        <AppRow
+          of={own}
+          order={record.order}
+          paid={record.payments.filter(({ applied }) => applied)}
+        />
+      )}
+      {own && <OrderRequests of={own} />}
+      {own && record.order !== null ? (
+        <>
+          {record.operations.length > 0 && <Operations operations={record.operations} none="" />}
+          <details className="customer-details">
+            <summary>Details: ids, timeline and effects</summary>
+            <Why record={record} />
+            <History id={id} record={record} />
+          </details>
+        </>
+      ) : (
+        <History id={id} record={record} />
+      )}
+    </>
+  )
+}
+
+function History({ id, record }: { id: string; record: OrderRecord }): ReactNode {
+  const { refused, timeline, decisions, omitted_decisions: omitted, app_order: own } = record
+  return (
+    <>
       {record.order !== null && (
         <div className="columns">
           <OrderFacts
             order={record.order}
-            paid={record.payments.filter(({ applied }) => applied)}
+            paid={own ? [] : record.payments.filter(({ applied }) => applied)}
             source={record.events[0]?.source}
             subject={
               record.order.subject ??
@@ -127,10 +171,9 @@ function OrderBody({ id, record }: { id: string; record: OrderRecord }): ReactNo
               undefined
             }
           />
-          {own ? <AppRow of={own} /> : <OrderGraph id={id} />}
+          {!own && <OrderGraph id={id} />}
         </div>
       )}
-      {own && <OrderRequests id={id} of={own} />}
       <Section title="Timeline" aside={omitted > 0 && `${omitted} older decisions are left out`}>
         <Story
           label="Timeline of this order"
@@ -234,6 +277,7 @@ function OrderFacts({
               <Money key="money" amount={order.expected_amount} currency={order.currency} />
             ),
           ],
+          ['Order id', <Id key="id" of={order.order_id} label="order id" />],
           ['Account', order.provider_account],
           ['Opened', <Moment key="opened" at={order.opened_at} show="both" />],
           ['Changed', <Moment key="updated" at={order.updated_at} show="both" />],

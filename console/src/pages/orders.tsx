@@ -11,6 +11,7 @@ import { Money } from '../components/money.tsx'
 import { Page } from '../components/page.tsx'
 import { StateBadge } from '../components/state-badge.tsx'
 import { linkTo } from '../links.ts'
+import { useSession } from '../session.tsx'
 import { visibleText } from '../visible-text.ts'
 
 type Order = ItemOf<'GET /orders'>
@@ -25,55 +26,92 @@ const filters: readonly Filter[] = [
   { kind: 'time', name: 'to', label: 'Until' },
 ]
 
-const columns: readonly Column<Order>[] = [
-  {
-    head: 'Order',
-    wide: true,
-    cell: (order) => <Id of={order.order_id} label="order id" copy={false} />,
-  },
-  {
-    head: 'State',
-    cell: (order) => (
-      <StateBadge
-        quiet
-        state={order.state}
-        tone={order.state === 'failing' ? 'bad' : order.entitles ? 'good' : 'calm'}
-      />
+/** The app's own orders grant no access, so their color follows from their state. */
+function toneOf({ state, entitles, workflow }: Order): 'bad' | 'warn' | 'good' | 'calm' {
+  if (state === 'failing') return 'bad'
+  if (workflow !== 'app-orders') return entitles ? 'good' : 'calm'
+  if (state === 'held' || state === 'disputed') return 'warn'
+  return state === 'paid' ? 'good' : 'calm'
+}
+
+const id: Column<Order> = {
+  head: 'Order',
+  wide: true,
+  cell: (order) => <Id of={order.order_id} label="order id" copy={false} />,
+}
+const state: Column<Order> = {
+  head: 'State',
+  cell: (order) => <StateBadge quiet state={order.state} tone={toneOf(order)} />,
+}
+const product: Column<Order> = {
+  head: 'Product',
+  cell: (order) =>
+    visibleText(order.product ?? (order.workflow === 'app-orders' ? '—' : order.workflow)),
+}
+const customer: Column<Order> = {
+  head: 'Customer',
+  wide: true,
+  cell: (order) =>
+    order.customer === null ? <span className="none">—</span> : visibleText(order.customer),
+}
+const amount: Column<Order> = {
+  head: 'Amount',
+  align: 'end',
+  cell: (order) =>
+    order.amount === null && order.expected_amount !== null ? (
+      <span className="muted">
+        <Money amount={order.expected_amount} currency={order.currency} /> expected
+      </span>
+    ) : (
+      <Money amount={order.amount} currency={order.amount_currency} />
     ),
-  },
-  { head: 'Product', cell: (order) => visibleText(order.product ?? order.workflow) },
+}
+const account: Column<Order> = {
+  head: 'Account',
+  spare: true,
+  cell: (order) => visibleText(order.account ?? ''),
+}
+const changed: Column<Order> = {
+  head: 'Changed',
+  align: 'end',
+  spare: true,
+  cell: (order) => <Moment at={order.updated_at} />,
+}
+const opened: Column<Order> = {
+  head: 'Opened',
+  align: 'end',
+  cell: (order) => <Moment at={order.opened_at} />,
+}
+
+const columns = [id, state, product, customer, amount, account, changed, opened]
+
+/** The first cell is the row's link, so it shows the id where the buyer is unknown or hidden. */
+const shopColumns: readonly Column<Order>[] = [
   {
-    head: 'Customer',
-    wide: true,
-    cell: ({ customer }) =>
-      customer === null ? <span className="none">—</span> : visibleText(customer),
+    ...customer,
+    head: 'Buyer',
+    cell: (order) => (order.customer === null ? id : customer).cell(order),
   },
-  {
-    head: 'Amount',
-    align: 'end',
-    cell: (order) =>
-      order.amount === null && order.expected_amount !== null ? (
-        <span className="muted">
-          <Money amount={order.expected_amount} currency={order.currency} /> expected
-        </span>
-      ) : (
-        <Money amount={order.amount} currency={order.amount_currency} />
-      ),
-  },
-  { head: 'Account', spare: true, cell: (order) => visibleText(order.account ?? '') },
-  { head: 'Changed', align: 'end', spare: true, cell: (order) => <Moment at={order.updated_at} /> },
-  { head: 'Opened', align: 'end', cell: (order) => <Moment at={order.opened_at} /> },
+  { ...product, head: 'Items', wide: true },
+  amount,
+  state,
+  opened,
+  account,
 ]
 
 /** The page. */
 export function OrdersPage(): ReactNode {
+  const { is_shop: isShop } = useSession()
+  const lead = isShop
+    ? 'Your sales, newest first.'
+    : 'Purchases, subscriptions and grants. A green state grants access.'
   return (
-    <Page title="Orders" lead="Purchases, subscriptions and grants. A green state grants access.">
+    <Page title="Orders" lead={lead}>
       <ListView
         route="GET /orders"
         label="Orders"
-        columns={columns}
-        filters={filters}
+        columns={isShop ? shopColumns : columns}
+        filters={isShop ? filters.filter(({ name }) => name !== 'workflow') : filters}
         exported="orders"
         keyOf={(order) => order.order_id}
         linkOf={(order) => linkTo('order', { order_id: order.order_id })}

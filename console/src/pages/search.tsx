@@ -7,6 +7,7 @@ import { ProblemBanner } from '../components/problem.tsx'
 import { Tag } from '../components/state-badge.tsx'
 import { linkOf } from '../links.ts'
 import { go, useUrlQuery } from '../location.ts'
+import { useSession } from '../session.tsx'
 import { useGet } from '../use-api.ts'
 import { visibleText } from '../visible-text.ts'
 import { wordsOf } from '../words.ts'
@@ -21,12 +22,16 @@ export function SearchPage(): ReactNode {
     { query: { q: asked } },
     { enabled: asked !== '', refresh: false },
   )
-  const items = found.data?.items ?? []
+  const hits = found.data?.items ?? []
+  // A guest has no page worth seeing, only orders.
+  const isGuest =
+    useSession().is_shop && hits.every(({ kind }) => kind === 'order' || kind === 'customer')
+  const items = isGuest ? hits.filter(({ kind }) => kind === 'order') : hits
   const exact = items.filter(({ id, title }) => id === asked || title === asked)
   const orders = items.filter(({ kind }) => kind !== 'subject')
   // "42" may be both an order and user:42.
   const ambiguous = exact[0]?.kind === 'order' && orders.length < items.length
-  const [only] = ambiguous ? [] : ([exact, orders].find((hits) => hits.length === 1) ?? [])
+  const [only] = ambiguous ? [] : ([exact, orders].find((some) => some.length === 1) ?? [])
   const to = only === undefined ? null : linkOf(only.kind, only.id)
   useEffect(() => {
     if (to !== null && !found.isPlaceholderData) go(to, { replace: true })

@@ -3,16 +3,16 @@ import type { ReactNode } from 'react'
 import { Link } from 'wouter'
 import { Icon } from '../components/icons.tsx'
 import { usePath } from '../location.ts'
-import { navigationGroups } from '../navigation.ts'
+import { navigationGroups, shopGroups } from '../navigation.ts'
 import { useSession } from '../session.tsx'
 
 /** The list of pages; those that the reader may not use are left out. */
 export function Navigation({ follow }: { follow?: () => void }): ReactNode {
-  const { permissions, unused_pages: unused } = useSession()
+  const { permissions, unused_pages: unused, is_shop: isShop } = useSession()
   const path = usePath()
   return (
     <div className="navigation">
-      {navigationGroups.map(({ name, entries }) => {
+      {(isShop ? shopGroups() : navigationGroups).map(({ name, entries }) => {
         const shown = entries.filter(
           ({ needs, page }) =>
             (needs === undefined || permissions.includes(needs)) &&

@@ -72,7 +72,7 @@ function reportText(report: DryRunReport): string {
     kept(unanswered, 'a stored provider response'),
     notRun > 0 && `${plural(notRun, 'event')} of plain handlers, which were not run`,
     differences === 0
-      ? 'the current code decides the same'
+      ? 'the current code decides the same; hooks such as fulfill were not run, so what they write was not compared'
       : `${plural(differences, 'difference')} under the current code`,
   ])
 }

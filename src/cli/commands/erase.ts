@@ -74,6 +74,8 @@ export const eraseCommand: CommandDef = command(
 function planText(plan: ErasureReport): string {
   return joinLines([
     `${plan.subjects.join(', ')}: ${plural(plan.orders, 'order')}, ${plural(plan.events, 'event')}, ${plural(plan.decisions, 'decision')}`,
+    plan.order_ids.length > 0 &&
+      `orders, by which you find your own rows: ${plan.order_ids.join(', ')}${plan.orders > plan.order_ids.length ? ', …' : ''}`,
     `would delete: ${bytesText(plan)}; the subject becomes a pseudonym`,
     ...plan.active.map(
       ({ order_id: order, entitlement }) =>

@@ -27,7 +27,8 @@ import { readOnlySetup } from '../../postgres/keyed-plans.ts'
 import { readSales, saleView } from '../orders/bought.ts'
 import { failedEvents } from '../orders/failing.ts'
 import { requestsSide, requestsView } from '../orders/requests.ts'
-import { flag, text, type View } from '../shared/columns.ts'
+import { isErased } from '../orders/resend.ts'
+import { flag, text, time, type View } from '../shared/columns.ts'
 
 /** Amounts are formatted, such as `49.00 EUR`, because a row's total may not be a valid one. */
 export const appOrderView = z.strictObject({
@@ -57,8 +58,12 @@ export const appOrderView = z.strictObject({
   row_error: text.nullable(),
   /** Why a payment is held, and where the row and the ledger disagree. One sentence each. */
   problems: z.array(text),
-  /** Present while its payload is kept, and not for viewers. */
+  /** Not for viewers. It has the buyer while the payload is kept. */
   sale: saleView.optional(),
+  /** Present if `orders.resend` can send its email again. */
+  can_resend: flag.optional(),
+  /** The earliest deadline for a response to an open dispute, if the provider gave one. */
+  dispute_due_at: time.optional(),
   /** Present if the order follows from a sale, and needs no row in the app's table. */
   from_sale: flag.optional(),
   ...requestsView.shape,
@@ -80,14 +85,17 @@ export async function readAppOrder(
 ): Promise<AppOrderView | undefined> {
   if (orders === null) return undefined
   const isFailing = (await failedEvents(db, id)).length > 0
-  const view = await readRowAndLedger(db, orders, id, isFailing)
-  if (view === undefined) return undefined
+  const found = await readRowAndLedger(db, orders, id, isFailing)
+  if (found === undefined) return undefined
+  const { can_resend: isServed, ...view } = found
+  const canResend = isServed && orders.options.resend && !(await isErased(db.schema, db, id))
   const sale = reader && (await readSales(db, [id], reader, true)).get(id)
   const failure =
     "Your fulfill or changed hook fails, so the buyer's payment or its latest change is not recorded. Fix the error of its event, and replay the event if it is dead."
   return {
     ...view,
     ...(sale && { sale }),
+    ...(canResend && { can_resend: true }),
     ...(orders.options.rows === noRows && { from_sale: true }),
     problems: [...(isFailing ? [failure] : []), ...view.problems],
   }
@@ -177,11 +185,16 @@ function viewOf({
 function ledgerSide(
   id: string,
   facts: OrderFacts,
-): Pick<AppOrderView, 'fulfilled' | 'kept' | 'authorized'> {
+): Pick<AppOrderView, 'fulfilled' | 'kept' | 'authorized' | 'can_resend' | 'dispute_due_at'> {
   const { lastChange, fulfillment } = facts
   const authorized = authorizations(facts).map(formatMoney).join(' and ')
+  const deadlines = facts.captures
+    .flatMap((payment) => facts.disputes(payment))
+    .flatMap(({ status, dueMs }) => (status === 'open' ? (dueMs ?? []) : []))
   return {
     fulfilled: fulfillment !== undefined,
+    can_resend: fulfillment !== undefined && lastChange?.state === 'paid',
+    ...(deadlines.length > 0 && { dispute_due_at: new Date(Math.min(...deadlines)).toISOString() }),
     kept: lastChange ? formatMoney(statusOf(id, lastChange).kept) : null,
     ...(authorized !== '' && { authorized }),
   }

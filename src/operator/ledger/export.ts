@@ -1,8 +1,10 @@
 /** Finance exports. Each reads one snapshot through a cursor, so memory does not grow with the number of rows. */
+import type { Identity } from '../../config/console-options.ts'
 import { formatMoney } from '../../core/money.ts'
 import type { Database, Executor, Row, Value } from '../../postgres/executor.ts'
 import { presentSubject } from '../../postgres/present-subject.ts'
 import { cardPurchasesSql } from '../customers/top-ups.ts'
+import { itemNameSql, saleSummarySql } from '../orders/bought.ts'
 import { writeCsv, type CsvSink } from '../shared/csv.ts'
 import { paidAtSql, soldSql } from './products.ts'
 
@@ -45,15 +47,42 @@ export function refundsSql(s: string): string {
       and not (f.order_id like '%:sale:%' and f.effect_reference like 'finding:%')`
 }
 
+/**
+ * SQL for what the payment `p` has lost in disputes, by each dispute's last status. `orders` and billing number a
+ * dispute's effects under different names. One without an amount in the payment's currency takes all of it.
+ */
+function lostSql(s: string): string {
+  return `(select coalesce(sum(amount) filter (where status = 'lost'), 0) from (
+    select distinct on (coalesce(e.data ->> 'dispute', e.data ->> 'id')) e.data ->> 'status' as status,
+      coalesce(e.amount, case when e.data ->> 'currency' = p.currency then (e.data ->> 'amount')::bigint end, p.amount) as amount
+    from ${s}fulfillment_effects e join ${s}orders w on w.order_id = e.order_id
+    where e.order_id = p.order_id and e.effect_type = 'dispute' and e.data ->> 'payment' = p.payment_id and w.workflow ~ '^(app-orders$|billing-)'
+    order by coalesce(e.data ->> 'dispute', e.data ->> 'id'), coalesce(e.data -> 'number', e.data -> 'turn') desc) d)`
+}
+
+/** A sale's items and tax stand beside its first payment alone, so that a column's sum counts them once. */
+function paymentsSql(s: string, summary: string): string {
+  const items = `jsonb_array_elements(b.summary -> 'items') item`
+  const isFirst = `p.applied and not exists (select from ${s}ledger_payments e where e.order_id = p.order_id and e.applied
+    and (e.decision_id, e.payment_id) < (p.decision_id, p.payment_id))`
+  const refunded = `(select coalesce(sum(r.amount), 0) from (${refundsSql(s)} and f.order_id = p.order_id
+    and coalesce(f.payment_id, f.data ->> 'payment') = p.payment_id) r where not r.reversed)`
+  return `select p.*, ${ownerSql(s, 'p.order_id')} as customer, ${paidAtSql(s)} as paid_at,
+      coalesce(${soldSql(s, 'p.order_id')}, (select string_agg(distinct ${itemNameSql}, ' + ') from ${items})) as product,
+      case when b.is_first then (select string_agg(item ->> 'quantity' || ' x ' || ${itemNameSql}, '; ') from ${items}) end as items,
+      case when b.is_first then (b.summary #>> '{tax,amount}')::bigint end as tax, ${refunded} as refunded, ${lostSql(s)} as lost_in_disputes
+    from ${s}payments p, lateral (select ${summary} as summary, ${isFirst} as is_first offset 0) b`
+}
+
 function definitions(
   s: string,
+  summary: string,
 ): Record<ExportName, { columns: string; rows: string; order: string }> {
   return {
     payments: {
       columns:
-        'source,payment_id,order_id,amount,currency,applied,decision_id,recorded_at,customer,amount_decimal,product,paid_at',
-      rows: `select p.*, ${ownerSql(s, 'p.order_id')} as customer, ${soldSql(s, 'p.order_id')} as product,
-          ${paidAtSql(s)} as paid_at from ${s}payments p`,
+        'source,payment_id,order_id,amount,currency,applied,decision_id,recorded_at,customer,amount_decimal,product,paid_at,items,tax,refunded,lost_in_disputes',
+      rows: paymentsSql(s, summary),
       order: 'decision_id desc, payment_id',
     },
     refunds: {
@@ -112,13 +141,14 @@ const pageRows = 500
 const statementMs = 600_000
 
 /** Writes every row that matches the filter, and returns their number. */
-export function exportCsv(
+export async function exportCsv(
   db: Database,
   name: ExportName,
   filter: Readonly<Row>,
   write: CsvSink,
+  reader?: Identity,
 ): Promise<number> {
-  const { columns, rows, order } = definitions(db.schema)[name]
+  const { columns, rows, order } = definitions(db.schema, await saleSummarySql(db, reader))[name]
   const values: Value[] = []
   const where = Object.entries(conditions)
     .filter(([key]) => filter[key] !== undefined)

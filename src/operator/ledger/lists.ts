@@ -71,10 +71,11 @@ export const orderList = defineList({
     const own = page.items.flatMap((each) =>
       each.workflow === ordersWorkflowName ? each.order_id : [],
     )
-    const bought = await describeOrders(db, config.orders, own, identity)
+    const bought = await describeOrders(db, config.orders, own, identity, true)
     const items = page.items.map((each) => ({
       ...each,
       product: (bought.get(each.order_id) ?? each).product,
+      customer: each.customer ?? bought.get(each.order_id)?.email ?? null,
     }))
     return { ...page, items }
   },

@@ -56,11 +56,13 @@ export const ledgerRoutes: readonly ApiRoute[] = [
         }),
         answer: text,
       },
-      handle: async ({ db }, { query }) => {
+      handle: async ({ db, identity }, { query }) => {
         if (query.from && query.to && new Date(query.from) >= new Date(query.to))
           throw new HookledgerError('HKL_API_INPUT_INVALID', '"from" must be before "to"')
         const customer = query.customer && (await requireSubject(db, query.customer))
-        return csvDownload(name, (write) => exportCsv(db, name, { ...query, customer }, write))
+        return csvDownload(name, (write) =>
+          exportCsv(db, name, { ...query, customer }, write, identity),
+        )
       },
     }),
   ),

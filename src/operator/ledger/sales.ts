@@ -3,6 +3,7 @@ import { z } from 'zod'
 import { HookledgerError } from '../../core/errors.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { presentSubject } from '../../postgres/present-subject.ts'
+import { itemNameSql, saleSummarySql } from '../orders/bought.ts'
 import { cached } from '../shared/cached.ts'
 import { count, digits, queryView, text, time, type View } from '../shared/columns.ts'
 import { period } from '../shared/inputs.ts'
@@ -13,7 +14,7 @@ import { isRunningSql, joinedSql, paidAtSql, planProductsSql, soldProductsSql } 
 const salesDay = z.strictObject({
   /** In UTC. A payment counts on its payment date, and a refund on the day that it was recorded or, if imported, with its payment. */
   day: text,
-  /** Null for an order of the app's own workflows, and for a price that is not in the catalogue. */
+  /** Null for an order of the app's own workflows, for a price that is not in the catalogue, and if the reader may not see a sale's items. */
   product: text.nullable(),
   currency: text,
   payments: count,
@@ -36,11 +37,16 @@ const creditTotal = z.strictObject({
 })
 
 /** The period selects payments by their payment date, and refunds by `refunded_at`. */
-function salesByDay(db: Database, from: string, to: string): Promise<View<typeof salesDay>[]> {
+function salesByDay(
+  db: Database,
+  from: string,
+  to: string,
+  summary: string,
+): Promise<View<typeof salesDay>[]> {
   const s = db.schema
   // Nothing is recorded before it is paid, so this bound serves the index. It allows for clocks that differ.
   const mayBeInPeriod = `p.recorded_at >= $1::timestamptz - (${s}billing_time() - now()) - interval '1 day'`
-  const products = `${soldProductsSql(s, 'p.order_id')} as products`
+  const products = `${soldProductsSql(s, 'p.order_id')} || array(select ${itemNameSql} from jsonb_array_elements(${summary} -> 'items') item) as products`
   return report(db, salesDay, {
     text: `select day::text, ${joinedSql('unnest(products)')} as product, currency, sum(payments)::bigint as payments,
         sum(sales)::text as sales, sum(refunds)::text as refunds
@@ -106,14 +112,15 @@ export const salesRoutes: readonly ApiRoute[] = [
       query: z.strictObject(period),
       answer: z.strictObject({ from: time, to: time, days: z.array(salesDay) }),
     },
-    async handle({ db }, { query }) {
+    async handle({ db, identity }, { query }) {
       const end = Date.parse(query.to ?? '') || (Math.floor(Date.now() / dayMs) + 1) * dayMs
       const to = query.to ?? new Date(end).toISOString()
       const from = query.from ?? new Date(end - 30 * dayMs).toISOString()
       if (Date.parse(from) >= end)
         throw new HookledgerError('HKL_API_INPUT_INVALID', '"from" must be before "to"')
       const iso = (moment: string): string => new Date(moment).toISOString()
-      return { from: iso(from), to: iso(to), days: await salesByDay(db, from, to) }
+      const days = await salesByDay(db, from, to, await saleSummarySql(db, identity))
+      return { from: iso(from), to: iso(to), days }
     },
   }),
   readRoute({

@@ -17,17 +17,21 @@ export const saleView = z.strictObject({
 export type SaleView = View<typeof saleView>
 
 interface StoredSale {
-  readonly email: string | null
+  readonly email?: string | null
   readonly items: {
-    description: string | null
+    /** Absent once the payload is gone. */
+    description?: string | null
+    name?: string | null
     price: string | null
+    product: string | null
     quantity: number
     total: Money
   }[]
 }
 
 /**
- * The sales whose payloads are still kept, by order id. Viewers get none, and neither does a read-only database role.
+ * The sales by order id. The buyer and a line's free text go with the payload, and the items stay.
+ * Viewers get none, and neither does a read-only database role.
  * The buyer needs the permission for payloads, and is logged as a read of one.
  */
 export async function readSales(
@@ -37,10 +41,11 @@ export async function readSales(
   withBuyer: boolean,
 ): Promise<Map<string, SaleView>> {
   const sales = new Map<string, SaleView>()
-  if (!may(identity, 'operate') && !may(identity, 'reveal')) return sales
+  if (!maySeeItems(identity)) return sales
   const rows = await db
     .query<{ id: string; sale: string }>({
-      text: `select id, sale::text from unnest($1::text[]) id, ${db.schema}order_sale(id, $2) sale where sale is not null`,
+      text: `select id, sale::text from unnest($1::text[]) id,
+        coalesce(${db.schema}order_sale(id, $2), nullif(${db.schema}order_items(id) - 'tax', '{"items": []}')) sale where sale is not null`,
       values: [ids, withBuyer && may(identity, 'reveal') ? identity.actor : null],
     })
     .catch((error: unknown) => {
@@ -50,15 +55,35 @@ export async function readSales(
     })
   for (const { id, sale } of rows) {
     const stored = JSON.parse(sale) as StoredSale
-    const items = stored.items.map(({ description, price, quantity, total }) => ({
-      description: description ?? price ?? 'Item',
+    const items = stored.items.map(({ description, name, price, product, quantity, total }) => ({
+      description: description ?? name ?? price ?? product ?? 'Item',
       quantity,
       total: formatMoney(money(total.amount, total.currency)),
     }))
-    sales.set(id, { email: stored.email, items })
+    sales.set(id, { email: stored.email ?? null, items })
   }
   return sales
 }
+
+function maySeeItems(identity: Identity): boolean {
+  return may(identity, 'operate') || may(identity, 'reveal')
+}
+
+/**
+ * SQL for the summary of the sale of `p.order_id`, for reports. It is null for a reader or a database role that
+ * may not see items. The CLI has no `identity`.
+ */
+export async function saleSummarySql(db: Database, identity?: Identity): Promise<string> {
+  if (identity !== undefined && !maySeeItems(identity)) return 'null::jsonb'
+  const s = db.schema
+  const text = `select where has_function_privilege('${s}order_items(text)', 'execute')`
+  return (await db.query({ text })).length === 0
+    ? 'null::jsonb'
+    : `(select ${s}order_items(o.order_id) from ${s}orders o where o.order_id = p.order_id and o.workflow = 'app-orders')`
+}
+
+/** SQL for the name of `item`, which is an element of a summary's items. */
+export const itemNameSql = `coalesce(item ->> 'name', item ->> 'price', item ->> 'product', 'Item')`
 
 /** One line about each of these orders, for lists. */
 export async function describeOrders(

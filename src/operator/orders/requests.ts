@@ -12,6 +12,7 @@ import type { OrdersSetup } from '../../orders/rules/options/setup.ts'
 import { digits, text, type View } from '../shared/columns.ts'
 import { by, idText, orderParams, reasonText } from '../shared/inputs.ts'
 import { actionRoute, type ApiRoute } from '../shared/route.ts'
+import { resendRoute } from './resend.ts'
 
 export const requestsView = z.strictObject({
   /** Oldest first. */
@@ -50,6 +51,7 @@ export function requestsSide(
 }
 
 export const orderRequestRoutes: readonly ApiRoute[] = [
+  resendRoute,
   actionRoute({
     path: '/orders/{order_id}/refund-requests',
     summary:

@@ -39,3 +39,7 @@ export async function unusedPages(parts: AdminContext): Promise<OptionalPage[]> 
   }
   return optionalPage.options.filter((page) => isUsed[page] !== true)
 }
+
+export function isShop({ orders, workflows }: AdminContext['config']): boolean {
+  return orders !== null && workflows.every((each) => isBuiltIn(each) && !isBilling(each))
+}

@@ -157,7 +157,7 @@ export function createOrders(parts: CaptureParts): Orders {
 }
 
 /** The state is that of the last decision, and the total that of the present row. */
-async function readDetails(
+export async function readDetails(
   setup: ResolvedOrders,
   on: Database | Executor,
   given: string,

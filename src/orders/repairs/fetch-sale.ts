@@ -4,6 +4,7 @@ import { HookledgerError } from '../../core/errors.ts'
 import type { RepairContext } from '../../repair/findings/ports.ts'
 import { otherAccount } from '../rules/route/accounts.ts'
 import type { StoredSource } from '../rules/hooks/order-details.ts'
+import type { PaymentKey } from '../rules/facts/order-facts.ts'
 import { inspectNow } from '../rules/rows/compare-with-ledger.ts'
 import { fetchSale } from '../rules/sales/fetch.ts'
 import { saleToFetch } from '../rules/sales/for-fulfill.ts'
@@ -23,7 +24,16 @@ export async function fetchRepairSale(
   const unrecorded = orders.options.fetchSale &&
     newest && { source: newest.source.sourceId, payment: newest.id }
   const wanted = saleToFetch(orders, id, order.facts, order.row) ?? unrecorded
-  if (!wanted) return undefined
+  return wanted ? fetchOrderSale({ db, callMs }, orders, id, wanted) : undefined
+}
+
+/** Fetches the sale of an order from the source that recorded it. A failure is returned. */
+export async function fetchOrderSale(
+  { db, callMs }: Pick<RepairContext, 'db' | 'callMs'>,
+  orders: ResolvedOrders,
+  id: string,
+  wanted: PaymentKey,
+): Promise<Sale | HookledgerError> {
   const [stored] = (await db.query<StoredSource>({
     text: `select provider, provider_account as account, environment from ${db.schema}sources where source_id = $1`,
     values: [wanted.source],

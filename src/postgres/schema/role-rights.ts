@@ -171,7 +171,7 @@ const worker: readonly Right[] = [
   ['update (order_id)', 'table', 'card_purchases'],
   ...usageReads,
   ...usageWrites,
-  ...execute('subject_address(text)', 'order_sale(text, text)'),
+  ...execute('subject_address(text)', 'order_sale(text, text)', 'order_items(text)'),
   ['insert, delete, update (overdue, priority)', 'table', 'inbox_ready'],
   ['insert, delete, update (overdue)', 'table', 'inbox_delayed'],
   [

@@ -9,17 +9,31 @@ import { useMay } from '../../session.tsx'
 import { useAct } from '../../use-api.ts'
 import { visibleText } from '../../visible-text.ts'
 import type { OrderRecord } from '../types.ts'
+import { refundActs } from './requests.tsx'
+import { ResendDialog } from './resend.tsx'
 
-/** The button of a grant that holds. */
-export function OrderActs({ order }: { order: NonNullable<OrderRecord['order']> }): ReactNode {
+/** The buttons of a sale, and of a grant that holds. */
+export function OrderActs({
+  order,
+  own,
+}: {
+  order: NonNullable<OrderRecord['order']>
+  own: OrderRecord['app_order']
+}): ReactNode {
+  const id = order.order_id
+  if (!useMay('operate')) return null
   return (
     <Acts
       of={[
-        useMay('operate') &&
-          order.workflow === 'grant' &&
+        own?.can_resend === true && {
+          name: 'Send again',
+          open: (close) => <ResendDialog id={id} close={close} />,
+        },
+        ...(own ? refundActs(id, own) : []),
+        order.workflow === 'grant' &&
           order.entitles && {
             name: 'End the grant',
-            open: (close) => <EndDialog id={order.order_id} close={close} />,
+            open: (close) => <EndDialog id={id} close={close} />,
           },
       ]}
     />

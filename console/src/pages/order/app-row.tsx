@@ -1,10 +1,21 @@
 /** The app's own row of an order, as it is now. */
 import type { ReactNode } from 'react'
+import { Moment } from '../../components/moment.tsx'
+import { Money } from '../../components/money.tsx'
 import { Facts, Section } from '../../components/page.tsx'
 import { visibleText } from '../../visible-text.ts'
 import type { OrderRecord } from '../types.ts'
 
-export function AppRow({ of }: { of: NonNullable<OrderRecord['app_order']> }): ReactNode {
+export function AppRow({
+  of,
+  order,
+  paid,
+}: {
+  of: NonNullable<OrderRecord['app_order']>
+  order: OrderRecord['order']
+  paid: OrderRecord['payments']
+}): ReactNode {
+  const buyer = of.sale?.email ?? order?.subject
   const { row, row_error: error, kept, fulfilled, authorized } = of
   const absence = error === null ? 'No row has this id' : `Cannot be read: ${error}`
   return (
@@ -21,13 +32,28 @@ export function AppRow({ of }: { of: NonNullable<OrderRecord['app_order']> }): R
               </a>
             ),
           ],
-          ['Buyer', of.sale?.email ? visibleText(of.sale.email) : undefined],
+          [
+            'Buyer',
+            buyer
+              ? visibleText(buyer)
+              : of.from_sale && 'Shown to admins while the payload is kept',
+          ],
           [
             'Items',
             of.sale?.items.map(({ quantity, description, total }, index) => (
               <div key={index}>{`${quantity} × ${visibleText(description)}, ${total}`}</div>
             )) ??
-              (of.from_sale && 'Shown to operators while the payload is kept'),
+              (of.from_sale && 'Shown to operators, unless the buyer was erased'),
+          ],
+          [
+            'Paid',
+            paid.length === 0
+              ? undefined
+              : paid.map((each) => (
+                  <div key={each.payment_id}>
+                    <Money {...each} />, <Moment at={each.recorded_at} />
+                  </div>
+                )),
           ],
           ['Payable by account', row?.account === undefined ? undefined : visibleText(row.account)],
           [

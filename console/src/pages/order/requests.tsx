@@ -1,13 +1,12 @@
 /** The refunds, captures and cancellations of one of the app's orders, and the operator's refund. */
 import { useState, type ReactNode } from 'react'
-import { Acts } from '../../components/acts.tsx'
+import type { Act } from '../../components/acts.tsx'
 import { ConfirmDialog } from '../../components/confirm-dialog.tsx'
 import { Field } from '../../components/field.tsx'
 import { Money } from '../../components/money.tsx'
 import { Rows } from '../../components/rows.tsx'
 import { StateBadge } from '../../components/state-badge.tsx'
 import { amountText, minorUnitsOf } from '../../figures.ts'
-import { useMay } from '../../session.tsx'
 import { useAct } from '../../use-api.ts'
 import { visibleText } from '../../visible-text.ts'
 import type { OrderRecord } from '../types.ts'
@@ -25,23 +24,20 @@ const origins = {
   auto: 'autoCapture',
 }
 
-/** Nothing is shown for an order that has no request and nothing to refund. */
-export function OrderRequests({ id, of }: { id: string; of: AppOrder }): ReactNode {
-  const { requests, refundable } = of
-  const offered = useMay('operate') ? refundable : []
-  if (requests.length === 0 && offered.length === 0) return null
+/** A button for each payment that has something left to refund. */
+export function refundActs(id: string, { refundable }: AppOrder): Act[] {
+  return refundable.map((each) => ({
+    name: refundable.length === 1 ? 'Refund' : `Refund ${visibleText(each.payment)}`,
+    open: (close) => <RefundDialog id={id} of={each} close={close} />,
+  }))
+}
+
+/** Nothing is shown for an order that has no request. */
+export function OrderRequests({ of: { requests } }: { of: AppOrder }): ReactNode {
+  if (requests.length === 0) return null
   return (
     <Rows
       title="Requests"
-      none="No refund, capture or cancellation was requested."
-      aside={
-        <Acts
-          of={offered.map((each) => ({
-            name: offered.length === 1 ? 'Refund' : `Refund ${visibleText(each.payment)}`,
-            open: (close) => <RefundDialog id={id} of={each} close={close} />,
-          }))}
-        />
-      }
       columns={[
         { head: 'Request', cell: ({ kind }) => kinds[kind] },
         {

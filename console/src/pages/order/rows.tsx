@@ -38,7 +38,7 @@ export function OrderRows({ record }: { record: OrderRecord }): ReactNode {
         />
         <Effects effects={record.effects} none="Nothing was fulfilled." />
       </div>
-      <Operations operations={record.operations} none="Nothing was sent." />
+      {!record.app_order && <Operations operations={record.operations} none="Nothing was sent." />}
       {record.findings.length > 0 && (
         <Rows
           title="Findings"

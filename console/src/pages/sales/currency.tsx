@@ -26,7 +26,7 @@ function sum(days: readonly Day[], field: 'sales' | 'refunds' | 'payments'): big
 }
 
 function nameOf(product: Day['product']): string {
-  return visibleText(product ?? 'No catalogue product')
+  return visibleText(product ?? 'Other sales')
 }
 
 /** The section. */

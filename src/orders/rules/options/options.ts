@@ -114,6 +114,15 @@ export interface SaleHookContext extends OrderHookContext {
   readonly sale: Sale
 }
 
+/** What `resend` receives. */
+export interface OrderResendContext extends Pick<OrderHookInput, 'db' | 'outbox'> {
+  readonly order: OrderDetails
+  /** Fetched again from the provider. Null where `fulfill` gets none. */
+  readonly sale: Sale | null
+  /** The address that the operator gave, or else that of the sale's buyer. Null if there is neither. */
+  readonly to: string | null
+}
+
 /** Fulfills the orders in your own table. */
 export interface OrdersOptions {
   /** A name for this app in payment tags, so that apps which share an account ignore each other's payments. */
@@ -144,6 +153,11 @@ export interface OrdersOptions {
   readonly fulfill: (input: OrderHookContext) => Promise<unknown>
   /** Runs after `fulfill`, and after every other new fact or repair. */
   readonly changed?: ((input: OrderHookContext) => Promise<unknown>) | undefined
+  /**
+   * Sends a fulfilled order's email again when an operator asks, by adding it to `outbox`. Its keys are made unique
+   * for each request, so it can share the code of `fulfill`. It must not deliver anything new.
+   */
+  readonly resend?: ((input: OrderResendContext) => Promise<unknown>) | undefined
   /**
    * Captures an authorization or a PayPal approval that covers what is due on an open row, and releases the
    * authorizations of a closed one. Default: false.

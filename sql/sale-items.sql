@@ -1,0 +1,41 @@
+-- What a sale was for, kept after its payload has expired.
+
+-- Ids, the product's own name, quantities and amounts. A line's description is free text that can name the buyer, so it is
+-- left out. Release 0.7.0 stored no name, but the lines of its checkouts are described by their product's name.
+create or replace function /* schema */sale_summary(sale jsonb) returns jsonb
+language sql immutable strict set search_path = pg_catalog, pg_temp as $$
+  select jsonb_build_object('tax', sale -> 'tax', 'items', coalesce(jsonb_agg(jsonb_build_object(
+    'price', item -> 'price', 'product', item -> 'product', 'quantity', item -> 'quantity', 'total', item -> 'total',
+    'name', coalesce(item -> 'name', case when sale ->> 'checkout' is not null then item -> 'description' end)) order by n), '[]'))
+  from jsonb_array_elements(sale -> 'items') with ordinality i(item, n)
+$$;
+
+-- The sale in one of Hookledger's own events, or null once its payload is gone.
+create or replace function /* schema */event_sale(key bigint) returns jsonb
+language sql stable set search_path = pg_catalog, pg_temp as $$
+  select /* schema */readable_json(/* schema */readable_text(coalesce(
+    (select p.body from /* schema */payloads p where p.event_key = e.event_key and p.received_on = (e.received_at at time zone 'UTC')::date),
+    (select h.body from /* schema */payloads_held h where h.event_key = e.event_key)))) -> 'sale'
+  from /* schema */inbox_events e where e.event_key = key and e.event_type = 'hookledger.sale' and e.via <> 'webhook'
+$$;
+
+-- The customer index calls this for new events, so a sale costs no further statement, and no erasure runs meanwhile.
+create or replace function /* schema */keep_sale_items(keys bigint[]) returns void
+language sql set search_path = pg_catalog, pg_temp as $$
+  insert into /* schema */sale_items (event_key, summary)
+  select e.event_key, /* schema */sale_summary(sale)
+  from (select event_key from /* schema */inbox_events where event_key = any (keys) and event_type = 'hookledger.sale' offset 0) e,
+    /* schema */event_sale(e.event_key) sale
+  where sale is not null order by 1
+  on conflict (event_key) do nothing
+$$;
+
+-- The summary of an order's sale, or null if it has none.
+create or replace function /* schema */order_items(asked text) returns jsonb
+language sql stable security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set jit = off as $$
+  select summary from (
+    select d.event_key, coalesce((select k.summary from /* schema */sale_items k where k.event_key = d.event_key),
+      /* schema */sale_summary(/* schema */event_sale(d.event_key))) as summary
+    from /* schema */ledger_decisions d where d.order_id = asked offset 0) s
+  where summary is not null order by event_key limit 1
+$$;
