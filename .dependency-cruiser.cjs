@@ -7,7 +7,7 @@ const layers = [
   // Processing
   ['billing/rules', 'orders/rules', 'providers', 'config', 'maintenance', 'engine'],
   // Library
-  ['reconciliation', 'repair', 'app', 'import', 'billing', 'orders'],
+  ['reconciliation', 'repair', 'app', 'import', 'billing', 'orders', 'takings'],
   ['features', 'parts.ts', 'hookledger.ts'],
   // Interfaces
   ['operator', 'http', 'api', 'buyer', 'server', 'dev', 'cli'],
@@ -93,6 +93,15 @@ module.exports = {
       to: {
         path: '^src/(billing|providers|config|ledger|engine)/',
         pathNot: '^src/billing/checks/(money/|forfeits)',
+      },
+    },
+    {
+      name: 'takings-apart',
+      comment: 'takings share no code with the routing that they check, and cannot move money',
+      severity: 'error',
+      from: { path: '^src/takings/' },
+      to: {
+        path: '^src/(billing|orders|providers|engine|repair|outbox|inbox|ledger|reconciliation/(compare|preview|recover|scan))/',
       },
     },
     {

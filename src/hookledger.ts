@@ -46,6 +46,7 @@ import type {
 import type { Opening as OpenOrder, OpeningAnswer as OpenOrderResult } from './workflow/opening.ts'
 import type { AppOperation } from './workflow/outbox-port.ts'
 import { defineUntypedWorkflow, type DefineWorkflow } from './workflow/define-workflow.ts'
+import type { Takings, TakingsPeriod } from './takings/counts.ts'
 import { load } from './runtime/load.ts'
 import type { SaleOrdersOptions } from './orders/rules/options/options.ts'
 
@@ -168,6 +169,12 @@ export interface Hookledger<B = Billing> {
    * @throws HookledgerError HKL_RECONCILE_NO_RECORDS if no source has an API key or `records`
    */
   reconcile(options?: ReconcileRequest): Promise<ReconcileReport>
+  /**
+   * Counts what Stripe took in a period by its outcome, as far as reconciliation has read it. It sends no request.
+   *
+   * @throws HookledgerError HKL_TAKINGS_INVALID for an invalid period
+   */
+  takings(period?: TakingsPeriod): Promise<Takings>
   /** Runs the startup checks, and starts all background work in this process. */
   start(options?: { readonly loops?: number }): Promise<void>
   /**
@@ -263,6 +270,8 @@ function assemble(options: HookledgerOptions): Hookledger {
     onEntitlementsChanged: (listener: EntitlementListener) => listening(parts, listener),
     runOnce: (budget: RunOnceOptions) => parts.invocations.runOnce(budget),
     reconcile: (request: ReconcileRequest = {}) => reconcile(parts, request),
+    takings: async (period?: TakingsPeriod) =>
+      (await load(import('./takings/counts.ts'))).countTakings(parts.database(), parts.config, period),
     start: async (starting: { readonly loops?: number } = {}) => {
       warnUnknown('start()', starting, ['loops'])
       if (worker !== undefined) return

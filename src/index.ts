@@ -19,6 +19,8 @@ export type {
 } from './config/entitlement-changes-option.ts'
 export type { RunOnceOptions, RunOnceResult } from './app/invocations.ts'
 export type { ReconcileRequest } from './hookledger.ts'
+export type { Takings, TakingsPeriod } from './takings/counts.ts'
+export type { TakingsCounts, TakingsKind, TakingsOutcome } from './takings/outcomes.ts'
 export type { ReconcileReport } from './reconciliation/report.ts'
 export type { OpeningAnswer as OpenOrderResult } from './workflow/opening.ts'
 export type { GrantEnding } from './ledger/grant.ts'

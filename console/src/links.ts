@@ -19,6 +19,7 @@ export const pagePaths = Object.freeze({
   subject: '/subjects/:subject',
   entitlements: '/entitlements',
   sales: '/sales',
+  payments: '/payments',
   ledger: '/ledger',
   ledger_list: '/ledger/:list',
   outbox: '/outbox',
@@ -54,6 +55,8 @@ export function linkOf(kind: string, id: string): string | null {
     case 'customer':
     case 'subject':
       return linkTo('subject', { subject: id })
+    case 'payment':
+      return linkTo('payments', {}, { id })
     case 'operation':
       return linkTo('operation', { operation_id: id })
     case 'finding':

@@ -51,6 +51,7 @@ export const navigationGroups: readonly {
   {
     name: 'Verify',
     entries: [
+      { text: 'Payments', page: 'payments', to: pagePaths.payments, icon: 'card', within: ['/payments'] },
       {
         text: 'Reconciliation',
         page: 'reconciliation',

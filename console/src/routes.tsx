@@ -17,6 +17,7 @@ import { OrderPage } from './pages/order.tsx'
 import { OrdersPage } from './pages/orders.tsx'
 import { OutboxPage } from './pages/outbox.tsx'
 import { OverviewPage } from './pages/overview.tsx'
+import { PaymentsPage } from './pages/payments.tsx'
 import { PromisesPage } from './pages/promises.tsx'
 import { ReconciliationPage } from './pages/reconciliation.tsx'
 import { RejectionsPage } from './pages/rejections.tsx'
@@ -48,6 +49,7 @@ const pages: Readonly<Record<PageName, ComponentType<PageProps>>> = {
   subject: SubjectPage,
   entitlements: EntitlementsPage,
   sales: SalesPage,
+  payments: PaymentsPage,
   ledger: LedgerPage,
   ledger_list: LedgerPage,
   outbox: OutboxPage,

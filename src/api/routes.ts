@@ -10,6 +10,7 @@ import { orderRequestRoutes } from '../operator/orders/requests.ts'
 import { outboxRoutes } from '../operator/outbox/routes.ts'
 import type { ApiRoute } from '../operator/shared/route.ts'
 import { statusRoutes } from '../operator/status/routes.ts'
+import { takingsRoutes } from '../operator/takings/routes.ts'
 import { sessionRoutes } from './session.ts'
 
 /** The routes of an API that is mounted below a prefix. */
@@ -24,6 +25,7 @@ export function routesBelow(prefix: string): readonly ApiRoute[] {
     ...eventRoutes,
     ...outboxRoutes,
     ...findingRoutes,
+    ...takingsRoutes,
     ...auditRoutes,
     ...bulkRoutes,
   ]

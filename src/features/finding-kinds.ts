@@ -3,6 +3,7 @@ import { moneyCheckKinds } from '../billing/checks/money/kinds.ts'
 import { billingFindingKinds } from '../billing/rules/finding-kinds.ts'
 import { wordsOf } from '../core/labels.ts'
 import { orderFindingKinds } from '../orders/rules/finding-kinds.ts'
+import { takingsFindingKinds } from '../takings/finding-kinds.ts'
 import {
   adviceOf,
   chosenBy,
@@ -15,6 +16,7 @@ export const allKinds: KindTable = {
   ...orderFindingKinds,
   ...billingFindingKinds,
   ...moneyCheckKinds,
+  ...takingsFindingKinds,
 }
 
 export const findingKinds: readonly string[] = Object.keys(allKinds)

@@ -62,7 +62,8 @@ export async function storeAnswers(
       from jsonb_to_recordset($1::text::jsonb) g("sourceId" integer, sale text, accepted boolean, objects text[], items jsonb),
         unnest(g.objects) o(id)
       group by 1, 2, 3 order by 1, 2, 3
-      on conflict (source_id, object_id, sale) do update set accepted = true where excluded.accepted and not a.accepted`,
+      on conflict (source_id, object_id, sale) do update set accepted = true, answered_at = now()
+      where excluded.accepted and not a.accepted`,
     values: [storable(toJson(answers))],
     repeated: true,
   })

@@ -48,6 +48,9 @@ export async function reconcile(
     const from = new Date(Math.min(...runs.map(({ plan }) => plan.newFrom.getTime())))
     const recoveries = sources.map(({ recovery }) => recovery)
     await first.guard(() => reconcileDatabase(setup, first, from, recoveries))
+    // 7. Takings check what the other stages concluded, so they come last.
+    for (const { checks } of setup.features)
+      await Promise.all(runs.map((run) => run.guard(async () => checks?.after?.(setup, run))))
   })
   await reach('C7')
   return { complete: reports.every(({ state }) => state === 'complete'), runs: reports }

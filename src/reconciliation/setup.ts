@@ -32,6 +32,8 @@ export interface ReconcileFeature {
     source?(setup: ReconcileSetup, run: SourceRun): Promise<void>
     /** Runs after the findings of the other checks are written. */
     last?(setup: ReconcileSetup, run: SourceRun): Promise<void>
+    /** Runs for each source, after all other stages. */
+    after?(setup: ReconcileSetup, run: SourceRun): Promise<void>
   }
   readonly recover?: (
     setup: ReconcileSetup,

@@ -177,6 +177,8 @@ export interface Records {
   readonly checkKey?: ((check: KeyCheck) => Promise<void>) | undefined
   /** What the API key must be able to read if these event types are handled. Pure. */
   readonly needs?: ((handled: readonly string[]) => KeyNeeds) | undefined
+  /** Reads Stripe's API for takings, and returns null for a missing object. Only Stripe's records have it. */
+  readonly readForTakings?: ((read: TakingsRead) => Promise<object | null>) | undefined
   /** Converts a listed event to the API version that handlers expect, reading objects through `fetch`. */
   readonly upgradeEvent?:
     | ((
@@ -184,6 +186,17 @@ export interface Records {
         fetch: (kind: string, id: string) => Promise<ProviderRecord | null>,
       ) => Promise<MadeEvent>)
     | undefined
+}
+
+/** One request of takings: a list, or with `id` one object. */
+export interface TakingsRead {
+  readonly account: string
+  readonly path: string
+  readonly id?: string
+  readonly query: Readonly<
+    Record<string, string | number | readonly string[] | Readonly<Record<string, number>> | undefined>
+  >
+  readonly signal: AbortSignal
 }
 
 /** What an API key is checked against. */

@@ -17,12 +17,14 @@ import { nextStep, operationName, unmetAction } from '../../operator/outbox/stor
 import type { OperationRecord } from '../../operator/outbox/views.ts'
 import type { Style } from './output.ts'
 import { columns, joinLines, moment, relative } from './table.ts'
+import { takingsStoryLines } from './takings-text.ts'
 
 /** The text of an explanation. */
 export function explainText(found: Explanation, style: Style): string {
   const { asked, subject_acts: said, records } = found
   const others = records.length > 1 ? [`${asked.id} leads to ${records.length} orders`, ''] : []
   return [
+    ...takingsStoryLines(found.takings, style),
     ...found.problems.flatMap((problem) => [style.bad(problem.cause), `  ${fixOf(problem)}`, '']),
     ...others,
     ...(said.length === 0 ? [] : [...said.map(saidLine), '']),

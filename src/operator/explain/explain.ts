@@ -21,6 +21,7 @@ import { readSavedCard, type SavedCardView } from '../customers/top-ups.ts'
 import { readUsagePeriods } from '../customers/usage.ts'
 import { findFindings, operationOf } from '../findings/findings.ts'
 import { noneInSequence, type Sequenced } from '../outbox/operations.ts'
+import { takingsStory, type TakingsStory } from '../takings/lines.ts'
 import { numberedOrders, readAppOrder, type AppOrderView } from './app-order.ts'
 import { findSubject, type Subject } from './find-subject.ts'
 import { readRecord, type OrderRecord } from './order-record.ts'
@@ -50,7 +51,8 @@ export async function explain(
   reader?: Identity,
 ) {
   const { asked: known, customer } = await findAnything(db, id)
-  const asked = known ?? (await findRows(db, own, id))
+  const takings = await takingsStory(db, id.trim())
+  const asked = asPayment(id, takings, known ?? (await findRows(db, own, id)))
   if (asked === null) return null
   // an event is explained by its order's whole story: what came before is why
   const orders = asked.order_ids.length === 0 ? [null] : asked.order_ids
@@ -102,6 +104,8 @@ export async function explain(
     records,
     /** Of a customer: what is wrong, and what fixes it. */
     problems,
+    /** What Stripe took under this id, and whether `creates` declined it. */
+    takings,
     /** The subscriptions among those orders, with their items and what is scheduled. */
     subscriptions: [...subscriptions.values()],
     /** The current balances of the customer, or of the subjects of those orders. */
@@ -115,6 +119,12 @@ export async function explain(
     top_ups: cards.flatMap((each) => each.top_ups),
     card_purchases: cards.flatMap((each) => each.card_purchases),
   }
+}
+
+/** A sale without an order is otherwise unknown, or is found only as a text in its events. */
+function asPayment(id: string, { lines, declined }: TakingsStory, asked: Subject | null): Subject | null {
+  if ((lines.length === 0 && declined === null) || (asked?.kind ?? 'customer') !== 'customer') return asked
+  return { id, order_ids: [], event_keys: [], operation_ids: [], ...asked, kind: 'payment' }
 }
 
 /** The app's rows with this id, or else with this order number. */

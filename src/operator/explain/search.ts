@@ -4,10 +4,11 @@ import type { Database } from '../../postgres/executor.ts'
 import { findCustomer, mayBeCustomer, ownersOf, subjectsNamed } from '../customers/find-customer.ts'
 import { ordersWithFailing } from '../orders/failing.ts'
 import { text, type View } from '../shared/columns.ts'
+import { meanings, takingsStory } from '../takings/lines.ts'
 import { findSubject, type Subject } from './find-subject.ts'
 
 export const searchHit = z.strictObject({
-  kind: z.enum(['order', 'event', 'operation', 'finding', 'subject', 'customer']),
+  kind: z.enum(['order', 'event', 'operation', 'finding', 'subject', 'customer', 'payment']),
   /** An event's id is `source/event_id`. */
   id: text,
   title: text,
@@ -25,6 +26,12 @@ export async function search(
   text: string,
 ): Promise<{ items: SearchHit[]; indexing?: true }> {
   const found = await findSubject(db, text)
+  if (!found?.order_ids.length) {
+    const { lines, declined } = await takingsStory(db, text)
+    const outcome = declined ? 'declined' : lines[0]?.outcome
+    if (outcome && lines.every((line) => line.order_id === null))
+      return { items: [{ kind: 'payment', id: text, title: text, where: meanings[outcome] }] }
+  }
   if (found !== null && !mayBeCustomer(found)) return { items: await exactHits(db, text, found) }
   const { subjects, orderIds, eventKeys, complete } = await findCustomer(db, text, found)
   const orders = await orderHits(db, orderIds.slice(0, mostHits))

@@ -1,5 +1,6 @@
 /** The console's pages that this configuration cannot fill. They leave the navigation, and their routes stay. */
 import { z } from 'zod'
+import { coverageOf } from '../../takings/coverage.ts'
 import { isBilling, isBuiltIn } from '../../workflow/workflow.ts'
 import type { AdminContext } from '../shared/config.ts'
 
@@ -11,6 +12,7 @@ export const optionalPage = z.enum([
   'grant',
   'sales',
   'workflows',
+  'payments',
 ])
 type OptionalPage = z.infer<typeof optionalPage>
 
@@ -18,7 +20,8 @@ type OptionalPage = z.infer<typeof optionalPage>
 export async function unusedPages(parts: AdminContext): Promise<OptionalPage[]> {
   const { workflows, sources, orders } = parts.config
   const givesAccess = workflows.some((each) => isBilling(each) || !isBuiltIn(each))
-  if (givesAccess) return []
+  const hasTakings = coverageOf(parts.config).covered.length > 0
+  if (givesAccess) return hasTakings ? [] : ['payments']
   const db = parts.database()
   const any = (table: string): string => `exists (select from ${db.schema}${table})`
   const [stored] = await db.query<Record<'orders' | 'subjects' | 'access' | 'operations', boolean>>(
@@ -34,6 +37,7 @@ export async function unusedPages(parts: AdminContext): Promise<OptionalPage[]> 
     customers: stored?.subjects,
     grant: stored?.access,
     workflows: false,
+    payments: hasTakings,
     outbox: stored?.operations || (await parts.destinations()).size > 0,
     reconciliation: orders !== null || [...sources.values()].some(({ source }) => source.records),
   }

@@ -1,12 +1,21 @@
 /** The tables of the `orders` option, with the worker's rights on each. The console may read them. */
 export const orderTables: Readonly<Record<string, string>> = {
   creates_answers:
-    'select, insert (source_id, object_id, sale, accepted, items), update (accepted), delete',
+    'select, insert (source_id, object_id, sale, accepted, items), update (accepted, answered_at), delete',
   earlier_paid_rows: 'select, insert (bucket, hashes)',
   waiting_orders: 'select, insert, delete, update (fetched_at)',
   order_requests:
     'select, insert (order_id, key, kind, amount, payment, origin, retries), update (operations, due_at, looks)',
 }
+
+/** The tables of takings, which the worker writes. The console may read them. */
+export const takingsTables: readonly string[] = [
+  'takings_sources',
+  'takings_accounts',
+  'takings_positions',
+  'takings_lines',
+  'takings_objects',
+]
 
 /** The public functions that store a request. */
 export const requestFunctions: readonly string[] = [

@@ -55,4 +55,6 @@ export const recordTables: readonly string[] = [
   'decisions',
   'payments',
   'current_entitlements',
+  'takings',
+  'takings_verdicts',
 ]

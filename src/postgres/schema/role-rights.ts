@@ -4,7 +4,7 @@
  * database's to write. A row lock needs the right to update something: then it is a column that decides nothing.
  */
 import { correctionFunctions } from './correction-functions.ts'
-import { orderTables, requestFunctions } from './order-tables.ts'
+import { orderTables, requestFunctions, takingsTables } from './order-tables.ts'
 import { recordTables } from './record-tables.ts'
 
 /** A role that something runs as. */
@@ -244,6 +244,7 @@ const worker: readonly Right[] = [
   ...execute(...requestFunctions, 'retry_flaw(text, text, text)'),
   ...execute('insert_request(text, text, text, bigint, text, text, text)'),
   ...Object.entries(orderTables).map(([table, right]): Right => [right, 'table', table]),
+  ...takingsTables.map((table): Right => ['select, insert, update, delete', 'table', table]),
   [
     'insert, update (quantity, valid_until, active, stated, granted_by, changed_by, version)',
     'table',
@@ -362,7 +363,7 @@ const consoleRights: readonly Right[] = [
   ...records,
   ...operations,
   ...keptBodies,
-  ...select('payload_reads', 'operation_reads', ...Object.keys(orderTables)),
+  ...select('payload_reads', 'operation_reads', ...Object.keys(orderTables), ...takingsTables),
   ...creditReads,
   ...usageReads,
   ...sessions,
@@ -395,7 +396,7 @@ const privacy: readonly Right[] = [
 const requests: readonly Right[] = [
   ...execute(...requestFunctions),
   ...select('webhook_inbox', 'decisions', 'payments', 'current_entitlements', 'mirrored_objects'),
-  ...select('credit_balances', 'credit_history', 'top_ups', 'usage_sends', 'usage_totals'),
+  ...select('credit_balances', 'credit_history', 'top_ups', 'usage_sends', 'usage_totals', 'takings'),
   ...operations.filter(([, , object]) => object === 'outbox'),
 ]
 

@@ -76,6 +76,12 @@ export function merchantRecords(
       const record = await records.fetch({ ...reference, account: own }, signal, priority)
       return record && adopt(record)
     },
+    readForTakings:
+      template?.readForTakings &&
+      (async (read) => {
+        const { records, own } = await open(read.account, read.signal)
+        return (await records.readForTakings?.({ ...read, account: own })) ?? null
+      }),
     eventsOf: (record) =>
       (origins.get(record.object) ?? template)?.eventsOf({ ...record, account: '' }) ?? [],
     factsOf: (record) => template?.factsOf(record) ?? [],

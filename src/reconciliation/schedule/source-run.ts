@@ -44,6 +44,8 @@ export class SourceRun {
     closed: 0,
     repaired: 0,
   }
+  /** The requests of takings, which have a budget of their own. */
+  takingsCalls = 0
   readonly #db: Database
   readonly #startedAt: Date
   readonly #heartbeat: NodeJS.Timeout
@@ -126,7 +128,7 @@ export class SourceRun {
       state,
       error,
       coverage: coverage.toJSON(),
-      calls: this.client.calls,
+      calls: this.client.calls + this.takingsCalls,
       injected: coverage.injected,
       ...this.counts,
       startedAt: this.#startedAt,
@@ -135,7 +137,7 @@ export class SourceRun {
   }
 
   #totals(): RunCounts {
-    return { ...this.counts, coverage: this.coverage, calls: this.client.calls }
+    return { ...this.counts, coverage: this.coverage, calls: this.client.calls + this.takingsCalls }
   }
 }
 

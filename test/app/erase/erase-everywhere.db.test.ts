@@ -168,6 +168,12 @@ const byTable: Readonly<Record<string, readonly string[]>> = {
   order_requests: ['key', 'payment', 'origin', 'retries'],
   // the ids of a sale, its prices and its products
   creates_answers: ['sale', 'items'],
+  // Stripe's ids, the names of apps, prices, counts, and errors that quote no value
+  takings_accounts: ['account'],
+  takings_lines: ['id', 'payments', 'subscription', 'status'],
+  takings_objects: ['session', 'invoice', 'app'],
+  takings_positions: ['problem'],
+  takings_sources: ['apps', 'catalogue_ids', 'counts', 'problem'],
   // product names and price ids
   credit_lots: ['aliases'],
   card_purchases: ['add_ons'],

@@ -8,7 +8,7 @@ import type { ProviderRecord, RecordReference, Records } from '../../../workflow
 import { RecordsError } from '../../../workflow/records.ts'
 import type { StripeCallsApiOptions } from '../stripe-calls.ts'
 import { headerAccount } from './connected.ts'
-import { textIn } from './json-fields.ts'
+import { recordsIn, textIn } from './json-fields.ts'
 import { paymentAliases } from './stripe-aliases.ts'
 import { StripeApi } from './stripe-api.ts'
 import { stripeEventsOf } from './stripe-events-of.ts'
@@ -29,6 +29,7 @@ export interface StripeRecordsOptions extends StripeCallsApiOptions {
 
 /** How long one request may take, in milliseconds. */
 const callMs = 30_000
+const basil = '2025-03-31.basil'
 
 /** Stripe's records through the API. */
 export function stripeRecords(options: StripeRecordsOptions): Records {
@@ -89,6 +90,19 @@ export function stripeRecords(options: StripeRecordsOptions): Records {
       const { requireShape } = await import('./stripe-shapes.ts')
       requireShape(kind.kind, checked)
       return toRecord(kind, checked, account, environment)
+    },
+    async readForTakings(read) {
+      // Earlier versions lack this list, although their invoices are in it.
+      const isNewer = read.path === '/v1/invoice_payments' && (api.version ?? '') < basil
+      const reader = isNewer ? new StripeApi({ ...reach, apiVersion: basil }) : api
+      const found = await reader.get({ ...read, account: header(read.account) })
+      const [first] = recordsIn(found ?? {}, 'data')
+      if (first === undefined) return found
+      // The sales of another account or mode would all look lost.
+      if (typeof first['livemode'] === 'boolean')
+        requireMode(first['livemode'] ? 'live' : 'test', environment)
+      await keyAccount.verify(read.signal)
+      return found
     },
     eventsOf: (record) =>
       stripeEventsOf(record, {

@@ -1,0 +1,106 @@
+/** `hookledger takings`: what Stripe took, and what became of it. */
+import type { CommandDef } from 'citty'
+import { confirmSales, findSale, saleOf, type SaleToConfirm } from '../../operator/takings/confirm.ts'
+import { listLines } from '../../operator/takings/lines.ts'
+import type { Database } from '../../postgres/executor.ts'
+import { countTakings, unreadNotes } from '../../takings/counts.ts'
+import { lineKinds, outcomes, periodMs, type TakingsOutcome } from '../../takings/outcomes.ts'
+import { actorOf, byArgs } from '../actor.ts'
+import { commandGroup, usageError } from '../command.ts'
+import { columns, plural } from '../format/table.ts'
+import { linesText, takingsText } from '../format/takings-text.ts'
+import { rowLimit } from '../limit.ts'
+import { databaseCommand } from '../project.ts'
+import { timeRange } from '../time-option.ts'
+
+const periodArgs = {
+  since: { type: 'string', description: 'Start at this time (default: 30 days before the end)', valueHint: 'TIME' },
+  until: { type: 'string', description: 'End before this time (default: now)', valueHint: 'TIME' },
+} as const
+
+type PeriodArgs = Parameters<typeof timeRange>[0]
+
+const countCommand: CommandDef = databaseCommand(
+  { name: 'count', description: 'Count payments, sales, refunds and disputes by outcome' },
+  periodArgs,
+  async ({ args, out, db, parts }) => {
+    const { since: from, until: to } = timeRange(args)
+    const takings = await countTakings(db, parts.config, { from, to })
+    out.result(takings, takingsText)
+    const isUnexplained = lineKinds.some((kind) => takings.counts[kind].unexplained > 0)
+    return takings.complete && !isUnexplained ? 0 : 1
+  },
+)
+
+const listCommand: CommandDef = databaseCommand(
+  { name: 'list', description: 'List what Stripe took, newest first' },
+  {
+    outcome: { type: 'enum', options: [...outcomes], description: 'Limit to this outcome (default: all)' },
+    kind: { type: 'enum', options: [...lineKinds], description: 'Limit to this kind (default: all)' },
+    ...periodArgs,
+    limit: { type: 'string', description: 'Show at most this many (default: 100)', valueHint: 'N' },
+  },
+  async ({ args, out, db, parts }) => {
+    const { outcome, kind } = args
+    const limit = rowLimit(args.limit)
+    const { items, next } = await listLines(db, { ...periodOf(args), outcome, kind, limit, unbounded: true })
+    out.rows(items, linesText)
+    if (next !== null) out.note(`only the first ${limit}: raise --limit to see more`)
+    const { since: from, until: to } = timeRange(args)
+    for (const note of await unreadNotes(db, parts.config, { from, to })) out.warn(note)
+    return 0
+  },
+)
+
+const confirmCommand: CommandDef = databaseCommand(
+  { name: 'confirm', description: 'Offer sales to creates again, and fulfill those that it accepts' },
+  {
+    sale: {
+      type: 'positional',
+      description: 'The id of a checkout, invoice or payment (separate several with commas, or use --all)',
+      required: false,
+    },
+    all: { type: 'boolean', description: 'Offer every sale of the period that has the outcome' },
+    outcome: {
+      type: 'enum',
+      options: ['declined', 'unexplained'],
+      description: 'With --all, choose this outcome (default: declined)',
+    },
+    ...periodArgs,
+    reason: { type: 'string', description: 'Reason for the audit log (default: the command)' },
+    actor: byArgs.actor,
+  },
+  async ({ args, out, world, db, parts }) => {
+    const ids = (args.sale ?? '').split(',').flatMap((id) => id.trim() || [])
+    if ((ids.length > 0) === (args.all === true)) throw usageError('give either SALE or --all')
+    if (ids.length > 0 && (args.outcome ?? args.since ?? args.until) !== undefined)
+      throw usageError('--outcome, --since and --until need --all')
+    const sales = args.all ? await salesWith(db, args.outcome ?? 'declined', args) : []
+    for (const id of ids) sales.push(await findSale(parts, id))
+    const by = { reason: args.reason ?? 'hookledger takings confirm', actor: args.actor ?? actorOf(world) }
+    const results = await confirmSales(parts, sales, by, ({ sale, result }) => out.progress(`${sale}: ${result}`))
+    const fulfilled = results.filter(({ result }) => result === 'fulfilled').length
+    out.rows(results, (rows) =>
+      `${columns(rows.map(({ sale, result, detail }) => [sale, result, detail]))}\n${fulfilled} of ${plural(rows.length, 'sale')} fulfilled`.trim(),
+    )
+    return fulfilled === results.length ? 0 : 1
+  },
+)
+
+export const takingsCommand: CommandDef = commandGroup(
+  { name: 'takings', description: 'Show what became of every payment that Stripe took' },
+  { count: countCommand, list: listCommand, confirm: confirmCommand },
+  'count',
+)
+
+function periodOf(args: PeriodArgs): { from: string; to: string | undefined } {
+  const { since, until } = timeRange(args)
+  const from = since ?? new Date(Number(until ?? Date.now()) - periodMs)
+  return { from: from.toISOString(), to: until?.toISOString() }
+}
+
+/** Oldest first, so that a subscription's first sale comes before its renewals. */
+async function salesWith(db: Database, outcome: TakingsOutcome, args: PeriodArgs): Promise<SaleToConfirm[]> {
+  const { items } = await listLines(db, { ...periodOf(args), outcome, limit: 10_000_000, unbounded: true })
+  return items.flatMap((line) => (line.kind === 'payment' || line.kind === 'sale' ? saleOf(line) : [])).reverse()
+}

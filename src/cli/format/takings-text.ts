@@ -1,0 +1,64 @@
+/** Takings as text. */
+import { formatMoney } from '../../core/money.ts'
+import { meanings, type TakingsLine, type TakingsStory } from '../../operator/takings/lines.ts'
+import type { Takings } from '../../takings/counts.ts'
+import { restsOnEvents, takingsHeadline } from '../../takings/headline.ts'
+import { lineKinds, outcomes } from '../../takings/outcomes.ts'
+import type { Style } from './output.ts'
+import { columns, joinLines, moment } from './table.ts'
+
+export function takingsText(takings: Takings, style: Style): string {
+  const { counts, notes, uncovered } = takings
+  const rows = outcomes
+    .filter((outcome) => lineKinds.some((kind) => counts[kind][outcome] > 0))
+    .map((outcome) => [outcome, ...lineKinds.map((kind) => String(counts[kind][outcome])), meanings[outcome]])
+  const head = ['outcome', ...lineKinds.map((kind) => `${kind}s`), 'meaning']
+  return joinLines([
+    (rows.length > 0 || takings.complete) && style.strong(takingsHeadline({ ...takings, uncovered: [] })),
+    uncovered.length > 0 && restsOnEvents(uncovered),
+    ...notes.map((note) => `${style.warning('incomplete:')} ${note}`),
+    rows.length > 0 && `\n${columns([head, ...rows], [1, 2, 3, 4])}`,
+    rows.length > 0 && '\nlist them: hookledger takings list --outcome OUTCOME',
+  ])
+}
+
+export function linesText(lines: readonly TakingsLine[]): string {
+  if (lines.length === 0) return 'no lines'
+  const hasMerchants = lines.some(({ account }) => account !== null)
+  const table = columns(
+    [
+      ['time (UTC)', 'kind', 'amount', 'outcome', ...(hasMerchants ? ['account'] : []), 'sale or payment', 'bought'],
+      ...lines.map((line) => [
+        line.occurred_at.slice(0, 16).replace('T', ' '),
+        line.kind,
+        formatMoney(line),
+        line.outcome,
+        ...(hasMerchants ? [line.account ?? ''] : []),
+        line.sale ?? line.payment ?? line.id,
+        line.bought ?? '',
+      ]),
+    ],
+    [2],
+  )
+  const isDeclined = lines.some(({ outcome }) => outcome === 'declined')
+  return joinLines([table, isDeclined && 'offer a declined sale again: hookledger takings confirm SALE'])
+}
+
+/** The start of `explain`. Lines that are in order add nothing to the order's own story. */
+export function takingsStoryLines({ lines, declined }: TakingsStory, style: Style): string[] {
+  const open = lines.filter(({ outcome }) => outcome !== 'served' && outcome !== 'recorded')
+  const story = [
+    ...(declined
+      ? [
+          style.bad(`Sale ${declined.sale} was paid, but creates declined it.`),
+          ...(declined.bought ? [`  bought: ${declined.bought}`] : []),
+          `  fix: if it is yours, correct creates, then run hookledger takings confirm ${declined.sale}`,
+        ]
+      : []),
+    ...open.map(
+      (line) =>
+        `${line.kind} ${line.id} of ${formatMoney(line)} at ${moment(line.occurred_at)} is ${line.outcome}: ${meanings[line.outcome]}`,
+    ),
+  ]
+  return story.length === 0 ? [] : [...story, '']
+}

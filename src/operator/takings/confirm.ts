@@ -1,0 +1,96 @@
+/** Offers sales to `creates` again, through `orders.confirm`. Takings themselves never fulfill. */
+import { z } from 'zod'
+import { HookledgerError } from '../../core/errors.ts'
+import type { ActReason } from '../../core/recorded-text.ts'
+import { recordAction } from '../../ledger/operator-actions.ts'
+import { createOrders } from '../../orders/calls/orders-api.ts'
+import type { HookledgerParts } from '../../parts.ts'
+import type { Database } from '../../postgres/executor.ts'
+import { coverageOf } from '../../takings/coverage.ts'
+import { judgeLines, storeCounts } from '../../takings/judge.ts'
+import { text, type View } from '../shared/columns.ts'
+import { findDeclined, listLines, type TakingsLine } from './lines.ts'
+
+export const confirmedSale = z.strictObject({
+  sale: text,
+  /** `unfulfilled` has an order, as for a held or refunded sale. Repeat the call after `unfinished`. */
+  result: z.enum(['fulfilled', 'unfulfilled', 'declined', 'not_offered', 'unfinished']),
+  detail: text,
+})
+export type ConfirmedSale = View<typeof confirmedSale>
+
+export interface SaleToConfirm {
+  readonly sale: string
+  readonly source: string
+  readonly account: string | null
+}
+
+const timeoutMs = 20_000
+
+/** A payment without a checkout or an invoice is a sale of its own. */
+export function saleOf({ sale, payment, id, source, account }: TakingsLine): SaleToConfirm {
+  return { sale: sale ?? payment ?? id, source, account }
+}
+
+/** Accepts any id of the sale. @throws HookledgerError HKL_NOT_FOUND */
+export async function findSale(parts: HookledgerParts, id: string): Promise<SaleToConfirm> {
+  const db = parts.database()
+  const { items } = await listLines(db, { id, limit: 50 })
+  const line = items.find((each) => each.id === id) ?? items[0]
+  if (line !== undefined) return saleOf(line)
+  const { sale, source, account = null } = (await findDeclined(db, id)) ?? {}
+  if (sale !== undefined && source != null) return { sale, source, account }
+  throw new HookledgerError(
+    'HKL_NOT_FOUND',
+    `takings have no sale ${JSON.stringify(id.slice(0, 100))}: run "hookledger reconcile", with --from if it is older than 30 days`,
+  )
+}
+
+/** One sale that fails does not stop the others. @throws HookledgerError HKL_TAKINGS_INVALID without `creates` */
+export async function confirmSales(
+  parts: HookledgerParts,
+  sales: readonly SaleToConfirm[],
+  by: ActReason,
+  onResult?: (result: ConfirmedSale) => void,
+): Promise<ConfirmedSale[]> {
+  if (!parts.config.orders?.options.creates)
+    throw new HookledgerError(
+      'HKL_TAKINGS_INVALID',
+      'a sale can be offered only to orders.creates, which is not set',
+    )
+  const db = parts.database()
+  const results: ConfirmedSale[] = []
+  for (const each of new Map(sales.map((one) => [`${one.source} ${one.sale}`, one])).values()) {
+    await recordAction(db.schema, db, { action: 'takings confirm', target: `order:${each.sale}`, by })
+    const result = { sale: each.sale, ...(await confirmSale(parts, db, each)) }
+    results.push(result)
+    onResult?.(result)
+  }
+  for (const source of coverageOf(parts.config).covered)
+    await storeCounts(db, source, await judgeLines(db, source, {}))
+  return results
+}
+
+async function confirmSale(
+  parts: HookledgerParts,
+  db: Database,
+  { sale: id, source, account }: SaleToConfirm,
+): Promise<Omit<ConfirmedSale, 'sale'>> {
+  // `confirm` reports a failure as `pending`, and only its signal has the cause.
+  let cause = 'it is not paid or not decided yet'
+  const stop = parts.signals.on('worker.loop.failed', ({ loop, message }) => {
+    if (loop === 'confirm') cause = message
+  })
+  const found = await createOrders(parts)
+    .confirm({ id, payment: id, source, account, timeoutMs })
+    .finally(stop)
+  if (found.outcome === 'pending') return { result: 'unfinished', detail: cause }
+  if (found.outcome === 'decided')
+    return { result: found.fulfilled ? 'fulfilled' : 'unfulfilled', detail: `its order is ${found.state}` }
+  return (await findDeclined(db, id))
+    ? { result: 'declined', detail: 'creates did not accept it' }
+    : {
+        result: 'not_offered',
+        detail: "creates does not get it: it has a tag, is billing's, or was paid before createsFrom",
+      }
+}

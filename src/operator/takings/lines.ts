@@ -1,0 +1,136 @@
+/** The lines of takings, as lists and `explain` show them. */
+import { z } from 'zod'
+import type { Database } from '../../postgres/executor.ts'
+import { lineKinds, outcomes, outcomeSql, type TakingsOutcome } from '../../takings/outcomes.ts'
+import { amount, text, time, type View } from '../shared/columns.ts'
+import { period, textFilter } from '../shared/inputs.ts'
+import type { ListRequest } from '../shared/list.ts'
+import { during, readPage, type Page } from '../shared/pager.ts'
+
+export const takingsLine = z.strictObject({
+  source: text,
+  account: text.nullable(),
+  /** `provider:account:environment`, for a link to the provider. */
+  namespace: text,
+  kind: z.enum(lineKinds),
+  id: text,
+  payment: text.nullable(),
+  sale: text.nullable(),
+  order_id: text.nullable(),
+  amount,
+  currency: text,
+  occurred_at: time,
+  outcome: z.enum(outcomes),
+  finding_id: text.nullable(),
+  /** What a declined sale was for, such as `2 × price_1 (prod_1)`. */
+  bought: text.nullable(),
+})
+export type TakingsLine = View<typeof takingsLine>
+
+export const lineFilters = {
+  kind: z.enum(lineKinds).optional(),
+  outcome: z.enum(outcomes).optional(),
+  /** The id of a line, or of its payment, checkout or invoice. */
+  id: textFilter,
+  ...period,
+}
+
+export const meanings: Readonly<Record<TakingsOutcome, string>> = {
+  reported: 'an open finding names it',
+  recorded: 'the ledger has it',
+  returned: 'its money went back, or never arrived',
+  served: 'it was served',
+  dismissed: 'an operator has dismissed its finding, or chosen keep',
+  waiting: 'it is pending or a deposit, or was read only a short time ago',
+  other_app: "it has another app's tag",
+  declined: 'it was paid, but creates declined it',
+  too_early: 'it was paid before Hookledger took over',
+  unclaimed: 'neither orders nor billing gets it, so only your own code can have served it',
+  unexplained: 'nothing in the ledger explains it',
+}
+
+/**
+ * Newest first. An API request filters by the outcome that the last run stored, because judging 20,000 lines takes
+ * seconds. The outcome that is shown is always the present one.
+ */
+export async function listLines(
+  db: Database,
+  request: ListRequest<typeof lineFilters>,
+): Promise<Page<TakingsLine>> {
+  const s = db.schema
+  const verdict = `${s}takings_verdicts v where v.source_id = t.source_id and v.id = t.id offset 0`
+  const outcome = request.unbounded
+    ? `(select ${outcomeSql} from ${verdict})`
+    : `coalesce(t.outcome, 'waiting')`
+  const ids = request.id === undefined ? undefined : await linesOfSale(db, request.id)
+  return readPage(db, takingsLine, request, {
+    table: `${s}takings_lines`,
+    keys: { occurred_at: 'timestamptz', source_id: 'bigint', id: 'text' },
+    descending: true,
+    lookup: { [`t.source_id = any (array(select source_id from ${s}takings_accounts)) and t.id = any (?::text[])`]: ids },
+    indexed: during('t.occurred_at', request),
+    scanned: { 't.kind = ?': request.kind, [`${outcome} = ?`]: request.outcome },
+    columns: `v.source, v.account, v.kind, v.id, v.payment, v.sale, v.order_id, v.amount::text, v.currency, v.occurred_at,
+      ${outcomeSql} as outcome, v.finding_id::text,
+      (select concat_ws(':', provider, provider_account, environment) from ${s}sources n where n.source_id = t.source_id) as namespace,
+      (select ${boughtSql} from ${s}creates_answers x where x.source_id = t.source_id and x.object_id = v.sale and x.sale = v.sale) as bought`,
+    joins: `cross join lateral (select * from ${verdict}) v`,
+  })
+}
+
+const boughtSql = `(select string_agg(concat(i ->> 'quantity', ' × ', coalesce(i ->> 'price', 'an item'), ' (' || (i ->> 'product') || ')'), ', ')
+  from jsonb_array_elements(x.items) i)`
+
+/** The ids of the lines that belong with this id: its own, its sale's, and those of their payments. */
+async function linesOfSale(db: Database, id: string): Promise<string[]> {
+  const s = db.schema
+  const rows = await db.query<{ id: string }>({
+    text: `select distinct l.id from ${s}takings_accounts a
+      left join lateral (select * from ${s}takings_lines x where x.source_id = a.source_id and x.id = $1 offset 0) own on true
+      left join lateral (select * from ${s}takings_objects x where x.source_id = a.source_id and x.object_id = any (array[$1] || own.payments) offset 0) o on true
+      left join lateral (select * from ${s}takings_lines x where x.source_id = a.source_id and x.id = o.invoice offset 0) bill on true
+      cross join lateral (
+        select x.id from ${s}takings_lines x where x.source_id = a.source_id and x.id in ($1, o.session, o.invoice)
+        union all select x.id from ${s}takings_lines x
+        where x.source_id = a.source_id and x.payments[1] = any (array[$1] || own.payments || bill.payments) offset 0) l`,
+    values: [id],
+  })
+  return rows.map((row) => row.id)
+}
+
+/** A sale that `creates` has declined, and that has no order. */
+export interface DeclinedSale {
+  readonly sale: string
+  readonly source: string | null
+  readonly account: string | null
+  readonly bought: string | null
+}
+
+/** It is known at once, whereas its lines appear with the next hourly read. */
+export async function findDeclined(db: Database, id: string): Promise<DeclinedSale | undefined> {
+  const s = db.schema
+  const [found] = await db.query<DeclinedSale>({
+    text: `select y.sale, a.source, a.account,
+        (select ${boughtSql} from ${s}creates_answers x where (x.source_id, x.object_id, x.sale) = (y.source_id, y.sale, y.sale)) as bought
+      from ${s}sources n left join ${s}takings_accounts a using (source_id)
+      cross join lateral (select * from ${s}creates_answers y where y.source_id = n.source_id and y.object_id = $1 offset 0) y
+      where not exists (select from ${s}creates_answers z where z.source_id = n.source_id and z.object_id = $1 and z.accepted)
+        and not exists (select from ${s}orders o where o.order_id = y.sale)
+      order by y.answered_at desc limit 1`,
+    values: [id],
+  })
+  return found
+}
+
+/** What takings say about an id. */
+export interface TakingsStory {
+  readonly lines: readonly TakingsLine[]
+  readonly declined: Pick<DeclinedSale, 'sale' | 'bought'> | null
+}
+
+export async function takingsStory(db: Database, id: string): Promise<TakingsStory> {
+  const { items: lines } = await listLines(db, { id, limit: 50 })
+  const line = lines.find(({ outcome, sale }) => outcome === 'declined' && sale !== null)
+  const found = line ?? (lines.length === 0 ? await findDeclined(db, id) : undefined)
+  return { lines, declined: found?.sale ? { sale: found.sale, bought: found.bought } : null }
+}

@@ -1,0 +1,69 @@
+/** The routes of the console's page of payments. */
+import { z } from 'zod'
+import { takingsSummary } from '../../takings/counts.ts'
+import { isAllServed, takingsHeadline } from '../../takings/headline.ts'
+import { lineKinds, outcomes } from '../../takings/outcomes.ts'
+import { count, flag, text, time } from '../shared/columns.ts'
+import { by, idText, reasonText } from '../shared/inputs.ts'
+import { defineList } from '../shared/list.ts'
+import { actionRoute, readRoute, type ApiRoute } from '../shared/route.ts'
+import { confirmedSale, confirmSales, findSale } from './confirm.ts'
+import { lineFilters, listLines, meanings, takingsLine } from './lines.ts'
+
+export const takingsRoutes: readonly ApiRoute[] = [
+  ...defineList({
+    name: 'takings',
+    summary: 'List what Stripe took, with the outcome of each line.',
+    filters: lineFilters,
+    item: takingsLine,
+    page: listLines,
+  }),
+  readRoute({
+    path: '/takings/summary',
+    summary: 'Show the counts of 30 days that the last run of takings stored.',
+    shape: {
+      answer: z.strictObject({
+        is_on: flag,
+        complete: flag,
+        all_served: flag,
+        headline: text,
+        notes: z.array(text),
+        read_through: time.nullable(),
+        /** Whether `orders.creates` is set, so that a sale can be offered again. */
+        may_confirm: flag,
+        /** Only those that are not zero. */
+        counts: z.array(
+          z.strictObject({ kind: z.enum(lineKinds), outcome: z.enum(outcomes), means: text, lines: count }),
+        ),
+      }),
+    },
+    async handle({ db, parts: { config } }) {
+      const summary = await takingsSummary(db, config)
+      const counts = lineKinds.flatMap((kind) =>
+        outcomes.map((outcome) => ({ kind, outcome, means: meanings[outcome], lines: summary.counts[kind][outcome] })),
+      )
+      return {
+        is_on: summary.isOn,
+        complete: summary.complete,
+        all_served: isAllServed(summary),
+        headline: takingsHeadline(summary),
+        notes: summary.notes,
+        read_through: summary.readThrough,
+        may_confirm: config.orders?.options.creates !== undefined,
+        counts: counts.filter(({ lines }) => lines > 0),
+      }
+    },
+  }),
+  actionRoute({
+    path: '/takings/confirm',
+    summary: 'Offer up to 10 sales to `creates` again, and fulfill those that it accepts.',
+    shape: {
+      body: z.strictObject({ sales: z.array(idText).min(1).max(10), reason: reasonText }),
+      answer: z.strictObject({ results: z.array(confirmedSale) }),
+    },
+    async handle(context, { body }) {
+      const sales = await Promise.all(body.sales.map((id) => findSale(context.parts, id)))
+      return { results: await confirmSales(context.parts, sales, by(context, body)) }
+    },
+  }),
+]

@@ -1,0 +1,92 @@
+/** Stores what the configuration says about a source, and finds the accounts that have something to read. */
+import { sourceIds } from '../reconciliation/provider/sources.ts'
+import { readByTime } from '../reconciliation/read-by-time.ts'
+import { query, ms, type TakingsRun } from './context.ts'
+import { hourMs, periodMs } from './outcomes.ts'
+
+/** An event's time is that of its transaction's start, so it can become visible this much later. */
+const visibleMs = 300_000
+
+/** Returns true if the configuration has changed, which can change the outcome of any line. */
+export async function registerSource(context: TakingsRun): Promise<boolean> {
+  const { db, config, run, owner } = context
+  const s = db.schema
+  const { orders, billingApp } = owner
+  const ownIds: number[] = []
+  for (const source of config.sources.values())
+    if (source.source.provider === 'stripe')
+      ownIds.push(...(await sourceIds(db, source, [source.account])).values())
+  // Stripe's times are whole seconds.
+  const createsFrom = orders?.creates && Math.floor(Number(orders.createsFrom) / 1000)
+  const columns = 'apps, catalogue_ids, own_ids, creates_from, orders_from, billing_from, grace'
+  const of = (row: string): string => columns.replace(/\w+/g, `${row}.$&`)
+  const changed = await query(db, {
+    text: `insert into ${s}takings_sources as t (source, ${columns})
+      select $1, $2::text[], $3::text[], $4::integer[], to_timestamp($5::float8),
+        case when $6 then date_trunc('second', coalesce((select recorded_at from ${s}earlier_paid_rows where bucket = -1), i.created_at)) end,
+        -- In shadow mode, the app still serves billing's sales.
+        case when $8 then 'infinity' when $7 then date_trunc('second', coalesce(
+          (select min(first_registered_at) from ${s}workflow_versions where workflow = 'billing-stripe-sale'), i.created_at)) end,
+        $9::float8 * interval '1 millisecond'
+      from ${s}installation i
+      on conflict (source) do update set (${columns}) = (${of('excluded')}) where (${of('t')}) is distinct from (${of('excluded')})
+      returning 1`,
+    values: [
+      owner.source,
+      [...owner.orderApps, ...(billingApp === null ? [] : [`billing:${billingApp}`, 'billing:'])],
+      owner.catalogueIds,
+      ownIds,
+      createsFrom ?? null,
+      orders !== undefined,
+      billingApp !== null,
+      billingApp !== null && config.shadow.has('billing-stripe-sale'),
+      config.gather.overdueMs,
+    ],
+  })
+  // A source of `perAccount` has no account of its own.
+  const own = run.source.source.provider !== 'stripe' ? [] : [run.source.account]
+  for (const id of (await sourceIds(db, run.source, own)).values())
+    await query(db, {
+      text: `insert into ${s}takings_accounts as a (source_id, source, started_at)
+        select $1, $2, date_trunc('second', least(created_at, to_timestamp($3::float8))) from ${s}installation
+        on conflict (source_id) do update set source = excluded.source, account = null, started_at = excluded.started_at
+        where (a.source, a.account, a.started_at) is distinct from (excluded.source, null, excluded.started_at)`,
+      values: [id, owner.source, createsFrom ?? null],
+    })
+  if (orders?.accounts) await noteMerchants(context)
+  return changed.length > 0
+}
+
+/** Reconciliation has stored the events of every merchant who sold something, so an idle one costs no request. */
+async function noteMerchants({ db, config, run, owner }: TakingsRun): Promise<void> {
+  const s = db.schema
+  const { source, now } = run
+  const [last] = await query<{ ms: number | null }>(db, {
+    text: `select ${ms('news_through')} as ms from ${s}takings_sources where source = $1`,
+    values: [owner.source],
+  })
+  const news: { source_id: number; account: string; at: string }[] = []
+  await readByTime<(typeof news)[number]>(
+    db,
+    `select n.source_id, n.provider_account as account, e.at::text from (
+        select source_id, max(received_at) as at from ${s}inbox_events where received_at >= $1::timestamptz group by 1) e
+      join ${s}sources n using (source_id) where n.provider = $2 and n.environment = $3`,
+    [new Date(last?.ms ?? +now - periodMs).toISOString(), source.source.provider, source.environment],
+    (rows) => news.push(...rows) > 0,
+  )
+  const elsewhere = new Set([...config.sources.values()].map(({ account }) => account))
+  const merchants = news.filter(
+    ({ account }) => !elsewhere.has(account) && source.source.allowsAccount(account),
+  )
+  // What a merchant sold before joining was never the platform's.
+  await query(db, {
+    text: `with noted as (
+        insert into ${s}takings_accounts as a (source_id, source, account, started_at, news_at)
+        select g.source_id, $1, g.account, greatest(n.created_at - interval '${hourMs} ms', date_trunc('second', least(i.created_at, t.creates_from))), g.at
+        from jsonb_to_recordset($2::text::jsonb) g(source_id integer, account text, at timestamptz)
+        join ${s}sources n using (source_id), ${s}installation i, ${s}takings_sources t where t.source = $1 order by 1
+        on conflict (source_id) do update set source = excluded.source, news_at = greatest(a.news_at, excluded.news_at))
+      update ${s}takings_sources set news_through = $3::timestamptz where source = $1`,
+    values: [owner.source, JSON.stringify(merchants), new Date(+now - visibleMs).toISOString()],
+  })
+}

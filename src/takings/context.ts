@@ -1,0 +1,36 @@
+/** What the steps of one run of takings share. */
+import type { Database, Executor, Statement } from '../postgres/executor.ts'
+import { keyedPlans } from '../postgres/keyed-plans.ts'
+import type { FindingsWriter } from '../reconciliation/findings/write.ts'
+import { retryTransient } from '../reconciliation/retry-transient.ts'
+import type { SourceRun } from '../reconciliation/schedule/source-run.ts'
+import type { Ownership, TakingsConfig } from './coverage.ts'
+import type { Reader } from './reader.ts'
+
+export interface TakingsRun {
+  readonly db: Database
+  readonly findings: FindingsWriter
+  readonly config: TakingsConfig
+  readonly run: SourceRun
+  readonly owner: Ownership
+  /** True for a deep run, and for any that was started by hand. */
+  readonly isThorough: boolean
+  readerOf(account: string | null): Reader
+}
+
+/** A transaction whose plans do not depend on statistics. `work` must be safe to repeat. */
+export function transaction<T>(db: Database, work: (tx: Executor) => Promise<T>): Promise<T> {
+  return retryTransient(() => db.transaction(work, { setup: keyedPlans }))
+}
+
+export function query<R extends object>(db: Database, statement: Statement): Promise<R[]> {
+  return transaction(db, (tx) => tx.query<R>(statement))
+}
+
+/** The SQL for a time in milliseconds since 1970. */
+export function ms(time: string): string {
+  return `floor(extract(epoch from ${time}) * 1000)::float8`
+}
+
+/** The condition of the index of the lines that each run judges again. */
+export const unsettled = `(l.outcome is null or l.outcome in ('waiting', 'unexplained', 'reported', 'dismissed') or l.wants_fetch)`

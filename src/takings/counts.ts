@@ -1,0 +1,179 @@
+/** Counts lines by outcome, and says whether the whole period was read. An unread period proves nothing. */
+import { HookledgerError } from '../core/errors.ts'
+import { warnUnknown } from '../core/unknown-options.ts'
+import type { Database } from '../postgres/executor.ts'
+import { readOnlySetup } from '../postgres/keyed-plans.ts'
+import { coverageOf, type TakingsConfig } from './coverage.ts'
+import { countsOf, hourMs, lineKinds, periodMs, type CountRow, type TakingsCounts } from './outcomes.ts'
+
+/** The argument of `takings`. */
+export interface TakingsPeriod {
+  /** Inclusive. Default: 30 days before `to`, but not before Hookledger took over. */
+  readonly from?: Date | undefined
+  /** Exclusive. Default: as far as the scheduled runs have read. */
+  readonly to?: Date | undefined
+}
+
+/** The result of `takings`. */
+export interface Takings {
+  /** True if the whole period was read on every source that takings cover, and there is such a source. */
+  readonly complete: boolean
+  readonly counts: TakingsCounts
+  /** Why it is not complete. */
+  readonly notes: readonly string[]
+  /** The sources that sell, but that takings cannot read. Their money is not counted. */
+  readonly uncovered: readonly string[]
+}
+
+/** What the last runs stored about the last 30 days. */
+export interface TakingsSummary extends Takings {
+  /** False if no source is covered, so that there is nothing to show. */
+  readonly isOn: boolean
+  /** Up to when payments and sales were read, as an ISO time. */
+  readonly readThrough: string | null
+}
+
+const countMs = 600_000
+
+/** Judges each line of the period now. @throws HookledgerError HKL_TAKINGS_INVALID */
+export async function countTakings(
+  db: Database,
+  config: TakingsConfig,
+  period: TakingsPeriod = {},
+): Promise<Takings> {
+  const [from, to] = checked(period)
+  const { covered, uncovered } = coverageOf(config)
+  const rows = await db.transaction(
+    (tx) =>
+      tx.query<CountRow>({
+        text: `select kind, outcome, count(*)::integer as lines from ${db.schema}takings
+          where occurred_at >= ${fromSql} and occurred_at < coalesce($2::timestamptz, 'infinity') and source = any ($3::text[])
+          group by 1, 2`,
+        values: [from, to, covered],
+        withinMs: countMs,
+      }),
+    { setup: `${readOnlySetup}; set local statement_timeout = ${countMs}` },
+  )
+  const notes = await unreadNotes(db, config, period)
+  return { complete: notes.length === 0, counts: countsOf(rows), notes, uncovered }
+}
+
+/** Why a period was not read completely. Empty if it was. */
+export async function unreadNotes(db: Database, config: TakingsConfig, period: TakingsPeriod): Promise<string[]> {
+  if (coverageOf(config).covered.length === 0)
+    return ['takings need orders or billing, and a Stripe source with an apiKey']
+  return (await readGaps(db, config, ...checked(period))).notes
+}
+
+/** It reads a few rows per account, whatever the number of sales. */
+export async function takingsSummary(db: Database, config: TakingsConfig): Promise<TakingsSummary> {
+  const { covered, uncovered } = coverageOf(config)
+  const isOn = covered.length > 0
+  const { notes, stored, readThrough } = await readGaps(db, config, null, null)
+  const complete = isOn && notes.length === 0
+  return { isOn, complete, counts: countsOf(stored), notes, uncovered, readThrough }
+}
+
+const fromSql = `coalesce($1::timestamptz, coalesce($2::timestamptz, now()) - interval '${periodMs / hourMs} hours')`
+
+function checked(period: TakingsPeriod): [from: string | null, to: string | null] {
+  const invalid = (problem: string): HookledgerError =>
+    new HookledgerError('HKL_TAKINGS_INVALID', `takings: ${problem}`)
+  if (typeof period !== 'object' || period === null || period instanceof Date)
+    throw invalid('pass the period as { from, to }')
+  warnUnknown('takings()', period, ['from', 'to'])
+  const [from = null, to = null] = (['from', 'to'] as const).map((name) => {
+    const time = period[name]
+    if (time === undefined) return null
+    if (time instanceof Date && time.getUTCFullYear() >= 1970 && time.getUTCFullYear() <= 9999)
+      return time.toISOString()
+    throw invalid(`${name} must be a valid Date in the years 1970 to 9999`)
+  })
+  if (from !== null && from >= (to ?? new Date().toISOString()))
+    throw invalid(`from must be before ${to === null ? 'now' : 'to'}`)
+  return [from, to]
+}
+
+interface SourceState {
+  readonly source: string
+  readonly counts: string | null
+  readonly problem: string | null
+  readonly read_through: string | null
+  readonly has_unreadable: boolean
+  readonly gap: string | null
+}
+
+interface Gap {
+  readonly account: string | null
+  readonly kind: string
+  readonly problem: string | null
+  readonly read_from: string | null
+  readonly through: string | null
+  readonly starts_late: boolean | null
+}
+
+/** A merchant needs reading only up to its latest event, and only if that is in the period. */
+async function readGaps(
+  db: Database,
+  config: TakingsConfig,
+  from: string | null,
+  to: string | null,
+): Promise<{ notes: string[]; stored: CountRow[]; readThrough: string | null }> {
+  const s = db.schema
+  const { covered } = coverageOf(config)
+  const { everyMs, deepEveryMs, lagMs } = config.reconcileByHand
+  const iso = (time: string): string => `to_char(${time} at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"')`
+  const states =
+    covered.length === 0
+      ? []
+      : await db.query<SourceState>({
+          text: `select n.source, t.counts::text, t.problem,
+              (select ${iso('min(p.through)')} from ${s}takings_accounts a join ${s}takings_positions p using (source_id)
+                where a.source = n.source and a.account is null and p.kind in ('payment', 'sale')) as read_through,
+              exists (select from ${s}findings f where f.kind = 'account_unreadable' and f.state in ('open', 'repairing')
+                and f.evidence ->> 'source' = n.source and $7) as has_unreadable,
+              (select to_jsonb(g)::text from (
+                select a.account, k.kind, p.problem, ${iso('p.read_from')} as read_from, ${iso('p.through')} as through, w.starts_late
+                from ${s}takings_accounts a cross join unnest($4::text[]) with ordinality k(kind, place)
+                left join ${s}takings_positions p on (p.source_id, p.kind) = (a.source_id, k.kind)
+                cross join lateral (select
+                  p.read_from > case when $1::timestamptz is null or a.account is not null
+                    then greatest(${fromSql}, a.started_at) else ${fromSql} end as starts_late,
+                  least(a.news_at, coalesce($2::timestamptz,
+                    now() - case when k.kind in ('payment', 'sale') then $5::float8 else $6::float8 end * interval '1 millisecond')) as needed) w
+                where a.source = n.source and (a.account is null or $7 and a.news_at >= ${fromSql})
+                  and (p.through is null or w.starts_late or p.through < w.needed or p.problem is not null and $2::timestamptz is null)
+                order by p.problem is null, a.account nulls first, k.place limit 1) g) as gap
+            from unnest($3::text[]) n(source) left join ${s}takings_sources t using (source)`,
+          values: [
+            ...[from, to, covered, lineKinds],
+            // Each list may miss one of its turns.
+            2 * (hourMs + everyMs) + lagMs,
+            2 * Math.max(deepEveryMs, everyMs) + hourMs,
+            config.orders?.options.accounts === true,
+          ],
+        })
+  return {
+    notes: states.flatMap((state) => {
+      const note = noteOf(state)
+      return note === undefined ? [] : `source ${state.source}: ${note}`
+    }),
+    stored: states.flatMap(({ counts }) => JSON.parse(counts ?? '[]') as CountRow[]),
+    readThrough: states.flatMap((each) => each.read_through ?? []).sort()[0] ?? null,
+  }
+}
+
+function noteOf({ counts, problem, gap: given, has_unreadable }: SourceState): string | undefined {
+  if (counts === null) return 'takings have not run yet; run "hookledger reconcile"'
+  const gap = JSON.parse(given ?? 'null') as Gap | null
+  const list = `the ${gap?.kind}s${gap?.account ? ` of ${gap.account}` : ''}`
+  if (gap?.problem) return `${list} could not be read: ${gap.problem}`
+  if (problem !== null) return problem
+  if (gap?.starts_late) {
+    const more = gap.kind === 'sale' ? 'Stripe lists those of 30 days' : '"hookledger reconcile --from" reads more'
+    return `${list} were read only from ${gap.read_from}, and ${more}`
+  }
+  if (gap)
+    return `${list} were ${gap.through ? `read only up to ${gap.through}` : 'not read yet'}; run "hookledger reconcile"`
+  return has_unreadable ? "a merchant's account cannot be read; see account_unreadable" : undefined
+}

@@ -1,0 +1,42 @@
+/** Which sources takings cover, and what their configuration says about whose a sale is. */
+import type { ResolvedConfig } from '../config/options.ts'
+
+export type TakingsConfig = Pick<
+  ResolvedConfig,
+  'sources' | 'orders' | 'billing' | 'gather' | 'shadow' | 'reconcileByHand'
+>
+
+/** What is needed to read the tag of an object on one source. */
+export interface Ownership {
+  readonly source: string
+  /** `orders.app` and its aliases. */
+  readonly orderApps: readonly string[]
+  readonly billingApp: string | null
+  readonly catalogueIds: readonly string[]
+  readonly orders: NonNullable<TakingsConfig['orders']>['options'] | undefined
+}
+
+/** The names of the sources that sell, divided by whether takings can read them. */
+export function coverageOf(config: TakingsConfig): { covered: string[]; uncovered: string[] } {
+  const { sources, orders, billing } = config
+  const selling = [...sources.values()].filter(
+    ({ name }) => orders?.sources.has(name) || billing?.catalogue.byId.has(name),
+  )
+  const names = (isCovered: boolean): string[] =>
+    selling.flatMap(({ name, source }) =>
+      (source.records?.readForTakings !== undefined) === isCovered ? name : [],
+    )
+  return { covered: names(true), uncovered: names(false) }
+}
+
+export function ownershipOf({ orders, billing }: TakingsConfig, source: string): Ownership {
+  const options = orders?.sources.has(source) ? orders.options : undefined
+  const listed = billing?.catalogue.byId.get(source)
+  return {
+    source,
+    orderApps: options ? [options.app, ...(options.aliases ?? [])] : [],
+    billingApp: billing && listed ? billing.catalogue.app : null,
+    catalogueIds: [...(listed?.keys() ?? [])],
+    orders: options,
+  }
+}

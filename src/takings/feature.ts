@@ -1,0 +1,16 @@
+/** What takings add to the generic code: the last stage of reconciliation. */
+import type { Feature } from '../app/feature.ts'
+import { load } from '../runtime/load.ts'
+import { coverageOf, type TakingsConfig } from './coverage.ts'
+
+export function takingsFeature(config: TakingsConfig): Feature {
+  const { covered } = coverageOf(config)
+  return {
+    checks: {
+      async after(setup, run) {
+        if (!covered.includes(run.source.name) || run.options.kinds !== undefined) return
+        await (await load(import('./run.ts'))).runTakings(config, setup, run)
+      },
+    },
+  }
+}

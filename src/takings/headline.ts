@@ -1,0 +1,60 @@
+/** The sentence that an owner can check against Stripe. It never claims more than was read. */
+import type { Takings } from './counts.ts'
+import { outcomes, type TakingsOutcome } from './outcomes.ts'
+
+/** The outcomes with which a buyer may have paid for nothing, although no finding says so yet. */
+const doubtful: readonly TakingsOutcome[] = ['declined', 'unclaimed', 'unexplained']
+
+/** In the order of the sentence. `#` is the number, and `one|many` follows it. */
+const phrases: Readonly<Partial<Record<TakingsOutcome, string>>> = {
+  served: '# was|were served',
+  returned: '# was|were returned',
+  waiting: '# is|are waiting',
+  reported: '# has|have an open finding',
+  dismissed: '# was|were dismissed',
+  other_app: '# belongs|belong to another app',
+  too_early: '# came before Hookledger took over',
+  declined: 'your code declined #',
+  unclaimed: '# is|are unclaimed',
+  unexplained: '# is|are unexplained',
+}
+
+/** Whether takings allow the claim that every paid customer is served. Open findings must allow it too. */
+export function isAllServed({ complete, counts }: Takings): boolean {
+  return complete && doubtful.every((each) => counts.payment[each] + counts.sale[each] === 0)
+}
+
+/** For example, "Stripe took 54 payments: 53 were served, and your code declined 1." */
+export function takingsHeadline({ complete, counts, uncovered }: Takings): string {
+  const { payment, sale } = counts
+  const total = outcomes.reduce((sum, each) => sum + payment[each], 0)
+  const number = `${total === 0 ? 'no' : total.toLocaleString('en-US')} ${total === 1 ? 'payment' : 'payments'}`
+  const start = complete ? `Stripe took ${number}` : `In the part that was read, Stripe took ${number}`
+  // A sale that credit or a coupon paid has no payment, and one with a payment would only repeat its outcome.
+  const ofSales = listed(sale, (each) => doubtful.includes(each) && sale[each] > payment[each])
+  return [
+    total === 0 ? `${start}.` : `${start}: ${listed(payment, (each) => payment[each] > 0)}.`,
+    ofSales && `Of its checkouts and invoices, ${ofSales}.`,
+    uncovered.length > 0 && restsOnEvents(uncovered),
+  ]
+    .filter(Boolean)
+    .join(' ')
+}
+
+export function restsOnEvents(sources: readonly string[]): string {
+  return `What is known of ${new Intl.ListFormat('en-US').format(sources)} rests on the events alone.`
+}
+
+function listed(
+  counts: Readonly<Record<TakingsOutcome, number>>,
+  isShown: (outcome: TakingsOutcome) => boolean,
+): string {
+  const parts = (Object.entries(phrases) as [TakingsOutcome, string][])
+    .filter(([outcome]) => isShown(outcome))
+    .map(([outcome, phrase]) =>
+      phrase
+        .replace(/(\w+)\|(\w+)/, counts[outcome] === 1 ? '$1' : '$2')
+        .replace('#', counts[outcome].toLocaleString('en-US')),
+    )
+  return parts.map((each, at) => (at > 0 && at === parts.length - 1 ? `and ${each}` : each)).join(', ')
+}

@@ -1,0 +1,200 @@
+/** Reads the four lists of each account from positions of their own. A page commits together with its position. */
+import { BudgetSpent } from '../reconciliation/provider/client.ts'
+import { MalformedRecord, RecordsError, type TakingsRead } from '../workflow/records.ts'
+import { ms, query, transaction, type TakingsRun } from './context.ts'
+import { dayMs, hourMs, lineKinds, periodMs, type TakingsKind } from './outcomes.ts'
+import { isPassing, pageSize, unusable } from './reader.ts'
+import { storeSightings } from './store.ts'
+import { saleEvents, Sightings } from './stripe-lines.ts'
+
+interface List {
+  readonly path: string
+  readonly query?: TakingsRead['query']
+  readonly read: 'charge' | 'event' | 'refund' | 'dispute'
+  readonly isHourly?: true
+}
+
+const lists: Readonly<Record<TakingsKind, List>> = {
+  payment: { path: '/v1/charges', read: 'charge', isHourly: true },
+  sale: { path: '/v1/events', query: { types: saleEvents }, read: 'event', isHourly: true },
+  refund: { path: '/v1/refunds', query: { expand: ['data.charge'] }, read: 'refund' },
+  dispute: { path: '/v1/disputes', read: 'dispute' },
+}
+
+/** Lines are pruned after this time, so older ones are not read either. */
+export const keptMs: number = 400 * dayMs
+
+/** Times are in milliseconds. */
+interface Position {
+  readonly source_id: number
+  readonly account: string | null
+  readonly kind: TakingsKind
+  readonly started: number
+  readonly read_from: number | null
+  readonly through: number | null
+  readonly window_from: number | null
+  readonly window_to: number | null
+  readonly cursor: string | null
+}
+
+interface Window {
+  readonly from: number
+  to: number
+  cursor: string | null
+}
+
+/** A list that fails keeps its reason in its position, and the others continue. Returns false if Stripe cannot be asked more. */
+export async function readLists(context: TakingsRun): Promise<boolean> {
+  const down = new Set<number>()
+  for (const position of await duePositions(context)) {
+    const { source_id: sourceId, account } = position
+    if (down.has(sourceId) || (account !== null && context.run.unreadable.has(account))) continue
+    try {
+      await readList(context, position)
+    } catch (error) {
+      await noteFailure(context, position, error)
+      if (isPassing(error)) down.add(sourceId)
+      if (error instanceof BudgetSpent || (down.has(sourceId) && (account === null || down.size >= 3)))
+        return false
+    }
+  }
+  return true
+}
+
+/** A merchant is read until its position has passed its latest event. Those that have waited longest come first. */
+function duePositions({ db, run, owner, config, isThorough }: TakingsRun): Promise<Position[]> {
+  const times = ['read_from', 'through', 'window_from', 'window_to']
+  return query<Position>(db, {
+    text: `select a.source_id, a.account, k.kind, ${ms('a.started_at')} as started, p.cursor,
+        ${times.map((each) => `${ms(`p.${each}`)} as ${each}`).join()}
+      from ${db.schema}takings_accounts a cross join unnest($2::text[]) with ordinality k(kind, place)
+      left join ${db.schema}takings_positions p on (p.source_id, p.kind) = (a.source_id, k.kind)
+      where a.source = $1 and ($3 or p.due_at is null or p.due_at <= now()) and (a.account is null or $4 and (
+        $5 or p.through is null or p.through <= a.news_at + $6::float8 * interval '1 millisecond'))
+      order by a.account is not null, min(p.due_at) over (partition by a.source_id) nulls first, a.source_id, k.place`,
+    values: [
+      owner.source,
+      lineKinds,
+      isThorough,
+      owner.orders?.accounts === true,
+      run.options.how === 'range',
+      config.reconcileByHand.overlapMs,
+    ],
+  })
+}
+
+async function readList(context: TakingsRun, position: Position): Promise<void> {
+  const { run, config, isThorough } = context
+  const { overlapMs, deepMs } = config.reconcileByHand
+  const { how, from, to } = run.options
+  const now = +run.now
+  const end = Math.floor(+run.settledBefore / 1000) * 1000
+  if (how === 'range') {
+    const start = Math.max(Number(from), now - keptMs)
+    return readWindow(context, position, { from: start, to: Math.min(+(to ?? end), end), cursor: null })
+  }
+  let { read_from: readFrom, through } = position
+  const { window_from: resumedFrom, window_to: resumedTo, cursor } = position
+  if (resumedFrom !== null && resumedTo !== null) {
+    await readWindow(context, position, { from: resumedFrom, to: resumedTo, cursor })
+    if (!isThorough) return
+    readFrom = Math.min(readFrom ?? Infinity, resumedFrom)
+    through = Math.max(through ?? 0, resumedTo)
+  }
+  // The first run, and the first after `createsFrom` has moved back, begin here.
+  const first = Math.max(position.started, now - periodMs)
+  const isDeep = how === 'deep' || lists[position.kind].isHourly === undefined
+  const start =
+    through === null || readFrom === null || readFrom > first
+      ? Math.min(first, through ?? Infinity)
+      : Math.max(readFrom, Math.min(through - overlapMs, isDeep ? now - deepMs : Infinity))
+  await readWindow(context, position, { from: start, to: Math.max(start, end), cursor: null })
+}
+
+/** An object that cannot be read does not hide the others. The window then ends before it, so it is read again. */
+async function readWindow(context: TakingsRun, position: Position, window: Window): Promise<void> {
+  const { db, owner } = context
+  const { path, query: filter, read } = lists[position.kind]
+  const created = { gte: Math.floor(window.from / 1000), lt: Math.ceil(window.to / 1000) }
+  let flaw: MalformedRecord | undefined
+  let newest = created.lt - 1
+  for (let hasMore = true; hasMore; ) {
+    const { data, has_more } =
+      created.gte < created.lt
+        ? await context.readerOf(position.account).page(path, { ...filter, created }, window.cursor)
+        : { data: [], has_more: false }
+    if (data.some((each) => each.created > newest || each.created < created.gte))
+      throw unusable(path, 'a page is outside the period that was requested')
+    const seen = new Sightings(owner, position.account)
+    for (const object of data)
+      try {
+        seen[read](object)
+      } catch (error) {
+        if (!(error instanceof MalformedRecord)) throw error
+        flaw = error
+        window.to = Math.min(window.to, object.created * 1000)
+      }
+    // A full page that claims to be the last is checked with one more request.
+    hasMore = has_more || data.length >= pageSize
+    newest = Math.max(...data.map((each) => each.created))
+    window.cursor = data.at(-1)?.id ?? null
+    await transaction(db, async (tx) => {
+      await storeSightings(tx, db.schema, position.source_id, seen)
+      await tx.query(positionStatement(context, position, window, hasMore))
+    })
+  }
+  if (flaw !== undefined) throw flaw
+}
+
+/**
+ * Each write states a fact of its own: this window is stored down to this cursor, or whole. So two runs that
+ * overwrite each other only repeat work. A range moves a position only if it touches what was read before.
+ */
+function positionStatement(
+  { db, run, config }: TakingsRun,
+  { source_id: sourceId, kind, account }: Position,
+  { from, to, cursor }: Window,
+  hasMore: boolean,
+): { text: string; values: (string | number | boolean | null)[] } {
+  const table = `${db.schema}takings_positions`
+  const [start, end] = ['to_timestamp($3::float8 / 1000)', 'to_timestamp($4::float8 / 1000)']
+  // Stripe has dropped older events. A merchant had none there, or it would have been read earlier.
+  const reach = kind === 'sale' && account === null && !hasMore ? +run.now - periodMs : 0
+  const values = [sourceId, kind, Math.max(from, reach), to]
+  if (run.options.how === 'range')
+    return {
+      text: `update ${table} set read_from = least(read_from, ${start}), through = greatest(through, ${end})
+        where source_id = $1 and kind = $2 and not $5 and ${start} <= through and ${end} >= read_from`,
+      values: [...values, hasMore],
+    }
+  if (hasMore)
+    return {
+      text: `insert into ${table} (source_id, kind, window_from, window_to, cursor, due_at) values ($1, $2, ${start}, ${end}, $5, now())
+        on conflict (source_id, kind) do update set (window_from, window_to, cursor, due_at) = (${start}, ${end}, $5, now())`,
+      values: [...values, cursor],
+    }
+  // Runs start a little late, and a deep run reads the other lists before they are due.
+  const everyMs = lists[kind].isHourly ? hourMs - 60_000 : config.reconcileByHand.deepEveryMs + hourMs
+  return {
+    text: `insert into ${table} as p (source_id, kind, read_from, through, due_at)
+      values ($1, $2, ${start}, ${end}, ${end} + $5::float8 * interval '1 millisecond')
+      on conflict (source_id, kind) do update set through = greatest(p.through, excluded.through),
+        read_from = case when excluded.read_from > p.through then excluded.read_from else least(p.read_from, excluded.read_from) end,
+        due_at = excluded.due_at, window_from = null, window_to = null, cursor = null, problem = null`,
+    values: [...values, everyMs + config.reconcileByHand.lagMs],
+  }
+}
+
+/** A refused list is tried again after an hour, because each request counts against Stripe's allowance. */
+async function noteFailure({ db }: TakingsRun, position: Position, error: unknown): Promise<void> {
+  const waitMs = isPassing(error) ? 0 : hourMs
+  // After an unusable response, the window starts again without its cursor.
+  const restarts = error instanceof RecordsError && ['garbage', 'cursor_lost'].includes(error.trouble)
+  await query(db, {
+    text: `insert into ${db.schema}takings_positions as p (source_id, kind, due_at, problem)
+      values ($1, $2, now() + $3::float8 * interval '1 millisecond', $4)
+      on conflict (source_id, kind) do update set due_at = excluded.due_at, problem = excluded.problem,
+        cursor = case when not $5 then p.cursor end`,
+    values: [position.source_id, position.kind, waitMs, (error as Error).message.slice(0, 500), restarts],
+  })
+}

@@ -1,0 +1,127 @@
+/**
+ * One run of takings over one source, after all other stages of reconciliation. It lists what Stripe took, and looks
+ * for each item in the ledger. It only reads and reports, and shares no code with the routing that it checks.
+ */
+import { BudgetSpent } from '../reconciliation/provider/client.ts'
+import type { SourceRun } from '../reconciliation/schedule/source-run.ts'
+import type { ReconcileSetup } from '../reconciliation/setup.ts'
+import { registerSource } from './accounts.ts'
+import { query, unsettled, type TakingsRun } from './context.ts'
+import { ownershipOf, type TakingsConfig } from './coverage.ts'
+import { examine, type LineToExamine } from './examine.ts'
+import { closeFindings, openFindings, readUnexplained } from './findings.ts'
+import { judgeLines, prune, storeCounts } from './judge.ts'
+import { keptMs, readLists } from './lists.ts'
+import { hourMs } from './outcomes.ts'
+import { createReaders, isPassing } from './reader.ts'
+
+export async function runTakings(
+  config: TakingsConfig,
+  { db, findings }: Pick<ReconcileSetup, 'db' | 'findings'>,
+  run: SourceRun,
+): Promise<void> {
+  const { source, options, steps, signal } = run
+  const context: TakingsRun = {
+    ...{ db, findings, config, run },
+    owner: ownershipOf(config, source.name),
+    isThorough: options.how !== 'scheduled',
+    readerOf: createReaders(run, config.reconcileByHand),
+  }
+  const isAll = (await registerSource(context)) || context.isThorough
+  // A provider that has just failed reconciliation is not asked again.
+  const fetcher = new Fetcher(context, steps.isStopped ? (steps.problems.at(-1) ?? null) : null)
+  if (!steps.isStopped && !(await readLists(context))) fetcher.isStopped = true
+
+  let isChanged = await judgeLines(db, source.name, { isAll, signal })
+  const judgeAfter = async (lines: readonly LineToExamine[]): Promise<void> => {
+    if (await fetcher.fetch(lines))
+      isChanged = (await judgeLines(db, source.name, { signal })) || isChanged
+  }
+  await judgeAfter(await linesToFetch(context))
+  const unexplained = await readUnexplained(context)
+  await judgeAfter(
+    unexplained.filter((each) => context.isThorough || (each.finding_id === null && each.may_fetch)),
+  )
+  await closeFindings(context)
+  if (fetcher.hasAny) await openFindings(context, (line) => fetcher.has(line))
+  await storeCounts(db, source.name, isChanged || isAll)
+  const problem = fetcher.problem ?? (signal.aborted ? 'the time ran out, and the next run continues' : null)
+  await query(db, {
+    text: `update ${db.schema}takings_sources set problem = $2 where source = $1 and problem is distinct from $2`,
+    values: [source.name, problem?.slice(0, 500) ?? null],
+  })
+  if (options.how === 'deep' && !signal.aborted) await prune(context, keptMs)
+}
+
+/** Fetches each line at most once per run. One that fails does not hide the others, unless Stripe is down. */
+class Fetcher {
+  problem: string | null
+  isStopped: boolean
+  #outages = 0
+  readonly #context: TakingsRun
+  /** Whether each fetch succeeded. */
+  readonly #tried = new Map<string, boolean>()
+
+  constructor(context: TakingsRun, problem: string | null) {
+    this.#context = context
+    this.problem = problem
+    this.isStopped = problem !== null
+  }
+
+  get hasAny(): boolean {
+    return this.#tried.size > 0
+  }
+
+  has(line: LineToExamine): boolean {
+    return this.#tried.get(keyOf(line)) === true
+  }
+
+  /** Returns true if it tried any. */
+  async fetch(lines: readonly LineToExamine[]): Promise<boolean> {
+    const before = this.#tried.size
+    for (const line of lines) {
+      if (this.isStopped) break
+      if (this.#tried.has(keyOf(line))) continue
+      try {
+        await examine(this.#context, line)
+        this.#tried.set(keyOf(line), true)
+      } catch (error) {
+        await this.#failed(line, error)
+      }
+    }
+    return this.#tried.size > before
+  }
+
+  async #failed(line: LineToExamine, error: unknown): Promise<void> {
+    const { db } = this.#context
+    const passes = isPassing(error)
+    this.#tried.set(keyOf(line), false)
+    this.problem = `${line.id} could not be fetched: ${(error as Error).message}`
+    this.isStopped = passes && (error instanceof BudgetSpent || line.account === null || ++this.#outages >= 3)
+    // Otherwise every run would ask again for what Stripe refuses.
+    if (!passes)
+      await query(db, {
+        text: `update ${db.schema}takings_lines set fetched_at = now() where source_id = $1 and id = $2`,
+        values: [line.source_id, line.id],
+      })
+  }
+}
+
+/** A fetch of an invoice's payments alone does not count as one of the invoice. */
+function keyOf({ source_id: sourceId, id, is_explained: isPartial }: LineToExamine): string {
+  return `${sourceId} ${id} ${isPartial === true}`
+}
+
+/** The view says which lines want a fetch. One that was fetched before, or that has not ended yet, waits for the daily run. */
+function linesToFetch({ db, owner, config, run, isThorough }: TakingsRun): Promise<LineToExamine[]> {
+  const s = db.schema
+  const staleMs = isThorough ? 0 : config.reconcileByHand.deepEveryMs + hourMs
+  return query<LineToExamine>(db, {
+    text: `select l.source_id, a.account, l.kind, l.id, l.payments is null and l.outcome not in ('waiting', 'unexplained', 'unclaimed') as is_explained
+      from ${s}takings_lines l join ${s}takings_accounts a using (source_id)
+      where a.source = $1 and ${unsettled} and l.wants_fetch
+        and coalesce(l.fetched_at, case when l.status in ('pending', 'open') then l.seen_at end, '-infinity') < $2::timestamptz
+      order by l.fetched_at nulls first, l.occurred_at limit ${config.reconcileByHand.callsPerPass}`,
+    values: [owner.source, new Date(+run.now - staleMs).toISOString()],
+  })
+}

@@ -1,0 +1,60 @@
+/** Stores what was read. Every write can be repeated, and rows are written in key order, because runs may overlap. */
+import type { Executor } from '../postgres/executor.ts'
+import { storable } from '../postgres/storable-text.ts'
+import type { Mark, Sightings } from './stripe-lines.ts'
+
+/**
+ * @param isFetched the objects are as Stripe has them now, so their tags replace the stored ones. A list has older
+ * copies: an event is a snapshot, and a charge keeps the metadata that its intent had at first.
+ */
+export async function storeSightings(
+  tx: Pick<Executor, 'query'>,
+  s: string,
+  sourceId: number,
+  { lines, marks }: Pick<Sightings, 'lines' | 'marks'>,
+  isFetched = false,
+): Promise<void> {
+  const objects = merged(marks)
+  if (objects.length > 0) {
+    const tag = (column: string): string =>
+      `case when excluded.app is not null and ($3 or o.app is null) then excluded.${column} else o.${column} end`
+    const link = (column: string): string => `coalesce(excluded.${column}, o.${column})`
+    const next = [link('session'), link('invoice'), link('event_id'), tag('app'), tag('order_ids')]
+    await tx.query({
+      text: `insert into ${s}takings_objects as o (source_id, object_id, session, invoice, event_id, app, order_ids)
+        select $1, g.* from jsonb_to_recordset($2::text::jsonb)
+          g(object_id text, session text, invoice text, event_id text, app text, order_ids text[])
+        order by g.object_id
+        on conflict (source_id, object_id) do update set (session, invoice, event_id, app, order_ids) = (${next.join()})
+        where (o.session, o.invoice, o.event_id, o.app, o.order_ids) is distinct from (${next.join()})`,
+      values: [sourceId, storable(JSON.stringify(objects)), isFetched],
+    })
+  }
+  if (lines.length === 0) return
+  const byId = new Map<string, object>()
+  for (const line of lines) byId.set(line.id, { ...byId.get(line.id), ...withoutEmpty(line) })
+  await tx.query({
+    text: `insert into ${s}takings_lines as l (source_id, id, kind, payments, subscription, amount, currency, status, occurred_at)
+      select $1, g.id, g.kind, g.payments, g.subscription, g.amount, upper(g.currency), g.status, to_timestamp(coalesce(g.at, 0))
+      from jsonb_to_recordset($2::text::jsonb)
+        g(id text, kind text, payments text[], subscription text, amount bigint, currency text, status text, at bigint)
+      where g.at is not null or exists (select from ${s}takings_lines x where x.source_id = $1 and x.id = g.id offset 0)
+      order by g.id
+      on conflict (source_id, id) do update set payments = coalesce(excluded.payments, l.payments), amount = excluded.amount,
+        status = excluded.status, seen_at = case when l.status = excluded.status then l.seen_at else now() end, outcome = null
+      where (l.payments, l.amount, l.status) is distinct from (coalesce(excluded.payments, l.payments), excluded.amount, excluded.status)`,
+    values: [sourceId, storable(JSON.stringify([...byId.values()]))],
+  })
+}
+
+/** One row per object, and none for an object that says nothing. */
+function merged(marks: readonly Mark[]): object[] {
+  const byId = new Map<string, object>()
+  for (const mark of marks)
+    byId.set(mark.object_id, { ...byId.get(mark.object_id), ...withoutEmpty(mark) })
+  return [...byId.values()].filter((each) => Object.keys(each).length > 1)
+}
+
+function withoutEmpty(row: object): object {
+  return Object.fromEntries(Object.entries(row).filter(([, value]) => value != null))
+}

@@ -1,0 +1,66 @@
+/** Reads whose an object is from its metadata. Nothing else of the metadata is kept, because it may name the buyer. */
+import { money } from '../core/money.ts'
+import type { Ownership } from './coverage.ts'
+
+export interface Tag {
+  /** Billing's is `billing:NAME`, and a price from the catalogue without a tag gives `billing:`. */
+  readonly app?: string
+  readonly order_ids?: readonly string[]
+}
+
+export interface Tagged {
+  readonly metadata: Readonly<Record<string, string>>
+  /** The payment to show to `idOf`, if routing would show it one. */
+  readonly payment?: { readonly id: string; readonly amount: number; readonly currency: string } | undefined
+  readonly prices?: readonly string[] | undefined
+}
+
+export function tagOf(owner: Ownership, account: string | null, tagged: Tagged): Tag {
+  const { metadata, prices = [] } = tagged
+  const ofOrder = metadata['hookledger_order']
+  if (ofOrder) {
+    const app = appIn(ofOrder)
+    return owner.orderApps.includes(app) ? rowTag(app, ofOrder.slice(app.length + 1)) : { app }
+  }
+  const id = askIdOf(owner, account, tagged)
+  if (id !== '') return rowTag(owner.orderApps[0] ?? '', id)
+  const ofBilling = metadata['hookledger']
+  if (ofBilling !== undefined) return { app: `billing:${appIn(ofBilling)}` }
+  const isListed = account === null && prices.some((each) => owner.catalogueIds.includes(each))
+  return isListed ? { app: 'billing:' } : {}
+}
+
+/** A value that has not the form `app:rest` is no name, and is not stored. */
+function appIn(tag: string): string {
+  return /^([\w.-]{1,100}):/.exec(tag)?.[1] ?? '?'
+}
+
+/** The row's id column may be a number, a UUID or padded text, which the database writes in its own way. */
+function rowTag(app: string, given: string): Tag {
+  const id = given.slice(0, 512)
+  const isUuid = /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/i.test(id)
+  const stored = isUuid ? id.toLowerCase() : id.replace(/^0+(?=\d+$)/, '').trimEnd()
+  return { app, order_ids: [...new Set([id, stored])] }
+}
+
+/** An empty text if `idOf` names no order. If it throws, the payment's event fails too, and has a finding. */
+function askIdOf(
+  { orders, source }: Ownership,
+  account: string | null,
+  { metadata, payment }: Tagged,
+): string {
+  if (orders?.idOf === undefined || payment === undefined) return ''
+  try {
+    const id = orders.idOf({
+      id: payment.id,
+      status: 'paid',
+      amount: money(payment.amount, payment.currency),
+      metadata,
+      source,
+      ...(orders.accounts && { account }),
+    })
+    return id == null || Number.isNaN(id) ? '' : String(id)
+  } catch {
+    return ''
+  }
+}

@@ -1,0 +1,139 @@
+import { stripe } from 'hookledger'
+import { perAccount } from 'hookledger/providers'
+import { describe, expect, it } from 'vitest'
+import { isAllServed, takingsHeadline } from '../../src/takings/headline.ts'
+import { useTakingsShop } from './scene.ts'
+
+const open = useTakingsShop()
+const paths = (reads) => reads.map(({ path }) => path.slice(4)).join(' ')
+const pay = (shop) =>
+  shop.stripe.payPaymentIntent(shop.stripe.createPaymentIntent({ amount: 500 }).id)
+
+describe('the reading of takings', () => {
+  it('asks for charges and events hourly, and for all four lists in a deep run', async () => {
+    const shop = await open()
+    shop.buy()
+    await shop.deliver()
+    expect(await shop.hookledger.takings()).toMatchObject({
+      complete: false,
+      notes: ['source stripe: takings have not run yet; run "hookledger reconcile"'],
+    })
+    expect(paths(await shop.takings('scheduled'))).toBe('charges events refunds disputes')
+    expect(paths(await shop.takings('scheduled'))).toBe('')
+    await shop.age('1 hour')
+    expect(paths(await shop.takings('scheduled'))).toBe('charges events')
+    expect(paths(await shop.takings('deep'))).toBe('charges events refunds disputes')
+    const summary = await shop.stored()
+    expect(isAllServed(summary)).toBe(true)
+    expect(takingsHeadline(summary)).toBe('Stripe took 1 payment: 1 was served.')
+
+    await shop.rows(`update takings_positions set through = through - interval '3 hours'`)
+    expect((await shop.stored()).notes).toEqual([expect.stringContaining('read only up to')])
+  })
+
+  it.each([
+    ['refused', { respond: { status: 403, body: { error: { type: 'invalid_request_error' } } } }],
+    ['not a list', { respond: { status: 200, body: { data: 7 } } }],
+    ['malformed', { garble: 'amounts' }],
+    ['endless', { list: 'never_ends' }],
+  ])('is incomplete while a list is %s, and stops nothing else', async (_, rule) => {
+    const shop = await open()
+    shop.buy()
+    await shop.deliver()
+    const fault = shop.stripe.fault({ match: { path: '/v1/charges' }, ...rule })
+    await shop.reconcile()
+    expect(await shop.hookledger.takings()).toMatchObject({
+      complete: false,
+      notes: [expect.stringMatching(/^source stripe: the payments could not be read: Stripe/)],
+      counts: { sale: { served: 1 } },
+    })
+    expect(takingsHeadline(await shop.stored())).toMatch(/^In the part that was read/)
+    expect(await shop.rows('select kind from findings')).toEqual([])
+    fault.remove()
+    await shop.takings()
+    expect(await shop.stored()).toMatchObject({ complete: true, counts: { payment: { served: 1 } } })
+  })
+
+  it('continues a list after its budget, and opens at most 100 findings', async () => {
+    const reconcile = { callsPerSecond: 10_000, lagMs: 0 }
+    const shop = await open({}, { reconcile: { ...reconcile, callsPerPass: 1 } })
+    for (let count = 0; count < 103; count++) pay(shop)
+    const lines = async () => (await shop.column('select count(*) from takings'))[0]
+    await shop.takings('scheduled')
+    expect([await lines(), (await shop.stored()).complete]).toEqual(['100', false])
+    await shop.takings('scheduled')
+    expect(await lines()).toBe('103')
+
+    await shop.deploy({}, { reconcile })
+    await shop.age('2 hours')
+    await shop.takings('scheduled')
+    expect(await shop.unexplained()).toHaveLength(100)
+    expect(await shop.stored()).toMatchObject({ complete: true, counts: { payment: { unexplained: 103 } } })
+    expect(paths(await shop.takings('scheduled'))).toBe('')
+  })
+
+  it('reads an earlier period on request, and claims no more than it read', async () => {
+    const shop = await open()
+    const day = 86_400_000
+    shop.agoMs = 40 * day
+    pay(shop)
+    await shop.takings()
+    const period = { from: new Date(Date.now() - 41 * day), to: new Date(Date.now() - 39 * day) }
+    expect(await shop.hookledger.takings(period)).toMatchObject({
+      complete: false,
+      notes: [expect.stringContaining('the payments were read only from')],
+    })
+    await shop.takings('range', { from: period.from })
+    expect(await shop.hookledger.takings(period)).toMatchObject({
+      notes: [expect.stringContaining('Stripe lists those of 30 days')],
+      counts: { payment: { waiting: 1 } },
+    })
+    for (const bad of [{ from: '2026' }, { to: new Date(NaN) }, { from: period.to, to: period.from }, 7])
+      await expect(shop.hookledger.takings(bad)).rejects.toMatchObject({ code: 'HKL_TAKINGS_INVALID' })
+  })
+
+  it('reads a merchant only after it had an event', async () => {
+    const shop = await open({ accounts: true })
+    const ann = shop.stripe.forAccount('acct_ann')
+    const { id } = shop.buy({ metadata: { seller: 'acct_ann' } }, {}, ann)
+    await shop.deliver()
+    const accounts = async () => [...new Set((await shop.takings('deep')).map(({ account }) => account))]
+    expect(await accounts()).toContain('acct_ann')
+    expect(await shop.rows(`select distinct account, outcome from takings where sale = $1`, [id])).toEqual([
+      { account: 'acct_ann', outcome: 'served' },
+    ])
+    expect((await shop.stored()).complete).toBe(true)
+    await shop.asOwner(`update takings_accounts set news_at = news_at - interval '2 hours';
+      update inbox_events set received_at = received_at - interval '2 hours'`)
+    expect(await accounts()).toHaveLength(1)
+  })
+
+  it('reads a merchant of perAccount with its own key', async () => {
+    const shop = await open()
+    const find = async () => shop.access
+    const shops = perAccount(stripe, { find, list: () => ['ann'] })
+    await shop.deploy({ accounts: true }, { sources: { shops, unlisted: perAccount(stripe, { find }) } })
+    shop.buy({ metadata: { seller: 'ann' } })
+    await shop.deliver(undefined, { source: 'shops', account: 'ann' })
+    await shop.reconcile()
+    expect(takingsHeadline(await shop.stored())).toBe(
+      'Stripe took 1 payment: 1 was served. What is known of unlisted rests on the events alone.',
+    )
+  })
+
+  it('prunes settled lines and their answers after 400 days', async () => {
+    const shop = await open()
+    shop.buy({ metadata: { declined: 'yes' } })
+    await shop.deliver()
+    const lost = shop.buy()
+    await shop.settle()
+    await shop.age('500 days')
+    await shop.rows(`update takings_lines set occurred_at = occurred_at - interval '500 days';
+      update takings_objects set seen_at = seen_at - interval '500 days'`)
+    shop.stripe.setListLag(3_600_000)
+    await shop.takings('deep')
+    expect(await shop.column('select distinct sale from takings')).toEqual([lost.id])
+    expect(await shop.column('select count(*) from creates_answers')).toEqual(['0'])
+    expect(await shop.column('select count(*) from takings_objects')).toEqual(['2'])
+  })
+})
