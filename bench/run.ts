@@ -26,6 +26,7 @@ import { benchSources } from './sources.ts'
 import { benchSupport } from './support.ts'
 import { benchSuspects } from './suspects.ts'
 import { benchUsage } from './usage/usage.ts'
+import { benchTakings } from './takings.ts'
 import { benchYears } from './years.ts'
 import { benchIdle } from './idle.ts'
 import { benchSlowHandler } from './slow-handler.ts'
@@ -57,6 +58,7 @@ const benches: Readonly<Record<string, (context: BenchContext) => Promise<Report
   'locked-account': benchLockedAccount,
   'renewal-day': benchRenewalDay,
   usage: benchUsage,
+  takings: benchTakings,
   years: benchYears,
 }
 
@@ -74,6 +76,7 @@ const smaller: Readonly<
   'hot-subject': { rounds: '5' },
   backlog: { backlog: '100000' },
   // Both histories must be longer than the 20,000 rows that one page of a list scans.
+  takings: { records: '60000' },
   years: { records: '250000' },
 }
 

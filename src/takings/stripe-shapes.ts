@@ -101,7 +101,7 @@ const named = maybe(z.union([id, z.object({ id }).transform((each) => each.id)])
 export const charge: z.ZodType<Charge> = z.object({
   ...{ id, created: time, amount, amount_captured: amount, amount_refunded: amount, currency },
   status: z.enum(['succeeded', 'pending', 'failed']),
-  ...{ captured: z.boolean(), refunded: z.boolean(), metadata },
+  ...{ captured: z.boolean(), refunded: z.boolean().default(false), metadata },
   source_transfer: z.unknown().optional(),
   invoice: named,
   payment_intent: maybe(z.union([id, z.object({ id, status: text, metadata })])),
