@@ -25,12 +25,22 @@ const hourPassed = `update takings_positions set due_at = now() where kind in ('
   update takings_sources set counted_at = now() - interval '61 minutes'`
 
 export async function benchTakings({ options }: BenchContext): Promise<Report> {
-  const [young, old] = [await measure(Math.ceil(options.records / 10)), await measure(options.records)]
+  const [young, old] = [
+    await measure(Math.ceil(options.records / 10)),
+    await measure(options.records),
+  ]
   const ratios: Figures = { budget_vs_idle_reads: rounded(7000 / old['idle_reads_per_month']!) }
   for (const name of ['scheduled', 'hourly', 'deep', 'headline', 'count'])
     ratios[`twice_young_vs_old ${name}`] = rounded((2 * young[name]!) / old[name]!)
   const floors = Object.fromEntries(Object.keys(ratios).map((name) => [name, 1]))
-  return { bench: 'takings', unit: 'buffers', conditions: {}, results: [young, old], ratios, floors }
+  return {
+    bench: 'takings',
+    unit: 'buffers',
+    conditions: {},
+    results: [young, old],
+    ratios,
+    floors,
+  }
 }
 
 async function openShop(pool: pg.Pool) {
@@ -39,12 +49,16 @@ async function openShop(pool: pg.Pool) {
   const hookledger = createHookledger({
     environment: 'test',
     database: pool,
-    sources: { stripe: stripe({ signingSecrets: [secret], apiKey: 'sk_test_bench', apiBase: served.url }) },
+    sources: {
+      stripe: stripe({ signingSecrets: [secret], apiKey: 'sk_test_bench', apiBase: served.url }),
+    },
     reconcile: { callsPerSecond: 1000 },
     orders: { app: 'shop', createsFrom: new Date(0), creates: () => true, fulfill: async () => {} },
   })
   await migrate(createDatabase(pool, 'hookledger'), { environment: 'test' })
-  await pool.query(`create extension pg_stat_statements; update installation set created_at = now() - interval '4 days'`)
+  await pool.query(
+    `create extension pg_stat_statements; update installation set created_at = now() - interval '4 days'`,
+  )
   return { double, served, hookledger, parts: partsOf(hookledger), pool }
 }
 
@@ -61,7 +75,13 @@ async function measure(sales: number): Promise<Figures> {
     const figures: Figures = { sales, idle_reads_per_month: await idleReads(shop) }
     const { config, signals } = shop.parts
     const db = shop.parts.database()
-    const setup = createSetup({ db, installed: await shop.parts.installation(), config, signals, features: [] })
+    const setup = createSetup({
+      db,
+      installed: await shop.parts.installation(),
+      config,
+      signals,
+      features: [],
+    })
     const run = (how: RunTrigger): Promise<unknown> =>
       withSourceRuns(setup, { how, actor: 'bench' }, [], ([own]) => runTakings(config, setup, own!))
     await fill(shop, sales, () => run('manual'))
@@ -85,7 +105,11 @@ async function measure(sales: number): Promise<Figures> {
       figures[name] = rows[0]?.n ?? Number.NaN
     }
     const { complete, counts } = await shop.hookledger.takings()
-    if (!complete || counts.payment.served < Math.min(sales, 5000) || counts.payment.unexplained > 0)
+    if (
+      !complete ||
+      counts.payment.served < Math.min(sales, 5000) ||
+      counts.payment.unexplained > 0
+    )
       throw new Error(`the sales were not served: ${JSON.stringify(counts.payment)}`)
     return { ...figures, payments_of_30_days: counts.payment.served }
   } finally {
@@ -111,13 +135,24 @@ async function idleReads({ double, parts, pool }: Shop): Promise<number> {
   return 30 * (deep + 23 * (await reads('scheduled')) + 120 * plain)
 }
 
-const copied = 'orders order_names ledger_payments fulfillment_effects creates_answers takings_lines takings_objects'
+const copied =
+  'orders order_names ledger_payments fulfillment_effects creates_answers takings_lines takings_objects'
 
 /** Fulfills one real sale, and copies its rows. More sales go further back, at 200 a day. */
-async function fill({ double, hookledger, pool }: Shop, sales: number, read: () => Promise<unknown>): Promise<void> {
-  const { events } = double.hold(() => double.completeSession(double.createSession({ amount: 4900 }).id))
+async function fill(
+  { double, hookledger, pool }: Shop,
+  sales: number,
+  read: () => Promise<unknown>,
+): Promise<void> {
+  const { events } = double.hold(() =>
+    double.completeSession(double.createSession({ amount: 4900 }).id),
+  )
   for (const body of events.map((event) => JSON.stringify(event)))
-    await hookledger.ingest({ source: 'stripe', headers: signStripe(body, secret), rawBody: Buffer.from(body) })
+    await hookledger.ingest({
+      source: 'stripe',
+      headers: signStripe(body, secret),
+      rawBody: Buffer.from(body),
+    })
   await hookledger.runOnce({ budgetMs: 60_000, checks: false })
   await read()
   const copyOf = ({ name, dataTypeID }: pg.FieldDef): string => {

@@ -235,10 +235,6 @@ function assemble(options: HookledgerOptions): Hookledger {
   let gatherer: Awaited<ReturnType<HookledgerParts['gatherer']>> | undefined
   let reconciler: Awaited<ReturnType<HookledgerParts['reconciler']>> | undefined
   let heartbeat: ReturnType<HookledgerParts['heartbeat']> | undefined
-  const outbox: Outbox = Object.freeze({
-    add: (tx: AppTransaction, operation: AppOperation) =>
-      parts.addOperation(appExecutor(tx), operation),
-  })
   const confirm = createConfirm(parts)
   const hookledger: Hookledger = Object.freeze({
     get limits() {
@@ -253,7 +249,7 @@ function assemble(options: HookledgerOptions): Hookledger {
       })(request, receiving),
     ingest: (request: IngestRequest) => parts.receiver().ingest(request),
     openOrder: (tx: AppTransaction, order: OpenOrderRequest) => open(parts, tx, order),
-    outbox,
+    outbox: outboxOf(parts),
     grant: (tx: AppTransaction, grant: GrantRequest) =>
       giveAway(parts.database(), appExecutor(tx), grant),
     endGrant: (tx: AppTransaction, end: GrantEnd) =>
@@ -270,8 +266,7 @@ function assemble(options: HookledgerOptions): Hookledger {
     onEntitlementsChanged: (listener: EntitlementListener) => listening(parts, listener),
     runOnce: (budget: RunOnceOptions) => parts.invocations.runOnce(budget),
     reconcile: (request: ReconcileRequest = {}) => reconcile(parts, request),
-    takings: async (period?: TakingsPeriod) =>
-      (await load(import('./takings/counts.ts'))).countTakings(parts.database(), parts.config, period),
+    takings: (period?: TakingsPeriod) => takings(parts, period),
     start: async (starting: { readonly loops?: number } = {}) => {
       warnUnknown('start()', starting, ['loops'])
       if (worker !== undefined) return
@@ -318,6 +313,18 @@ async function reconcile(
   const { deep, sources, signal } = request
   const reconciler = await parts.reconciler({ decides: true })
   return reconciler.run({ how: deep === true ? 'deep' : 'manual', actor: 'app', sources, signal })
+}
+
+function outboxOf(parts: HookledgerParts): Outbox {
+  return Object.freeze({
+    add: (tx: AppTransaction, operation: AppOperation) =>
+      parts.addOperation(appExecutor(tx), operation),
+  })
+}
+
+async function takings(parts: HookledgerParts, period?: TakingsPeriod): Promise<Takings> {
+  const { countTakings } = await load(import('./takings/counts.ts'))
+  return countTakings(parts.database(), parts.config, period)
 }
 
 async function erase(

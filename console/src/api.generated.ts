@@ -332,6 +332,28 @@ interface Requests {
     }
     body: undefined
   }
+  'GET /export/takings.csv': {
+    params: Record<string, never>
+    query: {
+      kind?: 'payment' | 'sale' | 'refund' | 'dispute'
+      outcome?:
+        | 'reported'
+        | 'recorded'
+        | 'returned'
+        | 'served'
+        | 'dismissed'
+        | 'waiting'
+        | 'other_app'
+        | 'declined'
+        | 'too_early'
+        | 'unclaimed'
+        | 'unexplained'
+      id?: string
+      from?: string
+      to?: string
+    }
+    body: undefined
+  }
   'GET /export/usage.csv': {
     params: Record<string, never>
     query: {
@@ -531,6 +553,37 @@ interface Requests {
       subject: string
     }
     query: Record<string, never>
+    body: undefined
+  }
+  'GET /takings': {
+    params: Record<string, never>
+    query: {
+      cursor?: string
+      limit?: number
+      kind?: 'payment' | 'sale' | 'refund' | 'dispute'
+      outcome?:
+        | 'reported'
+        | 'recorded'
+        | 'returned'
+        | 'served'
+        | 'dismissed'
+        | 'waiting'
+        | 'other_app'
+        | 'declined'
+        | 'too_early'
+        | 'unclaimed'
+        | 'unexplained'
+      id?: string
+      from?: string
+      to?: string
+    }
+    body: undefined
+  }
+  'GET /takings/summary': {
+    params: Record<string, never>
+    query: {
+      id?: string
+    }
     body: undefined
   }
   'GET /workflows': {
@@ -1081,6 +1134,18 @@ interface Requests {
       reason: string
     }
   }
+  'POST /takings/confirm': {
+    params: Record<string, never>
+    query: Record<string, never>
+    body: {
+      /**
+       * @minItems 1
+       * @maxItems 10
+       */
+      sales: string[]
+      reason: string
+    }
+  }
 }
 
 interface Responses {
@@ -1607,6 +1672,9 @@ interface Responses {
     answer: string
   }
   'GET /export/runs.csv': {
+    answer: string
+  }
+  'GET /export/takings.csv': {
     answer: string
   }
   'GET /export/usage.csv': {
@@ -2696,7 +2764,7 @@ interface Responses {
   'GET /search': {
     answer: {
       items: {
-        kind: 'order' | 'event' | 'operation' | 'finding' | 'subject' | 'customer'
+        kind: 'order' | 'event' | 'operation' | 'finding' | 'subject' | 'customer' | 'payment'
         id: string
         title: string
         where: string
@@ -2714,7 +2782,9 @@ interface Responses {
       sign_in_path: string | null
       environment: 'live' | 'test'
       schema: string
-      unused_pages: ('orders' | 'customers' | 'outbox' | 'reconciliation' | 'grant' | 'sales' | 'workflows')[]
+      unused_pages: (
+        'orders' | 'customers' | 'outbox' | 'reconciliation' | 'grant' | 'sales' | 'workflows' | 'payments'
+      )[]
       is_shop: boolean
       approval: {
         bulk_from: number | null
@@ -3048,7 +3118,7 @@ interface Responses {
         request: string | null
       }[]
       events: {
-        kind: 'order' | 'event' | 'operation' | 'finding' | 'subject' | 'customer'
+        kind: 'order' | 'event' | 'operation' | 'finding' | 'subject' | 'customer' | 'payment'
         id: string
         title: string
         where: string
@@ -3059,6 +3129,70 @@ interface Responses {
       }[]
       truncated: boolean
       indexing: boolean
+    }
+  }
+  'GET /takings': {
+    answer: {
+      items: {
+        source: string
+        account: string | null
+        namespace: string
+        kind: 'payment' | 'sale' | 'refund' | 'dispute'
+        id: string
+        payment: string | null
+        sale: string | null
+        order_id: string | null
+        amount: string
+        currency: string
+        occurred_at: string
+        outcome:
+          | 'reported'
+          | 'recorded'
+          | 'returned'
+          | 'served'
+          | 'dismissed'
+          | 'waiting'
+          | 'other_app'
+          | 'declined'
+          | 'too_early'
+          | 'unclaimed'
+          | 'unexplained'
+        finding_id: string | null
+        bought: string | null
+      }[]
+      next: string | null
+    }
+  }
+  'GET /takings/summary': {
+    answer: {
+      unlisted: {
+        sale: string
+        bought: string | null
+      } | null
+      is_on: boolean
+      complete: boolean
+      all_served: boolean
+      headline: string
+      notes: string[]
+      read_through: string | null
+      may_confirm: boolean
+      counts: {
+        kind: 'payment' | 'sale' | 'refund' | 'dispute'
+        outcome:
+          | 'reported'
+          | 'recorded'
+          | 'returned'
+          | 'served'
+          | 'dismissed'
+          | 'waiting'
+          | 'other_app'
+          | 'declined'
+          | 'too_early'
+          | 'unclaimed'
+          | 'unexplained'
+        means: string
+        lines: number
+      }[]
     }
   }
   'GET /workflows': {
@@ -3764,6 +3898,15 @@ interface Responses {
   'POST /subjects/{subject}/top-up/remove': {
     answer: {
       removed: boolean
+    }
+  }
+  'POST /takings/confirm': {
+    answer: {
+      results: {
+        sale: string
+        result: 'fulfilled' | 'unfulfilled' | 'declined' | 'not_offered' | 'unfinished'
+        detail: string
+      }[]
     }
   }
 }

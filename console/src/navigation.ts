@@ -51,7 +51,13 @@ export const navigationGroups: readonly {
   {
     name: 'Verify',
     entries: [
-      { text: 'Payments', page: 'payments', to: pagePaths.payments, icon: 'card', within: ['/payments'] },
+      {
+        text: 'Payments',
+        page: 'payments',
+        to: pagePaths.payments,
+        icon: 'card',
+        within: ['/payments'],
+      },
       {
         text: 'Reconciliation',
         page: 'reconciliation',

@@ -11,6 +11,8 @@ import type { BuiltInSql } from '../workflow/built-in.ts'
 export interface ShownSale {
   readonly id: string
   readonly items: readonly {
+    /** The product's name, which unlike a description is never free text. */
+    readonly name?: string | null | undefined
     readonly price: string | null
     readonly product: string | null
     readonly quantity: number
@@ -46,7 +48,12 @@ export function answerOf({ id, items, raw }: ShownSale, accepted: boolean): Crea
     objects: [...new Set(shown)],
     items: (accepted ? [] : items)
       .slice(0, mostItems)
-      .map(({ price, product, quantity }) => ({ price, product, quantity })),
+      .map(({ name, price, product, quantity }) => ({
+        ...(name && { name }),
+        price,
+        product,
+        quantity,
+      })),
   }
 }
 

@@ -71,7 +71,11 @@ async function noteMerchants({ db, config, run, owner }: TakingsRun): Promise<vo
     `select n.source_id, n.provider_account as account, e.at::text from (
         select source_id, max(received_at) as at from ${s}inbox_events where received_at >= $1::timestamptz group by 1) e
       join ${s}sources n using (source_id) where n.provider = $2 and n.environment = $3`,
-    [new Date(last?.ms ?? +now - periodMs).toISOString(), source.source.provider, source.environment],
+    [
+      new Date(last?.ms ?? +now - periodMs).toISOString(),
+      source.source.provider,
+      source.environment,
+    ],
     (rows) => news.push(...rows) > 0,
   )
   const elsewhere = new Set([...config.sources.values()].map(({ account }) => account))

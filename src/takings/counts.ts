@@ -4,7 +4,14 @@ import { warnUnknown } from '../core/unknown-options.ts'
 import type { Database } from '../postgres/executor.ts'
 import { readOnlySetup } from '../postgres/keyed-plans.ts'
 import { coverageOf, type TakingsConfig } from './coverage.ts'
-import { countsOf, hourMs, lineKinds, periodMs, type CountRow, type TakingsCounts } from './outcomes.ts'
+import {
+  countsOf,
+  hourMs,
+  lineKinds,
+  periodMs,
+  type CountRow,
+  type TakingsCounts,
+} from './outcomes.ts'
 
 /** The argument of `takings`. */
 export interface TakingsPeriod {
@@ -59,7 +66,11 @@ export async function countTakings(
 }
 
 /** Why a period was not read completely. Empty if it was. */
-export async function unreadNotes(db: Database, config: TakingsConfig, period: TakingsPeriod): Promise<string[]> {
+export async function unreadNotes(
+  db: Database,
+  config: TakingsConfig,
+  period: TakingsPeriod,
+): Promise<string[]> {
   if (coverageOf(config).covered.length === 0)
     return ['takings need orders or billing, and a Stripe source with an apiKey']
   return (await readGaps(db, config, ...checked(period))).notes
@@ -122,7 +133,8 @@ async function readGaps(
   const s = db.schema
   const { covered } = coverageOf(config)
   const { everyMs, deepEveryMs, lagMs } = config.reconcileByHand
-  const iso = (time: string): string => `to_char(${time} at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"')`
+  const iso = (time: string): string =>
+    `to_char(${time} at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"')`
   const states =
     covered.length === 0
       ? []
@@ -170,7 +182,10 @@ function noteOf({ counts, problem, gap: given, has_unreadable }: SourceState): s
   if (gap?.problem) return `${list} could not be read: ${gap.problem}`
   if (problem !== null) return problem
   if (gap?.starts_late) {
-    const more = gap.kind === 'sale' ? 'Stripe lists those of 30 days' : '"hookledger reconcile --from" reads more'
+    const more =
+      gap.kind === 'sale'
+        ? 'Stripe lists those of 30 days'
+        : '"hookledger reconcile --from" reads more'
     return `${list} were read only from ${gap.read_from}, and ${more}`
   }
   if (gap)

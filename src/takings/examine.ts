@@ -58,7 +58,8 @@ async function examinePayment(reader: Reader, seen: Sightings, id: string): Prom
   const status = seen.charge(await reader.object('/v1/charges', id, { expand: ['payment_intent'] }))
   const intent = seen.lines[0]?.payments?.[0] ?? id
   if (status !== 'paid' || intent === id) return false
-  for (const session of await reader.all(sessions, { payment_intent: intent })) seen.session(session)
+  for (const session of await reader.all(sessions, { payment_intent: intent }))
+    seen.session(session)
   const filter = { 'payment[type]': 'payment_intent', 'payment[payment_intent]': intent }
   const paying = (await paidParts(reader, filter)).find(({ payment }) => payment === intent)
   if (!paying?.invoice) return false
@@ -94,7 +95,10 @@ async function examineCharges(
 ): Promise<void> {
   for (const payment of payments) {
     const charges = payment.startsWith('pi_')
-      ? await reader.all('/v1/charges', { payment_intent: payment, expand: ['data.payment_intent'] })
+      ? await reader.all('/v1/charges', {
+          payment_intent: payment,
+          expand: ['data.payment_intent'],
+        })
       : [await reader.object('/v1/charges', payment)]
     for (const charge of charges) seen.charge(charge)
   }

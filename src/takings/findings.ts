@@ -60,7 +60,8 @@ export async function openFindings(
   const { db, findings, run } = context
   const sales = groupBy(await readUnexplained(context), (each) => `${each.source_id} ${each.about}`)
   for (const lines of sales.values()) {
-    if (!lines.some(wasFetched) || !lines.every((each) => wasFetched(each) || each.finding_id)) continue
+    if (!lines.some(wasFetched) || !lines.every((each) => wasFetched(each) || each.finding_id))
+      continue
     const found = discrepancyOf(context, lines)
     const opened = await transaction(db, async (tx) => {
       await tx.query({

@@ -29,7 +29,9 @@ export function takingsHeadline({ complete, counts, uncovered }: Takings): strin
   const { payment, sale } = counts
   const total = outcomes.reduce((sum, each) => sum + payment[each], 0)
   const number = `${total === 0 ? 'no' : total.toLocaleString('en-US')} ${total === 1 ? 'payment' : 'payments'}`
-  const start = complete ? `Stripe took ${number}` : `In the part that was read, Stripe took ${number}`
+  const start = complete
+    ? `Stripe took ${number}`
+    : `In the part that was read, Stripe took ${number}`
   // A sale that credit or a coupon paid has no payment, and one with a payment would only repeat its outcome.
   const ofSales = listed(sale, (each) => doubtful.includes(each) && sale[each] > payment[each])
   return [
@@ -53,8 +55,10 @@ function listed(
     .filter(([outcome]) => isShown(outcome))
     .map(([outcome, phrase]) =>
       phrase
-        .replace(/(\w+)\|(\w+)/, counts[outcome] === 1 ? '$1' : '$2')
+        .replace(/\b(\w+)\|(\w+)/, counts[outcome] === 1 ? '$1' : '$2')
         .replace('#', counts[outcome].toLocaleString('en-US')),
     )
-  return parts.map((each, at) => (at > 0 && at === parts.length - 1 ? `and ${each}` : each)).join(', ')
+  return parts
+    .map((each, at) => (at > 0 && at === parts.length - 1 ? `and ${each}` : each))
+    .join(', ')
 }

@@ -1,10 +1,12 @@
 /** Stores the outcomes that the view gives, so that a run knows which lines are unsettled, and can count the others cheaply. */
-import type { Database } from '../postgres/executor.ts'
+import type { Database, Executor, Value } from '../postgres/executor.ts'
+import { inSlices } from '../reconciliation/in-slices.ts'
 import { query, transaction, unsettled, type TakingsRun } from './context.ts'
 import { dayMs, outcomeSql, periodMs } from './outcomes.ts'
 
 const pageSize = 1000
-const rejudgedMs = 35 * dayMs
+const rejudgedWeeks = 5
+const prunedAtOnce = 2000
 
 interface Key {
   readonly source_id: number
@@ -20,68 +22,100 @@ export async function judgeLines(
   source: string,
   { isAll = false, signal }: { readonly isAll?: boolean; readonly signal?: AbortSignal },
 ): Promise<boolean> {
+  let isChanged = false
+  for await (const keys of keysToJudge(db, source, isAll))
+    for (const page of inSlices(keys, pageSize)) {
+      isChanged = (await judgePage(db, page)) || isChanged
+      if (signal?.aborted) return isChanged
+    }
+  return isChanged
+}
+
+async function* keysToJudge(db: Database, source: string, isAll: boolean): AsyncGenerator<Key[]> {
   const s = db.schema
   const ofSource = `l.source_id in (select source_id from ${s}takings_accounts where source = $1)`
+  const lines = `select l.source_id, l.id from ${s}takings_lines l where ${ofSource}`
+  for (let after: Key | undefined = { source_id: 0, id: '' }; after !== undefined;) {
+    const keys: Key[] = await query<Key>(db, {
+      text: `${lines} and ${unsettled} and (l.source_id, l.id) > ($2, $3) order by 1, 2 limit ${pageSize}`,
+      values: [source, after.source_id, after.id],
+    })
+    yield keys
+    after = keys[pageSize - 1]
+  }
   // `confirm` can serve a declined sale at any time.
-  const accepted = `select l.source_id, l.id from ${s}creates_answers x cross join lateral (
-      select * from ${s}takings_lines l where l.source_id = x.source_id and l.id = x.object_id
-      union all select * from ${s}takings_lines l where l.source_id = x.source_id and l.payments[1] = x.object_id offset 0) l
-    where x.accepted and l.outcome = 'declined' and ${ofSource}
-      and x.answered_at > (select counted_at - interval '5 minutes' from ${s}takings_sources where source = $1)`
-  const recent = `select l.source_id, l.id from ${s}takings_lines l
-    where l.occurred_at >= now() - interval '${rejudgedMs / dayMs} days' and ${ofSource}`
-  const keys = await query<Key>(db, {
-    text: `select l.source_id, l.id from ${s}takings_lines l where ${unsettled} and ${ofSource}
-      union ${isAll ? recent : accepted}`,
+  yield await query<Key>(db, {
+    text: `select distinct l.source_id, l.id from ${s}creates_answers x cross join lateral (
+        select * from ${s}takings_lines l where l.source_id = x.source_id and l.id = x.object_id
+        union all select * from ${s}takings_lines l where l.source_id = x.source_id and l.payments[1] = x.object_id offset 0) l
+      where x.accepted and l.outcome = 'declined' and ${ofSource}
+        and x.answered_at > (select counted_at - interval '5 minutes' from ${s}takings_sources where source = $1)`,
     values: [source],
   })
-  let isChanged = false
-  for (let at = 0; at < keys.length && (at === 0 || signal?.aborted !== true); at += pageSize)
-    isChanged = (await judgePage(db, keys.slice(at, at + pageSize))) || isChanged
-  return isChanged
+  for (let week = 0; isAll && week < rejudgedWeeks; week++)
+    yield await query<Key>(db, {
+      text: `${lines} and l.occurred_at >= now() - interval '${week + 1} weeks' and l.occurred_at < now() - interval '${week} weeks'`,
+      values: [source],
+    })
 }
 
 function judgePage(db: Database, keys: readonly Key[]): Promise<boolean> {
   const s = db.schema
-  const values = [keys.map((each) => each.source_id), keys.map((each) => each.id)]
-  const given = `unnest($1::integer[], $2::text[]) k(source_id, id)`
-  const verdicts = `${given} cross join lateral (
-    select * from ${s}takings_verdicts v where v.source_id = k.source_id and v.id = k.id offset 0) v`
   return transaction(db, async (tx) => {
-    // Release 0.7 stored no answers, but the reason of its decision says that `creates` declined.
-    await tx.query({
-      text: `insert into ${s}creates_answers (source_id, object_id, sale, accepted)
-        select distinct v.source_id, n.object, v.about, false from ${verdicts}
-        cross join lateral (select case v.kind when 'sale' then v.id else v.payment end as object) n
-        cross join lateral (select from ${s}inbox_events e
-          join ${s}ledger_decisions d on d.event_key = e.event_key and d.final and d.reason = 'creates declined the sale'
-          where e.source_id = v.source_id and e.event_id in ('announced:' || n.object,
-            (select 'announced:' || o.event_id from ${s}takings_objects o where (o.source_id, o.object_id) = (v.source_id, n.object)))
-          offset 0) d
-        where v.verdict is null and v.kind in ('payment', 'sale') order by 1, 2, 3
-        on conflict (source_id, object_id, sale) do nothing`,
-      values,
-    })
-    const changed = await tx.query({
-      text: `with judged as materialized (
-          select v.source_id, v.id, ${outcomeSql} as outcome, v.wants_fetch from ${verdicts}
-          where (v.counted_as, v.wanted_fetch) is distinct from (${outcomeSql}, v.wants_fetch)),
-        locked as (select l.source_id, l.id, j.outcome, j.wants_fetch from judged j cross join lateral (
-          select * from ${s}takings_lines l where (l.source_id, l.id) = (j.source_id, j.id) for update skip locked) l)
-        update ${s}takings_lines l set outcome = j.outcome, wants_fetch = j.wants_fetch
-        from locked j where (l.source_id, l.id) = (j.source_id, j.id) returning 1`,
-      values,
-    })
+    const changed = await storeOutcomes(tx, s, keys)
+    const open = changed.filter(({ is_open: isOpen }) => isOpen)
+    if (open.length > 0 && (await copyOlderAnswers(tx, s, open))) await storeOutcomes(tx, s, open)
     return changed.length > 0
   })
 }
 
+function verdictsOf(s: string, keys: readonly Key[]): { from: string; values: Value[] } {
+  return {
+    from: `unnest($1::integer[], $2::text[]) k(source_id, id) cross join lateral (
+      select * from ${s}takings_verdicts v where v.source_id = k.source_id and v.id = k.id offset 0) v`,
+    values: [keys.map((each) => each.source_id), keys.map((each) => each.id)],
+  }
+}
+
+/** Returns the lines that changed. One that another run is writing is left to that run. */
+function storeOutcomes(
+  tx: Executor,
+  s: string,
+  keys: readonly Key[],
+): Promise<(Key & { is_open: boolean })[]> {
+  const { from, values } = verdictsOf(s, keys)
+  return tx.query({
+    text: `with judged as materialized (
+        select v.source_id, v.id, ${outcomeSql} as outcome, v.wants_fetch, v.verdict is null as is_open from ${from}
+        where (v.counted_as, v.wanted_fetch) is distinct from (${outcomeSql}, v.wants_fetch)),
+      locked as (select j.* from judged j cross join lateral (
+        select from ${s}takings_lines l where (l.source_id, l.id) = (j.source_id, j.id) for update skip locked) l)
+      update ${s}takings_lines l set outcome = j.outcome, wants_fetch = j.wants_fetch
+      from locked j where (l.source_id, l.id) = (j.source_id, j.id) returning l.source_id, l.id, j.is_open`,
+    values,
+  })
+}
+
+/** Release 0.7 stored no answers, but the reason of its decision says that `creates` declined. */
+async function copyOlderAnswers(tx: Executor, s: string, keys: readonly Key[]): Promise<boolean> {
+  const { from, values } = verdictsOf(s, keys)
+  const copied = await tx.query({
+    text: `insert into ${s}creates_answers (source_id, object_id, sale, accepted)
+      select distinct v.source_id, n.object, v.about, false from ${from}
+      cross join lateral (select case v.kind when 'sale' then v.id when 'payment' then v.payment end as object) n
+      cross join lateral (select from ${s}inbox_events e
+        join ${s}ledger_decisions d on d.event_key = e.event_key and d.final and d.reason = 'creates declined the sale'
+        where e.source_id = v.source_id and e.event_id = any (array['announced:' || n.object,
+          (select 'announced:' || o.event_id from ${s}takings_objects o where (o.source_id, o.object_id) = (v.source_id, n.object))])
+        offset 0) d
+      order by 1, 2, 3 on conflict (source_id, object_id, sale) do nothing returning 1`,
+    values,
+  })
+  return copied.length > 0
+}
+
 /** Stores the counts of 30 days for the headline. Without a change, they are renewed hourly, because the period moves. */
-export async function storeCounts(
-  db: Database,
-  source: string,
-  isChanged: boolean,
-): Promise<void> {
+export async function storeCounts(db: Database, source: string, isChanged: boolean): Promise<void> {
   const s = db.schema
   await query(db, {
     text: `update ${s}takings_sources set counted_at = now(), counts = (select coalesce(jsonb_agg(c), '[]') from (
@@ -99,18 +133,23 @@ export async function prune({ db }: TakingsRun, keptMs: number): Promise<void> {
   const s = db.schema
   const cutoff = `now() - interval '${keptMs / dayMs} days'`
   // A sale's line can be weeks younger than the first of its objects, as after a slow debit.
-  const old = (table: string, time: string): string => `delete from ${s}${table} where ctid = any (array(
+  const old = (
+    table: string,
+    time: string,
+  ): string => `delete from ${s}${table} where ctid = any (array(
     select x.ctid from ${s}${table} x where x.${time} < ${cutoff} - interval '35 days'
       and not exists (select from ${s}takings_lines l where l.source_id = x.source_id and l.id = x.object_id offset 0)
       and not exists (select from ${s}takings_lines l where l.source_id = x.source_id and l.payments[1] = x.object_id offset 0)
     order by x.${time} limit ${prunedAtOnce}))`
   const lines = `delete from ${s}takings_lines where ctid = any (array(
     select l.ctid from ${s}takings_lines l where l.occurred_at < ${cutoff} and not ${unsettled} order by l.occurred_at limit ${prunedAtOnce}))`
-  for (const text of [lines, old('takings_objects', 'seen_at'), old('creates_answers', 'answered_at')])
+  for (const text of [
+    lines,
+    old('takings_objects', 'seen_at'),
+    old('creates_answers', 'answered_at'),
+  ])
     for (let batches = 0; batches < 100; batches++) {
       const { rowCount } = await transaction(db, (tx) => tx.execute({ text }))
       if (rowCount < prunedAtOnce) break
     }
 }
-
-const prunedAtOnce = 2000

@@ -54,7 +54,10 @@ export async function readLists(context: TakingsRun): Promise<boolean> {
     } catch (error) {
       await noteFailure(context, position, error)
       if (isPassing(error)) down.add(sourceId)
-      if (error instanceof BudgetSpent || (down.has(sourceId) && (account === null || down.size >= 3)))
+      if (
+        error instanceof BudgetSpent ||
+        (down.has(sourceId) && (account === null || down.size >= 3))
+      )
         return false
     }
   }
@@ -91,7 +94,11 @@ async function readList(context: TakingsRun, position: Position): Promise<void> 
   const end = Math.floor(+run.settledBefore / 1000) * 1000
   if (how === 'range') {
     const start = Math.max(Number(from), now - keptMs)
-    return readWindow(context, position, { from: start, to: Math.min(+(to ?? end), end), cursor: null })
+    return readWindow(context, position, {
+      from: start,
+      to: Math.min(+(to ?? end), end),
+      cursor: null,
+    })
   }
   let { read_from: readFrom, through } = position
   const { window_from: resumedFrom, window_to: resumedTo, cursor } = position
@@ -118,7 +125,7 @@ async function readWindow(context: TakingsRun, position: Position, window: Windo
   const created = { gte: Math.floor(window.from / 1000), lt: Math.ceil(window.to / 1000) }
   let flaw: MalformedRecord | undefined
   let newest = created.lt - 1
-  for (let hasMore = true; hasMore; ) {
+  for (let hasMore = true; hasMore;) {
     const { data, has_more } =
       created.gte < created.lt
         ? await context.readerOf(position.account).page(path, { ...filter, created }, window.cursor)
@@ -174,7 +181,9 @@ function positionStatement(
       values: [...values, cursor],
     }
   // Runs start a little late, and a deep run reads the other lists before they are due.
-  const everyMs = lists[kind].isHourly ? hourMs - 60_000 : config.reconcileByHand.deepEveryMs + hourMs
+  const everyMs = lists[kind].isHourly
+    ? hourMs - 60_000
+    : config.reconcileByHand.deepEveryMs + hourMs
   return {
     text: `insert into ${table} as p (source_id, kind, read_from, through, due_at)
       values ($1, $2, ${start}, ${end}, ${end} + $5::float8 * interval '1 millisecond')
@@ -189,12 +198,19 @@ function positionStatement(
 async function noteFailure({ db }: TakingsRun, position: Position, error: unknown): Promise<void> {
   const waitMs = isPassing(error) ? 0 : hourMs
   // After an unusable response, the window starts again without its cursor.
-  const restarts = error instanceof RecordsError && ['garbage', 'cursor_lost'].includes(error.trouble)
+  const restarts =
+    error instanceof RecordsError && ['garbage', 'cursor_lost'].includes(error.trouble)
   await query(db, {
     text: `insert into ${db.schema}takings_positions as p (source_id, kind, due_at, problem)
       values ($1, $2, now() + $3::float8 * interval '1 millisecond', $4)
       on conflict (source_id, kind) do update set due_at = excluded.due_at, problem = excluded.problem,
         cursor = case when not $5 then p.cursor end`,
-    values: [position.source_id, position.kind, waitMs, (error as Error).message.slice(0, 500), restarts],
+    values: [
+      position.source_id,
+      position.kind,
+      waitMs,
+      (error as Error).message.slice(0, 500),
+      restarts,
+    ],
   })
 }

@@ -45,7 +45,10 @@ export interface CountRow {
 /** Every kind has every outcome, so that a caller never meets `undefined`. */
 export function countsOf(rows: readonly CountRow[]): TakingsCounts {
   const total = (kind: TakingsKind, outcome: TakingsOutcome): number =>
-    rows.reduce((sum, row) => sum + (row.kind === kind && row.outcome === outcome ? row.lines : 0), 0)
+    rows.reduce(
+      (sum, row) => sum + (row.kind === kind && row.outcome === outcome ? row.lines : 0),
+      0,
+    )
   const ofKind = (kind: TakingsKind): object =>
     Object.fromEntries(outcomes.map((outcome) => [outcome, total(kind, outcome)]))
   return Object.fromEntries(lineKinds.map((kind) => [kind, ofKind(kind)])) as TakingsCounts

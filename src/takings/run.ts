@@ -40,12 +40,15 @@ export async function runTakings(
   await judgeAfter(await linesToFetch(context))
   const unexplained = await readUnexplained(context)
   await judgeAfter(
-    unexplained.filter((each) => context.isThorough || (each.finding_id === null && each.may_fetch)),
+    unexplained.filter(
+      (each) => context.isThorough || (each.finding_id === null && each.may_fetch),
+    ),
   )
   await closeFindings(context)
   if (fetcher.hasAny) await openFindings(context, (line) => fetcher.has(line))
   await storeCounts(db, source.name, isChanged || isAll)
-  const problem = fetcher.problem ?? (signal.aborted ? 'the time ran out, and the next run continues' : null)
+  const problem =
+    fetcher.problem ?? (signal.aborted ? 'the time ran out, and the next run continues' : null)
   await query(db, {
     text: `update ${db.schema}takings_sources set problem = $2 where source = $1 and problem is distinct from $2`,
     values: [source.name, problem?.slice(0, 500) ?? null],
@@ -97,7 +100,8 @@ class Fetcher {
     const passes = isPassing(error)
     this.#tried.set(keyOf(line), false)
     this.problem = `${line.id} could not be fetched: ${(error as Error).message}`
-    this.isStopped = passes && (error instanceof BudgetSpent || line.account === null || ++this.#outages >= 3)
+    this.isStopped =
+      passes && (error instanceof BudgetSpent || line.account === null || ++this.#outages >= 3)
     // Otherwise every run would ask again for what Stripe refuses.
     if (!passes)
       await query(db, {
@@ -113,7 +117,13 @@ function keyOf({ source_id: sourceId, id, is_explained: isPartial }: LineToExami
 }
 
 /** The view says which lines want a fetch. One that was fetched before, or that has not ended yet, waits for the daily run. */
-function linesToFetch({ db, owner, config, run, isThorough }: TakingsRun): Promise<LineToExamine[]> {
+function linesToFetch({
+  db,
+  owner,
+  config,
+  run,
+  isThorough,
+}: TakingsRun): Promise<LineToExamine[]> {
   const s = db.schema
   const staleMs = isThorough ? 0 : config.reconcileByHand.deepEveryMs + hourMs
   return query<LineToExamine>(db, {

@@ -100,7 +100,9 @@ export class Sightings {
     const { id, type, created, data } = shapes.parsed(shapes.event, object)
     if (!saleEvents.includes(type)) return
     const sale =
-      type === 'invoice.paid' ? this.invoice(data.object, created) : this.session(data.object, created)
+      type === 'invoice.paid'
+        ? this.invoice(data.object, created)
+        : this.session(data.object, created)
     this.marks.push({ object_id: sale.id, event_id: id })
   }
 
@@ -124,7 +126,16 @@ export class Sightings {
     // The invoice of a subscription's checkout is its sale.
     if (session.payment_status === 'unpaid' || (subscription && invoice)) return session
     const payments = payment ? [payment] : []
-    this.lines.push({ id, kind: 'sale', payments, subscription, amount, currency, status: 'paid', at })
+    this.lines.push({
+      id,
+      kind: 'sale',
+      payments,
+      subscription,
+      amount,
+      currency,
+      status: 'paid',
+      at,
+    })
     return session
   }
 

@@ -11,7 +11,8 @@ export interface Tag {
 export interface Tagged {
   readonly metadata: Readonly<Record<string, string>>
   /** The payment to show to `idOf`, if routing would show it one. */
-  readonly payment?: { readonly id: string; readonly amount: number; readonly currency: string } | undefined
+  readonly payment?:
+    { readonly id: string; readonly amount: number; readonly currency: string } | undefined
   readonly prices?: readonly string[] | undefined
 }
 
@@ -39,7 +40,7 @@ function appIn(tag: string): string {
 function rowTag(app: string, given: string): Tag {
   const id = given.slice(0, 512)
   const isUuid = /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/i.test(id)
-  const stored = isUuid ? id.toLowerCase() : id.replace(/^0+(?=\d+$)/, '').trimEnd()
+  const stored = isUuid ? id.toLowerCase() : id.replace(/^0+(?=[1-9]\d*$)/, '').trimEnd()
   return { app, order_ids: [...new Set([id, stored])] }
 }
 

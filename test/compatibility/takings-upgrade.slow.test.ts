@@ -11,22 +11,30 @@ import { checkOutRelease, current, runCliIn, runIn } from './released.ts'
 import { remoteEnv } from './remote-app.ts'
 
 const migrate = ['migrate', '--config', 'test/compatibility/remote.config.js']
-const billing = { products: { pro: { ids: { stripe: 'pro' }, entitlements: ['pro'] } }, sharedAccount: true }
+const billing = {
+  products: { pro: { ids: { stripe: 'pro' }, entitlements: ['pro'] } },
+  sharedAccount: true,
+}
 const declined = { metadata: { declined: 'yes' } }
 
 /** One of each kind of sale. Those that `creates` declines have three payments. */
 function playDay(stripe) {
-  const buy = (price, more = {}) => stripe.completeSession(stripe.createSession({ lines: [{ price }], ...more }).id)
+  const buy = (price, more = {}) =>
+    stripe.completeSession(stripe.createSession({ lines: [{ price }], ...more }).id)
   const invoice = (more = {}) => {
     const customer = stripe.createCustomer({ email: 'buyer@example.com' }).id
-    return stripe.payInvoice(stripe.createInvoice({ customer, lines: [{ price: 'price_ebook' }], ...more }).id)
+    return stripe.payInvoice(
+      stripe.createInvoice({ customer, lines: [{ price: 'price_ebook' }], ...more }).id,
+    )
   }
   const tag = { hookledger: 'app:user:7' }
   stripe.refund({ paymentIntent: buy('price_ebook').payment_intent, amount: 100 })
   buy('price_ebook', { invoiceCreation: true })
   buy('price_ebook', { coupon: 'FREE' })
   invoice()
-  stripe.renewSubscription(buy('price_pro', { metadata: tag, subscriptionMetadata: tag }).subscription)
+  stripe.renewSubscription(
+    buy('price_pro', { metadata: tag, subscriptionMetadata: tag }).subscription,
+  )
   buy('price_ebook', { ...declined, invoiceCreation: true })
   buy('price_club', declined)
   invoice(declined)
@@ -39,7 +47,11 @@ it('explains 30 days of sales, with those that creates declined', async () => {
   onTestFinished(database.drop)
   let agoMs = 0
   const answers = { 'subscription-order': 'invoice-first' }
-  const stripe = createStripeDouble({ signingSecret: secret, answers, clock: () => Date.now() - agoMs })
+  const stripe = createStripeDouble({
+    signingSecret: secret,
+    answers,
+    clock: () => Date.now() - agoMs,
+  })
   const served = await serveStripeDouble(stripe)
   onTestFinished(() => served.close())
   const source = { signingSecrets: [secret], apiKey: 'sk_test_a', apiBase: served.url }
@@ -57,7 +69,9 @@ it('explains 30 days of sales, with those that creates declined', async () => {
   }
 
   await runCliIn(released, migrate, env)
-  await pool.query(`create schema shop; ${tables}; update installation set created_at = now() - interval '31 days'`)
+  await pool.query(
+    `create schema shop; ${tables}; update installation set created_at = now() - interval '31 days'`,
+  )
   const file = join(released, 'takings-events.json')
   writeFileSync(file, JSON.stringify(events))
   const program = `import { readFileSync } from 'node:fs'
@@ -76,7 +90,8 @@ it('explains 30 days of sales, with those that creates declined', async () => {
     await hookledger.stop()`
   await runIn(released, ['--input-type=module', '--eval', program])
   await pool.query(`update workflow_versions set first_registered_at = now() - interval '31 days'`)
-  const findings = async () => (await pool.query(`select kind, evidence from findings where state = 'open'`)).rows
+  const findings = async () =>
+    (await pool.query(`select kind, evidence from findings where state = 'open'`)).rows
   expect(await findings()).toEqual([])
 
   await runCliIn(current, migrate, env)

@@ -13,6 +13,9 @@ it('shows what became of each payment, and serves the declined ones', async () =
   await shop.deliver()
   shop.buy()
   await shop.settle()
+  shop.events.length = 0
+  const unlisted = shop.buy({ metadata: { declined: 'yes' } })
+  await shop.deliver()
   await shop.deploy({ creates: () => true })
   const served = await openBrowser(shop.hookledger)
   onTestFinished(() => served.close())
@@ -21,8 +24,10 @@ it('shows what became of each payment, and serves the declined ones', async () =
     const { page, go } = await served.look({ width })
     await go('/payments')
     const text = await page.locator('main').innerText()
-    expect(text).toContain('Stripe took 8 payments: 1 was served, 1 is waiting, your code declined 5, and 1 is unexplained.')
-    expect(text).toContain('1 × price_ebook')
+    expect(text).toContain(
+      'Stripe took 8 payments: 1 was served, 1 is waiting, your code declined 5, and 1 is unexplained.',
+    )
+    expect(text).toMatch(/1 × .+ \(price_ebook\)/)
     expect([await barriersOf(page), await overhangOf(page)]).toEqual([[], 0])
     if (folder) await page.screenshot({ path: `${folder}/payments-${width}.png`, fullPage: true })
   }
@@ -38,5 +43,7 @@ it('shows what became of each payment, and serves the declined ones', async () =
   await offer('Offer again', '1 of 1 sale fulfilled.')
   await offer('Offer all declined again', '4 of 4 sales fulfilled.')
   await page.getByText('Stripe took 8 payments: 6 were served').waitFor()
-  expect(await shop.column('select count(*) from shop.delivered')).toEqual(['6'])
+  await go(`/search?q=${unlisted.id}`)
+  await offer('Offer again', '1 of 1 sale fulfilled.')
+  expect(await shop.column('select count(*) from shop.delivered')).toEqual(['7'])
 })

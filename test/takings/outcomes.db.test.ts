@@ -66,7 +66,8 @@ describe('takings', () => {
         'Stripe took 12 payments: 5 were served, 2 were returned, 1 is waiting, 1 has an open finding, 1 belongs to another app, and your code declined 2.',
       )
       expect(isAllServed(summary)).toBe(false)
-      const stored = 'select l::text from takings_lines l union all select o::text from takings_objects o'
+      const stored =
+        'select l::text from takings_lines l union all select o::text from takings_objects o'
       expect((await shop.column(stored)).join()).not.toContain('example.com')
     },
   )
@@ -98,9 +99,13 @@ describe('takings', () => {
   })
 
   it('follow a tag to its row, and leave other sales unclaimed without creates', async () => {
-    const shop = await open({ ...withoutCreates, rows: 'select * from shop.numbered', async fulfill({ db, order }) {
-      await db.query(`update shop.numbered set state = 'paid' where id = $1`, [order.id])
-    } })
+    const shop = await open({
+      ...withoutCreates,
+      rows: 'select * from shop.numbered',
+      async fulfill({ db, order }) {
+        await db.query(`update shop.numbered set state = 'paid' where id = $1`, [order.id])
+      },
+    })
     await shop.rows('insert into shop.numbered (id) values (7), (8)')
     const paid = shop.buy({ metadata: { hookledger_order: 'shop:007' } })
     const free = shop.buy({ metadata: { hookledger_order: 'shop:8' }, coupon: 'FREE' })
@@ -193,7 +198,11 @@ describe('takings', () => {
     expect(await shop.outcomes(...served)).toMatch(/^(\w+ served(, |$)){5}$/)
     expect(await shop.outcomes(other.id)).toBe(both('other_app'))
     expect(await shop.outcomes(unlisted.id)).toBe(both('unclaimed'))
-    expect((await shop.unexplained()).map(({ evidence }) => evidence.sale).sort()).toEqual(lost.sort())
-    expect((await shop.column('select o::text from takings_objects o')).join()).not.toContain('user:7')
+    expect((await shop.unexplained()).map(({ evidence }) => evidence.sale).sort()).toEqual(
+      lost.sort(),
+    )
+    expect((await shop.column('select o::text from takings_objects o')).join()).not.toContain(
+      'user:7',
+    )
   })
 })

@@ -51,7 +51,10 @@ describe('the reading of takings', () => {
     expect(await shop.rows('select kind from findings')).toEqual([])
     fault.remove()
     await shop.takings()
-    expect(await shop.stored()).toMatchObject({ complete: true, counts: { payment: { served: 1 } } })
+    expect(await shop.stored()).toMatchObject({
+      complete: true,
+      counts: { payment: { served: 1 } },
+    })
   })
 
   it('continues a list after its budget, and opens at most 100 findings', async () => {
@@ -68,7 +71,10 @@ describe('the reading of takings', () => {
     await shop.age('2 hours')
     await shop.takings('scheduled')
     expect(await shop.unexplained()).toHaveLength(100)
-    expect(await shop.stored()).toMatchObject({ complete: true, counts: { payment: { unexplained: 103 } } })
+    expect(await shop.stored()).toMatchObject({
+      complete: true,
+      counts: { payment: { unexplained: 103 } },
+    })
     expect(paths(await shop.takings('scheduled'))).toBe('')
   })
 
@@ -88,8 +94,15 @@ describe('the reading of takings', () => {
       notes: [expect.stringContaining('Stripe lists those of 30 days')],
       counts: { payment: { waiting: 1 } },
     })
-    for (const bad of [{ from: '2026' }, { to: new Date(NaN) }, { from: period.to, to: period.from }, 7])
-      await expect(shop.hookledger.takings(bad)).rejects.toMatchObject({ code: 'HKL_TAKINGS_INVALID' })
+    for (const bad of [
+      { from: '2026' },
+      { to: new Date(NaN) },
+      { from: period.to, to: period.from },
+      7,
+    ])
+      await expect(shop.hookledger.takings(bad)).rejects.toMatchObject({
+        code: 'HKL_TAKINGS_INVALID',
+      })
   })
 
   it('reads a merchant only after it had an event', async () => {
@@ -97,11 +110,13 @@ describe('the reading of takings', () => {
     const ann = shop.stripe.forAccount('acct_ann')
     const { id } = shop.buy({ metadata: { seller: 'acct_ann' } }, {}, ann)
     await shop.deliver()
-    const accounts = async () => [...new Set((await shop.takings('deep')).map(({ account }) => account))]
+    const accounts = async () => [
+      ...new Set((await shop.takings('deep')).map(({ account }) => account)),
+    ]
     expect(await accounts()).toContain('acct_ann')
-    expect(await shop.rows(`select distinct account, outcome from takings where sale = $1`, [id])).toEqual([
-      { account: 'acct_ann', outcome: 'served' },
-    ])
+    expect(
+      await shop.rows(`select distinct account, outcome from takings where sale = $1`, [id]),
+    ).toEqual([{ account: 'acct_ann', outcome: 'served' }])
     expect((await shop.stored()).complete).toBe(true)
     await shop.asOwner(`update takings_accounts set news_at = news_at - interval '2 hours';
       update inbox_events set received_at = received_at - interval '2 hours'`)
@@ -112,7 +127,10 @@ describe('the reading of takings', () => {
     const shop = await open()
     const find = async () => shop.access
     const shops = perAccount(stripe, { find, list: () => ['ann'] })
-    await shop.deploy({ accounts: true }, { sources: { shops, unlisted: perAccount(stripe, { find }) } })
+    await shop.deploy(
+      { accounts: true },
+      { sources: { shops, unlisted: perAccount(stripe, { find }) } },
+    )
     shop.buy({ metadata: { seller: 'ann' } })
     await shop.deliver(undefined, { source: 'shops', account: 'ann' })
     await shop.reconcile()

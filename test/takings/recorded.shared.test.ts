@@ -20,16 +20,29 @@ function readRecording(file) {
   const text = readFileSync(`${folder}/${file}`, 'utf8')
   const shift = Math.floor(Date.now() / 1000) - 3600 - JSON.parse(text).objects[0].created
   const isTime = (value) => Number.isInteger(value) && value > 1.5e9 && value < 2e9
-  const { apiVersion, expected, objects } = JSON.parse(text, (_, value) => (isTime(value) ? value + shift : value))
+  const { apiVersion, expected, objects } = JSON.parse(text, (_, value) =>
+    isTime(value) ? value + shift : value,
+  )
   const events = objects
     .filter(({ object }) => object in eventTypes)
     .map((object) => ({
-      ...{ object: 'event', id: `evt_${object.id}`, type: eventTypes[object.object], livemode: false },
+      ...{
+        object: 'event',
+        id: `evt_${object.id}`,
+        type: eventTypes[object.object],
+        livemode: false,
+      },
       ...{ api_version: apiVersion, created: object.created, data: { object } },
     }))
   // Before 2022-11-15, an intent embeds its charges.
   const embedded = objects.flatMap(({ charges }) => charges?.data ?? [])
-  return { name: file.slice(0, -5), apiVersion, expected, events, objects: [...objects, ...embedded, ...events] }
+  return {
+    name: file.slice(0, -5),
+    apiVersion,
+    expected,
+    events,
+    objects: [...objects, ...embedded, ...events],
+  }
 }
 
 function answer(objects, { pathname, searchParams: query }) {
@@ -42,7 +55,9 @@ function answer(objects, { pathname, searchParams: query }) {
     each.created >= Number(filters['created[gte]'] ?? 0) &&
     each.created < Number(filters['created[lt]'] ?? Infinity) &&
     (filters.type.length === 0 || filters.type.includes(each.type)) &&
-    ['payment_intent', 'invoice', 'subscription', 'customer'].every((key) => [undefined, each[key]].includes(filters[key]))
+    ['payment_intent', 'invoice', 'subscription', 'customer'].every((key) =>
+      [undefined, each[key]].includes(filters[key]),
+    )
   const listed = store.list(pathname.slice(4, -1).replace('/', '.')).filter(matches)
   const found = store.findAny(pathname.split('/').at(-1)) ?? {
     object: 'list',
@@ -71,7 +86,9 @@ const deliver = `import { stripeDelivery } from 'hookledger/testing'
   await hookledger.stop()`
 
 it('gives each recorded sale the outcome of its order', async () => {
-  const recordings = readdirSync(folder).filter((file) => file.endsWith('.json')).map(readRecording)
+  const recordings = readdirSync(folder)
+    .filter((file) => file.endsWith('.json'))
+    .map(readRecording)
   const server = createServer((request, response) => {
     const { objects } = recordings[Number(request.headers.authorization.split('_').at(-1))]
     response.writeHead(200, { 'content-type': 'application/json', 'request-id': 'req_1' })
@@ -79,7 +96,10 @@ it('gives each recorded sale the outcome of its order', async () => {
   })
   await once(server.listen(0, '127.0.0.1'), 'listening')
   onTestFinished(() => void server.close())
-  const [project, database] = [await installPacked([pinned('pg'), pinned('stripe')]), await createTestDatabase()]
+  const [project, database] = [
+    await installPacked([pinned('pg'), pinned('stripe')]),
+    await createTestDatabase(),
+  ]
   onTestFinished(() => Promise.all([project.remove(), database.drop()]))
   project.write('recordings.json', recordings)
   project.write('hookledger.config.js', config.replace('Date.now()', String(Date.now())))
@@ -90,9 +110,16 @@ it('gives each recorded sale the outcome of its order', async () => {
   await cli('migrate')
   await project.run([process.execPath, 'deliver.js'], env)
   await cli('reconcile')
-  const lines = (await cli('takings', 'list', '--json')).trim().split('\n').map((line) => JSON.parse(line))
+  const lines = (await cli('takings', 'list', '--json'))
+    .trim()
+    .split('\n')
+    .map((line) => JSON.parse(line))
   const outcomesOf = (name) => [
-    ...new Set(lines.flatMap(({ source, kind, outcome }) => (source === name && kind !== 'refund' ? outcome : []))),
+    ...new Set(
+      lines.flatMap(({ source, kind, outcome }) =>
+        source === name && kind !== 'refund' ? outcome : [],
+      ),
+    ),
   ]
   const outcomes = { paid: 'served', held: 'reported', refunded: 'returned' }
   expect(recordings.map(({ name }) => [name, outcomesOf(name)])).toEqual(

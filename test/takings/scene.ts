@@ -39,7 +39,10 @@ export function useTakingsShop() {
         await withSourceRuns(setup, { how, actor: 'test', ...options }, [], async (runs) => {
           for (const run of runs) await runTakings(config, setup, run)
         })
-        return shop.stripe.log.entries('api_call').slice(before).map(({ path, account }) => ({ path, account }))
+        return shop.stripe.log
+          .entries('api_call')
+          .slice(before)
+          .map(({ path, account }) => ({ path, account }))
       },
       /** Moves all that takings have stored into the past. */
       age: (time) =>

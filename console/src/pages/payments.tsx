@@ -2,7 +2,7 @@
 import type { ReactNode } from 'react'
 import { Link } from 'wouter'
 import { get, post, type Answer, type ItemOf } from '../api.ts'
-import { Acts } from '../components/acts.tsx'
+import { Acts, type Act } from '../components/acts.tsx'
 import { Banner } from '../components/banner.tsx'
 import { ConfirmDialog } from '../components/confirm-dialog.tsx'
 import type { Column } from '../components/data-table.tsx'
@@ -58,24 +58,46 @@ const filters: readonly Filter[] = [
 
 const columns: readonly Column<Line>[] = [
   { head: 'When', cell: (line) => <Moment at={line.occurred_at} /> },
-  { head: 'Amount', align: 'end', cell: (line) => <Money amount={line.amount} currency={line.currency} /> },
-  { head: 'Outcome', cell: ({ outcome }) => <StateBadge quiet state={outcome} tone={tones[outcome]} /> },
-  { head: 'At Stripe', wide: true, cell: (line) => <ProviderLink source={line.namespace} id={line.payment ?? line.id} /> },
+  {
+    head: 'Amount',
+    align: 'end',
+    cell: (line) => <Money amount={line.amount} currency={line.currency} />,
+  },
+  {
+    head: 'Outcome',
+    cell: ({ outcome }) => <StateBadge quiet state={outcome} tone={tones[outcome]} />,
+  },
+  {
+    head: 'At Stripe',
+    wide: true,
+    cell: (line) => <ProviderLink source={line.namespace} id={line.payment ?? line.id} />,
+  },
   { head: 'Details', wide: true, cell: Details },
 ]
 
 const actionColumn: Column<Line> = {
   head: 'Action',
-  cell: (line) => (
-    <Acts
-      of={[
-        isOfferable(line) && {
-          name: 'Offer again',
-          open: (close) => <OfferAgain title="Offer this sale again" sales={async () => [line.id]} close={close} />,
-        },
-      ]}
-    />
-  ),
+  cell: (line) => <Acts of={[isOfferable(line) && offerOf(line.id)]} />,
+}
+
+function offerOf(id: string): Act {
+  return {
+    name: 'Offer again',
+    open: (close) => (
+      <OfferAgain title="Offer this sale again" sales={async () => [id]} close={close} />
+    ),
+  }
+}
+
+function Unlisted(props: { sale: string; bought: string | null; mayOffer: boolean }): ReactNode {
+  return (
+    <Banner tone="warn" action={props.mayOffer && <Acts of={[offerOf(props.sale)]} />}>
+      <span className="wraps">
+        Sale {visibleText(props.sale)} was paid, but <code>creates</code> declined it. It is not
+        listed yet. {visibleText(props.bought ?? '')}
+      </span>
+    </Banner>
+  )
 }
 
 function isOfferable({ kind, outcome, order_id: order }: Line): boolean {
@@ -95,8 +117,8 @@ function Details({ finding_id: finding, order_id: order, bought, account }: Line
 }
 
 export function PaymentsPage(): ReactNode {
-  const read = useGet('GET /takings/summary', {})
   const { values } = useUrlQuery()
+  const read = useGet('GET /takings/summary', { query: values['id'] ? { id: values['id'] } : {} })
   const given = values['kind'] ?? ''
   // A search shows every line of the sale, because a free one has no payment.
   const kind = Object.hasOwn(kinds, given) ? given : values['id'] ? undefined : 'payment'
@@ -114,7 +136,11 @@ export function PaymentsPage(): ReactNode {
               hasDeclined && {
                 name: 'Offer all declined again',
                 open: (close) => (
-                  <OfferAgain title="Offer the declined sales of 30 days again" sales={declinedSales} close={close} />
+                  <OfferAgain
+                    title="Offer the declined sales of 30 days again"
+                    sales={declinedSales}
+                    close={close}
+                  />
                 ),
               },
           ]}
@@ -124,6 +150,7 @@ export function PaymentsPage(): ReactNode {
       <Read of={read} lines={2}>
         {(summary) => <Standing summary={summary} />}
       </Read>
+      {read.data?.unlisted && <Unlisted {...read.data.unlisted} mayOffer={mayOffer} />}
       <Tabs
         label="Kinds"
         current={tabOf(kind)}
@@ -138,18 +165,28 @@ export function PaymentsPage(): ReactNode {
         query={kind === undefined ? {} : { kind }}
         exported="takings"
         keyOf={(line) => `${line.namespace} ${line.id}`}
-        empty={<EmptyState title="Nothing yet">Reconciliation reads this list from Stripe.</EmptyState>}
+        empty={
+          <EmptyState title="Nothing yet">Reconciliation reads this list from Stripe.</EmptyState>
+        }
       />
     </Page>
   )
 }
 
 function Standing({ summary }: { summary: Summary }): ReactNode {
-  const { is_on: isOn, all_served: isAllServed, headline, notes, read_through: through, counts } = summary
+  const {
+    is_on: isOn,
+    all_served: isAllServed,
+    headline,
+    notes,
+    read_through: through,
+    counts,
+  } = summary
   if (!isOn)
     return (
       <Banner tone="calm">
-        This page needs <code>orders</code> or <code>billing</code>, and a Stripe source with an API key.
+        This page needs <code>orders</code> or <code>billing</code>, and a Stripe source with an API
+        key.
       </Banner>
     )
   const has = (outcome: Line['outcome']): boolean => counts.some((each) => each.outcome === outcome)
@@ -195,7 +232,9 @@ async function declinedSales(): Promise<string[]> {
   const sales = new Map<string, string>()
   let cursor: string | undefined
   do {
-    const page = await get('GET /takings', { query: { outcome: 'declined', from, limit: 200, ...(cursor && { cursor }) } })
+    const page = await get('GET /takings', {
+      query: { outcome: 'declined', from, limit: 200, ...(cursor && { cursor }) },
+    })
     for (const line of page.items.filter(isOfferable)) sales.set(line.sale ?? line.id, line.id)
     cursor = page.next ?? undefined
   } while (cursor !== undefined)
@@ -205,7 +244,11 @@ async function declinedSales(): Promise<string[]> {
 /** Few enough for one request to end within a serverless function's time. */
 const salesPerRequest = 3
 
-function OfferAgain(props: { title: string; sales(): Promise<string[]>; close(): void }): ReactNode {
+function OfferAgain(props: {
+  title: string
+  sales(): Promise<string[]>
+  close(): void
+}): ReactNode {
   const last = useAct('POST /takings/confirm')
   const act = async ({ reason }: { reason: string }): Promise<string> => {
     const waiting = await props.sales()
@@ -213,7 +256,8 @@ function OfferAgain(props: { title: string; sales(): Promise<string[]>; close():
     while (waiting.length > 0) {
       const body = { sales: waiting.splice(0, salesPerRequest), reason }
       // Only the last request reloads the page.
-      const sent = waiting.length > 0 ? post('POST /takings/confirm', { body }) : last.mutateAsync({ body })
+      const sent =
+        waiting.length > 0 ? post('POST /takings/confirm', { body }) : last.mutateAsync({ body })
       results.push(...(await sent).results)
     }
     const others = results.filter(({ result }) => result !== 'fulfilled')
@@ -225,8 +269,8 @@ function OfferAgain(props: { title: string; sales(): Promise<string[]>; close():
   return (
     <ConfirmDialog title={props.title} verb="Offer again" close={props.close} act={act}>
       <p>
-        The deployed <code>creates</code> decides again, and what it accepts is fulfilled once. Check first that
-        nothing else has served the buyer.
+        The deployed <code>creates</code> decides again, and what it accepts is fulfilled once.
+        Check first that nothing else has served the buyer.
       </p>
     </ConfirmDialog>
   )

@@ -1,6 +1,11 @@
 /** `hookledger takings`: what Stripe took, and what became of it. */
 import type { CommandDef } from 'citty'
-import { confirmSales, findSale, saleOf, type SaleToConfirm } from '../../operator/takings/confirm.ts'
+import {
+  confirmSales,
+  findSale,
+  saleOf,
+  type SaleToConfirm,
+} from '../../operator/takings/confirm.ts'
 import { listLines } from '../../operator/takings/lines.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { countTakings, unreadNotes } from '../../takings/counts.ts'
@@ -14,7 +19,11 @@ import { databaseCommand } from '../project.ts'
 import { timeRange } from '../time-option.ts'
 
 const periodArgs = {
-  since: { type: 'string', description: 'Start at this time (default: 30 days before the end)', valueHint: 'TIME' },
+  since: {
+    type: 'string',
+    description: 'Start at this time (default: 30 days before the end)',
+    valueHint: 'TIME',
+  },
   until: { type: 'string', description: 'End before this time (default: now)', valueHint: 'TIME' },
 } as const
 
@@ -35,15 +44,29 @@ const countCommand: CommandDef = databaseCommand(
 const listCommand: CommandDef = databaseCommand(
   { name: 'list', description: 'List what Stripe took, newest first' },
   {
-    outcome: { type: 'enum', options: [...outcomes], description: 'Limit to this outcome (default: all)' },
-    kind: { type: 'enum', options: [...lineKinds], description: 'Limit to this kind (default: all)' },
+    outcome: {
+      type: 'enum',
+      options: [...outcomes],
+      description: 'Limit to this outcome (default: all)',
+    },
+    kind: {
+      type: 'enum',
+      options: [...lineKinds],
+      description: 'Limit to this kind (default: all)',
+    },
     ...periodArgs,
     limit: { type: 'string', description: 'Show at most this many (default: 100)', valueHint: 'N' },
   },
   async ({ args, out, db, parts }) => {
     const { outcome, kind } = args
     const limit = rowLimit(args.limit)
-    const { items, next } = await listLines(db, { ...periodOf(args), outcome, kind, limit, unbounded: true })
+    const { items, next } = await listLines(db, {
+      ...periodOf(args),
+      outcome,
+      kind,
+      limit,
+      unbounded: true,
+    })
     out.rows(items, linesText)
     if (next !== null) out.note(`only the first ${limit}: raise --limit to see more`)
     const { since: from, until: to } = timeRange(args)
@@ -53,11 +76,15 @@ const listCommand: CommandDef = databaseCommand(
 )
 
 const confirmCommand: CommandDef = databaseCommand(
-  { name: 'confirm', description: 'Offer sales to creates again, and fulfill those that it accepts' },
+  {
+    name: 'confirm',
+    description: 'Offer sales to creates again, and fulfill those that it accepts',
+  },
   {
     sale: {
       type: 'positional',
-      description: 'The id of a checkout, invoice or payment (separate several with commas, or use --all)',
+      description:
+        'The id of a checkout, invoice or payment (separate several with commas, or use --all)',
       required: false,
     },
     all: { type: 'boolean', description: 'Offer every sale of the period that has the outcome' },
@@ -72,13 +99,18 @@ const confirmCommand: CommandDef = databaseCommand(
   },
   async ({ args, out, world, db, parts }) => {
     const ids = (args.sale ?? '').split(',').flatMap((id) => id.trim() || [])
-    if ((ids.length > 0) === (args.all === true)) throw usageError('give either SALE or --all')
+    if (ids.length > 0 === (args.all === true)) throw usageError('give either SALE or --all')
     if (ids.length > 0 && (args.outcome ?? args.since ?? args.until) !== undefined)
       throw usageError('--outcome, --since and --until need --all')
     const sales = args.all ? await salesWith(db, args.outcome ?? 'declined', args) : []
     for (const id of ids) sales.push(await findSale(parts, id))
-    const by = { reason: args.reason ?? 'hookledger takings confirm', actor: args.actor ?? actorOf(world) }
-    const results = await confirmSales(parts, sales, by, ({ sale, result }) => out.progress(`${sale}: ${result}`))
+    const by = {
+      reason: args.reason ?? 'hookledger takings confirm',
+      actor: args.actor ?? actorOf(world),
+    }
+    const results = await confirmSales(parts, sales, by, ({ sale, result }) =>
+      out.progress(`${sale}: ${result}`),
+    )
     const fulfilled = results.filter(({ result }) => result === 'fulfilled').length
     out.rows(results, (rows) =>
       `${columns(rows.map(({ sale, result, detail }) => [sale, result, detail]))}\n${fulfilled} of ${plural(rows.length, 'sale')} fulfilled`.trim(),
@@ -100,7 +132,18 @@ function periodOf(args: PeriodArgs): { from: string; to: string | undefined } {
 }
 
 /** Oldest first, so that a subscription's first sale comes before its renewals. */
-async function salesWith(db: Database, outcome: TakingsOutcome, args: PeriodArgs): Promise<SaleToConfirm[]> {
-  const { items } = await listLines(db, { ...periodOf(args), outcome, limit: 10_000_000, unbounded: true })
-  return items.flatMap((line) => (line.kind === 'payment' || line.kind === 'sale' ? saleOf(line) : [])).reverse()
+async function salesWith(
+  db: Database,
+  outcome: TakingsOutcome,
+  args: PeriodArgs,
+): Promise<SaleToConfirm[]> {
+  const { items } = await listLines(db, {
+    ...periodOf(args),
+    outcome,
+    limit: 10_000_000,
+    unbounded: true,
+  })
+  return items
+    .flatMap((line) => (line.kind === 'payment' || line.kind === 'sale' ? saleOf(line) : []))
+    .reverse()
 }

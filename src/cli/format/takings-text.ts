@@ -11,10 +11,15 @@ export function takingsText(takings: Takings, style: Style): string {
   const { counts, notes, uncovered } = takings
   const rows = outcomes
     .filter((outcome) => lineKinds.some((kind) => counts[kind][outcome] > 0))
-    .map((outcome) => [outcome, ...lineKinds.map((kind) => String(counts[kind][outcome])), meanings[outcome]])
+    .map((outcome) => [
+      outcome,
+      ...lineKinds.map((kind) => String(counts[kind][outcome])),
+      meanings[outcome],
+    ])
   const head = ['outcome', ...lineKinds.map((kind) => `${kind}s`), 'meaning']
   return joinLines([
-    (rows.length > 0 || takings.complete) && style.strong(takingsHeadline({ ...takings, uncovered: [] })),
+    (rows.length > 0 || takings.complete) &&
+      style.strong(takingsHeadline({ ...takings, uncovered: [] })),
     uncovered.length > 0 && restsOnEvents(uncovered),
     ...notes.map((note) => `${style.warning('incomplete:')} ${note}`),
     rows.length > 0 && `\n${columns([head, ...rows], [1, 2, 3, 4])}`,
@@ -27,7 +32,15 @@ export function linesText(lines: readonly TakingsLine[]): string {
   const hasMerchants = lines.some(({ account }) => account !== null)
   const table = columns(
     [
-      ['time (UTC)', 'kind', 'amount', 'outcome', ...(hasMerchants ? ['account'] : []), 'sale or payment', 'bought'],
+      [
+        'time (UTC)',
+        'kind',
+        'amount',
+        'outcome',
+        ...(hasMerchants ? ['account'] : []),
+        'sale or payment',
+        'bought',
+      ],
       ...lines.map((line) => [
         line.occurred_at.slice(0, 16).replace('T', ' '),
         line.kind,
@@ -41,7 +54,10 @@ export function linesText(lines: readonly TakingsLine[]): string {
     [2],
   )
   const isDeclined = lines.some(({ outcome }) => outcome === 'declined')
-  return joinLines([table, isDeclined && 'offer a declined sale again: hookledger takings confirm SALE'])
+  return joinLines([
+    table,
+    isDeclined && 'offer a declined sale again: hookledger takings confirm SALE',
+  ])
 }
 
 /** The start of `explain`. Lines that are in order add nothing to the order's own story. */

@@ -122,8 +122,13 @@ export async function explain(
 }
 
 /** A sale without an order is otherwise unknown, or is found only as a text in its events. */
-function asPayment(id: string, { lines, declined }: TakingsStory, asked: Subject | null): Subject | null {
-  if ((lines.length === 0 && declined === null) || (asked?.kind ?? 'customer') !== 'customer') return asked
+function asPayment(
+  id: string,
+  { lines, declined }: TakingsStory,
+  asked: Subject | null,
+): Subject | null {
+  if ((lines.length === 0 && declined === null) || (asked?.kind ?? 'customer') !== 'customer')
+    return asked
   return { id, order_ids: [], event_keys: [], operation_ids: [], ...asked, kind: 'payment' }
 }
 

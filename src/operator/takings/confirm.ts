@@ -61,7 +61,11 @@ export async function confirmSales(
   const db = parts.database()
   const results: ConfirmedSale[] = []
   for (const each of new Map(sales.map((one) => [`${one.source} ${one.sale}`, one])).values()) {
-    await recordAction(db.schema, db, { action: 'takings confirm', target: `order:${each.sale}`, by })
+    await recordAction(db.schema, db, {
+      action: 'takings confirm',
+      target: `order:${each.sale}`,
+      by,
+    })
     const result = { sale: each.sale, ...(await confirmSale(parts, db, each)) }
     results.push(result)
     onResult?.(result)
@@ -86,11 +90,15 @@ async function confirmSale(
     .finally(stop)
   if (found.outcome === 'pending') return { result: 'unfinished', detail: cause }
   if (found.outcome === 'decided')
-    return { result: found.fulfilled ? 'fulfilled' : 'unfulfilled', detail: `its order is ${found.state}` }
+    return {
+      result: found.fulfilled ? 'fulfilled' : 'unfulfilled',
+      detail: `its order is ${found.state}`,
+    }
   return (await findDeclined(db, id))
     ? { result: 'declined', detail: 'creates did not accept it' }
     : {
         result: 'not_offered',
-        detail: "creates does not get it: it has a tag, is billing's, or was paid before createsFrom",
+        detail:
+          "creates does not get it: it has a tag, is billing's, or was paid before createsFrom",
       }
 }

@@ -22,7 +22,7 @@ export const takingsLine = z.strictObject({
   occurred_at: time,
   outcome: z.enum(outcomes),
   finding_id: text.nullable(),
-  /** What a declined sale was for, such as `2 × price_1 (prod_1)`. */
+  /** What a declined sale was for, such as `2 × Mug (price_1)`. */
   bought: text.nullable(),
 })
 export type TakingsLine = View<typeof takingsLine>
@@ -39,7 +39,7 @@ export const meanings: Readonly<Record<TakingsOutcome, string>> = {
   reported: 'an open finding names it',
   recorded: 'the ledger has it',
   returned: 'its money went back, or never arrived',
-  served: 'it was served',
+  served: 'its order was fulfilled, or billing granted it',
   dismissed: 'an operator has dismissed its finding, or chosen keep',
   waiting: 'it is pending or a deposit, or was read only a short time ago',
   other_app: "it has another app's tag",
@@ -67,7 +67,10 @@ export async function listLines(
     table: `${s}takings_lines`,
     keys: { occurred_at: 'timestamptz', source_id: 'bigint', id: 'text' },
     descending: true,
-    lookup: { [`t.source_id = any (array(select source_id from ${s}takings_accounts)) and t.id = any (?::text[])`]: ids },
+    lookup: {
+      [`t.source_id = any (array(select source_id from ${s}takings_accounts)) and t.id = any (?::text[])`]:
+        ids,
+    },
     indexed: during('t.occurred_at', request),
     scanned: { 't.kind = ?': request.kind, [`${outcome} = ?`]: request.outcome },
     columns: `v.source, v.account, v.kind, v.id, v.payment, v.sale, v.order_id, v.amount::text, v.currency, v.occurred_at,
@@ -78,7 +81,7 @@ export async function listLines(
   })
 }
 
-const boughtSql = `(select string_agg(concat(i ->> 'quantity', ' × ', coalesce(i ->> 'price', 'an item'), ' (' || (i ->> 'product') || ')'), ', ')
+const boughtSql = `(select string_agg(concat(i ->> 'quantity', ' × ', coalesce(i ->> 'name', i ->> 'product', 'an item'), ' (' || (i ->> 'price') || ')'), ', ')
   from jsonb_array_elements(x.items) i)`
 
 /** The ids of the lines that belong with this id: its own, its sale's, and those of their payments. */

@@ -4,11 +4,11 @@ import { takingsSummary } from '../../takings/counts.ts'
 import { isAllServed, takingsHeadline } from '../../takings/headline.ts'
 import { lineKinds, outcomes } from '../../takings/outcomes.ts'
 import { count, flag, text, time } from '../shared/columns.ts'
-import { by, idText, reasonText } from '../shared/inputs.ts'
+import { by, idText, reasonText, textFilter } from '../shared/inputs.ts'
 import { defineList } from '../shared/list.ts'
 import { actionRoute, readRoute, type ApiRoute } from '../shared/route.ts'
 import { confirmedSale, confirmSales, findSale } from './confirm.ts'
-import { lineFilters, listLines, meanings, takingsLine } from './lines.ts'
+import { lineFilters, listLines, meanings, takingsLine, takingsStory } from './lines.ts'
 
 export const takingsRoutes: readonly ApiRoute[] = [
   ...defineList({
@@ -22,7 +22,10 @@ export const takingsRoutes: readonly ApiRoute[] = [
     path: '/takings/summary',
     summary: 'Show the counts of 30 days that the last run of takings stored.',
     shape: {
+      query: z.strictObject({ id: textFilter }),
       answer: z.strictObject({
+        /** The sale of `id`, if `creates` declined it and its lines have not been read yet. */
+        unlisted: z.strictObject({ sale: text, bought: text.nullable() }).nullable(),
         is_on: flag,
         complete: flag,
         all_served: flag,
@@ -33,16 +36,28 @@ export const takingsRoutes: readonly ApiRoute[] = [
         may_confirm: flag,
         /** Only those that are not zero. */
         counts: z.array(
-          z.strictObject({ kind: z.enum(lineKinds), outcome: z.enum(outcomes), means: text, lines: count }),
+          z.strictObject({
+            kind: z.enum(lineKinds),
+            outcome: z.enum(outcomes),
+            means: text,
+            lines: count,
+          }),
         ),
       }),
     },
-    async handle({ db, parts: { config } }) {
+    async handle({ db, parts: { config } }, { query: { id } }) {
+      const story = id === undefined ? undefined : await takingsStory(db, id)
       const summary = await takingsSummary(db, config)
       const counts = lineKinds.flatMap((kind) =>
-        outcomes.map((outcome) => ({ kind, outcome, means: meanings[outcome], lines: summary.counts[kind][outcome] })),
+        outcomes.map((outcome) => ({
+          kind,
+          outcome,
+          means: meanings[outcome],
+          lines: summary.counts[kind][outcome],
+        })),
       )
       return {
+        unlisted: story?.lines.length === 0 ? story.declined : null,
         is_on: summary.isOn,
         complete: summary.complete,
         all_served: isAllServed(summary),

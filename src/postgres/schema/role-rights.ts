@@ -396,7 +396,14 @@ const privacy: readonly Right[] = [
 const requests: readonly Right[] = [
   ...execute(...requestFunctions),
   ...select('webhook_inbox', 'decisions', 'payments', 'current_entitlements', 'mirrored_objects'),
-  ...select('credit_balances', 'credit_history', 'top_ups', 'usage_sends', 'usage_totals', 'takings'),
+  ...select(
+    'credit_balances',
+    'credit_history',
+    'top_ups',
+    'usage_sends',
+    'usage_totals',
+    'takings',
+  ),
   ...operations.filter(([, , object]) => object === 'outbox'),
 ]
 

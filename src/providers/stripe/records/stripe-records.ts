@@ -91,19 +91,7 @@ export function stripeRecords(options: StripeRecordsOptions): Records {
       requireShape(kind.kind, checked)
       return toRecord(kind, checked, account, environment)
     },
-    async readForTakings(read) {
-      // Earlier versions lack this list, although their invoices are in it.
-      const isNewer = read.path === '/v1/invoice_payments' && (api.version ?? '') < basil
-      const reader = isNewer ? new StripeApi({ ...reach, apiVersion: basil }) : api
-      const found = await reader.get({ ...read, account: header(read.account) })
-      const [first] = recordsIn(found ?? {}, 'data')
-      if (first === undefined) return found
-      // The sales of another account or mode would all look lost.
-      if (typeof first['livemode'] === 'boolean')
-        requireMode(first['livemode'] ? 'live' : 'test', environment)
-      await keyAccount.verify(read.signal)
-      return found
-    },
+    readForTakings: takingsReader(options, { ...reach, priority: priority.background }, keyAccount),
     eventsOf: (record) =>
       stripeEventsOf(record, {
         apiVersion: api.version ?? null,
@@ -123,6 +111,27 @@ export function stripeRecords(options: StripeRecordsOptions): Records {
         (await webhookEndpoints(api, signal)).filter(({ isConnect }) => isConnect),
     }),
   })
+}
+
+function takingsReader(
+  options: StripeRecordsOptions,
+  reach: ConstructorParameters<typeof StripeApi>[0],
+  keyAccount: KeyAccount,
+): Records['readForTakings'] {
+  const api = new StripeApi(reach)
+  return async (read) => {
+    // Earlier versions lack this list, although their invoices are in it.
+    const isNewer = read.path === '/v1/invoice_payments' && (api.version ?? '') < basil
+    const reader = isNewer ? new StripeApi({ ...reach, apiVersion: basil }) : api
+    const found = await reader.get({ ...read, account: headerAccount(options, read.account) })
+    const [first] = recordsIn(found ?? {}, 'data')
+    if (first === undefined) return found
+    // The sales of another account or mode would all look lost.
+    if (typeof first['livemode'] === 'boolean')
+      requireMode(first['livemode'] ? 'live' : 'test', options.environment)
+    await keyAccount.verify(read.signal)
+    return found
+  }
 }
 
 function toRecord(
