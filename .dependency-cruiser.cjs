@@ -8,7 +8,7 @@ const layers = [
   ['billing/rules', 'orders/rules', 'providers', 'config', 'maintenance', 'engine'],
   // Library
   ['reconciliation', 'repair', 'app', 'import', 'billing', 'orders', 'takings'],
-  ['features', 'parts.ts', 'hookledger.ts'],
+  ['features', 'diagnosis', 'parts.ts', 'hookledger.ts'],
   // Interfaces
   ['operator', 'http', 'api', 'buyer', 'server', 'dev', 'cli'],
 ].flat()

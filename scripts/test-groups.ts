@@ -30,7 +30,11 @@ export const groupPatterns: Readonly<Record<string, readonly RegExp[]>> = {
     /\/seller\/conformance\.slow/,
     /^test\/docs\/moving-in\.crash/,
   ],
-  console: [/\.(e2e|prom)\./, /^test\/(api|operator)\/(?!.*(\.(crash|infra)|plans\.db)\.)/],
+  console: [
+    /^test\/diagnosis\//,
+    /\.(e2e|prom)\./,
+    /^test\/(api|operator)\/(?!.*(\.(crash|infra)|plans\.db)\.)/,
+  ],
   stacks: [/^test\/stacks\/.*\.(infra|slow)\./, /^test\/cases\/packed\./, /\/nats\.slow/],
   faults: [
     /\.(infra|long)\./,

@@ -27,6 +27,7 @@ import { HookledgerError } from './core/errors.ts'
 import type { Limits } from './core/limits.ts'
 import { checkAction, suggestion, warnUnknown } from './core/unknown-options.ts'
 import type { Confirmation } from './app/confirm/confirm.ts'
+import { countRefusal } from './inbox/rejection-reasons.ts'
 import { createRequestReceiver, type ReceiveOptions } from './inbox/receive-request.ts'
 import type { IngestOutcome, IngestRequest } from './inbox/receiver.ts'
 import { currentEntitlements, type CurrentEntitlement } from './ledger/current-entitlements.ts'
@@ -244,10 +245,10 @@ function assemble(options: HookledgerOptions): Hookledger {
       createRequestReceiver({
         receiver: parts.receiver(),
         limits: parts.config.limits,
-        workOff: (keys) => parts.invocations.afterResponse(keys),
+        workOff: (keys) => parts.watch.afterWebhook(() => parts.invocations.afterResponse(keys)),
         background: () => parts.background(),
       })(request, receiving),
-    ingest: (request: IngestRequest) => parts.receiver().ingest(request),
+    ingest: ingestOf(parts),
     openOrder: (tx: AppTransaction, order: OpenOrderRequest) => open(parts, tx, order),
     outbox: outboxOf(parts),
     grant: (tx: AppTransaction, grant: GrantRequest) =>
@@ -264,14 +265,13 @@ function assemble(options: HookledgerOptions): Hookledger {
     billing: lazyBilling(parts, confirm),
     entitlements: (subject: string) => currentEntitlements(parts.database(), subject),
     onEntitlementsChanged: (listener: EntitlementListener) => listening(parts, listener),
-    runOnce: (budget: RunOnceOptions) => parts.invocations.runOnce(budget),
+    runOnce: (budget: RunOnceOptions) => runOnce(parts, budget),
     reconcile: (request: ReconcileRequest = {}) => reconcile(parts, request),
     takings: (period?: TakingsPeriod) => takings(parts, period),
     start: async (starting: { readonly loops?: number } = {}) => {
       warnUnknown('start()', starting, ['loops'])
       if (worker !== undefined) return
-      await parts.register()
-      await parts.requireFence()
+      await parts.watch.startingWorker(() => parts.register().then(() => parts.requireFence()))
       worker = await parts.worker(starting)
       dispatcher = await parts.dispatcher()
       gatherer = parts.asksProviders ? await parts.gatherer() : undefined
@@ -303,6 +303,20 @@ function assemble(options: HookledgerOptions): Hookledger {
   partsByHookledger.set(hookledger, parts)
   if (typeof options.entitlementChanges === 'function') listening(parts, options.entitlementChanges)
   return hookledger
+}
+
+/** A mount receives only `ingest`, so that function also carries the means to count what the mount refuses. */
+function ingestOf(parts: HookledgerParts): Hookledger['ingest'] {
+  return Object.assign((request: IngestRequest) => parts.receiver().ingest(request), {
+    [countRefusal]: (source: string, reason: string, status: number) =>
+      parts.receiver().refuse(source, reason, { status }),
+  })
+}
+
+/** A success page passes `checks: false`, and must not look like a scheduler. */
+function runOnce(parts: HookledgerParts, options: RunOnceOptions): Promise<RunOnceResult> {
+  const run = (): Promise<RunOnceResult> => parts.invocations.runOnce(options)
+  return (Object(options) as RunOnceOptions).checks === false ? run() : parts.watch.scheduled(run)
 }
 
 async function reconcile(

@@ -44,6 +44,7 @@ import { Poller } from './postgres/poller.ts'
 import { SupportWork } from './maintenance/support-work.ts'
 import { Invocations } from './app/invocations.ts'
 import type { Feature } from './app/feature.ts'
+import { Watch } from './diagnosis/watch.ts'
 import { schemaGuards } from './features/guards.ts'
 import { coveredWaitsOf } from './reconciliation/checks/check.ts'
 import type { Job } from './runtime/jobs.ts'
@@ -67,6 +68,7 @@ export class HookledgerParts {
   #sharedPoller: Poller | undefined
   #receiver: Receiver | undefined
   readonly #handOver = new HandOver()
+  #stopWatching: (() => void) | undefined
   #stopRegistering: (() => void) | undefined
   #stopUpkeep: (() => Promise<void>) | undefined
   #upkeep: Promise<unknown> | undefined
@@ -75,6 +77,7 @@ export class HookledgerParts {
   #registration: Registration | undefined
   #restoreCheck: RestoreCheck | undefined
   readonly invocations: Invocations = new Invocations(this)
+  readonly watch: Watch = new Watch(this)
   readonly support: SupportWork = new SupportWork()
 
   constructor(options: HookledgerOptions) {
@@ -116,6 +119,7 @@ export class HookledgerParts {
       this.signals,
       () => (this.#upkeep = runUpkeep(this.database(), this.config.limits)),
     )
+    this.#stopWatching ??= this.signals.on('inbox.events.stored', () => this.watch.stored())
     this.#receiver ??= new Receiver({
       database: this.database(),
       sources: inboxSources(this.config.sources, this.config.registry),
@@ -170,9 +174,9 @@ export class HookledgerParts {
     return new Map([...this.config.destinations, ...added])
   }
 
-  async #jobs(contexts: WorkContexts): Promise<Job[]> {
+  async #jobs(contexts: WorkContexts, of: 'worker' | 'invocation'): Promise<Job[]> {
     const added = (await this.features('configured')).flatMap(({ jobs }) => jobs?.() ?? [])
-    return backgroundJobs(this, contexts, added)
+    return backgroundJobs(this, contexts, [...added, ...this.watch.jobs(of)])
   }
 
   /** Start checks, and what a start writes down. */
@@ -247,7 +251,7 @@ export class HookledgerParts {
 
   async worker(options: WorkerOptions = {}): Promise<Worker> {
     const contexts = await this.contexts()
-    const jobs = await this.#jobs(contexts)
+    const jobs = await this.#jobs(contexts, 'worker')
     const worker = createWorker(
       { ...contexts, jobs, poller: this.#poller(), handOver: this.#handOver },
       options,
@@ -281,7 +285,7 @@ export class HookledgerParts {
     ))
   }
 
-  async #outboxParts(): Promise<OutboxParts> {
+  async outboxParts(): Promise<OutboxParts> {
     const { findings: policy, limits } = this.config
     const destinations = await this.destinations()
     const { id: installationId, environment } = await this.installation()
@@ -295,7 +299,7 @@ export class HookledgerParts {
   /** The dispatch role of this process: nothing is sent before it is started. */
   async dispatcher(): Promise<Dispatcher> {
     await this.registration.ensure()
-    const dispatcher = createDispatcher(await this.#outboxParts(), this.#poller())
+    const dispatcher = createDispatcher(await this.outboxParts(), this.#poller())
     return hearingUntilStopped(
       dispatcher,
       this.signals.on('outbox.operations.recorded', ({ destinations }) =>
@@ -376,7 +380,7 @@ export class HookledgerParts {
 
   /** What a person decides about operations. */
   async outboxActs(): Promise<OutboxActs> {
-    return outboxActs(await this.#outboxParts())
+    return outboxActs(await this.outboxParts())
   }
 
   /** Records an operation of the app's in its own transaction. */
@@ -392,15 +396,15 @@ export class HookledgerParts {
 
   /** What an invocation works with, on hosts without a long-lived worker. */
   async runOnceParts(): Promise<RunOnceParts> {
-    const contexts = await this.contexts()
-    const dispatcher = createDispatcher(await this.#outboxParts())
+    const contexts = await this.watch.starting(this.contexts())
+    const dispatcher = createDispatcher(await this.outboxParts())
     return {
       work: contexts.work,
       db: this.database(),
       dispatcher,
       gatherer: await this.#gathererIfAsked(),
       signals: this.signals,
-      jobs: await this.#jobs(contexts),
+      jobs: await this.#jobs(contexts, 'invocation'),
     }
   }
 
@@ -422,6 +426,9 @@ export class HookledgerParts {
     this.#stopRegistering = undefined
     await this.#stopUpkeep?.()
     this.#stopUpkeep = undefined
+    this.#stopWatching?.()
+    this.#stopWatching = undefined
+    await this.watch.close()
     this.invocations.close()
     await this.#restoreCheck?.end().catch(() => {})
     this.#restoreCheck = undefined

@@ -2580,6 +2580,20 @@ interface Responses {
       asking: number
       served: 'yes' | 'no'
       verdict: string
+      causes: {
+        code: string
+        text: string
+        kind: ('order' | 'event' | 'operation' | 'finding' | 'subject' | 'workflow') | null
+        id: string | null
+        name: string
+        count: number
+        since: string | null
+        action: string
+      }[]
+      host: {
+        kind: ('worker' | 'cron') | null
+        seen_at: string | null
+      }
       first: {
         code: string
         text: string

@@ -3,13 +3,14 @@
  * due. Events, fetches, dispatch and reconciliation have loops of their own, and declare their conditions there.
  */
 import { manySuspectsCondition } from '../engine/upkeep/crashed-batches.ts'
+import type { ResolvedConfig } from '../config/options.ts'
+import type { Signals } from '../core/signals.ts'
 import type { WorkContexts } from './engine-contexts.ts'
 import { releaseUnasked, rescueGathers } from '../engine/fetch/stranded-events.ts'
 import { rescueWaits, sweepOnce } from '../engine/upkeep/sweep.ts'
 import { stuckEventsJob } from '../engine/upkeep/stuck-events.ts'
 import type { WorkContext } from '../engine/batch.ts'
 import { entitlementNewsCondition } from '../ledger/entitlement-ends.ts'
-import { notifyChanges, type NotifyContext } from '../maintenance/notifications/notify.ts'
 import type { Registration } from '../maintenance/registration.ts'
 import type { SupportWork } from '../maintenance/support-work.ts'
 import { runUpkeep } from '../maintenance/upkeep.ts'
@@ -17,7 +18,9 @@ import { shadowJob } from '../repair/shadow/shadow-watch.ts'
 import type { Job } from '../runtime/jobs.ts'
 
 /** What the jobs need of the composition root. */
-export interface JobParts extends NotifyContext {
+export interface JobParts {
+  readonly config: ResolvedConfig
+  readonly signals: Signals
   readonly registration: Registration
   readonly support: SupportWork
   tellChanges(addOperation: WorkContext['addOperation']): Promise<number>
@@ -48,12 +51,6 @@ export function backgroundJobs(
       name: 'entitlements',
       condition: entitlementNewsCondition(s),
       turn: async () => (await parts.tellChanges(work.addOperation)) > 0,
-    },
-    Object.keys(config.notifications.channels).length > 0 && {
-      name: 'notifications',
-      phase: 'periodic',
-      condition: 'true',
-      turn: async () => (await notifyChanges(parts)) > 0,
     },
     parts.support.job(db),
     {

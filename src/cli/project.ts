@@ -114,7 +114,7 @@ export function databaseCommand<const A extends ArgsDef>(
   )
 }
 
-async function requireCurrent(db: Database): Promise<void> {
+export async function requireCurrent(db: Database): Promise<void> {
   const version = await schemaVersion(db)
   if (version >= newestMigration) return
   throw new HookledgerError(

@@ -15,9 +15,10 @@ export interface Notification {
     | 'circuit_breaker'
     | 'provider_circuit_breaker'
     | 'reconciliation_stalled'
+    | 'problem'
     | 'test'
   readonly status: 'firing' | 'resolved'
-  /** The finding kind, destination or source. Empty for the other types. */
+  /** The finding kind, destination or source, or for `problem` the cause's code. Empty for the other types. */
   readonly name: string
   readonly count: number
   readonly text: string
@@ -33,12 +34,13 @@ export interface NotificationOptions {
   readonly slack?: string | undefined
   /** Receives JSON, signed as Standard Webhooks with `signingSecret` (`whsec_…`). */
   readonly webhook?:
-    | { readonly url: string | undefined; readonly signingSecret: string | undefined }
-    | undefined
+    { readonly url: string | undefined; readonly signingSecret: string | undefined } | undefined
   /** Called by the dispatcher, and retried if it throws. */
   readonly call?: ((notification: Notification) => unknown) | undefined
   /** The console's address, for links. Default: `console.publicUrl` followed by `/console`. */
   readonly consoleUrl?: string | undefined
+  /** Requested once a minute while the worker or the cron route runs and no notification is stuck, for an outside monitor. */
+  readonly heartbeatUrl?: string | undefined
   /** Private or plain HTTP hosts to permit, as in `http()`. */
   readonly allow?: readonly string[] | undefined
 }
@@ -48,6 +50,7 @@ export interface ResolvedNotifications {
   /** By destination name. Empty if notifications are off. */
   readonly channels: Readonly<Record<string, Destination>>
   readonly consoleUrl: string | null
+  readonly heartbeatUrl: string | null
 }
 
 /** One at a time keeps messages in order; 20 attempts outlast an outage of several hours. */
@@ -68,6 +71,7 @@ export function resolveNotifications(options: {
       'webhook',
       'call',
       'consoleUrl',
+      'heartbeatUrl',
       'allow',
     ])
   const channels = channelsOf(given)
@@ -77,8 +81,14 @@ export function resolveNotifications(options: {
   if (taken) throw invalid(`notifications use the destination name "${taken}": rename yours`)
   if (given.consoleUrl && !/^https?:\/\/[^\s<>|?#]+$/.test(given.consoleUrl))
     throw invalid('notifications.consoleUrl must be a URL such as https://example.com/ops/console')
+  const heartbeatUrl = given.heartbeatUrl || null
+  if (
+    heartbeatUrl !== null &&
+    !(/^https?:\/\/[^@/]+(\/|$)/.test(heartbeatUrl) && URL.canParse(heartbeatUrl))
+  )
+    throw invalid('notifications.heartbeatUrl must be an http or https URL without a user name')
   const url = given.consoleUrl || options.console?.publicUrl?.replace(/\/?$/, '/console')
-  return { channels, consoleUrl: url?.replace(/\/$/, '') ?? null }
+  return { channels, heartbeatUrl, consoleUrl: url?.replace(/\/$/, '') ?? null }
 }
 
 function channelsOf({

@@ -33,6 +33,8 @@ export interface SignalMap {
   'inbox.batch.finished': { readonly events: number; readonly durationMs: number }
   /** Something went wrong in the background and is tried again. */
   'worker.loop.failed': { readonly loop: string; readonly message: string }
+  /** A handler or hook threw. Its message may name a buyer, so the log takes only the stack's frames from here. */
+  'function.failed': { readonly hook: string; readonly error: unknown }
   /** A function that was registered with `onCommit` threw. It is not retried. */
   'callback.failed': { readonly message: string }
   /** A request to the operator API failed for a reason that its answer does not tell. */

@@ -9,11 +9,14 @@ import { NotYet } from '../workflow/built-in.ts'
 /** The SQL or function of one known event failed, so the others can continue without it. */
 export class EventFailure extends Error {
   readonly key: bigint
+  /** The name of the user function that failed, if one did. */
+  readonly hook: string | undefined
 
-  constructor(key: bigint, cause: unknown) {
+  constructor(key: bigint, cause: unknown, hook?: string) {
     super('one event of the batch failed', { cause })
     this.name = 'EventFailure'
     this.key = key
+    this.hook = hook
   }
 }
 

@@ -5,6 +5,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { areStepsPlanned, reach } from '../core/failpoints.ts'
 import type { Limits } from '../core/limits.ts'
+import { countRefusal } from '../inbox/rejection-reasons.ts'
 import { warnUnknownInMount } from './mount-options.ts'
 import type { IngestAnswer, Refusal } from './answer.ts'
 import { answerOf, send } from './answer.ts'
@@ -85,7 +86,7 @@ async function receive(
   if ('failure' in body) {
     if (body.failure !== 'aborted')
       return refuse(options, source, request, response, bodyRefusals[body.failure])
-    options.onRefused?.(source, 'aborted', 499)
+    count(options, source, 'aborted', 499)
     response.destroy()
     return
   }
@@ -131,8 +132,21 @@ function refuse(
   response: ServerResponse,
   { reason, answer }: Refusal,
 ): void {
-  options.onRefused?.(source, reason, answer.status)
+  count(options, source, reason, answer.status)
   sendUnread(request, response, answer)
+}
+
+function count(options: MountOptions, source: string, reason: string, status: number): void {
+  options.onRefused?.(source, reason, status)
+  try {
+    ;(Reflect.get(options.ingest, countRefusal) as MountOptions['onRefused'])?.(
+      source,
+      reason,
+      status,
+    )
+  } catch {
+    // An invalid configuration cannot count, and the request must still be answered.
+  }
 }
 
 function singleText(value: string | readonly string[] | undefined): string | undefined {

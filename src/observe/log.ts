@@ -53,6 +53,7 @@ export function logSignals(
     signals.on('inbox.wait.rescued', ({ events }) =>
       log.warn({ events }, `the sweep found ${events} waiting events whose wake-up was missed`),
     ),
+    logStacks(signals, log),
     ...logOutbox(signals, log),
     ...logGathering(signals, log),
     ...logReconciliation(signals, log),
@@ -85,6 +86,21 @@ export function logSignals(
   return () => {
     for (const stop of stops) stop()
   }
+}
+
+/** A broken hook fails for every sale and at every attempt, so a process logs each stack once. */
+function logStacks(signals: Signals, log: LogTarget): () => void {
+  const logged = new Set<string>()
+  return signals.on('function.failed', ({ hook, error }) => {
+    const lines =
+      error instanceof Error ? String(error.stack).replace(error.message, '').split('\n') : []
+    const frames = lines.filter((line) => /^\s+at /.test(line)).map((line) => line.trim())
+    // The frames further down differ with the path that led to the hook.
+    const place = `${hook} ${frames.slice(0, 2).join()}`
+    if (frames.length === 0 || logged.has(place) || logged.size >= 100) return
+    logged.add(place)
+    log.warn({ hook }, printable(`${hook} threw ${frames.slice(0, 8).join(', ')}`))
+  })
 }
 
 function logOutbox(signals: Signals, log: LogTarget): (() => void)[] {

@@ -6,7 +6,7 @@ import { hash, timingSafeEqual } from 'node:crypto'
 import type { Buyer, BuyerHandler, BuyerOptions } from '../buyer/index.ts'
 import { invalid } from '../config/config-problem.ts'
 import { warnUnknown } from '../core/unknown-options.ts'
-import type { Hookledger } from '../hookledger.ts'
+import { partsOf, type Hookledger } from '../hookledger.ts'
 import { processWide } from '../runtime/process-wide.ts'
 import type { Console, ConsoleMountOptions } from './console/console.ts'
 import { logProblems } from './log-problems.ts'
@@ -65,12 +65,17 @@ export function cronRoute(hookledger: Hookledger, options: CronRouteOptions): Ro
     Response.json(body, { status, headers: { 'cache-control': 'no-store' } })
   return async (request) => {
     const given = request.headers.get('authorization') ?? ''
-    if (secret.trim().length < shortestSecret) {
-      const error = `the cron route has no usable secret: set one of at least ${shortestSecret} characters`
-      return respond(500, { error })
+    const refuse = async (status: number, error: string): Promise<Response> => {
+      await partsOf(hookledger).watch.cronRefused(`status ${status}, ${error}`)
+      return respond(status, { error })
     }
+    if (secret.trim().length < shortestSecret)
+      return refuse(
+        500,
+        `the cron route has no usable secret: set one of at least ${shortestSecret} characters`,
+      )
     if (!timingSafeEqual(digest(given), digest(`Bearer ${secret.trim()}`)))
-      return respond(401, { error: 'wrong or missing secret: send Authorization: Bearer <secret>' })
+      return refuse(401, 'wrong or missing secret: send Authorization: Bearer <secret>')
     logProblems(hookledger)
     const result = await hookledger.runOnce({ budgetMs })
     return respond('failures' in result ? 500 : 200, result)

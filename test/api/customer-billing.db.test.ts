@@ -44,7 +44,9 @@ it('reports an unlinked subscriber once, by the customer id', async () => {
     (await api.get('/overview')).todo.flatMap(({ code, text }) =>
       code === 'never_checked' ? [] : text,
     ),
-  ).toEqual([`customer ${customer} has paid, but is not linked to a user`])
+  ).toEqual([
+    expect.stringContaining(`Customer ${customer} has paid, but is not linked to a user.`),
+  ])
 })
 
 it('shows and filters by subscription status, also after a merge', async () => {

@@ -141,7 +141,9 @@ describe('hookledger explain and status', () => {
   it('tells what of each destination is open, and what to do about it', async () => {
     const { stdout } = await hookledger('status')
     expect(stdout).toMatch(/email +1 +0 +2 +1/)
-    expect(stdout).toContain('2 operations that an operator must resolve: hookledger outbox list')
+    expect(stdout).toMatch(
+      /to email are failing: .+\n.+1 uncertain operation.+1 dead operation.+outbox show/,
+    )
   })
 })
 

@@ -5,13 +5,10 @@ import { createTestDatabase } from '../support/test-database.ts'
 import { secret } from './app.ts'
 import { checkOutRelease, current, rowReader, runCliIn } from './released.ts'
 import { remoteEnv, startRemoteApp } from './remote-app.ts'
-import { changedReads, readCopy } from './stopped-reads.ts'
+import { changedReads, readCopy, reworded } from './stopped-reads.ts'
 
 /** Results that were wrong in release 0.3.0. Each correction belongs in the changelog. */
-const corrected: RegExp[] = [
-  // The overview did not name the customer who is not served.
-  /^GET \/api\/overview \S+\.text: "order .* became ".* \(customer \S+\)"$/,
-]
+const corrected: RegExp[] = [...reworded]
 
 const billing = {
   products: {

@@ -4,14 +4,13 @@ import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { createBillingFixture } from './billing-fixture.ts'
 import { checkOutRelease, current } from './released.ts'
-import { changedReads, readCopy } from './stopped-reads.ts'
+import { changedReads, readCopy, reworded } from './stopped-reads.ts'
 
 /** Results that were wrong in release 0.3.0, and perhaps before. Each correction belongs in the changelog. */
 const corrected: RegExp[] = [
+  ...reworded,
   // A repair could force one of billing's orders into a state that its facts contradict.
   /^(GET \/api\/findings\/\S+\/plan|repair plan \S+) \S+\.choices\[[12]\]/,
-  // The overview did not name the customer who is not served.
-  /^GET \/api\/overview \S+\.text: "order .* became ".* \(customer \S+\)"$/,
 ]
 
 /** Results that were wrong only in release 0.2.0. */

@@ -15,6 +15,12 @@ const varying = [
   /^shadow list \S+_seen_at: "\S+" became "\S+"$/,
 ]
 
+/** Until release 0.7.0, the overview listed symptoms instead of causes, and a finding's advice ignored its evidence. */
+export const reworded = [
+  /^GET \/api\/overview \S+\.(todo\[\d+\]|first|verdict)/,
+  /^GET \/api\/findings\/\S+ \S+\.summary\.(action|happened): /,
+]
+
 /** Stops the database's clock, by putting functions of the same names before the built-in ones. */
 async function stopClock(database, now) {
   const pool = database.pool()

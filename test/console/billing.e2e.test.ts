@@ -232,7 +232,7 @@ it('lists customers, orders and sales, whose totals equal the exports', async ()
     values (gen_random_uuid(), 'contradiction', 'access_missing', 'high', 'open', 'operations', '{}', now())`)
   await expect
     .poll(() => page.locator('.todo li').first().innerText(), { timeout: 30_000 })
-    .toContain('paid, but no access: 1 finding')
+    .toContain('Paid, but no access: 1 finding')
 
   for (const path of ['/subjects/ada', '/sales']) {
     await go(path)

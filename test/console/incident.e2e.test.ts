@@ -126,7 +126,7 @@ describe('one night', () => {
       update hookledger.ledger_decisions set decided_at = decided_at - interval '1 hour';
       commit`)
     await expect.poll(verdict).toContain('Not every paid customer is served')
-    await expect.poll(verdict).toContain('start a worker')
+    await expect.poll(verdict).toContain('Restart the worker')
     expect(await verdict()).toContain('hookledger start --roles work')
     const { stdout } = await runProcess(['status', ...config], env)
     expect(stdout).toMatch(/1 h|60 min|1h/)
@@ -150,7 +150,7 @@ describe('one night', () => {
     expect([code, stdout]).toEqual([0, expect.stringContaining('findings: 1 opened')])
     await expect.poll(verdict).toMatch(/finding|mismatch|changed outside/i)
     expect(await verdict()).toContain('order 1003')
-    await page.getByRole('link', { name: /mismatch/ }).click()
+    await page.getByRole('link', { name: /Changed outside Hookledger: 1 finding/ }).click()
     await page.getByRole('button', { name: 'Plan a repair' }).waitFor()
     expect(await page.locator('main').innerText()).toContain('1003')
   })

@@ -10,7 +10,7 @@ import { partsOf } from '../../src/hookledger.ts'
 import { identityOf } from '../../src/postgres/database-identity.ts'
 import { trackRestores } from '../../src/reconciliation/checks/restore.ts'
 import { audit, defaultAuditLimits } from '../../src/operator/audit/audit.ts'
-import { firstThings } from '../../src/operator/status/overview-parts.ts'
+import { diagnoseCauses } from '../../src/diagnosis/diagnose.ts'
 import { gauges } from '../../src/operator/status/gauges.ts'
 import { fenceLimits, wentBackProblems } from '../../src/operator/status/went-back.ts'
 import { createBench, type Bench } from '../support/hookledger-database.ts'
@@ -544,7 +544,8 @@ describe('what is said of a database that went back', () => {
       lost: [expect.stringContaining('are lost')],
       perhaps: [],
     })
-    expect((await firstThings(bench.db)).went_back).toMatchObject({ kind: 'finding' })
+    const { found } = await diagnoseCauses(bench.db, partsOf(bench.hookledger).config)
+    expect(found[0]).toMatchObject({ todoCode: 'database_went_back', kind: 'finding' })
     expect(await lostNow()).toBe(1)
   })
 
@@ -558,7 +559,8 @@ describe('what is said of a database that went back', () => {
       lost: [],
       perhaps: [expect.stringContaining('the database was promoted or restored')],
     })
-    expect((await firstThings(bench.db)).went_back).toBeNull()
+    const { found } = await diagnoseCauses(bench.db, partsOf(bench.hookledger).config)
+    expect(found.map(({ todoCode }) => todoCode)).not.toContain('database_went_back')
     expect(await lostNow()).toBe(0)
   })
 

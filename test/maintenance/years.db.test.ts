@@ -5,8 +5,7 @@ import { defaultLimits } from '../../src/core/limits.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import { runUpkeep } from '../../src/maintenance/upkeep.ts'
 import { gauges } from '../../src/operator/status/gauges.ts'
-import { statusAdvice } from '../../src/operator/status/status-advice.ts'
-import { status } from '../../src/operator/status/status.ts'
+import { diagnoseCauses } from '../../src/diagnosis/diagnose.ts'
 import { diagnoseUpkeep } from '../../src/operator/status/upkeep.ts'
 import { migrate } from '../../src/postgres/schema/migrate.ts'
 import { mountConsole } from '../../src/server/console/console.ts'
@@ -109,7 +108,9 @@ it('runs the other steps after one fails, and reports it until a round succeeds'
   const shop = await oldShop()
   const reports = async () => [
     ...(await diagnoseUpkeep(shop.db)).map(({ message }) => message),
-    ...statusAdvice(await status(shop.db)).filter((line) => line.includes('retention')),
+    ...(await diagnoseCauses(shop.db, partsOf(shop.hookledger).config)).found.flatMap(
+      ({ code, text }) => (code === 'retention_fails' ? text : []),
+    ),
     (await gauges(shop.db)).find(({ name }) => name === 'retention_failing').values[0].value,
   ]
   await shop.rows(

@@ -6,7 +6,7 @@ import { stripe } from 'hookledger'
 import { cronRoute, startWorker } from 'hookledger/next'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { partsOf } from '../../src/hookledger.ts'
-import { neverRun } from '../../src/operator/status/never-run.ts'
+import { diagnoseCauses } from '../../src/diagnosis/diagnose.ts'
 import { signStripe } from '../../src/dev/testing/sign.ts'
 import { serveStripeDouble } from '../../src/dev/testing/stripe/double/serve.ts'
 import { createStripeDouble } from '../../src/dev/testing/stripe/double/stripe-double.ts'
@@ -26,7 +26,8 @@ async function open(options = {}) {
 describe('runOnce', () => {
   it('recovers a lost webhook when reconciliation is due, and reconcile() at any time', async () => {
     const { hookledger, records, db, another } = await open()
-    const warnings = () => neverRun(db, partsOf(hookledger).config)
+    const warnings = async () =>
+      (await diagnoseCauses(db, partsOf(hookledger).config)).report.never_run
     records.held.push(listed(probe('pay', { order: '1' }), 60_000))
     await hookledger.runOnce({ ...budget, checks: false })
     expect((await warnings()).join()).toMatch(/probe has never been.*restore check has never/)
@@ -232,7 +233,10 @@ it('prints the error of a failing handler from a route, unless a logger is confi
     await route(new Request('http://localhost/', { headers }))
   }
   const line = 'an event failed and will be retried: no such user'
-  expect(printed.mock.calls).toEqual([[`hookledger: ${line}`]])
+  expect(printed.mock.calls).toEqual([
+    [expect.stringMatching(/^hookledger: .+ threw at .+serverless\.slow\.test/)],
+    [`hookledger: ${line}`],
+  ])
   expect(log.warn).toHaveBeenCalledWith({ events: 1 }, line)
 })
 

@@ -6,8 +6,8 @@ import { usageError } from '../command.ts'
 import type { Style } from '../format/output.ts'
 import { databaseCommand } from '../project.ts'
 import { duration, plural } from '../format/table.ts'
-import { neverRun } from '../../operator/status/never-run.ts'
-import { withNeverRun } from '../format/never-run-text.ts'
+import { diagnoseCauses } from '../../diagnosis/diagnose.ts'
+import { withNeverRun } from '../format/diagnosis-text.ts'
 
 /** The command. */
 export const auditCommand: CommandDef = databaseCommand(
@@ -24,7 +24,7 @@ export const auditCommand: CommandDef = databaseCommand(
     const report = await auditFor(db, parts.config, bodies, (result) =>
       out.progress(`audit: ${result.promise} ${result.check}`),
     )
-    const warnings = await neverRun(db, parts.config)
+    const warnings = (await diagnoseCauses(db, parts.config)).report.never_run
     out.result({ ...report, never_run: warnings }, withNeverRun(auditText))
     return report.holds ? 0 : 3
   },

@@ -23,8 +23,8 @@ import { command } from '../command.ts'
 import type { Style } from '../format/output.ts'
 import { openProject, withConnection, type Project } from '../project.ts'
 import { plural } from '../format/table.ts'
-import { neverRun } from '../../operator/status/never-run.ts'
-import { withNeverRun } from '../format/never-run-text.ts'
+import { diagnoseCauses, type Diagnosed } from '../../diagnosis/diagnose.ts'
+import { causesText, withNeverRun } from '../format/diagnosis-text.ts'
 
 /** The command. */
 export const doctorCommand: CommandDef = command(
@@ -37,14 +37,14 @@ export const doctorCommand: CommandDef = command(
     const project = await openProject(world, args.config)
     return withConnection(world, project, async (db) => {
       const report = await examine(db, project)
-      const warnings = await asked(db, () => neverRun(db, project.parts.config))
-      out.result({ ...report, never_run: warnings }, withNeverRun(doctorText))
+      const { report: diagnosis } = await diagnoseCauses(db, project.parts.config)
+      out.result({ ...report, ...diagnosis }, withNeverRun(doctorText))
       return report.healthy ? 0 : 3
     })
   },
 )
 
-type DoctorReport = Awaited<ReturnType<typeof examine>>
+type DoctorReport = Awaited<ReturnType<typeof examine>> & Diagnosed['report']
 
 async function examine(db: Database, project: Project) {
   const { limits, environment, acceptDurability: accepted } = project.parts.config
@@ -89,6 +89,7 @@ async function examine(db: Database, project: Project) {
       ...(wentBack?.perhaps ?? []),
       ...(await asked(db, () => fenceNotes(db, project))),
       ...sellerNotes,
+      ...channelNotes(project),
     ],
   }
 }
@@ -123,6 +124,16 @@ async function rowProblems(db: Database, { parts }: Project): Promise<string[]> 
   }
 }
 
+/** A function usually sends an email, and then fails together with the buyers' emails. */
+function channelNotes({ parts }: Project): string[] {
+  const { channels, heartbeatUrl } = parts.config.notifications
+  return Object.keys(channels).join() === 'notify-function' && heartbeatUrl === null
+    ? [
+        'notifications.call is the only channel, so nobody is told when its own service fails: add slack, webhook or heartbeatUrl',
+      ]
+    : []
+}
+
 async function fenceNotes(db: Database, { parts }: Project): Promise<string[]> {
   const { fenceFile: file } = parts.config
   const problem = file === null ? null : fenceFileProblem(file, (await parts.installation()).id)
@@ -155,16 +166,17 @@ function doctorText(report: DoctorReport, style: Style): string {
     ...report.connect,
   ].map((line) => `${style.warning('look at')} ${line}`)
   const fence = report.fence.map((line) => `${style.bad('breaks P1')} ${line}`)
-  const kinds = report.open_findings.join(', ')
-  const passed = kinds
-    ? style.warning(
-        `these checks pass, but findings are open (${kinds}): run "hookledger findings list"`,
-      )
-    : style.good('no problems found')
+  const passed =
+    report.causes.length > 0
+      ? style.warning(
+          `the setup passes these checks, but ${plural(report.causes.length, 'problem')} at the top must be solved`,
+        )
+      : style.good('no problems found')
   const verdict = report.healthy
     ? passed
     : style.bad(plural(open.length + fence.length + destinations.length, 'finding'))
   return [
+    ...causesText(report.causes, style),
     ...report.sources.flatMap(needsText),
     ...lines,
     ...fence,

@@ -1,9 +1,8 @@
 /** `hookledger notify test`: calls each notification channel directly and reports its response. */
-import { randomUUID } from 'node:crypto'
 import type { CommandDef } from 'citty'
 import { invalid } from '../../config/config-problem.ts'
 import type { Notification } from '../../config/notification-options.ts'
-import type { Destination } from '../../outbox/destination.ts'
+import { callChannel } from '../../diagnosis/messengers.ts'
 import { command, commandGroup } from '../command.ts'
 import { openProject } from '../project.ts'
 
@@ -32,7 +31,7 @@ const testCommand: CommandDef = command(
     const results = await Promise.all(
       channels.map(async ([destination, channel]) => ({
         destination,
-        error: await send(channel, body),
+        error: await callChannel(channel, body),
       })),
     )
     out.rows(results, (rows) =>
@@ -46,19 +45,6 @@ const testCommand: CommandDef = command(
     return results.every(({ error }) => error === null) ? 0 : 1
   },
 )
-
-/** Returns the error, or null on success. */
-async function send(channel: Destination, body: Notification): Promise<string | null> {
-  if (channel.problem !== undefined) return channel.problem
-  const operationId = randomUUID()
-  const request = channel.encode({ operationId, orderId: null, body })
-  const outcome = await channel.call(
-    { operationId, key: operationId, request },
-    AbortSignal.timeout(channel.contract.callMs),
-  )
-  await channel.close?.()
-  return outcome.kind === 'sent' ? null : outcome.error
-}
 
 /** The command group. */
 export const notifyCommand: CommandDef = commandGroup(

@@ -61,8 +61,10 @@ export const startCommand: CommandDef = command(
       // who only receives decides nothing: its role may not register, and it must not make others' version old
       const onlyReceives = roles.every((role) => role === 'receive')
       const { registration } = parts
-      const { warnings } = await (onlyReceives ? registration.check() : registration.register())
-      if (!onlyReceives) await parts.requireFence()
+      const { warnings } = await (onlyReceives
+        ? registration.check()
+        : parts.watch.startingWorker(() => registration.register()))
+      if (!onlyReceives) await parts.watch.startingWorker(() => parts.requireFence())
       for (const warning of warnings) log.warn({}, warning)
       serving = await serve({
         world,

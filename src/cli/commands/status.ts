@@ -3,30 +3,51 @@ import type { CommandDef } from 'citty'
 import { runningOf } from '../../maintenance/registration.ts'
 import { allKinds } from '../../features/finding-kinds.ts'
 import { describeRollback } from '../../maintenance/rollbacks.ts'
-import { statusAdvice } from '../../operator/status/status-advice.ts'
+import { installation } from '../../postgres/schema/migrate.ts'
 import { status, type StatusReport } from '../../operator/status/status.ts'
 import type { Style } from '../format/output.ts'
-import { databaseCommand } from '../project.ts'
+import { command } from '../command.ts'
+import { openProject, requireCurrent, withConnection } from '../project.ts'
 import { reconciliationText } from '../format/status-reconciliation.ts'
 import { columns, duration, joinLines, moment, plural, relative } from '../format/table.ts'
-import { neverRun } from '../../operator/status/never-run.ts'
-import { withNeverRun } from '../format/never-run-text.ts'
+import { diagnoseCauses, type Diagnosed } from '../../diagnosis/diagnose.ts'
+import { causesText, withNeverRun } from '../format/diagnosis-text.ts'
 
 /** The command. */
-export const statusCommand: CommandDef = databaseCommand(
-  { name: 'status', description: 'Show queue sizes, ages and what needs attention' },
-  {},
-  async ({ out, db, parts }) => {
-    const report = { ...(await status(db)), never_run: await neverRun(db, parts.config) }
-    const rollback = await describeRollback(runningOf(db, parts.config))
-    out.result({ ...report, ...(rollback !== undefined && { rollback }) }, withNeverRun(statusText))
-    return 0
+export const statusCommand: CommandDef = command(
+  { name: 'status', description: 'Show what needs attention, and queue sizes and ages' },
+  { check: { type: 'boolean', description: 'Exit with 3 if anything needs attention' } },
+  async ({ args, out, world }) => {
+    const project = await openProject(world, args.config)
+    const { config } = project.parts
+    return withConnection(world, project, async (db) => {
+      const { report: diagnosis } = await diagnoseCauses(db, config)
+      const code = args.check === true && diagnosis.causes.length > 0 ? 3 : 0
+      try {
+        await installation(db)
+        await requireCurrent(db)
+      } catch (error) {
+        // Nothing else can be read from a schema that does not fit this release.
+        if (diagnosis.causes.length > 0)
+          out.result(diagnosis, ({ causes }, style) => joinLines(causesText(causes, style)))
+        if (code === 3) return code
+        throw error
+      }
+      const rollback = await describeRollback(runningOf(db, config))
+      const report = {
+        ...diagnosis,
+        ...(await status(db)),
+        ...(rollback !== undefined && { rollback }),
+      }
+      out.result(report, withNeverRun(statusText))
+      return code
+    })
   },
 )
 
 /** The report for a person. */
 export function statusText(
-  report: StatusReport & { readonly rollback?: string },
+  report: StatusReport & Partial<Diagnosed['report']> & { readonly rollback?: string },
   style: Style,
 ): string {
   const { events, pending, waiting, deliveries, workers } = report
@@ -41,15 +62,12 @@ export function statusText(
     ['ignored', String(events.ignored), ''],
     ['dead', String(events.dead), ''],
   ]
-  const advice = [
-    ...(report.rollback === undefined ? [] : [report.rollback]),
-    ...statusAdvice(report),
-  ]
   const last =
     deliveries.last_new_event_at === null
       ? ''
       : `, the last new event ${relative(deliveries.last_new_event_at)}`
   return joinLines([
+    ...causesText(report.causes ?? [], style),
     style.strong(`${report.schema} (${report.environment}), migration ${report.migration}`),
     '',
     columns(counts, [1]),
@@ -59,7 +77,7 @@ export function statusText(
       ? `no batch running, ${plural(workers.decided_last_minute, 'decision')} in the last minute`
       : `${plural(workers.batches, 'batch')} running (oldest ${duration(workers.oldest_batch_age_ms ?? 0)}), ${plural(workers.decided_last_minute, 'decision')} in the last minute`,
     workers.processes.length === 0
-      ? 'no heartbeat from any process in the last 30 seconds'
+      ? idleText(report.host)
       : `running: ${workers.processes.map(({ role, processes }) => `${role} ${processes}`).join(', ')}`,
     `${plural(report.entitlements.active, 'active entitlement')}`,
     ...ordersText(report),
@@ -71,8 +89,13 @@ export function statusText(
     ...shadowText(report.shadow),
     ...findingsText(report),
     ...rejectionsText(report),
-    ...(advice.length === 0 ? [] : ['', ...advice]).map((line) => style.bad(line)),
+    ...(report.rollback === undefined ? [] : ['', style.bad(report.rollback)]),
   ])
+}
+
+function idleText(host: Diagnosed['report']['host'] | undefined): string {
+  if (host?.kind !== 'cron') return 'no heartbeat from any process in the last 30 seconds'
+  return `last cron call: ${host.seen_at === null ? 'none' : relative(host.seen_at)}`
 }
 
 function split(pending: StatusReport['pending']): string {

@@ -10,6 +10,7 @@
  */
 import { HookledgerError } from '../../core/errors.ts'
 import type { Limits } from '../../core/limits.ts'
+import type { Signals } from '../../core/signals.ts'
 import type { Executor } from '../../postgres/executor.ts'
 import { blockedNote, DecideAgain } from '../../workflow/built-in.ts'
 import { linkedOutcome } from '../../workflow/caused-by.ts'
@@ -30,6 +31,7 @@ import type { FunctionContext } from './user-functions.ts'
 interface StepsContext extends FunctionContext {
   readonly limits: Limits
   readonly pacing?: Pacing
+  readonly signals?: Signals
 }
 
 interface StepEvent extends ClaimedEvent {
@@ -98,7 +100,7 @@ export class Steps {
     if (failure !== null) {
       const { error, yielded } = failure
       if (error instanceof EventFailure && !yielded && remedyOf(error) === 'without_event')
-        this.#fail(of, error.cause)
+        this.#fail(of, error)
       // Nothing is lost by rolling back, so the caller handles it as a failure of the batch.
       else if (this.finished === 0) throw error
       else if (yielded) this.#stopped = this.contended.add(key).size > 1
@@ -129,7 +131,10 @@ export class Steps {
     }
   }
 
-  #fail({ row, event, decisionId, outcome }: StepEvent, error: unknown): void {
+  #fail(
+    { row, event, decisionId, outcome }: StepEvent,
+    { cause: error, hook }: EventFailure,
+  ): void {
     const workflow = this.#ctx.registry.workflows.get(outcome?.workflow ?? '')
     if (workflow !== undefined) {
       // An event without a result is postponed.
@@ -146,14 +151,27 @@ export class Steps {
         }
       : {}
     const verdict = judgeEventFailure(error, row.attempts, this.#ctx.limits)
+    if (hook !== undefined && (verdict.dead || !verdict.isWait))
+      this.#ctx.signals?.emit('function.failed', { hook, error })
     if (verdict.dead) {
       const dead = deadOutcome(event, decisionId, verdict.reason)
-      this.settle(row, { ...dead, evidence }, verdict.poison, outcome)
+      this.settle(row, { ...dead, evidence }, verdict.poison, { undone: outcome, hook })
     } else
-      this.retried.push({ row, delayMs: verdict.delayMs, error: verdict.error, undone: outcome })
+      this.retried.push({
+        row,
+        delayMs: verdict.delayMs,
+        error: verdict.error,
+        undone: outcome,
+        hook,
+      })
   }
 
-  settle(row: ClaimedRow, outcome: Outcome, poison = false, undone?: Outcome): void {
-    this.settled.push({ row, outcome: linkedOutcome(outcome), waits: [], poison, undone })
+  settle(
+    row: ClaimedRow,
+    outcome: Outcome,
+    poison = false,
+    failure?: Pick<Settled, 'undone' | 'hook'>,
+  ): void {
+    this.settled.push({ row, outcome: linkedOutcome(outcome), waits: [], poison, ...failure })
   }
 }

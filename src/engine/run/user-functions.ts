@@ -61,7 +61,7 @@ export async function callFunction<T>(
     )
     throw await overdueError(tx, db, watchdogMs)
   } catch (error) {
-    throw new EventFailure(key, db.causeOf(error))
+    throw new EventFailure(key, db.causeOf(error), name)
   } finally {
     db.close()
   }

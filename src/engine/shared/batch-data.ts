@@ -42,6 +42,8 @@ export interface Settled {
   readonly poison?: boolean
   /** For a dead event: the decision that its function's failure has undone. */
   readonly undone?: Outcome | undefined
+  /** The user function that failed. */
+  readonly hook?: string | undefined
   /** The span that decided it, if tracing is on. */
   readonly trace?: TraceContext | null
 }
@@ -55,6 +57,8 @@ export interface Retried {
   readonly isWait?: true
   /** The decision that its function's failure has undone. */
   readonly undone?: Outcome | undefined
+  /** The user function that failed. */
+  readonly hook?: string | undefined
 }
 
 /** An event that leaves the batch until a fetch from its provider has finished. */

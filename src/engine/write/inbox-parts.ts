@@ -115,8 +115,8 @@ function deadPart(s: string, settled: readonly Settled[]): WritePart | null {
   return {
     name: 'died',
     sql: `died as (
-      insert into ${s}inbox_dead (event_key, received_on, reason, attempts, rearmed_by, order_id, workflow)
-      select * from unnest(:1::bigint[], :2::date[], :3::text[], :4::smallint[], :5::text[], :6::text[], :7::text[]) returning 1)`,
+      insert into ${s}inbox_dead (event_key, received_on, reason, attempts, rearmed_by, order_id, workflow, hook)
+      select * from unnest(:1::bigint[], :2::date[], :3::text[], :4::smallint[], :5::text[], :6::text[], :7::text[], :8::text[]) returning 1)`,
     values: [
       settled.map((each) => each.row.key.toString()),
       settled.map((each) => each.row.receivedOn),
@@ -127,6 +127,7 @@ function deadPart(s: string, settled: readonly Settled[]): WritePart | null {
       ),
       settled.map(({ undone }) => undone?.orderId ?? null),
       settled.map(({ undone }) => undone?.workflow ?? null),
+      settled.map(({ hook }) => hook ?? null),
     ],
     expected: settled.length,
   }
@@ -137,10 +138,10 @@ function delayedPart(s: string, retried: readonly Retried[]): WritePart | null {
   return {
     name: 'delayed',
     sql: `delayed as (
-      insert into ${s}inbox_delayed (event_key, received_on, attempts, due_at, last_error, deadline_at, waits_for, overdue, order_id, workflow)
-      select event_key, received_on, attempts, now() + delay_ms * interval '1 millisecond', last_error, deadline_at, waits_for, overdue, order_id, workflow
-      from unnest(:1::bigint[], :2::date[], :3::smallint[], :4::bigint[], :5::text[], :6::timestamptz[], :7::text[], :8::boolean[], :9::text[], :10::text[])
-        as n(event_key, received_on, attempts, delay_ms, last_error, deadline_at, waits_for, overdue, order_id, workflow)
+      insert into ${s}inbox_delayed (event_key, received_on, attempts, due_at, last_error, deadline_at, waits_for, overdue, order_id, workflow, hook)
+      select event_key, received_on, attempts, now() + delay_ms * interval '1 millisecond', last_error, deadline_at, waits_for, overdue, order_id, workflow, hook
+      from unnest(:1::bigint[], :2::date[], :3::smallint[], :4::bigint[], :5::text[], :6::timestamptz[], :7::text[], :8::boolean[], :9::text[], :10::text[], :11::text[])
+        as n(event_key, received_on, attempts, delay_ms, last_error, deadline_at, waits_for, overdue, order_id, workflow, hook)
       returning 1)`,
     values: [
       retried.map((each) => each.row.key.toString()),
@@ -153,6 +154,7 @@ function delayedPart(s: string, retried: readonly Retried[]): WritePart | null {
       retried.map((each) => each.row.overdue),
       retried.map(({ undone }) => undone?.orderId ?? null),
       retried.map(({ undone }) => undone?.workflow ?? null),
+      retried.map(({ hook }) => hook ?? null),
     ],
     expected: retried.length,
   }

@@ -5,7 +5,6 @@ import { gatheringView } from '../events/looks.ts'
 import { reconciliationView } from '../findings/reconciliation.ts'
 import { destinationView } from '../outbox/destinations.ts'
 import { count, flag, queryView, text, time, type View } from '../shared/columns.ts'
-import type { Reference } from '../shared/reference.ts'
 import { counted, requiredTime, type Count, type IsoTime } from '../shared/row-values.ts'
 import { unservedView } from './unserved.ts'
 
@@ -167,47 +166,6 @@ export async function refusedLately(db: Database, limit: number | null): Promise
       where last_at > now() - interval '24 hours' group by source, reason order by source, reason limit $1::integer`,
     values: [limit],
   })
-}
-
-/** What to look at first, of each sort of thing; null where there is none. */
-export interface FirstThings {
-  readonly dead_event: Reference | null
-  readonly overdue_event: Reference | null
-  readonly asking_operation: Reference | null
-  readonly finding: Reference | null
-  /** The database itself, where it lost commits that were confirmed. */
-  readonly went_back: Reference | null
-}
-
-/** Finds them, each by its index. */
-export async function firstThings(db: Database): Promise<FirstThings> {
-  const s = db.schema
-  const [row] = await db.query<Record<string, string | null>>({
-    text: `with dead as (select event_key from ${s}inbox_dead order by died_at, event_key limit 1),
-      overdue as (select event_key from ${s}inbox_deferred where overdue order by deadline_at, event_key limit 1),
-      named as (
-        select k.what, concat_ws(':', n.provider, n.provider_account, n.environment) || '/' || e.event_id as id
-        from (select 'dead' as what, event_key from dead union all select 'overdue', event_key from overdue) k
-        join ${s}inbox_events e on e.event_key = k.event_key join ${s}sources n on n.source_id = e.source_id)
-      select (select id from named where what = 'dead') as dead_event,
-        (select id from named where what = 'overdue') as overdue_event,
-        (select operation_id::text from ${s}outbox_operations
-          where state in ('dead', 'uncertain') and next_attempt_at is null order by sequence limit 1) as asking_operation,
-        (select finding_id::text from ${s}findings where state in ('open', 'repairing')
-          order by due_at < now() desc, class = 'contradiction' desc, severity = 'high' desc, due_at, finding_id limit 1) as finding,
-        (select finding_id::text from ${s}findings where kind = 'database_went_back' and state in ('open', 'repairing')
-            and evidence ->> 'commits' = 'lost'
-          order by finding_id limit 1) as went_back`,
-  })
-  const refer = (kind: Reference['kind'], id: string | null | undefined): Reference | null =>
-    id === null || id === undefined ? null : { kind, id }
-  return {
-    dead_event: refer('event', row?.['dead_event']),
-    overdue_event: refer('event', row?.['overdue_event']),
-    asking_operation: refer('operation', row?.['asking_operation']),
-    finding: refer('finding', row?.['finding']),
-    went_back: refer('finding', row?.['went_back']),
-  }
 }
 
 /** What the overview reads, before it adds a verdict and advice. */

@@ -4,7 +4,7 @@
  */
 import { z } from 'zod'
 import type { ResolvedConfig } from '../../config/options.ts'
-import { labelOf } from '../../features/finding-kinds.ts'
+import { diagnoseCauses } from '../../diagnosis/diagnose.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { newestMigration } from '../../postgres/schema/migrate.ts'
 import { gatheringStatus } from '../events/looks.ts'
@@ -14,14 +14,11 @@ import {
   reconciliationStatus,
 } from '../findings/reconciliation.ts'
 import { destinationStatus } from '../outbox/destinations.ts'
-import { count, text, type View } from '../shared/columns.ts'
+import { count, text, time, type View } from '../shared/columns.ts'
+import { reference } from '../shared/reference.ts'
 import { activityFigures, totalOf, type Activity } from './activity.ts'
-import { advice, adviceOf, adviceView, type Advice } from './advice.ts'
-import { moneyFindingKinds } from '../../billing/checks/money/kinds.ts'
-import { neverRun } from './never-run.ts'
 import {
   findingCounts,
-  firstThings,
   overviewFacts,
   processesHeardOf,
   readStages,
@@ -32,15 +29,28 @@ import {
   type Stage,
 } from './overview-parts.ts'
 import { shadowStatus, shadowView } from './shadow.ts'
-import { isOverdueWait, readUnserved, type UnservedReport } from './unserved.ts'
+import { readUnserved, type UnservedReport } from './unserved.ts'
+
+/** `code` is a stable name, such as `no_worker`. `kind` and `id` name the page to open. */
+const adviceView = z.strictObject({
+  code: text,
+  text,
+  kind: reference.shape.kind.nullable(),
+  id: text.nullable(),
+})
+type Advice = View<typeof adviceView>
 
 export const overviewView = overviewFacts.extend({
   /** Whether every paying customer is served, as far as the database shows. */
   served: z.enum(['yes', 'no']),
   /** The same as a sentence. */
   verdict: text,
+  /** What is wrong, the root cause first. */
+  causes: z.array(adviceView.extend({ name: text, count, since: time.nullable(), action: text })),
+  /** What runs the background work, and when it last did. */
+  host: z.strictObject({ kind: z.enum(['worker', 'cron']).nullable(), seen_at: time.nullable() }),
   first: adviceView.nullable(),
-  /** Everything to do, worst first. */
+  /** The causes with their actions, and then the checks that have never run. */
   todo: z.array(adviceView),
   /** The last complete minute. */
   last_minute: activityFigures,
@@ -69,14 +79,13 @@ export async function overview(
     processesHeardOf(db),
     schemaFacts(db, newestMigration),
   ])
-  const [firsts, rejections, shadow, hour, day] = await Promise.all([
-    firstThings(db),
+  const [{ found, report }, rejections, shadow, hour, day] = await Promise.all([
+    diagnoseCauses(db, config),
     refusedLately(db, 200),
     shadowStatus(db),
     activity.buckets('1h'),
     activity.buckets('24h'),
   ])
-  const [money, unchecked] = await Promise.all([moneyAdvice(db, findings), neverRun(db, config)])
   const minute = totalOf(hour.slice(-2, -1))
   const lastDay = totalOf(day)
   const facts = withReconciliation({
@@ -92,19 +101,24 @@ export async function overview(
     decided_last_minute: totalOf(hour.slice(-2)).decided,
     asking: destinations.reduce((sum, each) => sum + each.asking, 0),
   })
-  const todo = [
-    ...money,
-    ...adviceOf({ ...facts, firsts, rejections, wentBack: firsts.went_back !== null }).filter(
-      (each) => !isRepeat(each, facts),
-    ),
-    ...unchecked.map((text) =>
-      advice(text.includes('never been reconciled') ? 'never_reconciled' : 'never_checked', text),
-    ),
+  const todo: Advice[] = [
+    ...found.map(({ todoCode: code, text, action, kind, id }) => ({
+      code,
+      text: `${text} ${action}`,
+      kind,
+      id,
+    })),
+    ...report.never_run.map((text) => {
+      const code = text.includes('never been reconciled') ? 'never_reconciled' : 'never_checked'
+      return { code, text, kind: null, id: null }
+    }),
   ]
   return {
     ...facts,
     served: unserved.count === 0 ? 'yes' : 'no',
     verdict: verdictOf(unserved, todo),
+    causes: report.causes,
+    host: report.host,
     first: todo[0] ?? null,
     todo,
     last_minute: minute,
@@ -113,42 +127,6 @@ export async function overview(
     rejections,
     shadow,
   }
-}
-
-/**
- * The open findings of the money checks, which the overview shows before anything else.
- * One line per kind, which leads to the finding that is due first.
- */
-async function moneyAdvice(
-  db: Database,
-  { by_kind: counts }: OverviewFacts['findings'],
-): Promise<Advice[]> {
-  const open = (kind: string): number =>
-    counts.reduce((sum, each) => sum + (each.kind === kind ? each.open : 0), 0)
-  const kinds = moneyFindingKinds.filter((kind) => open(kind) > 0)
-  if (kinds.length === 0) return []
-  const firsts = await db.query<{ kind: string; id: string }>({
-    text: `select distinct on (kind) kind, finding_id::text as id from ${db.schema}findings
-      where state in ('open', 'repairing') and kind = any ($1::text[]) order by kind, due_at, finding_id`,
-    values: [kinds],
-  })
-  return kinds.map((kind) => ({
-    code: 'money_differs',
-    text: `${labelOf(kind)}: ${open(kind)} ${open(kind) === 1 ? 'finding' : 'findings'}`,
-    kind: 'finding',
-    id: firsts.find((each) => each.kind === kind)?.id ?? null,
-  }))
-}
-
-/** Whether a line would only count again what the lines about money or about an unserved customer say. */
-function isRepeat({ code }: Advice, { findings, unserved }: OverviewFacts): boolean {
-  const named = unserved.items.find(({ about }) => about.kind !== 'event')
-  if (code === 'waits_overdue') return named !== undefined && isOverdueWait(named)
-  if (code !== 'contradictions') return false
-  const money = findings.by_kind.filter(({ kind }) =>
-    moneyFindingKinds.some((each) => each === kind),
-  )
-  return findings.contradiction <= money.reduce((sum, { open }) => sum + open, 0)
 }
 
 /** Adds the outbox and reconciliation stages, which are derived from the other facts. */
@@ -183,8 +161,21 @@ function verdictOf({ count, orders, events }: UnservedReport, todo: readonly Adv
   if (count === 0) {
     const has = (...codes: string[]): boolean => todo.some(({ code }) => codes.includes(code))
     if (has('money_differs')) return 'What some customers have may not match what they paid.'
-    return has('never_reconciled', 'never_checked', 'reconcile_late', 'pass_failed')
-      ? 'No paid customer is known to be waiting, but not everything was checked.'
+    if (
+      has(
+        'never_reconciled',
+        'never_checked',
+        'reconcile_late',
+        'pass_failed',
+        'no_cron',
+        'no_worker',
+      )
+    )
+      return 'No paid customer is known to be waiting, but not everything was checked.'
+    if (has('hook_fails', 'dead_events', 'cannot_start', 'schema_older'))
+      return 'Some paid customers may not be served.'
+    return todo.length > 0
+      ? 'No paid customer is known to be waiting, but something needs attention.'
       : 'Every paid customer is served.'
   }
   const parts = [

@@ -45,11 +45,6 @@ const withholding = findingKinds.filter((kind) => allKinds[kind]?.unserved)
 
 const notLinked = 'has paid, but is not linked to a user'
 
-/** Whether an item stands for events that wait past their deadline. */
-export function isOverdueWait({ why }: Unserved): boolean {
-  return why === allKinds['wait_overdue']?.unserved || why.endsWith(notLinked)
-}
-
 /** Of those, the ones that matter also where the order entitles. */
 const evenEntitled = withholding.filter((kind) => allKinds[kind]?.isUnservedDespiteAccess)
 

@@ -14,10 +14,7 @@ export async function retentionStatus(db: Database): Promise<RetentionStatus> {
   return row ?? { succeeded_at: null, last_error: null }
 }
 
-export function retentionProblems({
-  succeeded_at: at,
-  last_error: error,
-}: RetentionStatus): string[] {
+function retentionProblems({ succeeded_at: at, last_error: error }: RetentionStatus): string[] {
   if (error === null) return []
   return [
     `retention failed (${error}; last success: ${at ?? 'none'}): fix the cause, then run "hookledger prune"`,

@@ -30,6 +30,7 @@ export const orderFindingKinds: KindTable<FindingKind> = {
       'A payment for [one of your orders](orders.md#states) does not fit its row, as after a cancellation, or `fulfill` holds it.',
     cause: heldCause,
     advice: heldAdvice,
+    unserved: 'the payment is held',
     repairs: { plain: null, others: ['refund', 'accept', 'keep'] },
   },
   request_failed: {

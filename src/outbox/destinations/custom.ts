@@ -39,7 +39,8 @@ export interface CustomCall<Body = unknown> {
 export interface CustomOptions<Body = unknown> {
   /**
    * Does the operation and gives ids and figures for its receipt. Throw `NotDone` where it certainly
-   * did nothing, `PermanentError` where it will never be accepted; anything else thrown is uncertain.
+   * did nothing, `PermanentError` where it will never be accepted; anything else thrown is uncertain,
+   * except an error with the `status` 401 or 403.
    * A result with an `error` and no `data`, or a `Response` that is not `ok`, counts as a throw.
    */
   readonly call: (call: CustomCall<Body>) => Promise<object | null | void>
@@ -140,7 +141,8 @@ function thrown(error: unknown): CallOutcome {
   const { delayMs, statusCode, status = statusCode } = Object(error) as Record<string, unknown>
   const http = Number.isInteger(status) ? ` with status ${status as number}` : ''
   const outcome: CallOutcome = {
-    kind: 'uncertain',
+    // A service checks the caller's rights before it acts.
+    kind: status === 401 || status === 403 ? 'retry' : 'uncertain',
     error: `the function threw ${name}${http}`,
     ...delayOf(delayMs),
   }

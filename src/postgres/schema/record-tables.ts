@@ -46,6 +46,7 @@ export const recordTables: readonly string[] = [
   'erasure_requests',
   'erased_events',
   'processes',
+  'invocations',
   'incarnations',
   'shadow_workflows',
   'shadow_comparisons',

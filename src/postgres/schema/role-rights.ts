@@ -336,6 +336,8 @@ const worker: readonly Right[] = [
   ['insert (order_id), delete, update (order_id)', 'table', 'outbox_wakes'],
   ['usage', 'sequence', 'outbox_lease_seq'],
   ['select, insert, delete', 'table', 'notified_problems'],
+  ['select, insert, update, delete', 'table', 'announced_causes'],
+  ['insert, update', 'table', 'invocations'],
   ...execute('index_customers(integer)', 'resend_operation(uuid, uuid, text, text)'),
   ...execute('watch_ledger(boolean)', 'open_batch(uuid)', 'require_same_row(boolean)'),
   ...execute('claimed_events(bigint[])', 'claimed_payloads(bigint[])', 'locked_orders(text[])'),

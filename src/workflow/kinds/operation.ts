@@ -23,7 +23,7 @@ export const operationKinds: KindTable<OperationKind> = {
     severity: 'medium',
     meaning:
       'An event is waiting past its deadline, or a sale or subscription has no subject five minutes after its payment. See the [runbook](../runbooks/waits-overdue.md).',
-    cause: 'An event has waited too long for something that it needs.',
+    cause: waitCause,
     advice:
       'Open the event, or run hookledger explain, to see what is missing. Supply it, and replay the event.',
     repairs: null,
@@ -158,7 +158,10 @@ export const operationKinds: KindTable<OperationKind> = {
     label: 'database lost commits',
     meaning:
       'A failover or restore may have lost commits. It stays open until you dismiss it. See the [runbook](../runbooks/database-went-back.md).',
-    cause: 'The database was restored or failed over, and may have lost recent changes.',
+    cause: ({ commits }) =>
+      commits === 'lost'
+        ? 'The database lost commits in a restore or failover. Reconciliation recovers the provider’s events, and the evidence lists what else to check.'
+        : 'The database was promoted or restored, and may have lost recent changes. A synchronous standby loses nothing, so after its promotion only dismiss this.',
     advice: 'Have a developer follow the runbook for a database that went back.',
     repairs: null,
   },
@@ -201,6 +204,12 @@ export function originOf(error: unknown): keyof typeof fetchTexts {
 /** Whether a dead event's reason says that its body is gone, so that no replay can succeed. */
 export function isBodyGone(reason: unknown): boolean {
   return /^payload expired|the provider no longer has event /.test(String(reason))
+}
+
+function waitCause({ waits_for: missing }: Evidence): string {
+  const customer = /customer (\S+) to be linked/.exec(String(missing))?.[1]
+  if (customer !== undefined) return `Customer ${customer} has paid, but is not linked to a user.`
+  return `An event has waited too long for ${missing === undefined ? 'something that it needs' : '{waits_for}'}.`
 }
 
 function deadAdvice({ reason }: Evidence): string {

@@ -184,6 +184,11 @@ const byTable: Readonly<Record<string, readonly string[]>> = {
   check_rotations: ['after_order'],
   // a database error without its values
   retention: ['last_error'],
+  // the kind of caller, and a startup or database error without its values
+  invocations: ['caller', 'result'],
+  // the name of a function of the configuration
+  inbox_dead: ['hook'],
+  inbox_delayed: ['hook'],
   // two hashes
   command_events: ['catalogue'],
   // one of the reasons for which requests are refused

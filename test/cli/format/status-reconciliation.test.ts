@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest'
 import { reconciliationText } from '../../../src/cli/format/status-reconciliation.ts'
-import { reconcileAdvice } from '../../../src/operator/status/advice.ts'
 import type {
   CheckpointView,
   ReconciliationStatus,
@@ -48,13 +47,9 @@ function report(more: Partial<ReconciliationStatus>): ReconciliationStatus {
   return { checkpoints: [], runs: [], repairs, ...more }
 }
 
-const reconciliationAdvice = (status: ReconciliationStatus, at: number) =>
-  reconcileAdvice(status, at).map(({ text }) => text)
-
 describe('reconciliation in the status', () => {
   it('says nothing where there is none', () => {
     expect(reconciliationText(report({}))).toEqual([])
-    expect(reconciliationAdvice(report({}), now)).toEqual([])
   })
 
   it('gives each source the age of its oldest checkpoint, and what its last pass did', () => {
@@ -65,28 +60,5 @@ describe('reconciliation in the status', () => {
     expect(text).toMatch(/last run for stripe \(scheduled\) complete .*: 42 calls, 7 recovered/)
     expect(text).toContain('2 findings opened, 1 closed')
     expect(text).toContain('3 repairs, 1 not verified yet')
-  })
-
-  it('says what to do about a pass that failed, one that stopped, and checkpoints that stand still', () => {
-    const error = 'the key was refused: give the source one that may read events'
-    const failed = reconciliationAdvice(report({ runs: [run({ state: 'failed', error })] }), now)
-    expect(failed).toEqual([`the last reconciliation of stripe is failed: ${error}`])
-    const left = run({ state: 'running', finished_at: null, seen_at: ago(900_000) })
-    expect(reconciliationAdvice(report({ runs: [left] }), now)).toEqual([
-      'a reconciliation of stripe was interrupted 15 min ago: the next one resumes it (hookledger reconcile)',
-    ])
-    const checkpoints = [checkpoint('event', 7_200_000), checkpoint('refund', 60_000)]
-    expect(reconciliationAdvice(report({ checkpoints }), now)).toEqual([
-      'reconciliation is 2 h behind: start a reconciler (hookledger start --roles reconcile)',
-    ])
-    const repairs = { applied: 3, unverified: 2, oldest_unverified_age_ms: 7_200_000 }
-    expect(reconciliationAdvice(report({ repairs }), now)).toEqual([
-      '2 repairs not verified: run hookledger reconcile',
-    ])
-  })
-
-  it('has no advice about an older pass once a newer one is complete', () => {
-    const runs = [run({}), run({ run_id: 'r0', state: 'failed', error: 'away' })]
-    expect(reconciliationAdvice(report({ runs }), now)).toEqual([])
   })
 })

@@ -14,7 +14,7 @@ import type { Overview } from '../types.ts'
 
 /** The sections; what there is nothing of is left out. */
 export function Standing({ overview }: { overview: Overview }): ReactNode {
-  const { findings, destinations, checkpoints, rejections } = overview
+  const { findings, destinations, checkpoints, rejections, host } = overview
   return (
     <>
       {destinations.length > 0 && <Destinations of={destinations} />}
@@ -24,7 +24,20 @@ export function Standing({ overview }: { overview: Overview }): ReactNode {
           {rejections.length > 0 && <Rejections of={rejections} />}
         </div>
         <div>
-          <Processes of={overview.processes} />
+          {host.kind === 'cron' ? (
+            <Section title="Cron route">
+              <Facts
+                of={[
+                  [
+                    'Last call',
+                    host.seen_at === null ? 'None yet' : <Moment key="at" at={host.seen_at} />,
+                  ],
+                ]}
+              />
+            </Section>
+          ) : (
+            <Processes of={overview.processes} />
+          )}
           {checkpoints.length > 0 && <Checkpoints of={checkpoints} />}
           <Schema overview={overview} />
         </div>
@@ -150,11 +163,7 @@ function Processes({ of }: { of: readonly Process[] }): ReactNode {
   return (
     <Rows
       title="Processes"
-      none={
-        <>
-          No process is running. Start one: <code>hookledger start</code>
-        </>
-      }
+      none="None has reported in the last hour."
       columns={processColumns}
       rows={of}
       keyOf={({ process_id: id }) => id}

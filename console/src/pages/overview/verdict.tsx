@@ -4,17 +4,19 @@ import { Link } from 'wouter'
 import { Icon } from '../../components/icons.tsx'
 import { Moment } from '../../components/moment.tsx'
 import { groupedText } from '../../figures.ts'
-import { linkOf } from '../../links.ts'
+import { linkOf, linkTo } from '../../links.ts'
 import { visibleText } from '../../visible-text.ts'
 import type { Overview } from '../types.ts'
 
+const grave = ['money_differs', 'cannot_start', 'schema_older', 'hook_fails', 'dead_events']
+
 /** The answer, as large as it matters, with all that there is to do, the worst first. */
 export function Verdict({ overview }: { overview: Overview }): ReactNode {
-  const { served, verdict, todo, unserved } = overview
+  const { served, verdict, todo, causes, unserved } = overview
   // A single customer is already named among the next steps.
   const isNamed = unserved.count === 1 && todo.some(({ code }) => code === 'unserved')
   const tone =
-    served === 'no' || todo[0]?.code === 'money_differs'
+    served === 'no' || grave.includes(todo[0]?.code ?? '')
       ? 'bad'
       : todo.length === 0
         ? 'good'
@@ -34,7 +36,7 @@ export function Verdict({ overview }: { overview: Overview }): ReactNode {
               {todo.map((each, index) => (
                 <li key={each.text}>
                   <span className="todo-when">{index === 0 ? 'First' : 'Then'}</span>
-                  <Advice {...each} />
+                  <Advice {...(causes[index] ?? each)} />
                 </li>
               ))}
             </ol>
@@ -46,17 +48,32 @@ export function Verdict({ overview }: { overview: Overview }): ReactNode {
   )
 }
 
-function Advice({ text, kind, id }: Overview['todo'][number]): ReactNode {
-  const to = kind === null || id === null ? null : linkOf(kind, id)
-  const shown = visibleText(text)
-  return to === null ? (
-    <span>{shown}</span>
-  ) : (
-    <Link to={to} className="row-link">
-      <>
-        {shown} <Icon name="right" />
-      </>
-    </Link>
+type Step = Overview['todo'][number] & Partial<Overview['causes'][number]>
+
+function pageOf({ code, kind, id, count = 1, name }: Step): string | null {
+  if (code === 'webhooks_refused') return linkTo('rejections')
+  if (code === 'hook_fails' && kind === 'event') return linkTo('failures')
+  if (count > 1 && kind === 'finding')
+    return linkTo('findings', {}, { state: 'unfinished', kind: name })
+  return kind === null || id === null ? null : linkOf(kind, id)
+}
+
+function Advice(step: Step): ReactNode {
+  const to = pageOf(step)
+  const shown = visibleText(step.text)
+  return (
+    <span className="todo-step">
+      {to === null ? (
+        shown
+      ) : (
+        <Link to={to} className="row-link">
+          <>
+            {shown} <Icon name="right" />
+          </>
+        </Link>
+      )}
+      {step.action !== undefined && <span className="muted">{visibleText(step.action)}</span>}
+    </span>
   )
 }
 

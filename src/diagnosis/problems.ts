@@ -1,8 +1,8 @@
-/** The problems that cause a notification: how each is detected and worded. */
-import type { Notification } from '../../config/notification-options.ts'
+/** The released types of notification: their conditions, and their words where no cause explains them. */
+import type { Notification } from '../config/notification-options.ts'
 
 /** A type of problem. */
-export type ProblemType = Exclude<Notification['type'], 'test'>
+export type ProblemType = Exclude<Notification['type'], 'test' | 'problem'>
 
 /**
  * SQL for the current problems as (kind, name, total, newest_at). $1: the notification destinations, $2: the

@@ -1,0 +1,33 @@
+/** The diagnosis, as `status`, `doctor` and `audit` print it. */
+import type { Cause } from '../../diagnosis/cause.ts'
+import { printable } from '../../observe/printable.ts'
+import type { Style } from './output.ts'
+
+/** Where the console links, the command line names a command. */
+function commandFor({ code, kind, id }: Cause): string | null {
+  if (code === 'hook_fails' && kind === 'event') return 'dead errors'
+  if (kind === 'finding') return `findings show ${id?.slice(0, 8)}`
+  if (kind === 'operation') return `outbox show ${id}`
+  return id === null ? null : `explain ${kind === 'event' ? id.slice(id.indexOf('/') + 1) : id}`
+}
+
+/** Two lines for each cause, and an empty one after the last. */
+export function causesText(causes: readonly Cause[], style: Style): string[] {
+  const lines = causes.flatMap((each) => {
+    const command = commandFor(each)
+    const next = `  ${each.action}${command === null ? '' : ` See: hookledger ${command}`}`
+    return [style.bad(printable(each.text)), printable(next)]
+  })
+  return lines.length === 0 ? [] : [...lines, '']
+}
+
+/** Ends a report's text with the checks that have never run. */
+export function withNeverRun<Report>(
+  text: (report: Report, style: Style) => string,
+): (report: Report & { readonly never_run: readonly string[] }, style: Style) => string {
+  return (report, style) =>
+    [
+      text(report, style),
+      ...report.never_run.map((line) => `${style.warning('not checked')} ${line}`),
+    ].join('\n')
+}

@@ -1,0 +1,119 @@
+/** How the owner hears of a problem when the worker, the cron route or the outbox is what has failed. */
+import { randomUUID } from 'node:crypto'
+import { resolveNotifications, type Notification } from '../config/notification-options.ts'
+import type { Destination } from '../outbox/destination.ts'
+import { registerDestinations } from '../outbox/destination-row.ts'
+import { createDispatcher } from '../outbox/dispatcher.ts'
+import { cannotStart } from './host.ts'
+import { notifyChanges, type NotifyContext } from './notify.ts'
+import type { OutboxParts } from '../outbox/outbox.ts'
+import type { HookledgerOptions } from '../config/options.ts'
+
+const callMs = 10_000
+
+/** Checks the causes, and dispatches notifications but no other operation. */
+export async function checkAndSend(
+  parts: NotifyContext & { outboxParts(): Promise<OutboxParts> },
+): Promise<void> {
+  await notifyChanges(parts)
+  const destinations = new Map(Object.entries(parts.config.notifications.channels))
+  const db = parts.database()
+  const [due] = await db.query({
+    text: `select from ${db.schema}outbox_operations where destination = any ($1::text[]) and next_attempt_at <= now() limit 1`,
+    values: [[...destinations.keys()]],
+  })
+  if (due === undefined) return
+  // A worker that never started has not registered them.
+  await registerDestinations(db, destinations)
+  await createDispatcher({ ...(await parts.outboxParts()), destinations }).drain(
+    performance.now() + callMs,
+  )
+}
+
+/** Reports a failed start without the outbox, which cannot run. With `isLimited`, a row limits that to once an hour. */
+export async function alarmDirectly(
+  parts: NotifyContext & { readonly options: HookledgerOptions },
+  error: string,
+  isLimited: boolean,
+): Promise<void> {
+  // The rest of the configuration may be what is invalid.
+  const { channels, consoleUrl } = resolveNotifications(parts.options)
+  if (Object.keys(channels).length === 0 || (isLimited && !(await claimAlarm(parts)))) return
+  const { code, brief } = cannotStart(error)
+  const body: Notification = {
+    type: 'problem',
+    status: 'firing',
+    name: code,
+    count: 1,
+    text: brief ?? '',
+    url: consoleUrl,
+    environment: environmentOf(parts),
+    timestamp: new Date().toISOString(),
+  }
+  const errors = await Promise.all(Object.values(channels).map((each) => callChannel(each, body)))
+  if (errors.includes(null)) return
+  // No channel took it, so the next failed start tries again.
+  const db = isLimited && parts.database()
+  if (db)
+    await db.query({ text: `delete from ${db.schema}announced_causes where code = 'cannot_start'` })
+  throw new Error(errors.join('; '))
+}
+
+/** While the previous deploy still runs, a failed start stops nothing. The row also makes a later check announce the recovery. */
+async function claimAlarm(parts: NotifyContext): Promise<boolean> {
+  const db = parts.database()
+  const rows = await db.query({
+    text: `insert into ${db.schema}announced_causes as a (code, name, total, is_problem) select 'cannot_start', '', 1, true
+      where not exists (select from ${db.schema}invocations where caller in ('worker', 'cron') and completed_at > now() - interval '2 minutes')
+      on conflict (code, name) do update set notified_at = now(), gone_at = null where a.notified_at < now() - interval '1 hour'
+      returning 1`,
+  })
+  return rows.length > 0
+}
+
+function environmentOf(parts: NotifyContext): string {
+  try {
+    return parts.config.environment
+  } catch {
+    return 'unknown'
+  }
+}
+
+/** Calls a channel once. Returns the error, or null on success. */
+export async function callChannel(
+  channel: Destination,
+  body: Notification,
+): Promise<string | null> {
+  if (channel.problem !== undefined) return channel.problem
+  const operationId = randomUUID()
+  const request = channel.encode({ operationId, orderId: null, body })
+  const outcome = await channel.call(
+    { operationId, key: operationId, request },
+    AbortSignal.timeout(channel.contract.callMs),
+  )
+  await channel.close?.()
+  return outcome.kind === 'sent' ? null : outcome.error
+}
+
+/** Stays silent while a notification is stuck, so that the outside monitor reports what no channel can. */
+export async function requestHeartbeat(parts: NotifyContext): Promise<void> {
+  const { heartbeatUrl, channels } = parts.config.notifications
+  const db = parts.database()
+  const from = `select from ${db.schema}outbox_operations where destination = any ($1::text[])`
+  const stuck = await db.query({
+    text: `${from} and next_attempt_at is not null and created_at < now() - interval '5 minutes'
+      union all ${from} and state in ('dead', 'uncertain') and next_attempt_at is null limit 1`,
+    values: [Object.keys(channels)],
+  })
+  if (heartbeatUrl === null || stuck.length > 0) return
+  // Whoever knows the URL can silence the monitor, so no error may quote it.
+  const response = await fetch(heartbeatUrl, {
+    redirect: 'manual',
+    signal: AbortSignal.timeout(callMs),
+  }).catch(() => null)
+  await response?.body?.cancel()
+  if (response?.ok !== true)
+    throw new Error(
+      `notifications.heartbeatUrl ${response ? `answered ${response.status}` : 'could not be reached'}`,
+    )
+}

@@ -1,0 +1,248 @@
+/**
+ * Records who runs the background work, and raises the alarm when that one cannot. Nothing here fails the call
+ * that it watches. The diagnosis itself loads only when a channel is configured and a check is due.
+ */
+import type { HookledgerOptions } from '../config/options.ts'
+import type { Signals } from '../core/signals.ts'
+import type { OutboxParts } from '../outbox/outbox.ts'
+import { describeDatabaseError, sqlstateOf } from '../postgres/sqlstate.ts'
+import { storable } from '../postgres/storable-text.ts'
+import type { Job } from '../runtime/jobs.ts'
+import { lazily } from '../runtime/load.ts'
+import type { NotifyContext } from './notify.ts'
+
+const { notifyChanges } = lazily(() => import('./notify.ts'))
+const { alarmDirectly, checkAndSend, requestHeartbeat } = lazily(() => import('./messengers.ts'))
+
+export interface WatchParts extends NotifyContext {
+  readonly options: HookledgerOptions
+  readonly signals: Signals
+  readonly isDev: boolean
+  outboxParts(): Promise<OutboxParts>
+}
+
+/** The last three are rows that only limit how often something happens. */
+type Caller = 'worker' | 'cron' | 'webhook' | 'cron_refused' | 'receiver' | 'heartbeat_url'
+
+/** A little under a minute, because a scheduler that calls every minute is not punctual. */
+const minuteSeconds = 55
+const checkSeconds = 300
+/** A call that takes longer is recorded before it ends, because the platform may end it first. */
+const slowMs = 5000
+const unfinished = 'it did not finish: keep budgetMs below the time limit of the platform'
+
+export class Watch {
+  readonly #parts: WatchParts
+  /** The scheduled calls and the webhooks that this process is working on. They decide what `jobs` returns. */
+  readonly #active = { cron: 0, webhook: 0 }
+  /** What the conditions of the jobs have found out, without a round trip of their own. */
+  readonly #seen = { isCronRecorded: false, isCheckDue: false }
+  readonly #triedAt = new Map<string, number>()
+  #startFailure: { readonly error: unknown } | undefined
+  #isCheckBroken = false
+  #timer: NodeJS.Timeout | undefined
+  #checking: Promise<void> | undefined
+
+  constructor(parts: WatchParts) {
+    this.#parts = parts
+  }
+
+  get #hasChannels(): boolean {
+    return Object.keys(this.#parts.config.notifications.channels).length > 0
+  }
+
+  /** The jobs that a worker or an invocation adds to the shared ones. */
+  jobs(of: 'worker' | 'invocation'): Job[] {
+    const isWorker = of === 'worker'
+    const isCron = !isWorker && this.#active.cron > 0
+    const recent = (caller: Caller, seconds: number): string =>
+      `exists (select from ${this.#parts.database().schema}invocations
+        where caller = '${caller}' and result is null and called_at > now() - interval '${seconds} seconds')`
+    const note = (what: 'isCronRecorded' | 'isCheckDue') => async () => !(this.#seen[what] = true)
+    const periodic = { phase: 'periodic', condition: 'true' } as const
+    return [
+      this.#hasChannels && {
+        ...periodic,
+        name: 'notifications',
+        turn: () => this.#notify(isWorker || isCron),
+      },
+      isWorker && {
+        ...periodic,
+        name: 'report',
+        turn: async () => (await this.#record('worker'), await this.#beat(), false),
+      },
+      isCron && {
+        ...periodic,
+        name: 'report',
+        condition: recent('cron', minuteSeconds),
+        turn: note('isCronRecorded'),
+      },
+      !isWorker &&
+        this.#active.webhook > 0 && {
+          name: 'check',
+          condition: `not ${recent('webhook', checkSeconds)}`,
+          turn: note('isCheckDue'),
+        },
+    ].filter((job) => job !== false)
+  }
+
+  /** Wraps the startup checks of an invocation, so that their failure can be told from any other. */
+  async starting<T>(checks: Promise<T>): Promise<T> {
+    return checks.catch((error: unknown) => {
+      this.#startFailure = { error }
+      throw error
+    })
+  }
+
+  async startingWorker<T>(checks: () => Promise<T>): Promise<T> {
+    return this.starting(checks()).catch(async (error: unknown) => {
+      await this.#failed('worker', error)
+      throw error
+    })
+  }
+
+  /** Records the outcome of a scheduled call. */
+  async scheduled<T extends { readonly failures?: readonly string[] }>(
+    call: () => Promise<T>,
+  ): Promise<T> {
+    let slow: Promise<unknown> | undefined
+    const timer = setTimeout(
+      () => (slow = this.#record('cron', unfinished).catch(() => {})),
+      slowMs,
+    )
+    this.#active.cron++
+    this.#seen.isCronRecorded = false
+    const [outcome] = await Promise.allSettled([call()])
+    this.#active.cron--
+    clearTimeout(timer)
+    await slow
+    if (outcome.status === 'rejected') {
+      await this.#failed('cron', outcome.reason)
+      throw outcome.reason
+    }
+    // The failures of a call that completes have causes of their own.
+    if (slow !== undefined || !this.#seen.isCronRecorded)
+      await this.#record('cron').catch(this.#report)
+    await this.#beat().catch(this.#report)
+    return outcome.value
+  }
+
+  /** Anybody can cause this, so each process writes at most once a minute. */
+  async cronRefused(result: string): Promise<void> {
+    if (this.#mayTry('cron_refused', minuteSeconds))
+      await this.#record('cron_refused', result).catch(() => {})
+  }
+
+  /** Wraps the work after a webhook's response. If the cron route is dead, the next sale thus raises the alarm. */
+  async afterWebhook(work: () => Promise<void>): Promise<void> {
+    this.#triedAt.set('receiver', Date.now())
+    this.#active.webhook++
+    await work().finally(() => this.#active.webhook--)
+    if (this.#startFailure !== undefined && this.#mayTry('webhook', minuteSeconds))
+      return this.#failed('webhook', this.#startFailure.error)
+    this.#startFailure = undefined
+    if (!this.#seen.isCheckDue) return
+    this.#seen.isCheckDue = false
+    await this.#check('webhook')
+  }
+
+  /** The same for a process that only stores webhooks, beside a worker that may be dead. It waits for the response. */
+  stored(): void {
+    if (this.#timer !== undefined || !this.#hasChannels || !this.#isDue('receiver', checkSeconds))
+      return
+    this.#timer = setTimeout(() => {
+      this.#timer = undefined
+      if (this.#mayTry('receiver', checkSeconds)) this.#checking = this.#check('receiver')
+    }, 1000).unref()
+  }
+
+  async close(): Promise<void> {
+    clearTimeout(this.#timer)
+    this.#timer = undefined
+    await this.#checking
+  }
+
+  async #check(caller: 'webhook' | 'receiver'): Promise<void> {
+    try {
+      if ((await this.#record(caller, null, checkSeconds)) && this.#hasChannels)
+        await checkAndSend(this.#parts)
+    } catch (error) {
+      // The receiver's role may not check, and gets no right for it.
+      if (sqlstateOf(error) === '42501') this.#triedAt.set('receiver', Infinity)
+      else this.#report(error)
+    }
+  }
+
+  async #notify(isHost: boolean): Promise<boolean> {
+    this.#isCheckBroken = true
+    const messages = await notifyChanges(this.#parts, isHost)
+    this.#isCheckBroken = false
+    return messages > 0
+  }
+
+  async #beat(): Promise<void> {
+    const { config, isDev } = this.#parts
+    if (config.notifications.heartbeatUrl === null || isDev || this.#isCheckBroken) return
+    if (await this.#record('heartbeat_url')) await requestHeartbeat(this.#parts)
+  }
+
+  async #failed(caller: Caller, error: unknown): Promise<void> {
+    const { name, code, message } = Object(error) as Record<string, unknown>
+    const isOwn = name === 'HookledgerError'
+    // A start that lost its connection may well succeed the next time.
+    const cannotStart =
+      this.#startFailure?.error === error && (isOwn || /^42/.test(sqlstateOf(error) ?? ''))
+    this.#startFailure = undefined
+    const result = isOwn
+      ? `${String(message).slice(0, 500)} (${String(code)})`
+      : describeDatabaseError(error)
+    const isRecorded = await this.#record(caller, result, minuteSeconds, cannotStart).then(
+      () => true,
+      () => false,
+    )
+    // Without a row to count in, only a clock can limit the messages. One scheduled call falls into each minute.
+    const isDue = isRecorded
+      ? cannotStart
+      : caller === 'cron' && new Date().getUTCMinutes() === 0 && this.#mayTry('alarm', 120)
+    if (isDue && this.#parts.options.notifications)
+      await alarmDirectly(this.#parts, result, isRecorded).catch(this.#report)
+  }
+
+  /** Writes only if the row is `seconds` old or has another result, and returns whether it did. */
+  async #record(
+    caller: Caller,
+    result: string | null = null,
+    seconds = minuteSeconds,
+    cannotStart = false,
+  ): Promise<boolean> {
+    const db = this.#parts.database()
+    const gap = `(extract(epoch from excluded.completed_at - i.completed_at) * 1000)::bigint`
+    const rows = await db.query({
+      text: `insert into ${db.schema}invocations as i (caller, result, cannot_start, completed_at)
+        values ($1, $2, $3::boolean, case when $2::text is null then now() end)
+        on conflict (caller) do update set called_at = now(), result = excluded.result, cannot_start = excluded.cannot_start,
+          completed_at = coalesce(excluded.completed_at, i.completed_at),
+          gaps_ms = case when ${gap} >= ${minuteSeconds * 1000} then (${gap} || i.gaps_ms)[1:5] else i.gaps_ms end
+        where i.called_at <= now() - $4::integer * interval '1 second' or i.result is distinct from excluded.result
+        returning 1`,
+      values: [caller, result && storable(result), cannotStart, seconds],
+    })
+    return rows.length > 0
+  }
+
+  #isDue(what: string, seconds: number): boolean {
+    return Date.now() - (this.#triedAt.get(what) ?? 0) >= seconds * 1000
+  }
+
+  #mayTry(what: string, seconds: number): boolean {
+    if (!this.#isDue(what, seconds)) return false
+    this.#triedAt.set(what, Date.now())
+    return true
+  }
+
+  readonly #report = (error: unknown): void =>
+    this.#parts.signals.emit('worker.loop.failed', {
+      loop: 'notifications',
+      message: describeDatabaseError(error),
+    })
+}

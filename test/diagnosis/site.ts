@@ -1,0 +1,201 @@
+/** The shop on a host with a worker or with a cron route, and the four places where its owner looks. */
+import { join } from 'node:path'
+import { createHookledger } from 'hookledger'
+import { afterAll, beforeAll, expect, onTestFinished, vi } from 'vitest'
+import { signStripe } from '../../src/dev/testing/sign.ts'
+import { serveStripeDouble } from '../../src/dev/testing/stripe/double/serve.ts'
+import { createStripeDouble } from '../../src/dev/testing/stripe/double/stripe-double.ts'
+import { diagnoseCauses } from '../../src/diagnosis/diagnose.ts'
+import { partsOf } from '../../src/hookledger.ts'
+import { cronRoute } from '../../src/server/next.ts'
+import { run } from '../cli/memory-world.ts'
+import { tables } from '../orders/sales/shop.ts'
+import { startApi } from '../support/console-api.ts'
+import { createBench } from '../support/hookledger-database.ts'
+import { emptyTables } from '../support/probe.ts'
+import { signingSecret, siteOptions } from './site-options.ts'
+
+const cronSecret = 'a secret of the scheduler'
+const silent = { debug() {}, info() {}, warn() {}, error() {} }
+const patiently = { timeout: 15_000, interval: 25 }
+
+export function useSite() {
+  let bench, served
+  beforeAll(async () => {
+    bench = await createBench({ sources: {} })
+    await bench.pool.query(tables)
+    served = await serveStripeDouble(createStripeDouble({ signingSecret }))
+    process.env['DIAGNOSIS_TEST_API_BASE'] = served.url
+  })
+  afterAll(() => Promise.all([bench.close(), served.close()]))
+  /** Without `hasRun`, neither the worker nor the cron route has ever run. */
+  return async (host: 'worker' | 'cron', { hasRun = true, ...broken } = {}) => {
+    await emptyTables(bench.pool)
+    await bench.rows('delete from outbox_destinations; delete from fence_marks')
+    await bench.rows(
+      `delete from workflow_versions; update installation set created_at = now() - interval '1 minute'`,
+    )
+    const site = new Site(bench, host, broken)
+    const api = await serveStripeDouble(site.stripe)
+    site.apiBase = api.url
+    onTestFinished(() => site.stop().then(api.close))
+    if (hasRun) await site.tick()
+    return site
+  }
+}
+
+class Site {
+  /** The events that Stripe has not delivered. */
+  events = []
+  notifications = []
+  /** Reconciliation reads only whole seconds that have passed. */
+  stripe = createStripeDouble({ signingSecret, clock: () => Date.now() - 2000 })
+
+  constructor(bench, host, broken) {
+    Object.assign(this, { bench, host, broken, rows: bench.rows })
+    this.stripe.createPrice({ id: 'price_ebook', unitAmount: 4900 })
+    this.stripe.onEvent((event) => this.events.push(event))
+  }
+
+  /** A new process of the current deploy. */
+  instance() {
+    const options = siteOptions(this.apiBase, this.broken)
+    const call = (each) => void this.notifications.push(each)
+    const notifications = { call, ...options.notifications }
+    return createHookledger({ log: silent, ...options, notifications, database: this.bench.pool })
+  }
+
+  async invoke(work) {
+    const hookledger = this.instance()
+    return work(hookledger).finally(() => hookledger.stop())
+  }
+
+  async stop() {
+    await this.worker?.stop()
+    this.worker = undefined
+  }
+
+  callCron(secret = cronSecret) {
+    const request = new Request('http://shop.test/cron', {
+      headers: { authorization: `Bearer ${secret}` },
+    })
+    return this.invoke((hookledger) => cronRoute(hookledger, { secret: cronSecret })(request))
+  }
+
+  /** One minute's work. A worker runs its periodic jobs when it starts, so it is restarted instead of awaited. */
+  async tick() {
+    if (this.host === 'cron') return this.callCron()
+    await this.stop()
+    await this.rows(
+      `update invocations set called_at = now() - interval '1 minute' where caller = 'worker'`,
+    )
+    this.worker = this.instance()
+    await this.worker.start()
+    await this
+      .until(`exists (select from invocations where caller = 'worker' and called_at > now() - interval '30 seconds')
+      and exists (select from processes) and exists (select from incarnations)
+      and (select max(finished_at) > now() - interval '10 minutes' and bool_and(state <> 'running') from reconciliation_runs)`)
+    await this.settled()
+  }
+
+  until(condition: string) {
+    return expect
+      .poll(async () => (await this.rows(`select ${condition} as holds`))[0].holds, patiently)
+      .toBe(true)
+  }
+
+  settled() {
+    return this
+      .until(`not exists (select from inbox_ready union all select from inbox_delayed where due_at <= now()
+      union all select from fetches where attempts = 0
+      union all select from outbox_operations where state = 'sending' or attempts = 0 and next_attempt_at is not null)`)
+  }
+
+  /** Sells, and returns the session. The webhooks are lost if `isDelivered` is false. */
+  async sell(isDelivered = true, session = {}) {
+    const { id } = this.stripe.createSession({ lines: [{ price: 'price_ebook' }], ...session })
+    const paid = this.stripe.completeSession(id)
+    if (isDelivered) await this.deliver()
+    this.events.length = 0
+    return { ...paid, id }
+  }
+
+  async deliver() {
+    const requests = this.events.splice(0).map((event) => {
+      const body = JSON.stringify(event)
+      return new Request('http://shop.test/stripe', {
+        method: 'POST',
+        headers: signStripe(body, signingSecret),
+        body,
+      })
+    })
+    await this.invoke(async (hookledger) => {
+      const work = []
+      const waitUntil = this.host === 'cron' ? (each) => work.push(each) : undefined
+      const receiving = { source: 'stripe', ...(waitUntil && { waitUntil }) }
+      await Promise.all(requests.map((request) => hookledger.receive(request, receiving)))
+      // Stopping ends the wait for the outbox's retries, which takes ten seconds.
+      if (this.broken.mail) await this.settled()
+      else await Promise.all(work)
+      // Beside a dead worker, the process that received checks the causes a second later.
+      if (this.host === 'worker' && this.worker === undefined)
+        await vi.waitFor(() => expect(this.notifications).not.toEqual([]), patiently)
+    })
+    if (this.worker !== undefined) await this.settled()
+  }
+
+  /** Lets time pass, by moving every stored time back. The tables in `except` stay as if their work had gone on. */
+  async pass(minutes: number, except: string[] = []) {
+    await this.stop()
+    const columns = await this.rows(
+      `select format('update %I set %s', table_name, string_agg(format('%1$I = %1$I - interval ''${minutes} minutes 1 millisecond''', column_name), ', ')) as text
+      from information_schema.columns join pg_tables on (schemaname, tablename) = (table_schema, table_name)
+      where table_schema = 'hookledger' and data_type = 'timestamp with time zone' and table_name <> all ($1) group by table_name`,
+      [except],
+    )
+    const updates = columns.map(({ text }) => text).join('; ')
+    await this.rows(
+      `begin; set local synchronous_commit = off; set local session_replication_role = replica; ${updates}; commit`,
+    )
+  }
+
+  /** The same while the host keeps running, with one round of its work at the end. */
+  async keepRunning(minutes: number) {
+    await this.pass(minutes, ['invocations'])
+    await this.tick()
+  }
+
+  cli(...line: string[]) {
+    const config = join(import.meta.dirname, 'shop.config.ts')
+    return run([...line, '--config', config], {
+      variables: { DATABASE_URL: this.bench.database.url },
+    })
+  }
+
+  overview() {
+    return this.invoke(async (hookledger) => (await startApi(hookledger)).get('/overview'))
+  }
+
+  /** Requires this cause first in all four places, and returns everything that they say. */
+  async expectFirst(code: string, text: RegExp, notified = text) {
+    const [status, doctor] = [await this.cli('status', '--check'), await this.cli('doctor')]
+    const { causes, first, verdict } = await this.overview()
+    expect(causes[0]).toMatchObject({ code, text: expect.stringMatching(text) })
+    expect(first.text).toBe(`${causes[0].text} ${causes[0].action}`)
+    expect(verdict).not.toContain('Every paid customer is served')
+    expect(status.code).toBe(3)
+    for (const { stdout } of [status, doctor]) expect(stdout.split('\n')[0]).toBe(causes[0].text)
+    expect(doctor.stdout).not.toContain('no problems found')
+    await expect.poll(() => this.notifications, patiently).not.toEqual([])
+    expect(this.notifications[0].text).toMatch(notified)
+    const all = JSON.stringify([status.stdout, causes, this.notifications])
+    if (this.host === 'cron')
+      expect(all).not.toMatch(/start a worker|dispatcher|reconciler|no heartbeat/i)
+    return { causes, all }
+  }
+
+  async causes() {
+    const { report } = await diagnoseCauses(this.bench.db, partsOf(this.instance()).config)
+    return report.causes.map(({ text }) => text)
+  }
+}
