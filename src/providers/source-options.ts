@@ -95,6 +95,7 @@ function checkPayments(maker: string, payments: Payments): void {
     'list',
     'endpoints',
     'refund',
+  'operationOf',
     'capture',
     'cancel',
   ])

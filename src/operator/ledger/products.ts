@@ -36,8 +36,14 @@ export function joinedSql(names: string): string {
 /** The condition for subscriptions that have started and not ended. `o` is a row of `orders`. */
 export const isRunningSql = `o.workflow like 'billing-%-subscription' and o.state in ('trialing', 'active', 'past_due', 'paused', 'unpaid')`
 
-/** The provider's payment date of the row `p` of payments. Without one, the time that it was recorded. */
+/**
+ * The provider's payment date of the row `p` of payments, from `orders` or from billing's sale. Without one, the
+ * time that it was recorded. Nothing is recorded before it is paid, so that time also bounds a clock that is ahead.
+ */
 export function paidAtSql(s: string): string {
-  return `coalesce((select (e.data ->> 'paidAt')::timestamptz from ${s}fulfillment_effects e
-    where e.order_id = p.order_id and e.effect_type = 'sale' and e.data ? 'imported' limit 1), p.recorded_at)`
+  return `least(p.recorded_at, (select min(case e.effect_type when 'captured' then to_timestamp((e.data ->> 'madeMs')::numeric / 1000)
+      else (e.data ->> 'paidAt')::timestamptz end)
+    from ${s}fulfillment_effects e join ${s}orders w on w.order_id = e.order_id
+    where e.order_id = p.order_id and case e.effect_type when 'sale' then p.applied and starts_with(w.workflow, 'billing-')
+      when 'captured' then w.workflow = 'app-orders' and e.data ->> 'payment' = p.payment_id end))`
 }

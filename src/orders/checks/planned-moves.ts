@@ -1,13 +1,13 @@
 /** Ends the holds of a database move or promotion, once an operator has dismissed its `perhaps lost` finding. */
 import type { Database } from '../../postgres/executor.ts'
-import { doubtedTimes } from '../rules/decide/exclusions.ts'
+import { doubtedTimes } from '../rules/facts/lost-periods.ts'
 import type { OrderFacts } from '../rules/facts/order-facts.ts'
 
 /** Before this migration, a dismissal ended no hold. */
 const releasingMigration = 71
 
 /**
- * The times of the order's payments that are held for no loss. A hold stays if an operator may have handled the
+ * The times for which the order is held although nothing was lost. A hold stays if an operator may have handled the
  * order by hand: if it is from an earlier release, or was ever dismissed, even if that has expired.
  */
 export async function timesNotLost(db: Database, id: string, facts: OrderFacts): Promise<number[]> {

@@ -4,7 +4,8 @@
  */
 import type { Executor } from '../../postgres/executor.ts'
 import { dismissalsSql } from '../rules/requests/history.ts'
-import { requestDestination, requestOperationId } from '../rules/requests/operations.ts'
+import { refundIdsOf } from '../rules/requests/operations.ts'
+import { saleType } from '../rules/sales/events.ts'
 import type { OrdersSetup } from '../rules/options/setup.ts'
 
 /** The facts of order `o`, and its refunds and payments. A pending refund counts as gone back. */
@@ -57,7 +58,7 @@ const wasReportedSql = (
 ): string => `exists (select from facts f where f.payment = p.payment
     and (f.type = 'captured' or f.type = 'attempt' and f.data ->> 'status' = 'processing' and not f.data ? 'authorized'
       and not exists (select from facts where type = 'attempt' and payment = p.payment and data ->> 'status' = 'failed'))
-    and c.created_at >= least(f.recorded_at, (select e.received_at from ${s}ledger_decisions d
+    and c.created_at >= least(f.recorded_at, (select least(e.received_at, case e.event_type when '${saleType}' then e.occurred_at end) from ${s}ledger_decisions d
       join ${s}inbox_events e using (event_key) where d.decision_id = f.decision_id)))`
 
 /** A request without an amount asks for what its payment had left, which excludes refunds that failed elsewhere. */
@@ -115,9 +116,8 @@ export async function lostOperations(
         where order_id = r.order_id and f.data ->> 'operationId' = any (operations::text[]))`,
     values: [ids],
   })
-  const destinations = [...sources.keys()].map((name) => requestDestination(name, 'refund'))
-  const own = rows.filter((row) =>
-    destinations.some((to) => requestOperationId(row.installation, to, row) === row.id),
+  const own = rows.filter(({ installation, order, key, payment, id }) =>
+    refundIdsOf(installation, sources.keys(), order).isOwn(id, key, payment),
   )
   return JSON.stringify(Object.fromEntries(own.map(({ id, key }) => [id, key])))
 }

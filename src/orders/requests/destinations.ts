@@ -91,10 +91,7 @@ async function send(
   const request = requestOf(call)
   const { kind, provider } = sender
   const made =
-    kind === 'refund'
-      ? ((await findEarlierRefund(sender.db, sender.orders, call.body.order, request)) ??
-        (await checkRefund(sender, call.body.order, request, isUncertain)))
-      : null
+    kind === 'refund' ? await checkRefund(sender, call.body.order, request, isUncertain) : null
   if (made !== null) return made
   // Stripe answers a repeat with the stored 500 for a day, even if that call had its effect.
   if (isUncertain && kind !== 'refund' && provider.contract.replaysFailures === true) {
@@ -122,16 +119,17 @@ function requestOf({
  * late, and Mollie would refund more than was paid. Returns the receipt if the refund exists.
  */
 async function checkRefund(
-  { db, payments, provider }: Sender,
+  { db, orders, payments, provider }: Sender,
   order: string,
   request: RefundRequest,
   isUncertain: boolean,
 ): Promise<Receipt | null> {
-  if (payments.fetch === undefined) return null
   const { operationId, amount } = request
   const payment = await fetchBeforeCall(payments, request)
   const own = payment?.refunds?.find((each) => each.operationId === operationId)
   if (own !== undefined) return { id: own.id }
+  const earlier = await findEarlierRefund(db, orders, order, request, payment)
+  if (earlier !== null) return earlier
   const facts = new OrderFacts([], [])
   const event = { receivedAt: new Date(), occurredAt: null }
   if (payment !== null) recordPayment(facts, payment, { event, sourceId: 0, isPresent: true })

@@ -1,14 +1,15 @@
-/** Looks at the providers for a refund that a request made under another plan, or that the request it retries made. */
+/** Looks at the providers for a refund that another try of a request has already made. */
 import type { ResolvedOrders } from '../../config/orders.ts'
 import { PermanentError } from '../../core/errors.ts'
+import { formatMoney } from '../../core/money.ts'
 import { readOrders } from '../../ledger/read-orders.ts'
 import type { Receipt } from '../../outbox/destination.ts'
 import { NotDone } from '../../outbox/destinations/not-done.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { describeDatabaseError } from '../../postgres/sqlstate.ts'
-import { KeyRefused, type RecordsError } from '../../workflow/records.ts'
+import { KeyRefused, RecordsError } from '../../workflow/records.ts'
 import { sourceNames } from '../rules/hooks/order-details.ts'
-import { OrderFacts } from '../rules/facts/order-facts.ts'
+import { isSame, OrderFacts } from '../rules/facts/order-facts.ts'
 import type {
   PaymentRequest,
   Payments,
@@ -16,60 +17,129 @@ import type {
   ProviderRefund,
   RefundRequest,
 } from '../rules/options/payments.ts'
-import { fetchPayment } from '../rules/options/payment-records.ts'
-import { requestsOf } from '../rules/requests/facts.ts'
-import { checkMs, requestDestination, requestOperationId } from '../rules/requests/operations.ts'
-import { claimantsOf, fulfills } from '../rules/requests/recognize.ts'
+import { failure, fetchPayment } from '../rules/options/payment-records.ts'
+import { firstKeyOf, requestsOf, type Request } from '../rules/requests/facts.ts'
+import { checkMs, refundIdsOf, requestDestination, requestOperationId, retryOperationId, type RefundIds } from '../rules/requests/operations.ts'
+import { claimantsOf, fulfills, isOfLostRetry } from '../rules/requests/recognize.ts'
 
-/** An order with one payment needs no provider request, unless this is a retry. */
+/** A refund at the provider, with the id of the payment that has it. */
+type Listed = ProviderRefund & { readonly payment: string }
+
+/** One of the order's payments, and how to ask its provider. */
+interface Place {
+  readonly payments: Payments
+  readonly request: RefundRequest
+}
+
+/**
+ * The receipt of a refund that makes the call unnecessary, on any of the order's payments: the request's own from
+ * before a restore, that of an earlier try which was reported as failed, or that of a retry which a restore has lost.
+ *
+ * @param own the call's payment, as it was just fetched
+ * @throws PermanentError if a lost retry has returned another amount, because only a person can tell what is owed
+ */
 export async function findEarlierRefund(
   db: Database,
   { sources, nameOf }: ResolvedOrders,
   order: string,
   call: RefundRequest,
+  own: ProviderPayment | null,
 ): Promise<Receipt | null> {
   const s = db.schema
   const [stored] = await db
     .query<{ key: string; installation: string }>({
-      text: `select key, installation_id::text as installation from ${s}order_requests r, ${s}installation
-      where order_id = $1 and $2::uuid = any (operations)
-        and (retries is not null or (select count(*) from ${s}ledger_payments where order_id = r.order_id) > 1)`,
+      text: `select key, installation_id::text as installation from ${s}order_requests, ${s}installation
+      where order_id = $1 and $2::uuid = any (operations)`,
       values: [order, call.operationId ?? null],
     })
     .catch(unread)
   if (stored === undefined) return null
+  const { key, installation } = stored
   const facts = OrderFacts.of((await readOrders(s, db, [order]).catch(unread)).get(order))
+  const request = requestsOf(facts).find((each) => each.key === key)
+  if (request === undefined) return null
   const names = await sourceNames(db, nameOf, facts).catch(unread)
-  const request = requestsOf(facts).find(({ key }) => key === stored.key)
-  for (const claimant of request === undefined ? [] : claimantsOf(facts, request))
-    for (const { source, payment } of facts.captures) {
-      const name = names.get(source) ?? ''
-      const payments = sources.get(name)?.payments
-      const operationId = requestOperationId(
-        stored.installation,
-        requestDestination(name, 'refund'),
-        { order, key: claimant.key, payment },
-      )
-      if (payments?.refund === undefined || operationId === call.operationId) continue
-      const account = facts.accountOf({ source, payment })
-      const refund = await refundOf(payments, { ...call, id: payment, account, operationId })
-      if (refund !== undefined && (claimant === request || fulfills(refund, claimant)))
-        return { id: refund.id, foundOn: payment, foundAs: operationId }
-    }
-  return null
+  const claimants = claimantsOf(facts, request)
+  const firstKey = firstKeyOf(requestsOf(facts), key)
+  const refunds: Listed[] = []
+  for (const capture of facts.captures) {
+    const source = names.get(capture.source) ?? ''
+    const payments = sources.get(source)?.payments
+    if (payments?.refund === undefined) continue
+    const { payment } = capture
+    const place = { payments, request: { ...call, id: payment, account: facts.accountOf(capture) } }
+    // A retry that an earlier release sent has the id of a first request.
+    const wanted = claimants.flatMap((each) => {
+      const to = requestDestination(source, 'refund')
+      const id = requestOperationId(installation, to, { order, key: each.key, payment })
+      return each.key === firstKey ? id : [id, retryOperationId(installation, { order, firstKey }, id)]
+    })
+    const isTarget = request.plan?.targets.some((target) => isSame(target, capture))
+    const { refunds: listed = [] } = (isTarget ? own : await fetchBeforeCall(payments, place.request)) ?? {}
+    const recorded = facts.all('refundOperation', capture).map(({ data }) => data)
+    const known = listed.map((each) => ({
+      ...each,
+      payment,
+      operationId: each.operationId ?? recorded.find(({ refund }) => refund === each.id)?.operationId,
+    }))
+    refunds.push(...(await withOperationIds(place, known, wanted.filter((id) => id !== call.operationId))))
+  }
+  return chooseRefund(facts, claimants, refundIdsOf(installation, sources.keys(), order), refunds, call)
 }
 
-async function refundOf(
-  payments: Payments,
-  request: RefundRequest,
-): Promise<ProviderRefund | undefined> {
-  const { refunds = [] } = (await fetchBeforeCall(payments, request)) ?? {}
-  const own = refunds.find(({ operationId }) => operationId === request.operationId)
-  if (own !== undefined || refunds.every(({ operationId }) => operationId)) return own
-  // A payment's list of refunds need not show their metadata, as at PayPal.
-  const found = await payments.refund?.lookup?.(request)
-  if (found?.kind === 'no_answer') throw new NotDone(found.error)
-  return refunds.find(({ id }) => found?.kind === 'present' && found.receipt?.['id'] === id)
+function chooseRefund(
+  facts: OrderFacts,
+  claimants: readonly Request[],
+  ids: RefundIds,
+  refunds: readonly Listed[],
+  call: RefundRequest,
+): Receipt | null {
+  const request = claimants[0] as Request
+  const receiptOf = ({ id, payment, operationId = '' }: Listed): Receipt =>
+    operationId === call.operationId ? { id } : { id, foundOn: payment, foundAs: operationId }
+  for (const claimant of claimants) {
+    const found = refunds.find(
+      (each) =>
+        ids.isOwn(each.operationId ?? '', claimant.key, each.payment) &&
+        (claimant === request || fulfills(each, claimant)),
+    )
+    if (found !== undefined) return receiptOf(found)
+  }
+  const lost = refunds.filter((each) => isOfLostRetry(facts, request, ids, each))
+  const equal = lost.find(({ amount }) => amount.amount === call.amount.amount)
+  if (equal !== undefined) return receiptOf(equal)
+  if (lost.length === 0) return null
+  const listed = lost.map(({ id, amount }) => `${formatMoney(amount)} in refund ${id}`).join(' and ')
+  throw new PermanentError(
+    `retries that a restore has lost already returned ${listed}: repeat them with their keys, or refund the rest without retries`,
+  )
+}
+
+/** A payment's list of refunds need not show their metadata. Without `operationOf`, only `wanted` ids can be found. */
+async function withOperationIds(
+  { payments, request }: Place,
+  refunds: readonly Listed[],
+  wanted: readonly string[],
+): Promise<Listed[]> {
+  const unnamed = refunds.filter(({ operationId, reversal }) => !operationId && !reversal)
+  const found = new Map<unknown, string | undefined>()
+  if (payments.operationOf !== undefined)
+    for (const { id } of unnamed)
+      found.set(id, await payments.operationOf(id, request.signal, request.account).catch(unfetched))
+  else
+    for (const operationId of unnamed.length > 0 ? wanted : []) {
+      const outcome = await payments.refund?.lookup?.({ ...request, operationId })
+      if (outcome?.kind === 'no_answer') throw new NotDone(outcome.error)
+      if (outcome?.kind === 'present') found.set(outcome.receipt?.['id'], operationId)
+    }
+  return refunds.map((each) => ({ ...each, operationId: each.operationId ?? found.get(each.id) }))
+}
+
+/** A refund that the key may not read is not one that Hookledger made with it. */
+function unfetched(error: unknown): undefined {
+  if (error instanceof RecordsError && error.trouble === 'refused' && !(error instanceof KeyRefused))
+    return undefined
+  throw new NotDone(failure('operationOf', error).message)
 }
 
 /** Its errors tell the outbox that nothing was sent. */

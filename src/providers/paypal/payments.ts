@@ -6,7 +6,7 @@ import { KeyRefused, RecordsError } from '../../workflow/records.ts'
 import { readDeadline, readFailure } from '../payment-calls.ts'
 import { restCalls, RestError, type RestApi } from '../seller/rest-api.ts'
 import type { PayPalLogin } from './login.ts'
-import { fetchPayment, fetchWebhooks, listPage, type Reader } from './reads.ts'
+import { fetchOperation, fetchPayment, fetchWebhooks, listPage, type Reader } from './reads.ts'
 import { paypalRequests, type Writer } from './requests.ts'
 import { readEvent, resourceKinds, type PayPalEvent } from './translate.ts'
 
@@ -66,6 +66,7 @@ export function paypalPayments(
   return {
     ...paypalPaymentEvents(merchantId),
     fetch: (id, signal) => fetchPayment(reader(signal), id).catch(failed),
+    operationOf: (refund, signal) => fetchOperation(reader(signal), refund).catch(failed),
     list: (query) => listPage(reader(query.signal), query).catch(failed),
     endpoints: (signal) => fetchWebhooks(reader(signal), webhookIds).catch(failed),
     ...paypalRequests(failures, writer),

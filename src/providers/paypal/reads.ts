@@ -15,6 +15,7 @@ import {
   isHeld,
   isHold,
   moneyOf,
+  operationOf,
   orderIdOf,
   orderPayment,
   paymentIds,
@@ -62,6 +63,12 @@ export async function fetchPayment(api: Reader, id: string): Promise<ProviderPay
   const { captures = [], authorizations = [] } = unit.payments ?? {}
   const made = liveCapture(unit) ?? authorizations.at(-1) ?? captures.at(-1)
   return made ? fetchPayment(api, made.id) : orderPayment(order, api.merchantId)
+}
+
+/** An order's copy of a refund need not have the refund's own `custom_id`. */
+export async function fetchOperation(api: Reader, id: string): Promise<string | undefined> {
+  const refund = await orMissing(api.get<Transaction>(path`/v2/payments/refunds/${id}`))
+  return refund === null ? undefined : operationOf(refund)
 }
 
 export function fetchOrder(api: Pick<Reader, 'get'>, id: string): Promise<Order | null> {

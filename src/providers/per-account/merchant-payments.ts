@@ -26,6 +26,8 @@ export function merchantPayments(
     fetch: async (event, signal, account) =>
       (await having('returns', account)).returns.fetch(event, signal),
   }
+  const operationOf: Payments['operationOf'] = async (refund, signal, account) =>
+    (await having('operationOf', account)).operationOf(refund, signal)
   const listPage: Payments['list'] = async ({ account, ...query }) =>
     (await having('list', account)).list(query)
   return {
@@ -35,6 +37,7 @@ export function merchantPayments(
     ...(fetch && { fetch: fetchOne }),
     ...(saleOf && { saleTypes, saleOf }),
     ...(sale && { sale: fetchSale }),
+    ...(template.operationOf && { operationOf }),
     ...(returns && { returns }),
     ...(list && isListed && { list: listPage }),
     refund: refund && { ...refund, ...delegated(refund, merchants, (own) => own.refund) },

@@ -8,7 +8,7 @@ import { shopOrders } from '../own-shop.ts'
 import { providers } from './scene.ts'
 import { useSoldOrder } from './sold.ts'
 
-const { sold } = useSoldOrder()
+const { open, sold } = useSoldOrder()
 
 async function refused(shop, request) {
   shop.account.refuse('NOT_NOW')
@@ -99,6 +99,19 @@ describe('a retry', () => {
     await expect(retry(shop)).rejects.toThrow('no failed request')
   })
 
+  it('can make up a refund in parts, and never for more than is owed', async () => {
+    const shop = await sold(providers.stripe)
+    await refused(shop, { key: 'a', amount: 1500 })
+    await shop.refund({ key: 'b', retries: 'a', amount: 500 })
+    await shop.refund({ key: 'c', retries: 'a', amount: 1500 })
+    expect((await shop.statuses()).at(-1)).toContain('except for 10.00 EUR')
+    await shop.refund({ key: 'd', retries: 'a', amount: 300 })
+    await shop.refund({ key: 'e', retries: 'a' })
+    await expect(shop.refund({ key: 'f', retries: 'a', amount: 1 })).rejects.toThrow('made up')
+    await shop.reconcile()
+    expect(await outcome(shop)).toEqual([[500, 300, 700], 'paid fulfilled'])
+  })
+
   it('is sent after a 401', async () => {
     const shop = await sold(providers.stripe)
     const respond = { status: 401, body: { error: { type: 'invalid_request_error' } } }
@@ -109,6 +122,72 @@ describe('a retry', () => {
     for (let round = 0; round < 2; round++) await shop.hurry().then(shop.send)
     expect(await outcome(shop)).toEqual([[700], 'paid fulfilled'])
   })
+})
+
+describe.each(Object.keys(providers))('after a restore has lost a retry at %s', (name) => {
+  /** A second shop with an empty ledger stands for the backup. */
+  async function restored(lost, isReported) {
+    const before = await sold(providers[name])
+    await lost(before)
+    const shop = await open(before.account)
+    shop.account.webhooks.splice(0, isReported ? 0 : Infinity, ...before.webhooks)
+    await shop.deliverAll()
+    return shop
+  }
+
+  it.each([
+    [1500, false],
+    [3000, true],
+    [undefined, true],
+  ])('the first request for %s takes its refund (reported: %s)', async (amount, isReported) => {
+    const shop = await restored(async (before) => {
+      await refused(before, { key: 'a', amount })
+      await before.refund({ key: 'b', retries: 'a' })
+    }, isReported)
+    await shop.refund({ key: 'a', amount })
+    expect([shop.account.books().refunds, await shop.statuses()]).toEqual([
+      [amount ?? 4900],
+      ['done'],
+    ])
+  })
+
+  it('the first request fails if the retry returned a part, and the rest is refunded once', async () => {
+    const part = { key: 'b', retries: 'a', amount: 500 }
+    const shop = await restored(async (before) => {
+      await refused(before, { key: 'a', amount: 1500 })
+      await before.refund(part)
+    }, false)
+    await shop.refund({ key: 'a', amount: 1500 })
+    expect(await shop.statuses()).toEqual([expect.stringContaining('already returned 5.00 EUR')])
+    await shop.refund(part)
+    await retry(shop)
+    await shop.reconcile()
+    expect(await outcome(shop)).toEqual([[500, 1000], expect.not.stringMatching(/request|excess/)])
+  })
+})
+
+it('takes a lost retry for the repair of a refund that had failed late', async () => {
+  const before = await sold(providers.stripe)
+  await before.refund({ key: 'a', amount: 1500 })
+  await before.fail('a')
+  await before.refund({ key: 'b', retries: 'a' })
+  const shop = await open(before.account)
+  shop.account.webhooks.splice(0, Infinity, ...before.webhooks)
+  await shop.deliverAll()
+  await shop.refund({ key: 'a', amount: 1500 })
+  await retry(shop)
+  await shop.reconcile()
+  expect(await outcome(shop)).toEqual([[1500], 'paid fulfilled'])
+})
+
+it("fails a capture that names another order's payment, although nothing is due", async () => {
+  const shop = await sold(providers.stripe)
+  await shop.ask('capture', { payment: 'pi_other' }).then(shop.send)
+  await shop.ask('capture', { key: 'own', payment: shop.ids[0] }).then(shop.send)
+  expect(await shop.statuses()).toEqual([
+    'failed: the order has no payment pi_other',
+    'done: nothing was captured: nothing is due',
+  ])
 })
 
 it('owes one refund when the equal request that made up for a failure of 0.6.0 fails', async () => {

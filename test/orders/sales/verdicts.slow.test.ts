@@ -1,4 +1,6 @@
-import { describe, expect, it } from 'vitest'
+import { money } from 'hookledger'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { paidAtSql } from '../../../src/operator/ledger/products.ts'
 import { club, useSalesShop } from './scene.ts'
 import { orders, withoutCreates } from './shop.ts'
 
@@ -114,4 +116,64 @@ describe.each([false, true])('a tagged invoice with fetchSale: %s', (fetchSale) 
     await settle(shop)
     expect(await shop.summary()).toBe('paid delivered')
   })
+})
+
+it('has a refund wait for a tagged invoice that is still being fetched', async () => {
+  const shop = await open({ ...withoutCreates, fetchSale: true })
+  await shop.rows(`insert into shop.carts (id) values ('7')`)
+  const outage = shop.stripe.fault({ match: { method: 'GET' }, respond: { status: 400 } })
+  shop.stripe.payInvoice(shop.invoice({ metadata: tag }))
+  await shop.deliver()
+  const tx = await shop.pool.connect()
+  await tx.query('begin')
+  await shop.hookledger.orders.refund(tx, { id: 7, key: 'all' })
+  await tx.query('commit').finally(() => tx.release())
+  await shop.work()
+  expect((await shop.hookledger.orders.get(7)).requests).toMatchObject([{ status: 'pending' }])
+  outage.remove()
+  await shop.rows('update fetches set due_at = now()').then(shop.work)
+  await shop.deliver().then(() => shop.reconcile())
+  expect(await shop.summary()).toBe('refunded')
+})
+
+it.each([
+  [false, true, 'paid delivered'],
+  [true, true, 'held payment_held'],
+  [false, { minimum: money(5000, 'usd') }, 'held payment_held'],
+])(
+  'judges a held sale again once a move is dismissed (lost: %s, creates: %o)',
+  async (isLost, answer, expected) => {
+    const shop = await open({ creates: () => answer })
+    await shop.rows(`insert into incarnations (lost, known_until, noticed_at) values (${isLost}, now() - interval '1 minute', now());
+      insert into findings (finding_id, class, kind, severity, owner, evidence, due_at)
+      values (gen_random_uuid(), 'lag', 'database_went_back', 'high', 'operator', '{}', now()); select`)
+    onTestFinished(() => shop.rows('delete from incarnations where lost is not null'))
+    shop.agoMs = 120_000
+    shop.buy()
+    await shop.deliver().then(() => shop.reconcile())
+    expect(await shop.summary()).toBe('held database_went_back payment_held')
+    await shop.rows(`delete from findings where kind = 'database_went_back'`)
+    await shop.reconcile()
+    expect(await shop.summary()).toBe(expected)
+  },
+)
+
+it('keeps the hold of a minimum when a paid row appears under acceptPaidRows', async () => {
+  const creates = () => ({ minimum: money(5000, 'usd') })
+  const shop = await open({ creates, rows: withoutCreates.rows, acceptPaidRows: true })
+  const { id } = shop.buy()
+  await shop.deliver()
+  await shop.rows(`insert into shop.carts (id, state) values ('${id}', 'paid')`)
+  await shop.reconcile()
+  expect(await shop.summary()).toBe('held payment_held')
+})
+
+it('books a payment at the time it was paid, although its webhook is late', async () => {
+  const shop = await open()
+  shop.agoMs = 40 * 60_000
+  shop.buy()
+  const [{ created }] = shop.stripe.all('charge')
+  await shop.deliver()
+  const times = await shop.rows(`select ${paidAtSql('')} as at from ledger_payments p`)
+  expect(times).toEqual([{ at: new Date(created * 1000) }])
 })

@@ -25,6 +25,7 @@ import {
 import { aboutOf, type HoldNote } from '../hooks/hold.ts'
 import type { RowContext } from '../rows/lock-rows.ts'
 import { tagKey } from '../options/options.ts'
+import { recordNotLost } from '../facts/lost-periods.ts'
 import { recordPayment } from '../facts/record-payment.ts'
 import type { AppRow } from '../rows/app-rows.ts'
 import {
@@ -95,7 +96,7 @@ export function decideOrder(input: OrderInput, report: Report, setup: OrdersSetu
   const origin = { event, sourceId, isPresent, account, lostPeriods }
   const captured = payment === null ? undefined : recordPayment(facts, payment, origin)
   if (captured !== undefined) recordIfLate(facts, row, { source: sourceId, payment: captured.id })
-  if (command?.notLost !== undefined) facts.append('notLost', { times: command.notLost })
+  if (command?.notLost !== undefined) recordNotLost(facts, command.notLost)
   advanceRequests(facts, report, context, event.receivedAt.getTime(), autoCapture)
   if (command !== undefined) applyCommand(facts, command, row)
 

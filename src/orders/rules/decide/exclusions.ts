@@ -1,5 +1,6 @@
 /** Payments that are recorded for an order and must not pay it, until an operator accepts them. */
 import { isSame, type Capture, type OrderFacts, type PaymentKey } from '../facts/order-facts.ts'
+import { isFromLostPeriod } from '../facts/lost-periods.ts'
 import type { AppRow } from '../rows/app-rows.ts'
 
 /** An app may insert its row this long after the payment. */
@@ -43,22 +44,9 @@ function againstRow(facts: OrderFacts, row: AppRow | undefined, key: PaymentKey)
     return (facts.madeMs(key) ?? Infinity) < row.notBeforeMs - lateRowMs
       ? 'the payment is older than the row, so it may be for an earlier order with this id'
       : null
-  // A debit or an authorization that began before the lost period is for an order that the backup has.
-  const first = facts.madeMs(key)
-  if (first === undefined || !doubtedTimes(facts).includes(first)) return null
-  return facts
-    .sightings(key)
-    .some(({ isFromLostPeriod, madeMs }) => isFromLostPeriod && madeMs === first)
+  return isFromLostPeriod(facts, key)
     ? 'the payment is from the period that a restore has lost, so it may be for an earlier order with this id'
     : null
-}
-
-/** When the payments were made that still count as being from a lost period. */
-export function doubtedTimes(facts: OrderFacts): number[] {
-  const cleared = facts.all('notLost').flatMap(({ data }) => data.times)
-  return [...facts.all('captured'), ...facts.all('attempt')]
-    .flatMap(({ data }) => (data.isFromLostPeriod ? (data.madeMs ?? []) : []))
-    .filter((ms) => !cleared.includes(ms))
 }
 
 /** The payments that were made after everything before them had been refunded. */

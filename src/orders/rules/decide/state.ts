@@ -112,6 +112,8 @@ export function isShippedAndCaptured(facts: OrderFacts, row: AppRow): boolean {
 export function isPaidAndCovered(facts: OrderFacts, row: AppRow): boolean {
   if (flawOf(row) !== null || row.state !== 'paid' || facts.fulfillment || isExternal(facts, row))
     return false
+  // A paid row says that the app has delivered, and not that a sale below its minimum was acceptable.
+  if (facts.last('hold')?.rowHash === anyRow && holdOn(facts, row) !== null) return false
   // A refund that overtook the capture does not undo the shipment.
   const own = countedCaptures(facts, row).filter(({ currency }) => currency === row.currency)
   return (

@@ -114,7 +114,12 @@ export interface FactData extends RequestFacts {
   /** A payment that did not count at the fulfillment, or at its arrival after it. */
   exclusion: PaymentKey & { readonly reason: string }
   /** `fulfill` has refused this version of the row. A null reason ends the hold. */
-  hold: { readonly reason: string | null; readonly rowHash: string }
+  hold: {
+    readonly reason: string | null
+    readonly rowHash: string
+    /** Set if a restore is its only reason. See `lost-periods.ts`. */
+    readonly doubtedTimes?: readonly number[]
+  }
   /** A refund repair that 0.5.0 planned. It is complete when the payment's refunds reach `upTo`. */
   refundRequest: PaymentKey & { readonly upTo: string }
   /** An operator has accepted the payment, despite the row. */

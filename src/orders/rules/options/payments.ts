@@ -226,6 +226,8 @@ export interface Payments<Body = unknown> {
   endpoints?(signal: AbortSignal): Promise<readonly EndpointState[]>
   /** Enables `orders.refund` and the refund repair. `params` is stored with each request, so that a retry is identical. */
   readonly refund?: (PaymentCall<RefundRequest> & Pick<RefundRequest, 'params'>) | undefined
+  /** The `operationId` of one refund. Needed only if `fetch` can leave it out, to find a retry that a restore has lost. */
+  operationOf?(refund: string, signal: AbortSignal, account?: string): Promise<string | undefined>
   /** Enables `orders.capture` and `autoCapture`. */
   readonly capture?: PaymentCall<CaptureRequest> | undefined
   /** Enables `orders.cancel`. */

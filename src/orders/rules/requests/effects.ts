@@ -4,24 +4,29 @@ import { discardDead } from '../../../outbox/discard-dead.ts'
 import { addOperation } from '../../../outbox/operations-part.ts'
 import { windowMsOf } from '../../../outbox/promise.ts'
 import type { Executor } from '../../../postgres/executor.ts'
-import type { EffectOptions } from '../../../workflow/workflow.ts'
+import type { OrderLedger } from '../../../workflow/order.ts'
+import type { BuiltInApplyInput, EffectOptions } from '../../../workflow/workflow.ts'
 import type { StoredSource } from '../hooks/order-details.ts'
 import type { OrdersSetup } from '../options/setup.ts'
-import type { RequestFacts, Target } from './facts.ts'
+import { OrderFacts } from '../facts/order-facts.ts'
+import { firstKeyOf, requestsOf, type RequestFacts, type Target } from './facts.ts'
 import {
   requestContract,
   requestDestination,
   requestOperationId,
+  retryOperationId,
   type RequestBody,
 } from './operations.ts'
 import { insertRequest } from './store.ts'
 
 export function requestEffects(setup: OrdersSetup): Record<keyof RequestFacts, EffectOptions> {
   const effect = <Data>(
-    write: (setup: OrdersSetup, tx: Executor, order: string, data: Data) => Promise<unknown>,
+    write: (setup: OrdersSetup, tx: Executor, order: string, data: Data, ledger: OrderLedger | undefined) => Promise<unknown>,
   ): EffectOptions => ({
-    apply: async ({ db, order, effect: { data } }) =>
-      void (await write(setup, appExecutor(db), order.id, data as Data)),
+    apply: async (input) => {
+      const { db, order, effect: fact, ledger } = input as BuiltInApplyInput
+      await write(setup, appExecutor(db), order.id, fact.data as Data, ledger)
+    },
   })
   return {
     request: effect<RequestFacts['request']>(
@@ -41,10 +46,12 @@ async function send(
   tx: Executor,
   order: string,
   plan: RequestFacts['requestPlan'],
+  ledger: OrderLedger | undefined,
 ): Promise<void> {
   if (plan.isFound) return
+  const firstKey = firstKeyOf(requestsOf(OrderFacts.of(ledger)), plan.name)
   const operations: (string | null)[] = []
-  for (const target of plan.targets) operations.push(await sendTo(setup, tx, order, plan, target))
+  for (const target of plan.targets) operations.push(await sendTo(setup, tx, order, { ...plan, firstKey }, target))
   await tx.query({
     text: `update ${setup.schema}order_requests set operations = $3::uuid[], due_at = now(), looks = 0
       where order_id = $1 and key = $2`,
@@ -57,7 +64,7 @@ async function sendTo(
   { schema: s, sources, nameOf }: OrdersSetup,
   tx: Executor,
   order: string,
-  { name: key, kind, rowHash }: RequestFacts['requestPlan'],
+  { name: key, kind, rowHash, firstKey }: RequestFacts['requestPlan'] & { readonly firstKey: string },
   { source, ...target }: Target,
 ): Promise<string | null> {
   const [found] = await tx.query<StoredSource & { installation: string }>({
@@ -71,7 +78,11 @@ async function sendTo(
   if (found === undefined || call === undefined) return null
   const destination = requestDestination(name, kind)
   const windowMs = windowMsOf(requestContract(kind, call))
-  const operationId = requestOperationId(found.installation, destination, { ...target, order, key })
+  const ownId = requestOperationId(found.installation, destination, { ...target, order, key })
+  const operationId =
+    kind === 'refund' && firstKey !== key
+      ? retryOperationId(found.installation, { order, firstKey }, ownId)
+      : ownId
   const params = kind === 'refund' ? payments?.refund?.params : undefined
   const body: RequestBody = { ...target, order, params, rowHash }
   await tx.query({

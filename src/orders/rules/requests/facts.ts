@@ -149,11 +149,35 @@ export function askedAmount(request: Request): bigint | null {
   return request.kind === 'cancel' || amount === null ? null : BigInt(amount)
 }
 
-/** The requests that `retries` connects with this one, including itself. */
-export function triesOf(requests: readonly Request[], { key }: Request): Request[] {
+/** The requests that `retries` connects with this one, including itself. Oldest first. */
+export function triesOf(requests: readonly Request[], { key }: Pick<Request, 'key'>): Request[] {
   const firsts = new Map<string, string>()
   for (const each of requests) firsts.set(each.key, firsts.get(each.retries ?? '') ?? each.key)
   return requests.filter((each) => firsts.get(each.key) === firsts.get(key))
+}
+
+/** The key of the request that this one makes again, through any number of retries. Its own if it is no retry. */
+export function firstKeyOf(requests: readonly Request[], key: string): string {
+  return triesOf(requests, { key })[0]?.key ?? key
+}
+
+/** What these tries move. One that is `done` with a reason had nothing to do, unless it could return only a part. */
+export function movedBy(tries: readonly Request[]): bigint {
+  return tries
+    .filter(({ status, reason, needsRetry }) => status !== 'failed' && (reason === null || needsRetry))
+    .reduce((total, each) => total + plannedAmount(each), 0n)
+}
+
+/**
+ * What a further retry of this refund may return, once other retries have made up a part: 10.00 after 5.00 of
+ * 15.00. Null if none has, or if no amount is known. `retry_flaw` in SQL refuses to store a retry if this is zero.
+ */
+export function leftToRetry(requests: readonly Request[], key: string): bigint | null {
+  const tries = triesOf(requests, { key })
+  const moved = movedBy(tries)
+  const asked = tries.flatMap((each) => (each.status === 'failed' ? (askedAmount(each) ?? []) : []))
+  if (moved === 0n || asked.length === 0 || tries[0]?.kind !== 'refund') return null
+  return asked.reduce((most, each) => (each - moved > most ? each - moved : most), 0n)
 }
 
 /** Whether a refund or cancellation waits to be planned. Until then, any of the order's money may leave. */

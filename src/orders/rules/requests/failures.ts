@@ -1,9 +1,9 @@
 /** Which failed requests are still owed. An equal amount proves nothing, because two tickets have one price. Pure. */
-import { numbered, sum, type OrderFacts, type PaymentKey } from '../facts/order-facts.ts'
+import { numbered, type OrderFacts, type PaymentKey } from '../facts/order-facts.ts'
 import type { AppRow } from '../rows/app-rows.ts'
 import { balanceOf, flawOf } from '../decide/state.ts'
 import { captureOf, isReleased } from './end.ts'
-import { askedAmount, plannedAmount, requestsOf, triesOf, type Request } from './facts.ts'
+import { askedAmount, movedBy, requestsOf, triesOf, type Request } from './facts.ts'
 import type { RequestHistory } from './history.ts'
 import { capturedDespite } from './plan.ts'
 
@@ -49,11 +49,7 @@ export function stillOwed(requests: readonly Request[], failure: Request): bigin
   const done = triesOf(requests, failure).filter(({ status }) => status === 'done')
   const asked = askedAmount(failure)
   if (asked === null) return done.some(({ amount }) => amount === null) ? 0n : null
-  // A try that could return only a part has moved that part, and is itself the failure for the rest.
-  const moving = done.filter(
-    (each) => each.key !== failure.key && (each.reason === null || each.needsRetry),
-  )
-  const moved = sum(moving.map(plannedAmount))
+  const moved = movedBy(done.filter(({ key }) => key !== failure.key))
   return moved < asked ? asked - moved : 0n
 }
 

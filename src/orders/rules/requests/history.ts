@@ -3,11 +3,11 @@ import type { BuiltInSql } from '../../../workflow/built-in.ts'
 import { commandType, fetchedType } from '../route/read-report.ts'
 import { ordersWorkflowName } from '../options/options.ts'
 import type { OrdersSetup } from '../options/setup.ts'
-import { requestDestination, requestOperationId } from './operations.ts'
+import { announcedType, saleType } from '../sales/events.ts'
+import { refundIdsOf, type RefundIds } from './operations.ts'
 
 export interface RequestHistory {
-  /** The operation ids that a refund request has for a payment, one for each source. */
-  idsOf(key: string, payment: string): readonly string[]
+  readonly ids: RefundIds
   /** The number of the decision that recorded a fact, by `TYPE REFERENCE`. */
   readonly decisions: Readonly<Record<string, number>>
   /** The evidence of the order's dismissed `request_failed` findings. `isKept` marks a lasting one, as by the repair `keep`. */
@@ -16,12 +16,12 @@ export interface RequestHistory {
     readonly key?: string
     readonly isKept: boolean
   }[]
-  /** The keys of the unplanned requests that an unfinished event from a provider may concern. */
+  /** The keys of the unplanned requests that an unfinished event may concern. */
   readonly behindEvents: readonly string[]
 }
 
 export const noHistory: RequestHistory = {
-  idsOf: () => [],
+  ids: { isOwn: () => false, isRetry: () => false },
   decisions: {},
   dismissed: [],
   behindEvents: [],
@@ -40,41 +40,59 @@ export function dismissalsSql(s: string, order: string): string {
 }
 
 /**
- * A queued event does not name its order, so every payment event from before the request counts. The extra minute
- * covers those that arrived during the request's transaction. `deciding` are the keys of the caller's own events.
+ * SQL that is true if an unfinished event may still bring a payment that was made before request `r`. A request that
+ * finds no payment must then wait, or it would end as "nothing was refunded" and the order be fulfilled afterwards.
+ *
+ * A queued event does not name its order, so those of all orders count. On its way to the ledger, a payment can be
+ * in any of these states, and a sale passes through them three times: as the provider's event, as an announcement
+ * and as a sale event. The last two are stored later, so they count from the time of the payment.
  */
+function unfinishedSql(s: string): string {
+  const isOfSale = `e.event_type in ('${announcedType}', '${saleType}')`
+  const isQueued = (table: string, condition: string, margin: string): string =>
+    `exists (select from ${s}${table} q cross join lateral (select event_type, received_at, occurred_at from ${s}inbox_events
+      where event_key = q.event_key offset 0) e where e.event_type = any ($2::text[]) and ${condition}
+        and least(e.received_at, case when ${isOfSale} then e.occurred_at end) <= r.created_at + interval '${margin}')`
+  // The minute covers the events that arrived during the request's transaction.
+  return `${isQueued('inbox_ready', `q.event_key <> all ($3::bigint[]) and (${isOfSale} or q.event_key < (select min(n) from unnest($3::bigint[]) n))`, '0')}
+    or ${isQueued('inbox_delayed', 'true', '1 minute')}
+    or ${isQueued('inbox_gathers', 'q.waiting', '1 minute')}
+    or exists (select from ${s}inbox_dead x join ${s}ledger_decisions d on d.event_key = x.event_key and not d.final
+      where d.evidence ->> 'workflow' = '${ordersWorkflowName}' and d.evidence ->> 'order' = k.id
+        and (d.evidence ->> 'payment' is not null
+          or (select event_type from ${s}inbox_events where event_key = x.event_key) <> '${commandType}'))`
+}
+
+/** The types of the events that can lead to a payment of an order. */
+function paymentTypes({ sources, options }: OrdersSetup): string[] {
+  const all = [...sources.values()].map(({ payments }) => payments)
+  const ofSales = [announcedType, saleType, ...all.flatMap(({ saleTypes = [] }) => saleTypes)]
+  const hasSales = options.creates !== undefined || options.fetchSale === true
+  return [fetchedType, ...all.flatMap(({ types }) => types), ...(hasSales ? ofSales : [])]
+}
+
+/** `deciding` are the keys of the caller's own events. */
 export async function readHistories(
   sql: Pick<BuiltInSql, 'query'>,
-  { schema: s, sources }: OrdersSetup,
+  setup: OrdersSetup,
   orders: readonly string[],
   deciding: readonly bigint[] = [],
 ): Promise<Map<string, RequestHistory>> {
-  const types = [fetchedType, ...[...sources.values()].flatMap(({ payments }) => payments.types)]
-  const isQueued = (table: string, condition: string): string =>
-    `exists (select from ${s}${table} q cross join lateral (select event_type, received_at from ${s}inbox_events
-      where event_key = q.event_key offset 0) e where e.event_type = any ($2::text[]) and ${condition})`
+  const { schema: s, sources } = setup
   const rows = await sql.query<{ id: string; installation: string; history: string }>({
     text: `select k.id, (select installation_id::text from ${s}installation) as installation, json_build_object(
         'decisions', (select coalesce(json_object_agg(effect_type || ' ' || effect_reference, decision_id), '{}')
           from ${s}fulfillment_effects where order_id = k.id and effect_type in ('request', 'requestEnd', 'refund', 'pendingRefund')),
         'dismissed', array(select evidence from (${dismissalsSql(s, 'k.id')}) d),
         'behindEvents', array(select r.key from ${s}order_requests r
-          where r.order_id = k.id and r.due_at is not null and r.operations = '{}' and (
-            ${isQueued('inbox_ready', 'q.event_key < (select min(n) from unnest($3::bigint[]) n) and e.received_at <= r.created_at')}
-            or ${isQueued('inbox_delayed', `e.received_at <= r.created_at + interval '1 minute'`)}
-            or exists (select from ${s}inbox_dead x join ${s}ledger_decisions d on d.event_key = x.event_key and not d.final
-              where d.evidence ->> 'workflow' = '${ordersWorkflowName}' and d.evidence ->> 'order' = k.id
-                and (d.evidence ->> 'payment' is not null
-                  or (select event_type from ${s}inbox_events where event_key = x.event_key) <> '${commandType}')))))::text as history
+          where r.order_id = k.id and r.due_at is not null and r.operations = '{}' and (${unfinishedSql(s)})))::text as history
       from unnest($1::text[]) k(id)`,
-    values: [orders, types, deciding.map(String)],
+    values: [orders, paymentTypes(setup), deciding.map(String)],
   })
-  const destinations = [...sources.keys()].map((name) => requestDestination(name, 'refund'))
   return new Map(
-    rows.map(({ id: order, installation, history }) => {
-      const idsOf = (key: string, payment: string): string[] =>
-        destinations.map((to) => requestOperationId(installation, to, { order, key, payment }))
-      return [order, { ...(JSON.parse(history) as RequestHistory), idsOf }]
+    rows.map(({ id, installation, history }) => {
+      const ids = refundIdsOf(installation, sources.keys(), id)
+      return [id, { ...(JSON.parse(history) as RequestHistory), ids }]
     }),
   )
 }

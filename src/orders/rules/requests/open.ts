@@ -2,7 +2,7 @@
 import type { Executor, Statement } from '../../../postgres/executor.ts'
 import type { OrderLedger } from '../../../workflow/order.ts'
 import type { OrderFacts } from '../facts/order-facts.ts'
-import { requestsOf, type Asked } from './facts.ts'
+import { leftToRetry, requestsOf, type Asked } from './facts.ts'
 
 /** The operation for one target of a request. It is `missing` if the source has no such call. */
 export interface Operation {
@@ -55,15 +55,17 @@ export function addAsked(facts: OrderFacts, stored: readonly Asked[], receivedMs
   }
 }
 
-/** A retry asks for what the failed request did. The usual defaults would refund all of the newest payment. */
+/** A retry asks for what the failed request still lacks. The usual defaults would refund all of the newest payment. */
 function withRetryDefaults(facts: OrderFacts, asked: Asked): Asked {
   const failure = asked.retries && requestsOf(facts).find(({ key }) => key === asked.retries)
   if (!failure) return asked
   // A capture may take a newer authorization than the one that was refused.
   const planned = failure.kind === 'refund' ? failure.plan?.targets[0]?.payment : undefined
+  const left = leftToRetry(requestsOf(facts), failure.key)
+  const isPartlyMadeUp = left !== null && left > 0n && left < BigInt(failure.amount ?? 0)
   return {
     ...asked,
-    amount: asked.amount ?? failure.amount,
+    amount: asked.amount ?? (isPartlyMadeUp ? String(left) : failure.amount),
     payment: asked.payment ?? failure.payment ?? planned ?? null,
   }
 }

@@ -28,6 +28,47 @@ export function requestOperationId(
   return appOperationId(installationId, destination, JSON.stringify([order, key, payment]))
 }
 
+/** The last group of a UUID. */
+const ownDigits = 12
+
+/**
+ * The id of a refund's retry. It starts with digits that follow from the first request, and ends with its own.
+ *
+ * A provider keeps only this id, so it must hold the link. If a restore loses a refused request and its retry, and
+ * the app repeats the first, nothing in the database says that the buyer already has the money.
+ */
+export function retryOperationId(
+  installationId: string,
+  { order, firstKey }: { order: string; firstKey: string },
+  ownId: string,
+): string {
+  const first = appOperationId(installationId, 'orders:retries', JSON.stringify([order, firstKey]))
+  return first.slice(0, -ownDigits) + ownId.slice(-ownDigits)
+}
+
+/** Recognizes the operation ids in the refunds of one order, even if the database has lost the operations. */
+export interface RefundIds {
+  /** Whether the request with this key made it, as a first try or as a retry. */
+  isOwn(operationId: string, key: string, payment: string): boolean
+  /** Whether any retry of this first request made it. */
+  isRetry(operationId: string, firstKey: string): boolean
+}
+
+export function refundIdsOf(
+  installationId: string,
+  sources: Iterable<string>,
+  order: string,
+): RefundIds {
+  const destinations = [...sources].map((name) => requestDestination(name, 'refund'))
+  return {
+    isOwn: (id, key, payment) =>
+      destinations.some((to) =>
+        id.endsWith(requestOperationId(installationId, to, { order, key, payment }).slice(-ownDigits)),
+      ),
+    isRetry: (id, firstKey) => id === retryOperationId(installationId, { order, firstKey }, id),
+  }
+}
+
 /** @throws HookledgerError HKL_CONFIG_INVALID */
 export function requestContract(
   kind: RequestKind,

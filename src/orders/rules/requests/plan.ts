@@ -24,6 +24,7 @@ import type { AppRow } from '../rows/app-rows.ts'
 import { balanceOf, flawOf, isExternal } from '../decide/state.ts'
 import {
   isPending,
+  leftToRetry,
   plannedAmount,
   requestsFor,
   requestsOf,
@@ -146,6 +147,11 @@ function refund(
 ): Verdict {
   if (facts.payments.length === 0 && isExternal(facts, row))
     return failed('the order was settled without Hookledger, so its payment is not recorded')
+  const owed = retries === undefined ? null : leftToRetry(requestsOf(facts), retries)
+  if (owed !== null && BigInt(amount ?? 1) > owed) {
+    const rest = formatMoney({ amount: owed, currency: facts.payments[0]?.currency ?? 'XXX' })
+    return failed(`other retries have made up the failed request, except for ${rest}`)
+  }
   const isNamed = (each: PaymentKey): boolean => (payment ?? each.payment) === each.payment
   const named = facts.captures.filter(isNamed)
   const chosen = newestFirst(facts, named).find(({ left }) => left >= BigInt(amount ?? 1))
@@ -154,7 +160,7 @@ function refund(
     // More is left if another refund has failed since the first try, but that one is a debt of its own.
     const retried = requestsOf(facts).find(({ key, plan }) => key === retries && plan)
     const capped = (left: bigint): bigint =>
-      least(left, (retried && plannedAmount(retried)) || left)
+      least(least(left, owed ?? left), (retried && plannedAmount(retried)) || left)
     return withheld > 0n && withheld < chosen.left
       ? {
           targets: [{ ...chosen, amount: capped(chosen.left - withheld) }],
@@ -188,6 +194,10 @@ export function whatIsLeft({ payment, left, currency, isDisputed }: Capture): st
 function capture(facts: OrderFacts, asked: Asked, { row, isBehind }: Situation): Verdict {
   const flaw = row === undefined ? 'orders.rows has no row with this id' : flawOf(row)
   if (flaw !== null) return failed(flaw)
+  // "Nothing is due" must not hide that the app has mixed up two orders.
+  const known = [...facts.captures, ...facts.all('attempt').map(({ data }) => data)]
+  if (asked.payment !== null && known.every(({ payment }) => payment !== asked.payment))
+    return isBehind ? 'wait' : failed(`the order has no payment ${asked.payment}`)
   const amount = BigInt(asked.amount ?? balanceOf(facts, row))
   if (amount === 0n && partlyCaptured(facts).length > 0) return 'wait'
   if (amount === 0n) return { status: 'done', reason: 'nothing was captured: nothing is due' }

@@ -6,7 +6,9 @@ import type { OrderInput } from '../decide/decide.ts'
 import type { Report } from '../route/read-report.ts'
 import { OrderFacts } from '../facts/order-facts.ts'
 import type { AppRows } from '../rows/app-rows.ts'
-import { unopened } from './events.ts'
+import { timesOfSale } from '../facts/lost-periods.ts'
+import type { RowContext } from '../rows/lock-rows.ts'
+import { unopened, type Terms } from './events.ts'
 import { anyRow, rowOf } from './row.ts'
 
 const lostInRestore = 'the sale may have been fulfilled in the period that a restore has lost'
@@ -19,7 +21,7 @@ export function decideWithSale(
 ): Decision {
   const { event, order, context } = input
   if (!rows.derives || context === undefined) return decide(input)
-  const { sourceId: source, lostPeriods } = context
+  const { sourceId: source } = context
   const facts = new OrderFacts(input.payments as readonly LedgerPayment[], input.effects)
   const isNew =
     terms !== undefined && facts.last('sale') === undefined && facts.payments.length === 0
@@ -37,15 +39,22 @@ export function decideWithSale(
     return unopened(reason, { findings: [{ ...draft, source: 'app' }] })
   }
   if (isNew) {
-    const { total, currency, payments, paidMs, ids } = terms
+    const { total, currency, payments, ids } = terms
     facts.append('sale', { source, ...(account && { account }), total, currency, payments, ...ids })
-    // A sale that was still waiting when the backup was taken has probably been fulfilled since.
-    const isLost = lostPeriods.some(([, to]) => paidMs <= to)
-    const doubt = isLost ? lostInRestore : terms.doubt
-    const reason = terms.refusal ?? (context.row === undefined ? doubt : undefined)
-    if (reason !== undefined) facts.append('hold', { reason, rowHash: anyRow })
+    holdIfDoubted(facts, terms, context)
   }
   const adds = payment?.status === 'paid' && !facts.payment({ source, payment: payment.id })
   const row = rowOf(rows, order.id, facts, context.row, facts.payments.length + Number(adds))
   return decide({ ...input, facts, context: { ...context, row } })
+}
+
+/** A refusal always holds the sale. A doubt whether it was already fulfilled does so only if no row answers that. */
+function holdIfDoubted(facts: OrderFacts, terms: Terms, { row, lostPeriods }: RowContext): void {
+  const { refusal, doubt, paidMs } = terms
+  const doubtedTimes = timesOfSale(lostPeriods, paidMs)
+  const shownDoubt = doubtedTimes.length > 0 ? lostInRestore : doubt
+  const reason = refusal ?? (row === undefined ? shownDoubt : undefined)
+  const hasOtherReason = (refusal ?? doubt) !== undefined
+  if (reason !== undefined)
+    facts.append('hold', { reason, rowHash: anyRow, ...(!hasOtherReason && { doubtedTimes }) })
 }

@@ -1,0 +1,45 @@
+/**
+ * The doubts that a restore casts on an order, and their end. Pure.
+ *
+ * A restore loses the commits of a period. A payment from that period may be for a lost row whose id a new row has
+ * taken. A sale that was paid before the period's end may have been fulfilled in it. Both are held, and both record
+ * a time within the period. If the database was only moved, an operator dismisses its finding, reconciliation
+ * records those times as `notLost`, and both holds end.
+ */
+import type { OrderFacts, PaymentKey } from './order-facts.ts'
+
+/** From and to, in milliseconds. */
+export type LostPeriod = readonly [number, number]
+
+/** The times of the order's doubts that have not ended. */
+export function doubtedTimes(facts: OrderFacts): number[] {
+  const cleared = facts.all('notLost').flatMap(({ data }) => data.times)
+  const ofPayments = [...facts.all('captured'), ...facts.all('attempt')].flatMap(({ data }) =>
+    data.isFromLostPeriod ? (data.madeMs ?? []) : [],
+  )
+  const ofSale = facts.last('hold')?.doubtedTimes ?? []
+  return [...ofPayments, ...ofSale].filter((ms) => !cleared.includes(ms))
+}
+
+/** A debit or an authorization that began before the lost period is for an order that the backup has. */
+export function isFromLostPeriod(facts: OrderFacts, key: PaymentKey): boolean {
+  const first = facts.madeMs(key)
+  return (
+    first !== undefined &&
+    doubtedTimes(facts).includes(first) &&
+    facts.sightings(key).some((each) => each.isFromLostPeriod && each.madeMs === first)
+  )
+}
+
+/** A time within each period in which the sale may have been fulfilled. It may have been queued in the backup. */
+export function timesOfSale(periods: readonly LostPeriod[], paidMs: number): number[] {
+  return periods.flatMap(([, to]) => (paidMs <= to ? Math.floor(to) : []))
+}
+
+/** Records that nothing was lost at these times, and ends a sale's hold that had no other reason. */
+export function recordNotLost(facts: OrderFacts, times: readonly number[]): void {
+  facts.append('notLost', { times })
+  const { doubtedTimes: own, rowHash = '' } = facts.last('hold') ?? {}
+  if (own?.every((ms) => !doubtedTimes(facts).includes(ms)))
+    facts.append('hold', { reason: null, rowHash })
+}
