@@ -95,7 +95,7 @@ function checkPayments(maker: string, payments: Payments): void {
     'list',
     'endpoints',
     'refund',
-  'operationOf',
+    'operationOf',
     'capture',
     'cancel',
   ])

@@ -1,6 +1,6 @@
 /** Plans the repair `retry`, which makes an order's oldest failed request again. */
 import { impossible } from '../../repair/findings/draft.ts'
-import { refundsOf } from '../rules/hooks/order-details.ts'
+import { refundsOf } from '../rules/facts/refunds.ts'
 import { numbered, refundId, type OrderFacts } from '../rules/facts/order-facts.ts'
 import {
   isPending,

@@ -19,7 +19,14 @@ import type {
 } from '../rules/options/payments.ts'
 import { failure, fetchPayment } from '../rules/options/payment-records.ts'
 import { firstKeyOf, requestsOf, type Request } from '../rules/requests/facts.ts'
-import { checkMs, refundIdsOf, requestDestination, requestOperationId, retryOperationId, type RefundIds } from '../rules/requests/operations.ts'
+import {
+  checkMs,
+  refundIdsOf,
+  requestDestination,
+  requestOperationId,
+  retryOperationId,
+  type RefundIds,
+} from '../rules/requests/operations.ts'
 import { claimantsOf, fulfills, isOfLostRetry } from '../rules/requests/recognize.ts'
 
 /** A refund at the provider, with the id of the payment that has it. */
@@ -72,19 +79,35 @@ export async function findEarlierRefund(
     const wanted = claimants.flatMap((each) => {
       const to = requestDestination(source, 'refund')
       const id = requestOperationId(installation, to, { order, key: each.key, payment })
-      return each.key === firstKey ? id : [id, retryOperationId(installation, { order, firstKey }, id)]
+      return each.key === firstKey
+        ? id
+        : [id, retryOperationId(installation, { order, firstKey }, id)]
     })
     const isTarget = request.plan?.targets.some((target) => isSame(target, capture))
-    const { refunds: listed = [] } = (isTarget ? own : await fetchBeforeCall(payments, place.request)) ?? {}
+    const { refunds: listed = [] } =
+      (isTarget ? own : await fetchBeforeCall(payments, place.request)) ?? {}
     const recorded = facts.all('refundOperation', capture).map(({ data }) => data)
     const known = listed.map((each) => ({
       ...each,
       payment,
-      operationId: each.operationId ?? recorded.find(({ refund }) => refund === each.id)?.operationId,
+      operationId:
+        each.operationId ?? recorded.find(({ refund }) => refund === each.id)?.operationId,
     }))
-    refunds.push(...(await withOperationIds(place, known, wanted.filter((id) => id !== call.operationId))))
+    refunds.push(
+      ...(await withOperationIds(
+        place,
+        known,
+        wanted.filter((id) => id !== call.operationId),
+      )),
+    )
   }
-  return chooseRefund(facts, claimants, refundIdsOf(installation, sources.keys(), order), refunds, call)
+  return chooseRefund(
+    facts,
+    claimants,
+    refundIdsOf(installation, sources.keys(), order),
+    refunds,
+    call,
+  )
 }
 
 function chooseRefund(
@@ -109,7 +132,9 @@ function chooseRefund(
   const equal = lost.find(({ amount }) => amount.amount === call.amount.amount)
   if (equal !== undefined) return receiptOf(equal)
   if (lost.length === 0) return null
-  const listed = lost.map(({ id, amount }) => `${formatMoney(amount)} in refund ${id}`).join(' and ')
+  const listed = lost
+    .map(({ id, amount }) => `${formatMoney(amount)} in refund ${id}`)
+    .join(' and ')
   throw new PermanentError(
     `retries that a restore has lost already returned ${listed}: repeat them with their keys, or refund the rest without retries`,
   )
@@ -125,7 +150,10 @@ async function withOperationIds(
   const found = new Map<unknown, string | undefined>()
   if (payments.operationOf !== undefined)
     for (const { id } of unnamed)
-      found.set(id, await payments.operationOf(id, request.signal, request.account).catch(unfetched))
+      found.set(
+        id,
+        await payments.operationOf(id, request.signal, request.account).catch(unfetched),
+      )
   else
     for (const operationId of unnamed.length > 0 ? wanted : []) {
       const outcome = await payments.refund?.lookup?.({ ...request, operationId })
@@ -137,7 +165,11 @@ async function withOperationIds(
 
 /** A refund that the key may not read is not one that Hookledger made with it. */
 function unfetched(error: unknown): undefined {
-  if (error instanceof RecordsError && error.trouble === 'refused' && !(error instanceof KeyRefused))
+  if (
+    error instanceof RecordsError &&
+    error.trouble === 'refused' &&
+    !(error instanceof KeyRefused)
+  )
     return undefined
   throw new NotDone(failure('operationOf', error).message)
 }

@@ -1,78 +1,40 @@
-/** Generates the workflow that fulfills the app's orders, for all sources that have `payments`. */
-import { fingerprint } from '../../core/fingerprint.ts'
+/**
+ * The workflow that fulfills the app's orders, for all sources that have `payments`. An event takes these steps:
+ *
+ * 1. Route. `route/` translates it into a report about one payment, and finds the order by its tag or its payment.
+ * 2. Lock. The engine locks the order, and `rows/` locks and reads the app's row.
+ * 3. Record. `facts/` adds what is new as facts, and `requests/` advances the refunds, captures and cancellations.
+ * 4. Decide. `decide/` derives the state, the holds and the findings from the facts and the row.
+ * 5. Run. `hooks/` calls `fulfill` and `changed`, in the transaction that writes the facts.
+ *
+ * A sale has no row and no tag, so `sales/` comes first: the provider's event announces it, a fetch judges it, and
+ * the events that this stores take the steps above. All events of a sale lead to one order, whose lock admits one
+ * worker at a time. `fulfill` runs with the fact `fulfillment`, and a primary key allows one per order.
+ */
 import type { Decision } from '../../workflow/decision.ts'
-import { defineUntypedWorkflow } from '../../workflow/define-workflow.ts'
 import { notOurs } from '../../workflow/resolution.ts'
-import type {
-  AnyEvent,
-  AnyHandler,
-  BuiltInApplyInput,
-  EffectOptions,
-  Workflow,
-} from '../../workflow/workflow.ts'
-import { orderFindingKinds } from './finding-kinds.ts'
-import { requestEffects } from './requests/effects.ts'
-import { decideForAccount, otherAccount, requireDistinct } from './route/accounts.ts'
+import type { AnyEvent, AnyHandler, Workflow } from '../../workflow/workflow.ts'
 import { decideOrder, type OrderInput } from './decide/decide.ts'
-import { commandType, fetchedType, readReport, type Report } from './route/read-report.ts'
-import type { FactData } from './facts/order-facts.ts'
-import { runChanged, runFulfill } from './hooks/run-hooks.ts'
-import { rowLookup } from './rows/lock-rows.ts'
-import { ordersWorkflowName, type OrderState } from './options/options.ts'
-import { learnedNames, route } from './route/find-order.ts'
+import { defineOrders } from './definition.ts'
+import { registeredEffects } from './facts/older-facts.ts'
+import { orderFindingKinds } from './finding-kinds.ts'
 import type { OrdersSetup } from './options/setup.ts'
+import { decideForAccount, otherAccount, requireDistinct } from './route/accounts.ts'
+import { learnedNames, route } from './route/find-order.ts'
+import { commandType, fetchedType, readReport, type Report } from './route/read-report.ts'
+import { rowLookup } from './rows/lock-rows.ts'
 import { announcementHandler, announcer } from './sales/announce.ts'
 import { announcedType, saleType } from './sales/events.ts'
 import { decideWithSale } from './sales/open.ts'
 
-const states: readonly OrderState[] = [
-  'unpaid',
-  'processing',
-  'partly_paid',
-  'held',
-  'paid',
-  'disputed',
-  'refunded',
-  'lost',
-]
-
-/** Those of 0.5.0, which skips the later ones, so that its workers can restart during an upgrade or after a rollback. */
-const registeredEffects: readonly (keyof FactData)[] = [
-  ...(['attempt', 'refund', 'earlyRefund', 'pendingRefund', 'dispute', 'latePayment'] as const),
-  ...(['refundRequest', 'acceptance', 'fulfillment', 'change'] as const),
-]
-
 export function ordersWorkflow(setup: OrdersSetup): Workflow {
-  const { creates, createsFrom, fetchSale } = setup.options
+  const { creates } = setup.options
   const sources = [...setup.sources].map(([name, { payments }]) => ({
     name,
     types: creates
       ? [...new Set([...payments.types, ...(payments.saleTypes ?? [])])]
       : payments.types,
   }))
-  const { app, rows, aliases, columns, autoCapture, accounts, acceptPaidRows } = setup.options
-  const base = defineUntypedWorkflow(ordersWorkflowName, {
-    sources: [...setup.sources.keys()],
-    opens: 'event',
-    initial: 'unpaid',
-    states: Object.fromEntries(states.map((state) => [state, {}])),
-    transitions: Object.fromEntries(
-      states.map((from) => [from, states.filter((to) => to !== from)]),
-    ),
-    effects: effectsOf(setup),
-    // An option that is not set leaves the version as it was before the option existed.
-    version: fingerprint([
-      app,
-      rows,
-      sources,
-      ...[aliases, columns, autoCapture, accounts && 'accounts'].filter(Boolean),
-      ...[
-        creates && createsFrom?.toISOString(),
-        fetchSale && 'fetchSale',
-        acceptPaidRows && 'acceptPaidRows',
-      ].filter(Boolean),
-    ]),
-  })
   const handlerOf = handlerMaker(setup)
   const handlers = new Map(
     [fetchedType, commandType, saleType].map((type) => [type, handlerOf(true)]),
@@ -83,7 +45,7 @@ export function ordersWorkflow(setup: OrdersSetup): Workflow {
     handlers.set(type, { ...handlerOf(false), sources: senders })
   }
   return Object.freeze({
-    ...base,
+    ...defineOrders(setup, sources),
     handlers,
     builtIn: {
       feature: 'orders',
@@ -125,33 +87,4 @@ function handlerMaker(setup: OrdersSetup): (isInternal: boolean) => AnyHandler {
       })
     },
   })
-}
-
-function effectsOf(setup: OrdersSetup): Record<keyof FactData, EffectOptions> {
-  return {
-    attempt: {},
-    captured: {},
-    sale: {},
-    replacement: {},
-    expiry: {},
-    unrefundable: {},
-    release: {},
-    refund: {},
-    earlyRefund: {},
-    pendingRefund: {},
-    refundOperation: {},
-    reversal: {},
-    dispute: {},
-    latePayment: {},
-    exclusion: {},
-    hold: {},
-    refundRequest: {},
-    acceptance: {},
-    notLost: {},
-    ...requestEffects(setup),
-    fulfillment: { apply: (input) => runFulfill(setup, input as BuiltInApplyInput) },
-    change: {
-      apply: setup.options.changed && ((input) => runChanged(setup, input as BuiltInApplyInput)),
-    },
-  }
 }

@@ -166,7 +166,7 @@ describe.each(Object.keys(providers))('after a restore has lost a retry at %s', 
   })
 })
 
-it('takes a lost retry for the repair of a refund that had failed late', async () => {
+it('takes a lost retry's refund for a new retry of a refund that had failed late', async () => {
   const before = await sold(providers.stripe)
   await before.refund({ key: 'a', amount: 1500 })
   await before.fail('a')
@@ -175,7 +175,7 @@ it('takes a lost retry for the repair of a refund that had failed late', async (
   shop.account.webhooks.splice(0, Infinity, ...before.webhooks)
   await shop.deliverAll()
   await shop.refund({ key: 'a', amount: 1500 })
-  await retry(shop)
+  await shop.refund({ key: 'c', retries: 'a' })
   await shop.reconcile()
   expect(await outcome(shop)).toEqual([[1500], 'paid fulfilled'])
 })

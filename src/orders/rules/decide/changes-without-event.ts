@@ -1,7 +1,8 @@
 /** What reconciliation must notice about an order although no event reports it. Pure. */
 import { authorizations, type Authorization } from '../facts/attempts.ts'
-import { refundsOf } from '../hooks/order-details.ts'
-import { sum, type OrderFacts } from '../facts/order-facts.ts'
+import { refundsOf } from '../facts/refunds.ts'
+import { sum } from '../facts/amounts.ts'
+import type { OrderFacts } from '../facts/order-facts.ts'
 import { isPending, requestsOf } from '../requests/facts.ts'
 import type { AppRow } from '../rows/app-rows.ts'
 import {
@@ -27,7 +28,7 @@ export function isOutdated(facts: OrderFacts, row: AppRow | undefined): boolean 
   return last.state !== stateOf(facts, row) || last.problems !== hashOf(problemsOf(facts, row))
 }
 
-/** A worker of 0.5.0, as during a rollback, records a refund's failure without failing its request. */
+/** Whether a refund has failed although its request is `done`, as after a rollback. See `older-facts.ts`. */
 function hasUnnoticedFailure(facts: OrderFacts): boolean {
   const done = requestsOf(facts).flatMap(({ key, status }) => (status === 'done' ? key : []))
   return (

@@ -13,15 +13,8 @@ import { requestFindings } from '../requests/findings.ts'
 import { noHistory } from '../requests/history.ts'
 import { hasReturns, type Command, type Report } from '../route/read-report.ts'
 import { recordExclusions } from './exclusions.ts'
-import {
-  isSame,
-  numbered,
-  OrderFacts,
-  statusOf,
-  type FactData,
-  type PaymentKey,
-  type Snapshot,
-} from '../facts/order-facts.ts'
+import type { FactData, PaymentKey, Snapshot } from '../facts/fact-data.ts'
+import { isSame, numbered, OrderFacts, statusOf } from '../facts/order-facts.ts'
 import { aboutOf, type HoldNote } from '../hooks/hold.ts'
 import type { RowContext } from '../rows/lock-rows.ts'
 import { tagKey } from '../options/options.ts'
@@ -174,7 +167,7 @@ function recordIfLate(facts: OrderFacts, row: AppRow | undefined, key: PaymentKe
   const wasOpen = (facts.madeMs(key) ?? Infinity) <= Math.max(0, ...returnTimes) - 1000
   facts.append('latePayment', {
     ...key,
-    total: String(totalOf(row) ?? facts.fulfillment.total),
+    total: totalOf(row)?.toString() ?? facts.fulfillment.total,
     isClosed: row?.state === 'closed' && !wasOpen,
     wasRefunded: facts.lastChange?.state === 'refunded' || facts.lastChange?.state === 'held',
   })

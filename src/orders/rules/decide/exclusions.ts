@@ -1,5 +1,6 @@
 /** Payments that are recorded for an order and must not pay it, until an operator accepts them. */
-import { isSame, type Capture, type OrderFacts, type PaymentKey } from '../facts/order-facts.ts'
+import type { PaymentKey } from '../facts/fact-data.ts'
+import { isSame, type Capture, type OrderFacts } from '../facts/order-facts.ts'
 import { isFromLostPeriod } from '../facts/lost-periods.ts'
 import type { AppRow } from '../rows/app-rows.ts'
 
@@ -67,7 +68,7 @@ function paidAgain(facts: OrderFacts): Capture[] {
     const isLater =
       Number.isFinite(laterByMs) && Math.abs(laterByMs) >= 1000
         ? laterByMs > 0
-        : arrival.wasRefunded === true
+        : arrival.wasRefunded
     const isAgain =
       isLater &&
       earlier.every(({ kept, isLost }) => kept === 0n && !isLost) &&

@@ -12,16 +12,9 @@ import {
   type Authorization,
 } from '../facts/attempts.ts'
 import { whyExcluded } from './exclusions.ts'
-import {
-  largest,
-  least,
-  sum,
-  type Capture,
-  type OrderFacts,
-  type PaymentKey,
-  type Snapshot,
-  type Standing,
-} from '../facts/order-facts.ts'
+import { largest, least, sum } from '../facts/amounts.ts'
+import type { PaymentKey, Snapshot, Standing } from '../facts/fact-data.ts'
+import type { Capture, OrderFacts } from '../facts/order-facts.ts'
 import type { OrderState } from '../options/options.ts'
 import type { AppRow } from '../rows/app-rows.ts'
 import { anyRow, isFree } from '../sales/row.ts'
@@ -247,9 +240,11 @@ export function dueOf(facts: OrderFacts, row: AppRow | undefined): bigint {
   return largest([totalOf(row) ?? 0n, last === undefined ? 0n : recordedTotal(last, row)])
 }
 
-/** Up to 0.5.0, erasing a subject such as `4900` also replaced the totals that equaled it. */
-function recordedTotal({ total }: { readonly total: string }, row: AppRow | undefined): bigint {
-  return /^\d+$/.test(total) ? BigInt(total) : (totalOf(row) ?? 0n)
+function recordedTotal(
+  { total }: { readonly total: string | null },
+  row: AppRow | undefined,
+): bigint {
+  return BigInt(total ?? totalOf(row) ?? 0n)
 }
 
 export function hashOf(problems: readonly Flag[]): string {

@@ -1,12 +1,7 @@
 /** The payments of an order that are not captured: attempts, authorizations and approvals. */
-import {
-  isSame,
-  largest,
-  sum,
-  type FactData,
-  type OrderFacts,
-  type PaymentKey,
-} from './order-facts.ts'
+import { largest, sum } from './amounts.ts'
+import type { FactData, PaymentKey } from './fact-data.ts'
+import { isSame, type OrderFacts } from './order-facts.ts'
 import type { OrderPaymentStatus } from '../options/options.ts'
 import { groupBy } from '../../../core/group-by.ts'
 

@@ -6,7 +6,8 @@
  * a time within the period. If the database was only moved, an operator dismisses its finding, reconciliation
  * records those times as `notLost`, and both holds end.
  */
-import type { OrderFacts, PaymentKey } from './order-facts.ts'
+import type { PaymentKey } from './fact-data.ts'
+import type { OrderFacts } from './order-facts.ts'
 
 /** From and to, in milliseconds. */
 export type LostPeriod = readonly [number, number]

@@ -1,5 +1,6 @@
 /** Records what limits a payment's capture and its refunds. */
-import { refundId, type OrderFacts, type PaymentKey } from './order-facts.ts'
+import type { PaymentKey } from './fact-data.ts'
+import { refundId, type OrderFacts } from './order-facts.ts'
 import type { ProviderPayment, ProviderRefund } from '../options/payments.ts'
 import { requestsFor, requestsOf } from '../requests/facts.ts'
 

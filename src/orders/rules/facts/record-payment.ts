@@ -2,16 +2,9 @@
 import { money } from '../../../core/money.ts'
 import type { PaymentClaim } from '../../../workflow/decision.ts'
 import type { EventMeta } from '../../../workflow/event.ts'
-import {
-  least,
-  refundId,
-  refundSuffix,
-  sum,
-  type FactData,
-  type OrderFacts,
-  type PaymentKey,
-  type Sighting,
-} from './order-facts.ts'
+import { least, sum } from './amounts.ts'
+import type { FactData, PaymentKey, Sighting } from './fact-data.ts'
+import { refundId, refundSuffix, type OrderFacts } from './order-facts.ts'
 import { isRelease, recordIfRelease, recordLimits } from './record-limits.ts'
 import type { ProviderDispute, ProviderPayment } from '../options/payments.ts'
 
@@ -189,13 +182,13 @@ function restoreReversals(facts: OrderFacts, key: PaymentKey): void {
     facts
       .all('refund', key)
       .filter(({ reference, reversed }) => reversed && refundId(key, reference) === data.refund)
-      .map((each) => BigInt(each.data.amount ?? each.amount ?? 0)),
+      .map((each) => BigInt(each.data.amount)),
   )
   let left = sum(won.map(({ restored }) => BigInt(restored ?? 0))) - sum(used)
-  for (const { reference, amount } of facts.reversals(key)) {
+  for (const { reference, amount, currency } of facts.reversals(key)) {
     if (amount > left) continue
     left -= amount
-    facts.failRefund(reference, { ...key, amount: String(amount) })
+    facts.failRefund(reference, { ...key, amount: String(amount), currency })
   }
 }
 
@@ -233,8 +226,7 @@ function recordDisputes(
         : atMs < known.atMs)
     let data = { ...key, dispute, status, atMs, receivedMs, ...sumsOf(reported) }
     if (known?.status === status) {
-      // 0.5.0 recorded no sums, and an upgrade must not change what its orders keep.
-      if (known.amount === undefined) continue
+      if (known.hasFinalSums) continue
       const [older, newer] = isStale ? [data, known] : [known, data]
       data = { ...data, ...older, ...withoutNulls(newer) }
       if (sums.every((each) => data[each] === known[each])) continue

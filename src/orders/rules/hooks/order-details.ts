@@ -2,19 +2,12 @@
 import type { Money } from '../../../core/money.ts'
 import type { BuiltInSql } from '../../../workflow/built-in.ts'
 import type { SourceIdentity } from '../../../workflow/event.ts'
-import { requestsFor, requestsOf } from '../requests/facts.ts'
+import { requestsOf } from '../requests/facts.ts'
 import { authorizations, isRenewed, paymentStatus, replacedBy } from '../facts/attempts.ts'
-import {
-  isSame,
-  refundId,
-  statusOf,
-  type OrderFacts,
-  type PaymentKey,
-  type Snapshot,
-  type Standing,
-} from '../facts/order-facts.ts'
-import { isRelease } from '../facts/record-limits.ts'
-import type { OrderDetails, OrderPayment, OrderRefund } from '../options/options.ts'
+import type { PaymentKey, Snapshot, Standing } from '../facts/fact-data.ts'
+import { isSame, statusOf, type OrderFacts } from '../facts/order-facts.ts'
+import { refundsOf } from '../facts/refunds.ts'
+import type { OrderDetails, OrderPayment } from '../options/options.ts'
 
 /** A row of the table `sources`. */
 export type StoredSource = Omit<SourceIdentity, 'name'>
@@ -88,39 +81,13 @@ function paymentOf(facts: OrderFacts, key: PaymentKey, source: string): OrderPay
     id: key.payment,
     status: paymentStatus(facts, key),
     amount,
-    refunds: refundsOf(facts, key, amount?.currency ?? 'XXX'),
+    refunds: refundsOf(facts, key),
     disputes: facts.disputes(key).map(({ dispute, status, amount: part, currency = 'XXX' }) => ({
       id: dispute,
       status,
       amount: part == null ? amount : moneyOf(part, currency),
     })),
   }
-}
-
-/** A later fact about a refund replaces the earlier one. */
-export function refundsOf(facts: OrderFacts, key: PaymentKey, currency = 'XXX'): OrderRefund[] {
-  const requests = requestsFor(requestsOf(facts), 'refund', key)
-  const refunds = new Map<string, OrderRefund>()
-  const set = (id: string, status: OrderRefund['status'], amount: Money | undefined): void =>
-    void refunds.set(id, {
-      id,
-      amount: amount ?? refunds.get(id)?.amount ?? moneyOf(0n, currency),
-      status,
-      key: requests.find(({ receipt }) => receipt === id)?.key ?? null,
-    })
-  for (const { data } of facts.all('pendingRefund', key))
-    set(data.refund, 'pending', moneyOf(data.amount, data.currency ?? currency))
-  for (const { reference, data } of facts.all('earlyRefund', key))
-    set(refundId(key, reference), 'succeeded', moneyOf(data.amount, data.currency))
-  for (const { reference, data, amount, reversed } of facts.all('refund', key)) {
-    const reported = data.amount ?? amount
-    set(
-      refundId(key, reference),
-      reversed ? 'failed' : 'succeeded',
-      reported === null ? undefined : moneyOf(reported, data.currency ?? currency),
-    )
-  }
-  return [...refunds.values()].filter(({ id }) => !isRelease(facts, key, id))
 }
 
 function moneyOf(amount: bigint | string, currency: string): Money {

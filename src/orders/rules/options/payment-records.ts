@@ -11,7 +11,7 @@ import {
   type Records,
 } from '../../../workflow/records.ts'
 import { checkedPayment, fetchedEvent, paymentJson } from '../route/read-report.ts'
-import { largest, least, sum } from '../facts/order-facts.ts'
+import { largest, least, sum } from '../facts/amounts.ts'
 import type { Payments, ProviderPayment } from './payments.ts'
 import { capturedName as kind } from '../route/find-order.ts'
 

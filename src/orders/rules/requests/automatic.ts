@@ -1,7 +1,8 @@
 /** `autoCapture`: what to capture or release without being asked. Pure. */
 import { authorizations, debits, type Authorization } from '../facts/attempts.ts'
 import type { Report } from '../route/read-report.ts'
-import { sum, type OrderFacts } from '../facts/order-facts.ts'
+import { sum } from '../facts/amounts.ts'
+import type { OrderFacts } from '../facts/order-facts.ts'
 import type { Origin } from '../facts/record-payment.ts'
 import type { AppRow } from '../rows/app-rows.ts'
 import { balanceOf, flawOf, holdOn, isExternal, isShipped } from '../decide/state.ts'

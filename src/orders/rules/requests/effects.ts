@@ -21,7 +21,13 @@ import { insertRequest } from './store.ts'
 
 export function requestEffects(setup: OrdersSetup): Record<keyof RequestFacts, EffectOptions> {
   const effect = <Data>(
-    write: (setup: OrdersSetup, tx: Executor, order: string, data: Data, ledger: OrderLedger | undefined) => Promise<unknown>,
+    write: (
+      setup: OrdersSetup,
+      tx: Executor,
+      order: string,
+      data: Data,
+      ledger: OrderLedger | undefined,
+    ) => Promise<unknown>,
   ): EffectOptions => ({
     apply: async (input) => {
       const { db, order, effect: fact, ledger } = input as BuiltInApplyInput
@@ -51,7 +57,8 @@ async function send(
   if (plan.isFound) return
   const firstKey = firstKeyOf(requestsOf(OrderFacts.of(ledger)), plan.name)
   const operations: (string | null)[] = []
-  for (const target of plan.targets) operations.push(await sendTo(setup, tx, order, { ...plan, firstKey }, target))
+  for (const target of plan.targets)
+    operations.push(await sendTo(setup, tx, order, { ...plan, firstKey }, target))
   await tx.query({
     text: `update ${setup.schema}order_requests set operations = $3::uuid[], due_at = now(), looks = 0
       where order_id = $1 and key = $2`,
@@ -64,7 +71,12 @@ async function sendTo(
   { schema: s, sources, nameOf }: OrdersSetup,
   tx: Executor,
   order: string,
-  { name: key, kind, rowHash, firstKey }: RequestFacts['requestPlan'] & { readonly firstKey: string },
+  {
+    name: key,
+    kind,
+    rowHash,
+    firstKey,
+  }: RequestFacts['requestPlan'] & { readonly firstKey: string },
   { source, ...target }: Target,
 ): Promise<string | null> {
   const [found] = await tx.query<StoredSource & { installation: string }>({

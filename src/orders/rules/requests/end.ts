@@ -1,8 +1,9 @@
 /** Ends planned requests, from the order's facts and the state of their operations. Pure. */
 import { formatMoney } from '../../../core/money.ts'
 import { paymentStatus, replacedBy, wasAuthorized } from '../facts/attempts.ts'
-import { refundsOf } from '../hooks/order-details.ts'
-import { isSame, type Capture, type OrderFacts, type PaymentKey } from '../facts/order-facts.ts'
+import { refundsOf } from '../facts/refunds.ts'
+import type { PaymentKey } from '../facts/fact-data.ts'
+import { isSame, type Capture, type OrderFacts } from '../facts/order-facts.ts'
 import type { ProviderRefund } from '../options/payments.ts'
 import { canceledFirst, rowChanged } from './automatic.ts'
 import { plannedAmount, type Request, type Target } from './facts.ts'
@@ -63,7 +64,7 @@ function refundEnd(
   const capture = facts.captures.find((each) => isSame(each, target))
   const isAllBack = amount === null && capture !== undefined && capture.kept === capture.pending
   if (receipt !== undefined) {
-    const refund = refundsOf(facts, target, target.currency).find(({ id }) => id === receipt)
+    const refund = refundsOf(facts, target).find(({ id }) => id === receipt)
     if (refund?.status === 'failed')
       return failed(`the provider accepted refund ${receipt}, and it failed`)
     if (refund === undefined || status === 'done') return null

@@ -39,8 +39,10 @@ export interface RequestFacts {
     readonly name: string
     readonly retries?: string
     readonly receivedMs?: number
-    /** How many `captured` facts the order had when the request was stored. 0.6.0 did not record it. */
+    /** How many `captured` facts the order had when the request was stored. A repair's refund has none. */
     readonly captured?: number
+    /** It may make up for an equal failure without naming it. Only `older-facts.ts` sets this. */
+    readonly mayBeRetry?: true
   }
   requestPlan: {
     readonly name: string
@@ -69,7 +71,7 @@ export interface RequestFacts {
     readonly discards: readonly string[]
     /** The failure is an ordinary outcome of `autoCapture`, and opens no finding. */
     readonly isExpected?: true
-    /** Set on every failure but those of 0.6.0, which an equal request could end. */
+    /** Only a retry that names this failure makes up for it. Without this, an equal request with `mayBeRetry` does. */
     readonly needsRetry?: true
   }
 }
@@ -78,6 +80,7 @@ export interface RequestFacts {
 export interface Request extends Asked {
   readonly receivedMs?: number
   readonly captured?: number
+  readonly mayBeRetry?: true
   readonly isExpected: boolean
   readonly needsRetry: boolean
   /** The place of its newest end among the order's, or zero. */
@@ -164,7 +167,9 @@ export function firstKeyOf(requests: readonly Request[], key: string): string {
 /** What these tries move. One that is `done` with a reason had nothing to do, unless it could return only a part. */
 export function movedBy(tries: readonly Request[]): bigint {
   return tries
-    .filter(({ status, reason, needsRetry }) => status !== 'failed' && (reason === null || needsRetry))
+    .filter(
+      ({ status, reason, needsRetry }) => status !== 'failed' && (reason === null || needsRetry),
+    )
     .reduce((total, each) => total + plannedAmount(each), 0n)
 }
 

@@ -1,5 +1,6 @@
 /** Which failed requests are still owed. An equal amount proves nothing, because two tickets have one price. Pure. */
-import { numbered, type OrderFacts, type PaymentKey } from '../facts/order-facts.ts'
+import type { PaymentKey } from '../facts/fact-data.ts'
+import { numbered, type OrderFacts } from '../facts/order-facts.ts'
 import type { AppRow } from '../rows/app-rows.ts'
 import { balanceOf, flawOf } from '../decide/state.ts'
 import { captureOf, isReleased } from './end.ts'
@@ -23,11 +24,11 @@ export function openFailures(
     ({ through, key }) =>
       through ?? requests.find((each) => each.key === key && !each.needsRetry)?.endNumber ?? 0,
   )
-  // 0.6.0 had no `retries`, so each equal request that it saw after a failure stands for one retry.
+  // Each equal request with `mayBeRetry` after a failure stands for one retry.
   // If that one fails too, it is owed in the first one's place.
   const unused = new Set(
     requests
-      .filter((each) => each.captured === undefined && each.kind !== 'cancel')
+      .filter((each) => each.mayBeRetry && each.kind !== 'cancel')
       .filter(({ status, plan, isExpected }) =>
         status === 'failed' ? !isExpected : status === 'done' && plan,
       )

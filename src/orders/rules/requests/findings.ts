@@ -2,8 +2,9 @@
 import { formatMoney } from '../../../core/money.ts'
 import type { Flag } from '../../../workflow/decision.ts'
 import { debits, paymentStatus } from '../facts/attempts.ts'
-import { refundsOf } from '../hooks/order-details.ts'
-import { isSame, refundId, sum, type OrderFacts } from '../facts/order-facts.ts'
+import { refundsOf } from '../facts/refunds.ts'
+import { sum } from '../facts/amounts.ts'
+import { isSame, refundId, type OrderFacts } from '../facts/order-facts.ts'
 import type { Command } from '../route/read-report.ts'
 import type { AppRow } from '../rows/app-rows.ts'
 import { isPending, requestsOf, type Request } from './facts.ts'
@@ -44,7 +45,7 @@ export function requestFindings(
   const failures = openFailures(facts, row, history)
   if (failures.length === 0 && ends.some(({ data }) => data.status === 'failed' || data.needsRetry))
     settles.push('request_failed')
-  // A failure of 0.6.0 does not reopen its finding by itself.
+  // A failure that an equal request may have made up does not reopen its finding by itself.
   const failure = failures.findLast(({ needsRetry }) => needsRetry)
   if (failure && facts.added.some(({ type }) => type === 'requestEnd' || type === 'refund')) {
     const similar = failures

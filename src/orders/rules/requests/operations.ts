@@ -63,7 +63,9 @@ export function refundIdsOf(
   return {
     isOwn: (id, key, payment) =>
       destinations.some((to) =>
-        id.endsWith(requestOperationId(installationId, to, { order, key, payment }).slice(-ownDigits)),
+        id.endsWith(
+          requestOperationId(installationId, to, { order, key, payment }).slice(-ownDigits),
+        ),
       ),
     isRetry: (id, firstKey) => id === retryOperationId(installationId, { order, firstKey }, id),
   }

@@ -8,16 +8,11 @@ import {
   takenOf,
   type Authorization,
 } from '../facts/attempts.ts'
-import { refundsOf } from '../hooks/order-details.ts'
+import { refundsOf } from '../facts/refunds.ts'
 import { whyExcluded } from '../decide/exclusions.ts'
-import {
-  isSame,
-  least,
-  numbered,
-  type Capture,
-  type OrderFacts,
-  type PaymentKey,
-} from '../facts/order-facts.ts'
+import { least } from '../facts/amounts.ts'
+import type { PaymentKey } from '../facts/fact-data.ts'
+import { isSame, numbered, type Capture, type OrderFacts } from '../facts/order-facts.ts'
 import { unrefundableOf } from '../facts/record-limits.ts'
 import type { OrderRefund } from '../options/options.ts'
 import type { AppRow } from '../rows/app-rows.ts'

@@ -1,5 +1,5 @@
 /** Finds the refund that a request has already made, as before a restore, on any of the order's payments. Pure. */
-import { refundsOf } from '../hooks/order-details.ts'
+import { refundsOf } from '../facts/refunds.ts'
 import { isSame, type Capture, type OrderFacts } from '../facts/order-facts.ts'
 import type { OrderRefund } from '../options/options.ts'
 import type { ProviderRefund } from '../options/payments.ts'
@@ -36,7 +36,12 @@ export function isOfLostRetry(
   facts: OrderFacts,
   request: Request,
   ids: RefundIds,
-  { payment, id, status, operationId }: Pick<ProviderRefund, 'id' | 'status' | 'operationId'> & { readonly payment: string },
+  {
+    payment,
+    id,
+    status,
+    operationId,
+  }: Pick<ProviderRefund, 'id' | 'status' | 'operationId'> & { readonly payment: string },
 ): boolean {
   const tries = triesOf(requestsOf(facts), request)
   return (

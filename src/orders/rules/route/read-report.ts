@@ -5,7 +5,7 @@ import { money, type Money } from '../../../core/money.ts'
 import { keyText } from '../../../workflow/checked-text.ts'
 import type { MadeEvent } from '../../../workflow/records.ts'
 import type { AnyEvent } from '../../../workflow/workflow.ts'
-import type { FactData, PaymentKey } from '../facts/order-facts.ts'
+import type { FactData, PaymentKey } from '../facts/fact-data.ts'
 import type { Payments, ProviderPayment } from '../options/payments.ts'
 import type { Asked } from '../requests/facts.ts'
 import { madeEvent, type Terms } from '../sales/events.ts'
@@ -25,7 +25,7 @@ export interface Command {
   readonly notLost?: readonly number[]
   /** The refund of a repair. */
   readonly request?: PaymentKey & { readonly key: string; readonly amount: string }
-  /** The same, from a plan file of 0.5.0. */
+  /** The same, from a plan file that has no request. */
   readonly refund?: FactData['refundRequest']
   /** The key of a request whose operations had ended when this command was made. */
   readonly follows?: string

@@ -1,7 +1,7 @@
 /** A payment counts for one order. If another order has it already, a new sale is held without it, and a row's is reported. */
 import type { BuiltInSql } from '../../../workflow/built-in.ts'
 import { checkedPayment } from '../route/read-report.ts'
-import { largest, sum } from '../facts/order-facts.ts'
+import { largest, sum } from '../facts/amounts.ts'
 import { ordersWorkflowName } from '../options/options.ts'
 import type { ProviderPayment } from '../options/payments.ts'
 import { refundedOf } from '../options/payment-records.ts'

@@ -1,0 +1,80 @@
+/** What the engine registers of the orders' workflow: its states, its effects and its version. */
+import { fingerprint } from '../../core/fingerprint.ts'
+import { defineUntypedWorkflow } from '../../workflow/define-workflow.ts'
+import type { BuiltInApplyInput, EffectOptions, Workflow } from '../../workflow/workflow.ts'
+import type { FactData } from './facts/fact-data.ts'
+import { runChanged, runFulfill } from './hooks/run-hooks.ts'
+import { ordersWorkflowName, type OrderState } from './options/options.ts'
+import type { OrdersSetup } from './options/setup.ts'
+import { requestEffects } from './requests/effects.ts'
+
+const states: readonly OrderState[] = [
+  'unpaid',
+  'processing',
+  'partly_paid',
+  'held',
+  'paid',
+  'disputed',
+  'refunded',
+  'lost',
+]
+
+/** The state follows from the facts and the row, so any state can follow any other. */
+export function defineOrders(
+  setup: OrdersSetup,
+  sources: readonly { readonly name: string; readonly types: readonly string[] }[],
+): Workflow {
+  const { creates, createsFrom, fetchSale } = setup.options
+  const { app, rows, aliases, columns, autoCapture, accounts, acceptPaidRows } = setup.options
+  return defineUntypedWorkflow(ordersWorkflowName, {
+    sources: [...setup.sources.keys()],
+    opens: 'event',
+    initial: 'unpaid',
+    states: Object.fromEntries(states.map((state) => [state, {}])),
+    transitions: Object.fromEntries(
+      states.map((from) => [from, states.filter((to) => to !== from)]),
+    ),
+    effects: effectsOf(setup),
+    // An option that is not set leaves the version as it was before the option existed.
+    version: fingerprint([
+      app,
+      rows,
+      sources,
+      ...[aliases, columns, autoCapture, accounts && 'accounts'].filter(Boolean),
+      ...[
+        creates && createsFrom?.toISOString(),
+        fetchSale && 'fetchSale',
+        acceptPaidRows && 'acceptPaidRows',
+      ].filter(Boolean),
+    ]),
+  })
+}
+
+function effectsOf(setup: OrdersSetup): Record<keyof FactData, EffectOptions> {
+  return {
+    attempt: {},
+    captured: {},
+    sale: {},
+    replacement: {},
+    expiry: {},
+    unrefundable: {},
+    release: {},
+    refund: {},
+    earlyRefund: {},
+    pendingRefund: {},
+    refundOperation: {},
+    reversal: {},
+    dispute: {},
+    latePayment: {},
+    exclusion: {},
+    hold: {},
+    refundRequest: {},
+    acceptance: {},
+    notLost: {},
+    ...requestEffects(setup),
+    fulfillment: { apply: (input) => runFulfill(setup, input as BuiltInApplyInput) },
+    change: {
+      apply: setup.options.changed && ((input) => runChanged(setup, input as BuiltInApplyInput)),
+    },
+  }
+}

@@ -1,0 +1,106 @@
+/**
+ * How much of one payment the seller has, and how much of that may still be refunded. Pure.
+ *
+ * Money leaves in three stages: it is requested, the provider reports it as pending, and it has gone back. A payment
+ * of 100 with a refund of 10, a pending one of 20 and a request for 30 keeps 90, and has 40 left to refund.
+ */
+
+/** What has happened to a payment. All amounts are in its currency. */
+export interface PaymentHistory {
+  readonly amount: bigint
+  /** The succeeded refunds, as the provider reported them. */
+  readonly refunds: readonly bigint[]
+  readonly pendingRefunds: readonly bigint[]
+  readonly disputes: readonly {
+    readonly status: 'open' | 'won' | 'lost'
+    /** What a loss takes. Null stands for the whole payment. */
+    readonly amount: bigint | null
+    /** What a loss has returned to the buyer that the provider also reports as a refund. */
+    readonly refunded: bigint
+  }[]
+  /** What pending requests will refund, and the provider has not reported yet. Null if no request is pending. */
+  readonly requested: bigint | null
+  /** The order has a refund or cancellation whose payment and amount are not chosen yet. */
+  readonly hasUnplannedReturn: boolean
+  /** The sum of refunds at which those that were sent without a request are complete. */
+  readonly repairedUpTo: bigint
+}
+
+export interface Amounts {
+  readonly refunded: bigint
+  /** What the seller has now. */
+  readonly kept: bigint
+  /** The part of `kept` that the provider has begun to refund. */
+  readonly pending: bigint
+  /** The part of `kept` that Hookledger is about to return. It cannot pay for the order, or be accepted. */
+  readonly leaving: bigint
+  /** What a new refund may take. */
+  readonly left: bigint
+  /** A dispute of it is lost, wholly or in part. */
+  readonly isLost: boolean
+  readonly isDisputed: boolean
+}
+
+export function amountsOf(history: PaymentHistory): Amounts {
+  const isDisputed = history.disputes.some(({ status }) => status === 'open')
+  const kept = keptOf(history)
+  return {
+    refunded: refundedOf(history),
+    kept,
+    pending: least(sum(history.pendingRefunds), kept),
+    leaving: least(leavingOf(history), kept),
+    // If the dispute is then lost, the buyer would have the money twice.
+    left: isDisputed ? 0n : largest([kept - promisedOf(history)]),
+    isLost: history.disputes.some(({ status }) => status === 'lost'),
+    isDisputed,
+  }
+}
+
+/** A shop can refund more than was paid, as for return postage. That does not make the payment negative. */
+function refundedOf({ amount, refunds }: PaymentHistory): bigint {
+  return least(amount, sum(refunds))
+}
+
+/**
+ * PayPal reports a lost dispute's money twice, in the verdict and as a refund, and either can arrive first. So the
+ * larger of the two counts, and not their sum. What a loss takes beyond that is subtracted on its own.
+ */
+function keptOf(history: PaymentHistory): bigint {
+  const losses = history.disputes.filter(({ status }) => status === 'lost')
+  const returned = largest([refundedOf(history), sum(losses.map(({ refunded }) => refunded))])
+  const lost = sum(losses.map(({ amount }) => amount ?? history.amount))
+  return largest([history.amount - returned - lost])
+}
+
+/** What repairs have sent without a request, and has not succeeded yet. */
+function repairingOf(history: PaymentHistory): bigint {
+  return largest([history.repairedUpTo - refundedOf(history)])
+}
+
+/**
+ * What is on its way back, whoever asked for it. A pending refund may be that of a repair, which has no id to tell
+ * by, so the larger counts. A request knows its refund, and stops counting once that is reported.
+ */
+function promisedOf(history: PaymentHistory): bigint {
+  return largest([repairingOf(history), sum(history.pendingRefunds)]) + (history.requested ?? 0n)
+}
+
+/** A pending refund from the dashboard is not Hookledger's, so it counts only beside a request. */
+function leavingOf(history: PaymentHistory): bigint {
+  // The request may turn out to be for any payment, and for all of it.
+  if (history.hasUnplannedReturn) return history.amount
+  return history.requested === null ? repairingOf(history) : promisedOf(history)
+}
+
+export function sum(amounts: readonly bigint[]): bigint {
+  return amounts.reduce((total, each) => total + each, 0n)
+}
+
+export function least(a: bigint, b: bigint): bigint {
+  return a < b ? a : b
+}
+
+/** At least zero. */
+export function largest(amounts: readonly bigint[]): bigint {
+  return amounts.reduce((most, each) => (each > most ? each : most), 0n)
+}

@@ -1,0 +1,149 @@
+/** The types of an order's facts, as the rules read them. `older-facts.ts` brings stored ones into this form. */
+import type { Effect } from '../../../workflow/order.ts'
+import type { OrderState } from '../options/options.ts'
+import type { RequestFacts } from '../requests/facts.ts'
+
+export type Fact<Data> = Pick<Effect, 'type' | 'reference' | 'amount' | 'reversed'> & {
+  readonly data: Data
+}
+
+/** A payment's id within its source. */
+export type PaymentKey = { readonly source: number; readonly payment: string }
+
+/** The order after a decision. Amounts in an effect's data are strings, so that they stay exact. */
+export type Snapshot = {
+  readonly state: OrderState
+  readonly fulfilled: boolean
+  readonly kept: string
+  readonly currency: string
+}
+
+/** What follows from the row at a decision. `currency` is the row's, if it has a valid one. */
+export type Standing = {
+  readonly total: string | null
+  readonly due: string
+  readonly authorized: string
+  readonly currency: string
+  readonly reason: string | null
+}
+
+/** Where and when a payment was made. */
+export type Sighting = {
+  /** Absent for the source's own account. */
+  readonly account?: string
+  /** Absent if it is unknown, and for an attempt in which the buyer has agreed to nothing. */
+  readonly madeMs?: number
+  /** It was made in a period whose commits the database has lost. */
+  readonly isFromLostPeriod?: true
+}
+
+/** What the provider reported of a refund. The effect's own amount is capped by the payment. */
+type Refunded = { readonly amount: string; readonly currency: string; readonly atMs?: number }
+
+/** The data of each type of effect. */
+export interface FactData extends RequestFacts {
+  attempt: PaymentKey &
+    Sighting & {
+      readonly attempt: string
+      readonly status: 'open' | 'processing' | 'failed'
+      readonly authorized?: string
+      readonly captured?: string
+      readonly createdMs?: number
+      readonly approved?: true
+      readonly capturable?: string
+      readonly currency?: string
+      readonly canceled?: true
+    }
+  captured: PaymentKey & Sighting
+  /** The payment `by` has ended this one, or has taken only `part` of it. */
+  replacement: PaymentKey & { readonly by: string; readonly part?: string }
+  expiry: PaymentKey & { readonly expiresMs: number }
+  unrefundable: PaymentKey & { readonly amount: string }
+  /** The provider will report the uncaptured rest as a refund. A second fact names that refund. */
+  release: PaymentKey & { readonly amount: string; readonly atMs: number; readonly refund?: string }
+  /** The sale that created the order: what it had to collect, and in how many payments. */
+  sale: {
+    readonly source: number
+    readonly account?: string
+    readonly total: string
+    readonly currency: string
+    readonly payments: number
+    readonly checkout?: string | null
+    readonly invoice?: string | null
+    readonly subscription?: string | null
+  }
+  refund: PaymentKey & Refunded
+  /** A refund that arrived before its payment. It becomes a `refund` when the payment is recorded. */
+  earlyRefund: PaymentKey & Refunded
+  /** It counts until a `refund` with its id succeeds or fails. */
+  pendingRefund: PaymentKey & {
+    readonly refund: string
+    readonly amount: string
+    readonly currency: string
+    readonly receivedMs: number
+  }
+  /** The operation id in a refund's metadata. Not every report of the refund has it. */
+  refundOperation: PaymentKey & { readonly refund: string; readonly operationId: string }
+  /** The provider made this refund because of a dispute. */
+  reversal: PaymentKey & { readonly refund: string }
+  dispute: PaymentKey & {
+    readonly dispute: string
+    readonly status: 'open' | 'won' | 'lost'
+    /** Its place among the order's dispute effects. A dispute's highest has its present status. */
+    readonly number: number
+    readonly atMs: number
+    readonly receivedMs: number
+    /** These are as in `ProviderDispute`, and null if the provider gave none. */
+    readonly amount: string | null
+    readonly refunded: string | null
+    readonly restored: string | null
+    /** A later report with the same status does not change those sums. */
+    readonly hasFinalSums?: true
+    /** The deadline for a response, if the first report of an open dispute had one. */
+    readonly dueMs?: number
+    readonly currency?: string
+  }
+  /** A payment after the fulfillment, and the row and the order at that time. */
+  latePayment: PaymentKey & {
+    /** Null if it is unknown. The row's present total then stands for it. */
+    readonly total: string | null
+    readonly isClosed: boolean
+    readonly wasRefunded: boolean
+  }
+  /** A payment that did not count at the fulfillment, or at its arrival after it. */
+  exclusion: PaymentKey & { readonly reason: string }
+  /** `fulfill` has refused this version of the row. A null reason ends the hold. */
+  hold: {
+    readonly reason: string | null
+    readonly rowHash: string
+    /** Set if a restore is its only reason. See `lost-periods.ts`. */
+    readonly doubtedTimes?: readonly number[]
+  }
+  /** A refund that was sent without a request, so nothing links it to its result. It is complete when the payment's refunds reach `upTo`. */
+  refundRequest: PaymentKey & { readonly upTo: string }
+  /** An operator has accepted the payment, despite the row. */
+  acceptance: PaymentKey
+  /** The database has lost nothing at these times, although payments made then are marked `isFromLostPeriod`. */
+  notLost: { readonly times: readonly number[] }
+  /** With `isShipped`, the app had shipped on an authorization, and `fulfill` does not run. */
+  fulfillment: Snapshot & {
+    /** As in `latePayment`. */
+    readonly total: string | null
+    readonly rowHash: string
+    readonly isShipped?: true
+  }
+  /** `problems` is a hash of the order's findings, and `runsHook` says whether `changed` is called. */
+  change: Snapshot & {
+    readonly problems: string
+    readonly runsHook: boolean
+    readonly restoring?: true
+    /** The order is due for its fulfillment, and waits for the fetch of its sale. */
+    readonly awaitsSale?: true
+    /** Set for a created order, unless a configuration without `creates` found no row for it. */
+    readonly hadRow?: true
+    /** A repair leaves it out, and its hooks read the row. */
+    readonly standing?: Standing
+    /** The reason of a hold in `changed`. Null in the `restore` that ends it. */
+    readonly refused?: string | null
+  }
+}
