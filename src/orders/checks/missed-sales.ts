@@ -154,7 +154,7 @@ export async function doubtListedSales(
 
 /** A free sale has no payment whose record would close its finding. */
 async function closeAcceptedSales({ db, findings }: ReconcileSetup, run: SourceRun): Promise<void> {
-  for await (const page of openFindings(db, ['foreign_account'])) {
+  for await (const page of openFindings(db, ['foreign_account', 'renewal_declined'])) {
     const open = page.flatMap(({ id, sourceId, evidence: { sale } }) =>
       typeof sale === 'string' ? [{ id, sourceId, sale }] : [],
     )

@@ -20,6 +20,8 @@ export type FindingKind =
   | 'row_differs'
   | 'approval_uncaptured'
   | 'reversal_unreturned'
+  | 'renewal_declined'
+  | 'fulfilled_without_items'
 
 export const orderFindingKinds: KindTable<FindingKind> = {
   ...genericKinds,
@@ -91,6 +93,28 @@ export const orderFindingKinds: KindTable<FindingKind> = {
       "You won a dispute, but PayPal's records do not show its reversal as returned. It still counts as a refund.",
     cause: 'A dispute was won, but its money may not be back.',
     advice: 'Check in the provider’s dashboard whether the money is back, then dismiss this.',
+    repairs: null,
+  },
+  renewal_declined: {
+    class: 'contradiction',
+    severity: 'high',
+    meaning:
+      "`creates` declined a [subscription's later invoice](sales.md#subscriptions), and would accept it with the metadata of the first checkout.",
+    cause:
+      'Invoice {sale} was paid, and your code declined it because it lacks the metadata of its checkout.',
+    advice:
+      'Have a developer make creates read sale.firstCheckout, and then confirm each declined invoice of the subscription. If later invoices need no order, have creates decline them when sale.checkout is null, and dismiss this.',
+    repairs: null,
+    unserved: 'paid a renewal that your code declined',
+  },
+  fulfilled_without_items: {
+    class: 'contradiction',
+    severity: 'high',
+    meaning:
+      'A bare payment became an order and was fulfilled, and [its checkout or invoice appeared afterwards](sales.md#when-a-sale-waits).',
+    cause: 'The payment was fulfilled on its own, without the items of {sale}.',
+    advice:
+      'Look up in the provider’s dashboard what was bought, deliver what is missing, and dismiss this. Have creates decline a sale that has no items, unless you sell by bare payments.',
     repairs: null,
   },
 }

@@ -166,7 +166,7 @@ describe.each(Object.keys(providers))('after a restore has lost a retry at %s', 
   })
 })
 
-it('takes a lost retry's refund for a new retry of a refund that had failed late', async () => {
+it('takes the refund of a lost retry for a new retry of a refund that had failed late', async () => {
   const before = await sold(providers.stripe)
   await before.refund({ key: 'a', amount: 1500 })
   await before.fail('a')

@@ -150,7 +150,8 @@ describe('creates', () => {
       'in',
       'pi',
     ])
-    expect(await shop.summary()).toBe('paid paid delivered delivered')
+    await shop.reconcile()
+    expect(await shop.summary()).toBe('paid paid delivered delivered fulfilled_without_items')
   })
 
   it('does not fulfill a sale that is refunded while fulfill fails', async () => {

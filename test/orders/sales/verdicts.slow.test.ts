@@ -1,7 +1,7 @@
 import { money } from 'hookledger'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { paidAtSql } from '../../../src/operator/ledger/products.ts'
-import { club, useSalesShop } from './scene.ts'
+import { club, ebook, useSalesShop } from './scene.ts'
 import { orders, withoutCreates } from './shop.ts'
 
 const open = useSalesShop()
@@ -176,4 +176,64 @@ it('books a payment at the time it was paid, although its webhook is late', asyn
   await shop.deliver()
   const times = await shop.rows(`select ${paidAtSql('')} as at from ledger_payments p`)
   expect(times).toEqual([{ at: new Date(created * 1000) }])
+})
+
+describe('a declined renewal', () => {
+  const byMetadata = ({ metadata }) => metadata.product === 'club'
+  async function renewed(creates, count = 1) {
+    const shop = await open({ creates })
+    const sessions = Array.from({ length: count }, () =>
+      shop.buy({ lines: club, metadata: { product: 'club' } }),
+    )
+    await shop.deliver()
+    const renew = () =>
+      sessions.map(({ subscription }) => shop.stripe.renewSubscription(subscription).latest_invoice)
+    renew()
+    await shop.deliver()
+    return { shop, renew }
+  }
+
+  it('opens one finding, which closes when the invoice has its order', async () => {
+    const { shop, renew } = await renewed(byMetadata)
+    const [invoice] = renew()
+    await shop.deliver().then(() => shop.reconcile())
+    expect(await shop.summary()).toBe('paid delivered renewal_declined')
+    const answers = `select accepted from creates_answers where object_id = '${invoice}'`
+    expect(await shop.column(answers)).toEqual(['false'])
+    await shop.deploy({ creates: ({ firstCheckout }) => byMetadata(firstCheckout) })
+    await confirm(shop, invoice)
+    await shop.reconcile()
+    expect(await shop.summary()).toBe('paid paid delivered delivered')
+  })
+
+  it.each([
+    ['on purpose', (sale) => !sale.isRenewal && byMetadata(sale), 'paid delivered'],
+    ['like its checkout', () => false, ''],
+    ['before an error', (sale) => byMetadata(sale) && sale.checkout.length > 0, 'paid delivered'],
+  ])('is quiet if it is declined %s', async (_, creates, expected) => {
+    const { shop } = await renewed(creates)
+    expect([await shop.summary(), await shop.rows('select from fetches')]).toEqual([expected, []])
+  })
+
+  it('opens at most 100 findings for an account', async () => {
+    const { shop, renew } = await renewed(byMetadata, 3)
+    await shop.rows(`update findings set finding_id = gen_random_uuid();
+      insert into findings (finding_id, class, kind, severity, owner, evidence, due_at, source_id)
+      select gen_random_uuid(), class, kind, severity, owner, evidence, due_at, source_id
+      from findings, generate_series(1, 32); select`)
+    renew()
+    await shop.deliver()
+    expect(await shop.column('select count(*) from findings')).toEqual(['100'])
+  })
+})
+
+it.each(['expired', 'failed'])('confirms a session that has %s as unpaid', async (how) => {
+  const shop = await open()
+  const { stripe } = shop
+  const { id } =
+    how === 'expired' ? stripe.createSession({ lines: ebook }) : shop.buy({}, { outcome: 'unpaid' })
+  expect(await confirm(shop, id)).toEqual({ outcome: 'pending' })
+  if (how === 'expired') stripe.expireSession(id)
+  else stripe.asyncPaymentFailed(id)
+  expect(await confirm(shop, id)).toMatchObject({ outcome: 'decided', state: 'unpaid' })
 })

@@ -1,27 +1,20 @@
 /** Announces the sales that a provider's events complete, and handles those announcements. */
-import { PermanentError, RetryAfter } from '../../../core/errors.ts'
-import { storeAnswers } from '../../../ledger/creates-answers.ts'
+import { RetryAfter } from '../../../core/errors.ts'
 import { lazily } from '../../../runtime/load.ts'
-import type {
-  BuiltInSql,
-  FollowUps,
-  LookupInput,
-  LookupPurpose,
-} from '../../../workflow/built-in.ts'
-import { skip, type Decision } from '../../../workflow/decision.ts'
-import { finding } from '../../../workflow/finding-kinds.ts'
+import type { FollowUps } from '../../../workflow/built-in.ts'
+import { skip } from '../../../workflow/decision.ts'
 import { RecordsError } from '../../../workflow/records.ts'
 import { name, notOurs } from '../../../workflow/resolution.ts'
 import type { AnyEvent, AnyHandler, DecideInput } from '../../../workflow/workflow.ts'
 import { otherAccount } from '../route/accounts.ts'
-import { fetchedEvent, paymentJson } from '../route/read-report.ts'
+import { paymentJson } from '../route/read-report.ts'
 import { tagKey } from '../options/options.ts'
-import type { Payments, ProviderPayment } from '../options/payments.ts'
+import type { Payments } from '../options/payments.ts'
 import { appNames, capturedName, saleName } from '../route/find-order.ts'
 import { createsFromMs, type OrdersSetup } from '../options/setup.ts'
-import { announcedEvent, bodyOf, saleEvents, unopened, type SaleParts } from './events.ts'
-import { reportingHandler, reportInvoice, rowExplains } from './tagged-invoices.ts'
-import { withoutTakenPayments } from './taken-payments.ts'
+import { compareFetched, decideFetched, type Compared } from './decide-fetched.ts'
+import { announcedEvent, bodyOf, type SaleParts } from './events.ts'
+import { reportingHandler } from './tagged-invoices.ts'
 import { partsOf } from './verdict.ts'
 
 const { fetchReturns, fetchSale } = lazily(() => import('./fetch.ts'))
@@ -81,8 +74,8 @@ export function announcementHandler(setup: OrdersSetup): AnyHandler {
     order,
     shortcut: {
       applies: () => true,
-      decide: ({ effects }: DecideInput) =>
-        effects.length > 0 ? skip('the order already has this sale') : undefined,
+      decide: (input: DecideInput) =>
+        hasSale(input) ? skip('the order already has this sale') : undefined,
     },
     gather: ({ event, signal }) => gatherSale(setup, event, signal),
     lookup: (sql, inputs, purpose) => compareFetched(setup, sql, inputs, purpose),
@@ -98,55 +91,11 @@ export function announcementHandler(setup: OrdersSetup): AnyHandler {
   }
 }
 
-/** What was fetched, after its comparison with the ledger. */
-interface Compared extends SaleParts {
-  /** A tagged invoice that no payment has paid, and that its row does not explain. */
-  readonly isUnexplained?: boolean
-}
-
-/** Also stores the answers of `creates`, so that they commit with the decisions that follow from them. */
-async function compareFetched(
-  setup: OrdersSetup,
-  sql: BuiltInSql,
-  inputs: readonly LookupInput<AnyEvent>[],
-  purpose: LookupPurpose,
-): Promise<(Compared | undefined)[]> {
-  const all = inputs.map((each) => ({ ...each, fetched: each.fetched as SaleParts | undefined }))
-  const answers = all.flatMap(({ fetched, sourceId }) =>
-    fetched?.answer && purpose !== 'preview' ? { ...fetched.answer, sourceId } : [],
-  )
-  const [compared] = await Promise.all([
-    Promise.all(
-      all.map(
-        async ({ fetched, sourceId }) => fetched && withoutTakenPayments(sql, sourceId, fetched),
-      ),
-    ),
-    storeAnswers(sql, answers),
-  ])
-  const results: (Compared | undefined)[] = []
-  for (const [index, { event }] of inputs.entries()) {
-    const { tagged, uncounted } = compared[index] ?? {}
-    const isUnexplained =
-      tagged?.hasNoPayment === true &&
-      uncounted === undefined &&
-      !(await rowExplains(sql, setup.rows, event, { row: tagged.rows[0], collected: '0' }))
-    results.push(compared[index] && { ...compared[index], isUnexplained })
-  }
-  return results
-}
-
-function decideFetched(setup: OrdersSetup, event: AnyEvent, fetched: Compared): Decision {
-  const { reason, isGone, tagged, uncounted, returned = [] } = fetched
-  if (isGone) throw new PermanentError(reason)
-  if (tagged && fetched.isUnexplained)
-    return reportInvoice(setup, event, { row: tagged.rows[0], sale: tagged.sale, collected: '0' })
-  const returns = returned.map((each) => fetchedEvent(each as ProviderPayment))
-  return unopened(reason, {
-    followUps: [...saleEvents(fetched), ...returns].map((each) => ({ event: each })),
-    findings: uncounted
-      ? [finding('payment_without_order', `sale:${uncounted.sale}`, uncounted)]
-      : [],
-  })
+/** An order that a bare payment has created lacks the checkout that names this payment, so that is still fetched. */
+function hasSale({ event, order, effects }: DecideInput): boolean {
+  const { object, payment } = bodyOf(event)
+  const isBare = order.id === payment && effects.some(({ type }) => type === 'sale')
+  return effects.length > 0 && !(isBare && object !== payment)
 }
 
 /** How long Stripe keeps an event. A younger one that is missing points to the wrong key. */

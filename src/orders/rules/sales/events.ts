@@ -36,6 +36,9 @@ export interface Announcement {
 /** The provider's ids of what was bought, which `changed` receives. */
 export type SaleIds = Pick<Sale, 'checkout' | 'invoice' | 'subscription'>
 
+/** A later invoice of a subscription, which `creates` declined only for lack of the checkout's metadata. */
+export type DeclinedRenewal = Readonly<Record<'sale' | 'subscription' | 'checkout', string>>
+
 /** What the decision of a sale event reads. It has no personal data. */
 export interface Terms {
   readonly order: string
@@ -61,6 +64,7 @@ export interface Terms {
 export interface SaleParts {
   readonly reason: string
   readonly answer?: CreatesAnswer
+  readonly renewal?: DeclinedRenewal | undefined
   /** From the verdict `row`. */
   readonly tagged?: {
     readonly sale: string

@@ -7,7 +7,7 @@ import { createsFromMs, type OrdersSetup } from '../options/setup.ts'
 import { otherAccount } from '../route/accounts.ts'
 import { namedOrder } from '../route/find-order.ts'
 import { askCreates } from './ask-creates.ts'
-import type { Terms } from './events.ts'
+import type { DeclinedRenewal, Terms } from './events.ts'
 import type { FetchedSale } from './fetch.ts'
 import type { SaleVerdict } from './verdict.ts'
 
@@ -40,7 +40,8 @@ export async function judgeSale(
   if (found.buysNothing === true) return { kind: 'buys_nothing' }
   const conditions = await askCreates(setup, sale)
   const answer = answerOf(sale, conditions !== null)
-  if (conditions === null) return { kind: 'declined', answer }
+  if (conditions === null)
+    return { kind: 'declined', answer, renewal: await declinedRenewal(setup, found) }
   const { checkout, invoice, subscription } = sale
   const terms: Terms = {
     order: sale.id,
@@ -82,6 +83,25 @@ function judgeByTag(
     untracked: whyUntracked(found),
     hasNoPayment: payments.length === 0 && sale.total.amount > 0n,
   }
+}
+
+/**
+ * A checkout's metadata is not copied to its subscription. So a `creates` that tests it passes the test purchase,
+ * and drops every renewal a month later. The second answer only shows that. It makes no order and is not stored.
+ */
+async function declinedRenewal(
+  setup: OrdersSetup,
+  found: FetchedSale,
+): Promise<DeclinedRenewal | undefined> {
+  const { id, checkout, firstCheckout: first, subscription, metadata: own } = found.sale
+  if (checkout !== null || !first || subscription === null) return undefined
+  // In the first sale, the checkout's metadata won.
+  if (Object.entries(first.metadata).every(([key, value]) => own[key] === value)) return undefined
+  const metadata = { ...own, ...first.metadata }
+  const conditions = await askCreates(setup, { ...found.sale, metadata }).catch(() => null)
+  return conditions && isOnAccount(setup, found, conditions)
+    ? { sale: id, subscription, checkout: first.id }
+    : undefined
 }
 
 function isOnAccount(

@@ -1,5 +1,6 @@
 /** Gives a decision the facts and the row that follow from a sale. Pure. */
 import { skip, type Decision } from '../../../workflow/decision.ts'
+import { extrasOf, withExtras } from '../../../workflow/extras.ts'
 import { finding } from '../../../workflow/finding-kinds.ts'
 import type { LedgerPayment } from '../../../workflow/order.ts'
 import type { OrderInput } from '../decide/decide.ts'
@@ -45,7 +46,24 @@ export function decideWithSale(
   }
   const adds = payment?.status === 'paid' && !facts.payment({ source, payment: payment.id })
   const row = rowOf(rows, order.id, facts, context.row, facts.payments.length + Number(adds))
-  return decide({ ...input, facts, context: { ...context, row } })
+  const decision = decide({ ...input, facts, context: { ...context, row } })
+  if (terms === undefined || !wasFulfilledBare(input, terms, payment?.id)) return decision
+  const extras = extrasOf(decision)
+  const flag = { kind: 'fulfilled_without_items', figures: { sale: terms.order } }
+  return withExtras(decision, { ...extras, flags: [...(extras?.flags ?? []), flag], source: 'app' })
+}
+
+/**
+ * A payment that is seen before its checkout or invoice becomes an order of its own, and the whole sale later joins
+ * that order. If the order is still held, `accept` fetches the whole sale. Otherwise `fulfill` has run without it.
+ */
+function wasFulfilledBare(
+  { order, effects }: OrderInput,
+  terms: Terms,
+  payment: string | undefined,
+): boolean {
+  const has = (type: string): boolean => effects.some((each) => each.type === type)
+  return order.id === payment && terms.order !== payment && has('sale') && has('fulfillment')
 }
 
 /** A refusal always holds the sale. A doubt whether it was already fulfilled does so only if no row answers that. */

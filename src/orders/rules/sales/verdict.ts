@@ -4,7 +4,7 @@ import type { ProviderPayment } from '../options/payments.ts'
 import type { Sale } from '../options/sale.ts'
 import type { OrdersOptions } from '../options/options.ts'
 import { paymentJson } from '../route/read-report.ts'
-import type { SaleParts, Terms } from './events.ts'
+import type { DeclinedRenewal, SaleParts, Terms } from './events.ts'
 
 /**
  * Whose a sale is. Only `order` creates one. For the others, the announcement's decision has the reason, and
@@ -37,7 +37,11 @@ export type SaleVerdict =
       readonly terms: Terms
       readonly payment: string | undefined
     }
-  | { readonly kind: 'declined'; readonly answer: CreatesAnswer }
+  | {
+      readonly kind: 'declined'
+      readonly answer: CreatesAnswer
+      readonly renewal: DeclinedRenewal | undefined
+    }
   | { readonly kind: keyof typeof reasons }
 
 /** The verdicts that need nothing but a reason. */
@@ -93,6 +97,7 @@ export function partsOf(verdict: SaleVerdict, { fetchSale }: OrdersOptions): Sal
       return {
         reason: `creates declined sale ${verdict.answer.sale}`,
         answer: verdict.answer,
+        renewal: verdict.renewal,
         parts: [],
       }
     default:

@@ -1,0 +1,94 @@
+/** Decides an announcement from what its fetch has stored. That stores the sale events, or reports why there are none. */
+import { PermanentError } from '../../../core/errors.ts'
+import { storeAnswers } from '../../../ledger/creates-answers.ts'
+import type { BuiltInSql, LookupInput, LookupPurpose } from '../../../workflow/built-in.ts'
+import type { Decision } from '../../../workflow/decision.ts'
+import type { AnyEvent } from '../../../workflow/workflow.ts'
+import { finding } from '../finding-kinds.ts'
+import type { ProviderPayment } from '../options/payments.ts'
+import type { OrdersSetup } from '../options/setup.ts'
+import { fetchedEvent } from '../route/read-report.ts'
+import { saleEvents, unopened, type SaleParts } from './events.ts'
+import { reportInvoice, rowExplains } from './tagged-invoices.ts'
+import { withoutTakenPayments } from './taken-payments.ts'
+
+/** What was fetched, after its comparison with the ledger. */
+export interface Compared extends SaleParts {
+  /** A tagged invoice that no payment has paid, and that its row does not explain. */
+  readonly isUnexplained?: boolean
+}
+
+/** Also stores the answers of `creates`, so that they commit with the decisions that follow from them. */
+export async function compareFetched(
+  setup: OrdersSetup,
+  sql: BuiltInSql,
+  inputs: readonly LookupInput<AnyEvent>[],
+  purpose: LookupPurpose,
+): Promise<(Compared | undefined)[]> {
+  const all = inputs.map((each) => ({ ...each, fetched: each.fetched as SaleParts | undefined }))
+  const answers = all.flatMap(({ fetched, sourceId }) =>
+    fetched?.answer && purpose !== 'preview' ? { ...fetched.answer, sourceId } : [],
+  )
+  const [compared] = await Promise.all([
+    Promise.all(
+      all.map(
+        async ({ fetched, sourceId }) => fetched && withoutTakenPayments(sql, sourceId, fetched),
+      ),
+    ),
+    storeAnswers(sql, answers),
+  ])
+  const room = new Map<number, number>()
+  const results: (Compared | undefined)[] = []
+  for (const [index, { event, sourceId }] of inputs.entries()) {
+    const parts = compared[index]
+    const { tagged, uncounted, renewal } = parts ?? {}
+    const isUnexplained =
+      tagged?.hasNoPayment === true &&
+      uncounted === undefined &&
+      !(await rowExplains(sql, setup.rows, event, { row: tagged.rows[0], collected: '0' }))
+    const left = renewal
+      ? (room.get(sourceId) ?? (await roomForRenewals(sql, sourceId, purpose)))
+      : 0
+    if (renewal) room.set(sourceId, left - 1)
+    results.push(parts && { ...parts, isUnexplained, renewal: left > 0 ? renewal : undefined })
+  }
+  return results
+}
+
+/** One mistake in `creates` drops every subscription's renewals, and that must not bury the other findings. */
+const mostRenewalFindings = 100
+
+async function roomForRenewals(
+  sql: BuiltInSql,
+  sourceId: number,
+  purpose: LookupPurpose,
+): Promise<number> {
+  // Renewals come in bursts, so batches count one after the other, under the lock of this row.
+  if (purpose !== 'preview')
+    await sql.query({
+      text: `insert into ${sql.schema}check_rotations values ('declined-renewals', '') on conflict (name) do update set after_order = ''`,
+    })
+  const open = await sql.query({
+    text: `select from ${sql.schema}findings where kind = 'renewal_declined' and state in ('open', 'repairing')
+      and source_id = $1 limit ${mostRenewalFindings}`,
+    values: [sourceId],
+  })
+  return mostRenewalFindings - open.length
+}
+
+export function decideFetched(setup: OrdersSetup, event: AnyEvent, fetched: Compared): Decision {
+  const { reason, isGone, tagged, uncounted, renewal, returned = [] } = fetched
+  if (isGone) throw new PermanentError(reason)
+  if (tagged && fetched.isUnexplained)
+    return reportInvoice(setup, event, { row: tagged.rows[0], sale: tagged.sale, collected: '0' })
+  const returns = returned.map((each) => fetchedEvent(each as ProviderPayment))
+  return unopened(reason, {
+    followUps: [...saleEvents(fetched), ...returns].map((each) => ({ event: each })),
+    findings: [
+      ...(uncounted ? [finding('payment_without_order', `sale:${uncounted.sale}`, uncounted)] : []),
+      ...(renewal
+        ? [finding('renewal_declined', `subscription:${renewal.subscription}`, renewal)]
+        : []),
+    ],
+  })
+}
