@@ -168,7 +168,7 @@ export class Registration {
       async (tx) => {
         const inside = { schema: db.schema, query: tx.query.bind(tx) }
         await tx.query({ text: `select ${db.schema}require_sequences()` })
-        await reviveVersions(running, tx)
+        await reviveVersions(running, tx, caughtUpTypes(config))
         const { warnings } = await registerWorkflows(db, tx, workflows, rules, configuration)
         for (const { start } of features) await start?.register?.(inside)
         const shadows = await registerShadows(inside, workflows)
@@ -221,6 +221,13 @@ export function versionOf({ workflows, sources, handlers }: ResolvedConfig): Con
     ([name, { source, account }]) => `${name} ${source.provider} ${account}`,
   )
   return configurationVersion(workflows, words, handlers)
+}
+
+/** A payment that is replayed at once would be fulfilled before its refund is known, so it waits for the next scheduled run. */
+function caughtUpTypes({ registry, sources, reconcile }: ResolvedConfig): string[] {
+  const orders = [...registry.workflows.values()].find(({ builtIn }) => builtIn?.feature === 'orders')
+  const isScheduled = reconcile !== null && [...sources.values()].some(({ source }) => source.records)
+  return isScheduled ? [...(orders?.handlers.keys() ?? [])] : []
 }
 
 /** What a process with this configuration runs. */

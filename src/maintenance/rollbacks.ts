@@ -2,7 +2,7 @@
  * A process leaves events that it does not know to a newer version. After a rollback nothing runs that
  * version, so processes record which versions they run, and retire newer ones that have fallen silent.
  */
-import { storedPriority } from '../inbox/wake-parts.ts'
+import { requeueIgnoredSql } from '../inbox/requeue-ignored.ts'
 import { insertActions } from '../ledger/operator-actions.ts'
 import { configurationName, silentMinutes, type ConfigurationVersion } from '../ledger/register.ts'
 import type { Database, Executor } from '../postgres/executor.ts'
@@ -81,21 +81,21 @@ function isHandled({ registry }: Running, column: string): string {
   return `${column} = any (array[${types.map(literal).join(', ')}]::text[])`
 }
 
-/** Makes this process's retired versions count again, and queues the events that were ignored for lack of them. */
-export async function reviveVersions(running: Running, tx: Executor): Promise<void> {
+/**
+ * Makes this process's retired versions count again, and queues the events that were ignored for lack of them.
+ * The types in `except` are left to reconciliation's catch-up.
+ */
+export async function reviveVersions(running: Running, tx: Executor, except: readonly string[]): Promise<void> {
   const s = running.db.schema
   const isRetired = `${isMine(running, 'm')} and retired_at is not null`
   // `ignored_at` is when its transaction began, which can be just before the retirement that it saw.
+  const wasMissed = `exists (select from revived) and ${isHandled(running, 'event_type')} and event_type <> all ($1::text[])
+    and (reason = 'nothing handles ' || event_type or reason like 'no configured source %')
+    and ignored_at >= (select min(greatest(first_registered_at, retired_at - interval '1 minute')) from ${s}workflow_versions m where ${isRetired})`
   await tx.query({
     text: `with revived as (update ${s}workflow_versions m set retired_at = null where ${isRetired} returning 1),
-      kept as (delete from ${s}inbox_ignored i where exists (select from revived) and ${isHandled(running, 'event_type')}
-        and (reason = 'nothing handles ' || event_type or reason like 'no configured source %')
-        and ignored_at >= (select min(greatest(first_registered_at, retired_at - interval '1 minute')) from ${s}workflow_versions m where ${isRetired})
-        and exists (select from ${s}payloads p where p.event_key = i.event_key and p.received_on = i.received_on)
-        and not exists (select from ${s}erased_events x where x.event_key = i.event_key)
-        returning event_key, received_on)
-      insert into ${s}inbox_ready (event_key, received_on, priority)
-      select *, ${storedPriority(s, 'kept.event_key')} from kept order by event_key on conflict (event_key) do nothing`,
+      ${requeueIgnoredSql(s, wasMissed)} select`,
+    values: [except],
   })
 }
 

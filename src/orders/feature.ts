@@ -6,6 +6,7 @@ import type { Database } from '../postgres/executor.ts'
 import { load } from '../runtime/load.ts'
 import { unexpectedEvents } from './checks/unexpected-events.ts'
 import { requestDestinations, requireCapture } from './requests/destinations.ts'
+import { createsFromMs } from './rules/options/setup.ts'
 import { requestsJob } from './requests/follow.ts'
 import { recordEarlierRows, startOrders } from './rules/rows/first-start.ts'
 
@@ -30,7 +31,7 @@ export function ordersFeature(
           await recordEarlierRows(setup.db, orders.rows)
         } finally {
           // The scan stops without the catch-up, and a broken `rows` must delay only the orders.
-          if (orders.options.creates || orders.options.fetchSale)
+          if (orders.options.creates)
             await (await load(import('./checks/missed-sales.ts'))).catchUpSales(setup, run)
         }
       },
@@ -47,6 +48,13 @@ export function ordersFeature(
         if (!orders.options.creates) return missing
         const { doubtListedSales } = await load(import('./checks/missed-sales.ts'))
         return doubtListedSales(setup, run, list, missing, recovered)
+      },
+      async afterLists() {
+        if (!orders.options.creates) return
+        const { findEarlySales } = await load(import('./checks/early-sales.ts'))
+        await run.steps.attempt('sales before the first migration', () =>
+          findEarlySales(setup, run, recovered, createsFromMs(orders)),
+        )
       },
       notLost: (missing) =>
         unexpectedEvents(

@@ -62,6 +62,11 @@ async function reconcileSource(
   recovery: Recovery,
 ): Promise<void> {
   await run.plan.resume()
+  // A source without API access has no run, so that of the first source catches up for it.
+  const isListed = (name: string): boolean => setup.apiSources.some((each) => each.name === name)
+  const unlisted = setup.sources.map(({ name }) => name).filter((name) => !isListed(name))
+  const { name } = run.source
+  await recovery.catchUp([name, ...(name === setup.apiSources[0]?.name ? unlisted : [])])
 
   // 2. Scan the provider's lists, and 3. recover what each page shows to be missing. These two
   // interleave, because a page's events commit together with its checkpoint.

@@ -3,6 +3,7 @@
  * the part that it uses, and `run.ts` passes it in.
  */
 import type { ConfiguredSource, ResolvedConfig } from '../config/options.ts'
+import { sourceLookup } from '../config/sources.ts'
 import type { Signals } from '../core/signals.ts'
 import { contentOf } from '../engine/shared/stored-events.ts'
 import { Ledger } from '../ledger/ledger.ts'
@@ -77,6 +78,7 @@ export function createSetup(parts: ReconcileParts): ReconcileSetup {
     registry,
     signals,
     sources,
+    sourceLookup: sourceLookup(config.sources),
     decide,
     autoRepair,
     checkRestore: parts.checkRestore,

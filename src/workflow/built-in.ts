@@ -86,9 +86,10 @@ export interface FollowUps {
   readonly marks?:
     | ((source: Pick<SourceIdentity, 'name' | 'account'>, occurredAt: Date | null) => boolean)
     | undefined
-  /** Pure, and never throws. */
+  /** Pure, and never throws. `late` means that other code may have served the buyer, as during a rollback. */
   of(
     source: Pick<SourceIdentity, 'name' | 'account'>,
     event: Pick<MadeEvent, 'body' | 'occurredAt'>,
+    late?: 'late',
   ): MadeEvent | undefined
 }

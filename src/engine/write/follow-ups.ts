@@ -1,13 +1,14 @@
 /** Stores the internal events that follow from a batch's decisions, in their commit. */
 import { priority } from '../../core/priority.ts'
 import { injectEvents, type InjectedEvent } from '../../inbox/inject.ts'
+import { afterRollback } from '../../inbox/requeue-ignored.ts'
 import type { Executor } from '../../postgres/executor.ts'
 import type { Outcome } from '../../workflow/outcome.ts'
 import type { Registry } from '../../workflow/registry.ts'
 import { EventFailure } from '../batch-failure.ts'
 
 /** Returns the decisions to record. Those that a workflow wants marked have `followed` in their evidence. */
-export async function storeFollowUps<Decided extends { readonly outcome: Outcome }>(
+export async function storeFollowUps<Decided extends { readonly outcome: Outcome; readonly row?: { readonly waitsFor: string | null } }>(
   { followUps }: Registry,
   schema: string,
   tx: Executor,
@@ -21,7 +22,8 @@ export async function storeFollowUps<Decided extends { readonly outcome: Outcome
     for (const each of outcome.followUps ?? []) events.push({ sourceId, ...each })
     if (!followUps.types.has(eventType) || !content.readable || !accountAllowed) return decided
     try {
-      const event = followUps.of(source, { body: content.value, occurredAt })
+      const late = decided.row?.waitsFor === afterRollback ? 'late' : undefined
+      const event = followUps.of(source, { body: content.value, occurredAt }, late)
       if (event !== undefined) events.push({ sourceId, event })
     } catch (error) {
       // An adapter's error fails only this event, and must not keep it from becoming a dead letter.

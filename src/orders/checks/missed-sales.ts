@@ -1,10 +1,9 @@
 /**
- * Catches up on what a configuration without `creates` has decided, as during a rolling deploy or a rollback. It
- * keeps a position of its own, because that configuration's runs have moved all the others.
+ * Fetches the sales that a configuration without `creates` has decided, so that they are held: it may have fulfilled
+ * them. The rest of the catch-up after a rollback is generic (`reconciliation/recover/catch-up.ts`).
  */
 import type { InjectedEvent } from '../../inbox/inject.ts'
 import { readOrders } from '../../ledger/read-orders.ts'
-import type { Database } from '../../postgres/executor.ts'
 import { openFindings } from '../../reconciliation/findings/read.ts'
 import { inSlices } from '../../reconciliation/in-slices.ts'
 import { readByTime } from '../../reconciliation/read-by-time.ts'
@@ -12,13 +11,12 @@ import { RecoveredEvents } from '../../reconciliation/recover/recovered-events.t
 import type { RecordList } from '../../reconciliation/scan/page.ts'
 import type { SourceRun } from '../../reconciliation/schedule/source-run.ts'
 import type { ReconcileSetup } from '../../reconciliation/setup.ts'
-import { replayKeys } from '../../repair/replay/replay.ts'
 import type { MadeEvent } from '../../workflow/records.ts'
 import { commandEvent } from '../rules/route/read-report.ts'
 import { OrderFacts } from '../rules/facts/order-facts.ts'
 import { ordersWorkflowName } from '../rules/options/options.ts'
 import { followedTypes } from '../rules/sales/announce.ts'
-import { announcedEvent, announcedType, saleType } from '../rules/sales/events.ts'
+import { announcedEvent, announcedType } from '../rules/sales/events.ts'
 import { createsFromMs } from '../rules/options/setup.ts'
 import { savePosition } from './check-rows.ts'
 import { payingAccounts } from './paying-accounts.ts'
@@ -36,8 +34,8 @@ const saleSpanMs = 60_000
 const caughtUp = new WeakSet<AbortSignal>()
 
 interface Missed {
-  /** A sale's event that announced nothing, a refund or dispute, an ignored internal event, or a created order. */
-  readonly what: 'event' | 'return' | 'internal' | 'order'
+  /** A sale's event that announced nothing, a refund or dispute, or a created order. */
+  readonly what: 'event' | 'return' | 'order'
   readonly id: string
   readonly source_id: number
   readonly key: string
@@ -48,25 +46,22 @@ interface Missed {
 export async function catchUpSales(deps: ReconcileSetup, run: SourceRun): Promise<void> {
   const { db, orders, settings } = deps
   if (orders === null) return
-  // With only `fetchSale`, there are only ignored internal events to replay.
-  const { creates, accounts } = orders.options
-  const fromMs = creates ? createsFromMs(orders) : run.now.getTime() - 86_400_000
+  const fromMs = createsFromMs(orders)
   // An earlier `createsFrom` or new `accounts` cover more sales, so the search starts again.
-  const name = creates ? `sales:${fromMs}${accounts ? ':accounts' : ''}` : 'sales'
+  const name = `sales:${fromMs}${orders.options.accounts ? ':accounts' : ''}`
   const positions = await db.query<{ name: string; ms: string }>({
     text: `select name, after_order as ms from ${db.schema}check_rotations where name like 'sales%' order by after_order desc`,
   })
   const [latest, own] = [positions[0], positions.find((each) => each.name === name)]
   const selling = [...(await payingAccounts(deps))].filter(([, { payments }]) => payments.saleOf)
   const sourceIds = selling.map(([id]) => id)
-  await rewindLists(db, sourceIds, latest && Number(latest.ms) + overlapMs, orders.workflow.version)
   // Orders from before a later `createsFrom` still have refunds to catch up on.
   const afterMs = Number(own?.ms ?? Math.min(fromMs - overlapMs, Number(latest?.ms ?? Infinity)))
   const values = [
     new Date(afterMs).toISOString(),
     new Date(fromMs).toISOString(),
     sourceIds,
-    creates ? [...new Set(selling.flatMap(([, { payments }]) => followedTypes(payments)))] : [],
+    [...new Set(selling.flatMap(([, { payments }]) => followedTypes(payments)))],
     orders.workflow.version,
     selling.flatMap(([, { payments }]) => payments.returns?.types ?? []),
   ]
@@ -79,9 +74,6 @@ export async function catchUpSales(deps: ReconcileSetup, run: SourceRun): Promis
         on conflict (name) do update set after_order = greatest(r.after_order::bigint, excluded.after_order::bigint)::text`,
       values: [slice.flatMap(({ what, ms }) => (what === 'event' ? ms : []))],
     })
-    const keys = slice.flatMap(({ what, key }) => (what === 'internal' ? key : []))
-    const by = { reason: 'a deployment without creates ignored it', actor: 'reconciliation' }
-    if (keys.length > 0) await replayKeys(db, 'ignored', keys, by)
     recovered.announce(await db.transaction((tx) => recovered.insert(tx, slice.flatMap(eventFor))))
   }
   await savePosition(db, name, String(run.now.getTime() - overlapMs))
@@ -90,37 +82,6 @@ export async function catchUpSales(deps: ReconcileSetup, run: SourceRun): Promis
     Math.min(settings.settleMs, (run.options.listUntil ?? Infinity) - performance.now()),
   )
   await closeAcceptedSales(deps, run)
-}
-
-/**
- * Another configuration's runs move the checkpoints past the lost webhooks that only this one would recover. So
- * each run notes the checkpoints, and first returns to the previous note those that have moved past the last run.
- *
- * @param lastRunMs undefined before the first run, where the time of this version's first start counts
- */
-async function rewindLists(
-  db: Database,
-  sourceIds: number[],
-  lastRunMs: number | undefined,
-  version: string,
-): Promise<void> {
-  const s = db.schema
-  const note = `'listed:' || c.source_id || ':' || c.kind`
-  await db.query({
-    text: `update ${s}reconciliation_checkpoints c set version = version + 1,
-        through = least(through, last.at, (select after_order::timestamptz from ${s}check_rotations where name = ${note})),
-        window_from = null, window_to = null, slice_from = null, slice_to = null, cursor = null
-      from (select coalesce(to_timestamp($2::float8 / 1000), (select first_registered_at from ${s}workflow_versions
-        where workflow = '${ordersWorkflowName}' and version = $3)) as at) last
-      where c.source_id = any ($1::integer[]) and greatest(through, window_to) > last.at`,
-    values: [sourceIds, lastRunMs ?? null, version],
-  })
-  await db.query({
-    text: `insert into ${s}check_rotations as r select ${note}, to_json(through) #>> '{}'
-      from ${s}reconciliation_checkpoints c where source_id = any ($1::integer[]) order by 1
-      on conflict (name) do update set after_order = excluded.after_order where r.after_order <> excluded.after_order`,
-    values: [sourceIds],
-  })
 }
 
 /**
@@ -170,7 +131,6 @@ async function closeAcceptedSales({ db, findings }: ReconcileSetup, run: SourceR
 
 /** A worker may not read the payload of a finished event, so the provider is asked by the event's id. */
 function eventFor({ what, id, source_id: sourceId, key, ms }: Missed): InjectedEvent[] {
-  if (what === 'internal') return []
   const event =
     what === 'order'
       ? commandEvent({ order: id, action: 'review' }, `after decision ${key}`)
@@ -186,16 +146,14 @@ function missedSql(s: string): string {
   const isMarked = (kind: string): string => `exists (select from ${s}ledger_decisions m
     where m.event_key = d.event_key and ${kind} and m.evidence ? 'followed' offset 0)`
   return `select m.* from ${s}ledger_decisions d cross join lateral (
-      select case when e.event_type = any ($6::text[]) then 'return'
-          when e.event_type = any ($4::text[]) then 'event' else 'internal' end as what,
+      select case when e.event_type = any ($6::text[]) then 'return' else 'event' end as what,
         e.event_id as id, e.source_id, e.event_key::text as key,
         floor(extract(epoch from coalesce(e.occurred_at, e.received_at)) * 1000)::text as ms
       from ${s}inbox_events e
       where e.event_key = d.event_key and d.workflow is distinct from '${ordersWorkflowName}' and e.source_id = any ($3::integer[])
-        and (e.event_type = any ($4::text[]) and case when e.event_type = any ($6::text[]) then d.order_id is null
+        and e.event_type = any ($4::text[]) and case when e.event_type = any ($6::text[]) then d.order_id is null
               else coalesce(e.occurred_at, e.received_at) >= $2::timestamptz end
             and not ${isMarked('m.final')} and not ${isMarked('not m.final')}
-          or e.event_type in ('${announcedType}', '${saleType}') and e.via <> 'webhook' and d.kind = 'ignored')
       union all select 'order', x.order_id, (x.data ->> 'source')::integer, d.decision_id::text, null
       from ${s}fulfillment_effects x
       where d.workflow = '${ordersWorkflowName}' and d.workflow_version is distinct from $5::text

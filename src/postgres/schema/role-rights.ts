@@ -302,6 +302,7 @@ const worker: readonly Right[] = [
   ],
   ['select, insert, update (progress), delete', 'table', 'reconciliation_continuations'],
   ['select, insert, update (after_order)', 'table', 'check_rotations'],
+  ['select, insert, update (listed_at, replayed_at, checkpoints)', 'table', 'catch_ups'],
   ...execute('provider_figures(bigint[], bigint[])'),
   ['select, delete', 'table', 'late_sales'],
   [

@@ -57,7 +57,7 @@ export function objectPages(
     events.forEach(requireStorable)
     // Most of these are stored already. The others have no event in the inbox, as after a gap of over 30 days.
     const { followUps } = deps.registry
-    const followed = (followUps?.marks ? records : [])
+    const followed = (followUps ? records : [])
       .flatMap((record) => source.source.records.eventsOf(record))
       .filter(({ occurredAt }) => occurredAt !== null && occurredAt < settledBefore)
       .flatMap((event) => followUps?.of({ name: source.name, account: list.account }, event) ?? [])

@@ -9,6 +9,7 @@ import type { Steps } from '../provider/steps.ts'
 import type { RunOptions, StageProgress } from '../report.ts'
 import { retryTransient } from '../retry-transient.ts'
 import type { PageHandler } from '../scan/page.ts'
+import { CatchUp, type CatchUpDeps } from './catch-up.ts'
 import { eventPages, type EventPagesDeps } from './event-pages.ts'
 import { objectPages, type ObjectPagesRun } from './object-pages.ts'
 import {
@@ -27,6 +28,7 @@ import type { RefreshDeps, RefreshRun } from './refresh-stale.ts'
 import type { MadeEvent } from '../../workflow/records.ts'
 
 export type RecoverDeps = EventPagesDeps &
+  CatchUpDeps &
   CompareDeps &
   RecoveredDeps &
   RefreshDeps & { readonly settings: ReconcileSettings }
@@ -37,6 +39,7 @@ type RecoverRun = ObjectPagesRun &
     readonly options: RunOptions
     readonly steps: Steps
     readonly signal: AbortSignal
+    readonly now: Date
     progress(stage: StageProgress): void
     count(findings: { readonly opened?: number; readonly closed?: number }): void
   }
@@ -54,6 +57,8 @@ export interface FeatureRecovery {
 
 /** The recovery of one run over one source. The scan calls the {@link PageHandler} methods. */
 export interface Recovery extends PageHandler {
+  /** Begins the catch-up after a rollback, for these sources. `afterLists` ends it. */
+  catchUp(sources: readonly string[]): Promise<void>
   /** Queues a fetch of mirrored objects, such as subscriptions, that no list shows any more. */
   refreshStale(sourceIds: ReadonlyMap<string, number> | null): Promise<void>
   /** Lets the features fetch what no list shows. */
@@ -79,10 +84,16 @@ export function startRecovery(
   const recovered = new RecoveredEvents(deps, run)
   const features = featuresOf(recovered)
   const target = { recovered, ...filtersOf(features) }
+  const catchUp = new CatchUp(deps, recovered, run.now)
+  const isPartial = options.kinds !== undefined || options.how === 'range'
   let hasTimedOut = false
   const ownId = async (): Promise<number> =>
     (await accountSource(deps.db, run.source, run.source.account)).sourceId
   const recovery: Recovery = {
+    async catchUp(sources) {
+      await retryTransient(() => catchUp.beforeLists(sources))
+      await recovery.settle()
+    },
     async beforeLists(sourceIds) {
       // An operator starts a run after fixing the cause of a failing fetch.
       if (options.how === 'scheduled') return
@@ -93,7 +104,6 @@ export function startRecovery(
         ? eventPages(deps, run, list, target)
         : objectPages(deps, run, list, { ...target, postpone }),
     async refreshStale(sourceIds) {
-      const isPartial = options.kinds !== undefined || options.how === 'range'
       if (sourceIds === null || isPartial || !steps.mayList) return
       for (const feature of features) await feature.beforeRefresh?.()
       if (!steps.mayList) return
@@ -101,6 +111,8 @@ export function startRecovery(
     },
     async afterLists() {
       for (const feature of features) if (steps.mayList) await feature.afterLists?.()
+      // Otherwise a refund may still be unknown, and the next run replays the events.
+      if (steps.mayList && !isPartial && !recovered.isBehind) await retryTransient(() => catchUp.afterLists())
     },
     async refreshSuspects(orderIds) {
       if (!steps.mayList) return

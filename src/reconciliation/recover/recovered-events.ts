@@ -1,6 +1,7 @@
 /** Inserts the events that one run recovers, and tracks them until they are decided. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Signals } from '../../core/signals.ts'
+import { afterRollback } from '../../inbox/requeue-ignored.ts'
 import { injectEvents, type InjectedEvent, type NewEvent } from '../../inbox/inject.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
 import { finding } from '../../workflow/finding-kinds.ts'
@@ -63,6 +64,9 @@ export class RecoveredEvents {
     return this.#undecided !== null
   }
 
+  /** Whether the last wait ended before the workers had tried every event. */
+  isBehind: boolean = false
+
   /** Returns the events that were new. They are tracked at once, because a failed COMMIT may have succeeded. */
   async insert(tx: Executor, events: readonly InjectedEvent[]): Promise<readonly NewEvent[]> {
     const inserted = await injectEvents(tx, this.#deps.db.schema, events, 'reconciliation')
@@ -70,7 +74,13 @@ export class RecoveredEvents {
     return inserted
   }
 
-  #track(events: readonly NewEvent[]): void {
+  /** Tracks stored events that were queued again, and wakes the workers. */
+  requeued(keys: readonly bigint[]): void {
+    this.#track(keys.map((eventKey) => ({ eventKey })))
+    this.announce(keys)
+  }
+
+  #track(events: readonly Pick<NewEvent, 'eventKey'>[]): void {
     for (const { eventKey: key } of events) {
       const { first, last } = this.#undecided ?? { first: key, last: key }
       this.#undecided = { first: key < first ? key : first, last: key > last ? key : last }
@@ -78,7 +88,7 @@ export class RecoveredEvents {
   }
 
   /** Call this after the commit. It wakes the workers of this process. */
-  announce({ length: events }: readonly NewEvent[]): void {
+  announce({ length: events }: readonly unknown[]): void {
     const source = this.#run.source.name
     if (events > 0) this.#deps.signals.emit('reconcile.events.injected', { source, events })
   }
@@ -119,6 +129,7 @@ export class RecoveredEvents {
       const leftMs = deadline - performance.now()
       const found = await readUndecided(db, db.schema, range, leftMs)
       this.backoffError = found.error
+      this.isBehind = found.open && !found.backing_off
       // Another account may have added events in the meantime.
       if (!found.open) this.#undecided = this.#undecided === range ? null : this.#undecided
       else if (found.backing_off || performance.now() >= deadline) return
@@ -157,19 +168,19 @@ async function readUndecided(
     text: `select count(*) > 0 as open, bool_and(backing_off) is true as backing_off,
           case when count(error) = count(*) then min(error) end as error
         from (select u.* from (
-          select event_key, false as backing_off, null as error from ${schema}inbox_ready ${between}
-          union all select event_key, attempts > 1 or due_at < now() - interval '3 seconds'
+          select event_key, waits_for, false as backing_off, null as error from ${schema}inbox_ready ${between}
+          union all select event_key, waits_for, attempts > 1 or due_at < now() - interval '3 seconds'
             or due_at > now() + $3::float8 * interval '1 millisecond', last_error
             from ${schema}inbox_delayed ${between}
-          union all select event_key, false, null from ${schema}inbox_suspects ${between}
-          union all select event_key, false, null from ${schema}inbox_gathers g ${between} and waiting
+          union all select event_key, waits_for, false, null from ${schema}inbox_suspects ${between}
+          union all select event_key, waits_for, false, null from ${schema}inbox_gathers g ${between} and waiting
             -- a fetch that has a finding and is backing off will not succeed during this run
             and not exists (select from ${schema}fetches f
               where f.order_id = g.order_id and f.source_id = g.source_id and f.kind = g.kind and f.object_id = g.object_id
                 and f.told and f.leased_until is null and f.due_at > now() offset 0)) u
         cross join lateral (
           select i.via from ${schema}inbox_events i where i.event_key = u.event_key offset 0) e
-        where e.via = 'reconciliation' limit 1000) some_events`,
+        where e.via = 'reconciliation' or u.waits_for = '${afterRollback}' limit 1000) some_events`,
     values: [first.toString(), last.toString(), leftMs],
   })
   return row ?? { open: false, backing_off: false, error: null }

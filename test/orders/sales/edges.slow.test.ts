@@ -191,7 +191,7 @@ describe('after a long rollback', () => {
     shop.pool.query(`update installation set created_at = now() - interval '50 days';
       update reconciliation_checkpoints set through = through - interval '${ms} ms';
       update check_rotations set after_order = (after_order::bigint - ${ms})::text where name like 'sales%';
-      update check_rotations set after_order = (after_order::timestamptz - interval '${ms} ms')::text where name like 'listed:%'`)
+      update catch_ups set listed_at = listed_at - interval '${ms} ms', replayed_at = replayed_at - interval '${ms} ms'`)
   async function rolledBack(own, metadata = {}) {
     const shop = await open(own)
     onTestFinished(() =>

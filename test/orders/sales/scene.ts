@@ -26,6 +26,7 @@ export function useSalesShop() {
   afterAll(() => bench.close())
   return async (orders = {}, { apiVersion, apiBase, ...more } = {}) => {
     await emptyTables(bench.pool)
+    await bench.rows('delete from workflow_versions')
     const shop = new Shop(bench, apiVersion)
     const served = await serveStripeDouble(shop.stripe)
     onTestFinished(() => served.close())
@@ -74,7 +75,7 @@ class Shop {
   /** Replaces the running configuration, which becomes the newest. */
   async deploy(orders = {}, more = {}) {
     await this.hookledger?.stop()
-    await this.rows('delete from workflow_versions')
+    await this.rows('update workflow_versions set retired_at = now() where retired_at is null')
     const hookledger = createHookledger({
       ...shopConfig(this.access, orders),
       database: this.pool,

@@ -37,14 +37,14 @@ export function announcer(setup: OrdersSetup): FollowUps {
     types: new Set([...sources.values()].flatMap(({ payments }) => followedTypes(payments))),
     // The next configuration may have `accounts` or an earlier `createsFrom`, and must then find the others.
     marks: options.creates && ((source, at) => isCovered(source) && isInTime(at)),
-    of(source, { body, occurredAt }) {
+    of(source, { body, occurredAt }, late) {
       if (!isCovered(source)) return undefined
       const notice = sources.get(source.name ?? '')?.payments.saleOf?.(body)
       if (notice == null) return undefined
       const { id: object, payment, metadata, receiptAmount, usedCredit } = notice
       const tag = metadata[tagKey]
       if (!tag)
-        return isInTime(occurredAt) ? announcedEvent({ object, payment }, occurredAt) : undefined
+        return isInTime(occurredAt) ? announcedEvent({ object, payment, ...(late && { isLate: true }) }, occurredAt) : undefined
       // An event that names its payment pays the tagged order itself.
       const prefix = prefixes.find((each) => tag.startsWith(each))
       if (prefix === undefined || payment !== undefined || notice.isFree) return undefined

@@ -1,0 +1,47 @@
+/**
+ * Finds the sales between `createsFrom` and the first migration, where the lists' checkpoints begin. The previous
+ * webhook should have skipped them, but a launch may simply have been late, so they are held and not fulfilled.
+ */
+import type { RecoveredEvents } from '../../reconciliation/recover/recovered-events.ts'
+import { accountSource } from '../../reconciliation/provider/sources.ts'
+import type { SourceRun } from '../../reconciliation/schedule/source-run.ts'
+import type { ReconcileSetup } from '../../reconciliation/setup.ts'
+import { savePosition } from './check-rows.ts'
+
+/** The position is saved after each slice, so that runs with a time budget finish in the end. */
+const sliceMs = 86_400_000
+
+export async function findEarlySales(
+  { db, registry, orders }: ReconcileSetup,
+  run: SourceRun,
+  recovered: RecoveredEvents,
+  createsFromMs: number,
+): Promise<void> {
+  const { name, account, source } = run.source
+  const list = source.records.kinds.find(({ holds }) => holds === 'events')
+  if (list === undefined || orders?.sources.get(name)?.payments.saleOf === undefined) return
+  const position = `early-sales:${name}`
+  const [row] = await db.query<{ ms: string }>({
+    text: `select coalesce((select after_order::numeric from ${db.schema}check_rotations where name = $1),
+      ceil(extract(epoch from created_at)) * 1000)::text as ms from ${db.schema}installation`,
+    values: [position],
+  })
+  const startMs = Math.max(createsFromMs, run.now.getTime() - (list.reachMs ?? Infinity))
+  for (let toMs = Number(row?.ms), lengthMs = sliceMs; toMs > startMs; ) {
+    const { sourceId } = await accountSource(db, run.source, account)
+    const [from, to] = [new Date(Math.max(startMs, toMs - lengthMs)), new Date(toMs)]
+    let [cursor, pages]: [string | null, number] = [null, 0]
+    do {
+      const page = await run.client.list({ kind: list.kind, account, from, to, cursor })
+      const events = page.records
+        .flatMap((record) => source.records.eventsOf(record))
+        .flatMap((event) => registry.followUps?.of({ name, account }, event, 'late') ?? [])
+        .map((event) => ({ sourceId, event }))
+      recovered.announce(await db.transaction((tx) => recovered.insert(tx, events)))
+      ;[cursor, pages] = [page.next, pages + 1]
+    } while (cursor !== null)
+    toMs = from.getTime()
+    lengthMs = pages === 1 ? lengthMs * 30 : sliceMs
+    await savePosition(db, position, String(toMs))
+  }
+}
