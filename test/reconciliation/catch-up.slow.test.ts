@@ -87,7 +87,7 @@ describe.each(['stored', 'lost'])('with %s webhooks', (webhooks) => {
   })
 
   it('billing gets the sales and refunds that orders alone has passed over', async () => {
-    const products = { ebook: { price: 'price_ebook', entitlements: ['ebook'] } }
+    const products = { ebook: { ids: { stripe: 'price_ebook' }, entitlements: ['ebook'] } }
     const billing = { products, sharedAccount: true, subject: ({ reference }) => reference }
     const shop = await open(withoutCreates, { billing })
     shop.agoMs = 11 * days

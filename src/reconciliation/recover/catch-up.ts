@@ -43,6 +43,10 @@ export class CatchUp {
     this.#now = now.toISOString()
   }
 
+  get isUnderWay(): boolean {
+    return this.#positions.some(({ wasAway }) => wasAway)
+  }
+
   /** Rewinds the lists of these sources, and replays the refunds and disputes, which then wait for their payments. */
   async beforeLists(sources: readonly string[]): Promise<void> {
     const { db, registry, sourceLookup } = this.#deps

@@ -94,6 +94,7 @@ export function startRecovery(
       await retryTransient(() => catchUp.beforeLists(sources))
       await recovery.settle()
     },
+    isCatchingUp: () => catchUp.isUnderWay,
     async beforeLists(sourceIds) {
       // An operator starts a run after fixing the cause of a failing fetch.
       if (options.how === 'scheduled') return

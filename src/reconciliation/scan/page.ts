@@ -31,6 +31,8 @@ export type PreparePage = (
 ) => Promise<PreparedPage>
 
 export interface PageHandler {
+  /** Whether to read events newest first, so that no refund is found after its payment was fulfilled. */
+  isCatchingUp(): boolean
   /** Runs once, when the accounts are known. */
   beforeLists(sourceIds: readonly number[]): Promise<void>
   /** `postpone` takes the creation time of a record that the next run must read again. */

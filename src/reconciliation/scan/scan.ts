@@ -77,7 +77,8 @@ async function scanAccount(
   const { account, sourceId, notBefore, objects } = selected
   for (const kind of selectKinds(run)) {
     // In slices, the day since an idle account was last read would cost four requests.
-    const list = { ...kind, account, sourceId, notBefore, ...(objects && { isNewestFirst: true }) }
+    const isWhole = objects !== undefined || (kind.holds === 'events' && handler.isCatchingUp())
+    const list = { ...kind, account, sourceId, notBefore, ...(isWhole && { isNewestFirst: true }) }
     if (!steps.mayList || plan.isFinished(list) || unreadable.has(account)) continue
     if (
       kind.holds === 'objects' &&

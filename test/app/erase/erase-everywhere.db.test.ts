@@ -182,8 +182,8 @@ const byTable: Readonly<Record<string, readonly string[]>> = {
   workflow_versions: ['stamp', 'meters'],
   // an order's id, which an erasure keeps
   check_rotations: ['after_order'],
-  // names from the configuration, and times
-  catch_ups: ['source', 'workflow', 'version', 'event_types', 'checkpoints'],
+  // kinds of record, and times
+  catch_ups: ['checkpoints'],
   // a database error without its values
   retention: ['last_error'],
   // the kind of caller, and a startup or database error without its values

@@ -10,7 +10,7 @@ import {
 import type { AnyEvent } from '../../../workflow/workflow.ts'
 import { noHistory, readHistories, type RequestHistory } from '../requests/history.ts'
 import { openRequestsSql, type OpenRequest } from '../requests/open.ts'
-import type { Report } from '../route/read-report.ts'
+import { hasReturns, type Report } from '../route/read-report.ts'
 import type { HoldNote } from '../hooks/hold.ts'
 import { capturedName } from '../route/find-order.ts'
 import { isBrokenQuery, type AppRow } from './app-rows.ts'
@@ -65,6 +65,10 @@ export function rowLookup(
     const keys = inputs.map(({ key }) => key)
     const histories = asking.length > 0 ? await readHistories(sql, setup, asking, keys) : undefined
     const lostPeriods = JSON.parse(read?.lost ?? '[]') as [number, number][]
+    const returned = inputs.map(({ event, orderId }) => {
+      const { payment } = reportOf(event)
+      return payment && hasReturns(payment) ? orderId : null
+    })
     return inputs.map(({ event, orderId, sourceId, notes }, index): RowContext | 'leave' => {
       // The first batch of a process was routed before the type of the ids was known.
       if (isBatch && rows.canonical(orderId) !== orderId) return 'leave'
@@ -75,6 +79,8 @@ export function rowLookup(
       // A recovered payment is not new, so its row has had time to commit.
       const { paidAt } = (event.synthetic && reportOf(event).payment) || {}
       const sinceMs = Math.min(event.receivedAt.getTime(), paidAt?.getTime() ?? Infinity)
+      // After a rollback or an outage, a payment and its later refund can arrive in one batch.
+      const isOld = Number(read?.now_ms) - sinceMs > 3_600_000
       return {
         row: locked.has(orderId) ? found.get(orderId) : undefined,
         requests: requests.filter(({ order }) => order === orderId),
@@ -82,7 +88,7 @@ export function rowLookup(
         sourceId,
         startedMs: Number(read?.started_ms ?? read?.now_ms),
         ageMs: isBatch ? Number(read?.now_ms) - sinceMs : Infinity,
-        isAwaited: isBatch && awaited.includes(index),
+        isAwaited: isBatch && (awaited.includes(index) || (isOld && returned.lastIndexOf(orderId) > index)),
         isFollowed: isBatch && ids.lastIndexOf(orderId) > index,
         isBatch,
         lostPeriods,
