@@ -225,8 +225,11 @@ export function versionOf({ workflows, sources, handlers }: ResolvedConfig): Con
 
 /** A payment that is replayed at once would be fulfilled before its refund is known, so it waits for the next scheduled run. */
 function caughtUpTypes({ registry, sources, reconcile }: ResolvedConfig): string[] {
-  const orders = [...registry.workflows.values()].find(({ builtIn }) => builtIn?.feature === 'orders')
-  const isScheduled = reconcile !== null && [...sources.values()].some(({ source }) => source.records)
+  const orders = [...registry.workflows.values()].find(
+    ({ builtIn }) => builtIn?.feature === 'orders',
+  )
+  const isScheduled =
+    reconcile !== null && [...sources.values()].some(({ source }) => source.records)
   return isScheduled ? [...(orders?.handlers.keys() ?? [])] : []
 }
 

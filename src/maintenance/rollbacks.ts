@@ -85,7 +85,11 @@ function isHandled({ registry }: Running, column: string): string {
  * Makes this process's retired versions count again, and queues the events that were ignored for lack of them.
  * The types in `except` are left to reconciliation's catch-up.
  */
-export async function reviveVersions(running: Running, tx: Executor, except: readonly string[]): Promise<void> {
+export async function reviveVersions(
+  running: Running,
+  tx: Executor,
+  except: readonly string[],
+): Promise<void> {
   const s = running.db.schema
   const isRetired = `${isMine(running, 'm')} and retired_at is not null`
   // `ignored_at` is when its transaction began, which can be just before the retirement that it saw.

@@ -113,7 +113,10 @@ it('replays nothing after an ordinary deploy', async () => {
   await shop.deliver()
   let handled = 0
   const handlers = [handle('stripe', 'checkout.session.completed', () => void handled++)]
-  await shop.deploy({ ...withoutCreates, rows: 'select * from shop.carts where true' }, { handlers })
+  await shop.deploy(
+    { ...withoutCreates, rows: 'select * from shop.carts where true' },
+    { handlers },
+  )
   await shop.reconcile()
   expect(handled).toBe(0)
 })

@@ -8,7 +8,12 @@ import type { Registry } from '../../workflow/registry.ts'
 import { EventFailure } from '../batch-failure.ts'
 
 /** Returns the decisions to record. Those that a workflow wants marked have `followed` in their evidence. */
-export async function storeFollowUps<Decided extends { readonly outcome: Outcome; readonly row?: { readonly waitsFor: string | null } }>(
+export async function storeFollowUps<
+  Decided extends {
+    readonly outcome: Outcome
+    readonly row?: { readonly waitsFor: string | null }
+  },
+>(
   { followUps }: Registry,
   schema: string,
   tx: Executor,

@@ -27,7 +27,7 @@ export async function findEarlySales(
     values: [position],
   })
   const startMs = Math.max(createsFromMs, run.now.getTime() - (list.reachMs ?? Infinity))
-  for (let toMs = Number(row?.ms), lengthMs = sliceMs; toMs > startMs; ) {
+  for (let toMs = Number(row?.ms), lengthMs = sliceMs; toMs > startMs;) {
     const { sourceId } = await accountSource(db, run.source, account)
     const [from, to] = [new Date(Math.max(startMs, toMs - lengthMs)), new Date(toMs)]
     let [cursor, pages]: [string | null, number] = [null, 0]

@@ -93,7 +93,9 @@ export class CatchUp {
     const s = db.schema
     for (const { workflow, sourceIds, replayedAt, wasAway } of this.#positions) {
       if (!wasAway) continue
-      const internal = [...workflow.handlers].flatMap(([type, each]) => (each.isInternal ? type : []))
+      const internal = [...workflow.handlers].flatMap(([type, each]) =>
+        each.isInternal ? type : [],
+      )
       const types = [...workflow.handlers.keys(), ...(registry.followUps?.types ?? [])]
       // An event is replayed once, or this would repeat for as long as both configurations run. No list brings
       // an internal event back, so that is replayed again if the other configuration has taken it again.

@@ -113,7 +113,8 @@ export function startRecovery(
     async afterLists() {
       for (const feature of features) if (steps.mayList) await feature.afterLists?.()
       // Otherwise a refund may still be unknown, and the next run replays the events.
-      if (steps.mayList && !isPartial && !recovered.isBehind) await retryTransient(() => catchUp.afterLists())
+      if (steps.mayList && !isPartial && !recovered.isBehind)
+        await retryTransient(() => catchUp.afterLists())
     },
     async refreshSuspects(orderIds) {
       if (!steps.mayList) return

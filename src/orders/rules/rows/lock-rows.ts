@@ -88,7 +88,8 @@ export function rowLookup(
         sourceId,
         startedMs: Number(read?.started_ms ?? read?.now_ms),
         ageMs: isBatch ? Number(read?.now_ms) - sinceMs : Infinity,
-        isAwaited: isBatch && (awaited.includes(index) || (isOld && returned.lastIndexOf(orderId) > index)),
+        isAwaited:
+          isBatch && (awaited.includes(index) || (isOld && returned.lastIndexOf(orderId) > index)),
         isFollowed: isBatch && ids.lastIndexOf(orderId) > index,
         isBatch,
         lostPeriods,

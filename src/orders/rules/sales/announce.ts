@@ -44,7 +44,9 @@ export function announcer(setup: OrdersSetup): FollowUps {
       const { id: object, payment, metadata, receiptAmount, usedCredit } = notice
       const tag = metadata[tagKey]
       if (!tag)
-        return isInTime(occurredAt) ? announcedEvent({ object, payment, ...(late && { isLate: true }) }, occurredAt) : undefined
+        return isInTime(occurredAt)
+          ? announcedEvent({ object, payment, ...(late && { isLate: true }) }, occurredAt)
+          : undefined
       // An event that names its payment pays the tagged order itself.
       const prefix = prefixes.find((each) => tag.startsWith(each))
       if (prefix === undefined || payment !== undefined || notice.isFree) return undefined
