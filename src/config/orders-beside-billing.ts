@@ -12,11 +12,19 @@ import type { ResolvedOrders } from './orders.ts'
 import { joinableWorkflow } from '../billing/rules/joined-transaction.ts'
 import { createsFromMs } from '../orders/rules/options/setup.ts'
 import { isForOrders } from '../orders/rules/sales/verdict.ts'
+import { findSourceId } from '../inbox/source.ts'
+import { acceptedSale } from '../ledger/creates-answers.ts'
+import type { Database } from '../postgres/executor.ts'
 import { RetryAfter } from '../core/errors.ts'
 import { lazily } from '../runtime/load.ts'
 
 const { fetchSale } = lazily(() => import('../orders/rules/sales/fetch.ts'))
 const { judgeSale } = lazily(() => import('../orders/rules/sales/judge.ts'))
+
+interface Beside {
+  readonly orders: ResolvedOrders
+  readonly database: () => Database
+}
 
 /** Stored in place of what billing gathered. */
 interface Marked {
@@ -37,15 +45,17 @@ export function besideBilling(
 export function besideOrders<Configured extends { readonly source: Source }>(
   sources: ReadonlyMap<string, Configured>,
   orders: ResolvedOrders | null,
+  database: () => Database,
 ): ReadonlyMap<string, Configured> {
   const adapted = new Map(sources)
   for (const [name, configured] of sources) {
     const { billing } = configured.source
     if (billing === undefined || orders?.sources.has(name) !== true) continue
-    const sales = billing.sales.map((events) => yielding(events, orders))
+    const beside = { orders, database }
+    const sales = billing.sales.map((events) => yielding(events, beside))
     const read = billing.bulk?.bind(billing)
     const bulk: typeof read =
-      read && (async (list) => yieldingBulk(await read(list), billing.sales, orders))
+      read && (async (list) => yieldingBulk(await read(list), billing.sales, beside))
     adapted.set(name, {
       ...configured,
       source: { ...configured.source, billing: { ...billing, sales, ...(bulk && { bulk }) } },
@@ -54,12 +64,12 @@ export function besideOrders<Configured extends { readonly source: Source }>(
   return adapted
 }
 
-function yielding(events: SaleEvents, orders: ResolvedOrders): SaleEvents {
+function yielding(events: SaleEvents, beside: Beside): SaleEvents {
   const { gather } = events
   if (gather === undefined) return events
   return {
     ...events,
-    gather: async (input) => marked(events, orders, input, await gather(input)),
+    gather: async (input) => marked(events, beside, input, await gather(input)),
     facts(event, fetched) {
       const receipt = (fetched as Marked | null | undefined)?.ownOrder
       return receipt === undefined ? events.facts(event, fetched) : { receipt }
@@ -71,7 +81,7 @@ function yielding(events: SaleEvents, orders: ResolvedOrders): SaleEvents {
 function yieldingBulk(
   reader: BulkReader,
   sales: readonly SaleEvents[],
-  orders: ResolvedOrders,
+  beside: Beside,
 ): BulkReader {
   return {
     buyer: (...given) => reader.buyer(...given),
@@ -80,7 +90,7 @@ function yieldingBulk(
       const events = sales.find(({ types }) => types.includes(String(input.event['type'])))
       return fetched === undefined || events?.gather === undefined
         ? fetched
-        : marked(events, orders, input, fetched)
+        : marked(events, beside, input, fetched)
     },
   }
 }
@@ -88,7 +98,7 @@ function yieldingBulk(
 /** Returns `fetched`, unless the checkout or its payment names one of the app's orders. */
 async function marked(
   events: SaleEvents,
-  orders: ResolvedOrders,
+  { orders, database }: Beside,
   { event, source, signal }: Parameters<BulkReader['gather']>[0],
   fetched: unknown,
 ): Promise<unknown> {
@@ -104,13 +114,24 @@ async function marked(
     (mayBeCreated || (fetches && sale?.record === 'invoice')) &&
     sale?.lines.every(({ ids }) => !ids.some((id) => listed.includes(id)))
   if (sale !== undefined && mayBeOurs && payments.sale !== undefined) {
-    const found = await fetchSale(orders, { source, id: sale.id }, signal)
-    // A checkout completes a moment after its first invoice.
-    if (typeof found === 'string') throw new RetryAfter(1000)
-    // Without `creates`, only a tag announces a sale.
-    const isAnnounced = found !== null && (mayBeCreated || Boolean(found.metadata[tagKey]))
-    if (isAnnounced && isForOrders(await judgeSale(orders, found, event.occurredAt)))
-      return { ownOrder: { id: sale.id, of: `${found.sale.id} in your orders` } } satisfies Marked
+    const accepted = async (): Promise<string | undefined> => {
+      const db = database()
+      const sourceId = await findSourceId(db, db.schema, event.source)
+      return sourceId === undefined ? undefined : acceptedSale(db, sourceId, [sale.id])
+    }
+    const judged = async (): Promise<string | undefined> => {
+      const found = await fetchSale(orders, { source, id: sale.id }, signal)
+      // A checkout completes a moment after its first invoice.
+      if (typeof found === 'string') throw new RetryAfter(1000)
+      // Without `creates`, only a tag announces a sale.
+      if (found === null || !(mayBeCreated || found.metadata[tagKey])) return undefined
+      const isOurs = isForOrders(await judgeSale(orders, found, event.occurredAt))
+      return isOurs ? found.sale.id : undefined
+    }
+    // An acceptance is final. It is read again after a refusal, which the sale's own `fulfill` may have caused.
+    const own = (await accepted()) ?? (await judged()) ?? (await accepted())
+    if (own !== undefined)
+      return { ownOrder: { id: sale.id, of: `${own} in your orders` } } satisfies Marked
   }
   if (sale === undefined || payment === undefined || sale.subscription !== undefined) return fetched
   const orderOf = (paid: ProviderPayment | null): string | null | undefined =>

@@ -76,7 +76,7 @@ export function resolveOptions(
   const schemaName = given.schema ?? environmentVariable('HOOKLEDGER_SCHEMA') ?? defaultSchema
   const schema = schemaPrefix(schemaName)
   const orders = besideBilling(resolveOrders(given, sources, schema), given.billing)
-  const { options, billing } = withBilling(given, besideOrders(sources, orders), {
+  const { options, billing } = withBilling(given, besideOrders(sources, orders, database), {
     schema,
     database,
   })

@@ -61,7 +61,7 @@ export async function importBilling(
   parts: BillingParts,
   options: ImportOptions,
 ): Promise<ImportReport> {
-  const sources = besideOrders(parts.config.sources, parts.config.orders)
+  const sources = besideOrders(parts.config.sources, parts.config.orders, () => parts.database())
   const sellers = sellersOf({ ...parts.config, sources }, options.source)
   if (options.takeOver !== undefined) {
     const db = parts.database()

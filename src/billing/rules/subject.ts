@@ -99,6 +99,7 @@ export function buyerSearch(
 ): BuyerSearch {
   return {
     needsBuyer: subject == null,
+    needsCheckout: (buyer) => fallsBack(catalogue, source, buyer),
     needsEmail(buyer) {
       if (buyer.email !== undefined) return false
       try {
@@ -111,6 +112,28 @@ export function buyerSearch(
         return true
       }
     },
+  }
+}
+
+/** Whether `billing.subject` returns a subject although it has asked for a reference or for metadata that is missing. */
+function fallsBack({ subject }: Catalogue, source: string, buyer: Buyer): boolean {
+  let lacks = false
+  const given = (value: string | undefined): string | undefined => {
+    lacks ||= value === undefined
+    return value
+  }
+  try {
+    const found = subject?.({
+      source,
+      email: buyer.email ?? 'buyer@example.com',
+      metadata: new Proxy({ ...buyer.metadata }, { get: (all, key) => given(all[key as string]) }),
+      get reference() {
+        return given(buyer.reference)
+      },
+    })
+    return lacks && Boolean(found) && !isPlaceholder(String(found))
+  } catch {
+    return true
   }
 }
 

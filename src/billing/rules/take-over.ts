@@ -1,4 +1,4 @@
-/** Moves names and access from an app's order to the billing order that replaces it. */
+/** Moves names and access from an app's order, or from an empty checkout, to the billing order that replaces it. */
 import type { Projection } from '../../workflow/built-in.ts'
 import type { AnyEffectClaim } from '../../workflow/decision.ts'
 import type { Name } from '../../workflow/order.ts'
@@ -6,7 +6,7 @@ import type { Command } from './routing.ts'
 
 /** The effect that records a take-over. An invoice moves no access: its subscription does. */
 export function takeOverEffects(
-  command: Command | undefined,
+  command: Pick<Command, 'replaces'> | undefined,
   names: readonly Name[],
   movesAccess: boolean,
 ): AnyEffectClaim[] {

@@ -117,6 +117,17 @@ describe('beside billing', () => {
     },
   )
 
+  it('a sale stays accepted if its own fulfillment makes creates decline it', async () => {
+    const creates = async () => (await shop.rows('select from shop.delivered')).length === 0
+    const shop = await open({ creates }, { billing })
+    await confirm(shop, shop.buy().id)
+    await shop.deliver().then(() => shop.reconcile())
+    expect(await shop.summary()).toBe('paid delivered')
+    expect(await shop.column(`select state from orders where workflow <> 'app-orders'`)).toEqual([
+      'receipt',
+    ])
+  })
+
   it('a sale that billing took and that was refunded makes no order', async () => {
     const shop = await open({}, { billing, orders: undefined })
     shop.stripe.refund({ paymentIntent: shop.buy().payment_intent })

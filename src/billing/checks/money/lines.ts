@@ -1,4 +1,5 @@
 /** What paid lines add up to. Pure. */
+import { totalOfLine } from '../../rules/sale/line-total.ts'
 import type { Line, Product, Sale, Terms } from './records.ts'
 
 /** Units by product name. */
@@ -65,7 +66,9 @@ export function returnedFraction(sale: Sale, line: Line): number {
     )
   const own = parts.filter((part) => part.line === line.id)
   if (own.some(({ isFull }) => isFull)) return 1
-  const lineTotal = ((line.total ?? 0) * (total - tax)) / total
+  const isStripes = sale.orderId.startsWith('stripe:sale:in_')
+  const cost = isStripes ? totalOfLine(line, sale.lines, total) : (line.total ?? 0)
+  const lineTotal = (cost * (total - tax)) / total
   const named = lineTotal > 0 ? Math.min(1, sum(own.map(({ amount }) => amount)) / lineTotal) : 0
   const assigned = tax + sum(parts.map(({ amount }) => amount))
   const spread = returned > assigned ? (returned - assigned) / (total - assigned) : 0

@@ -146,9 +146,13 @@ function apply(
   const { subject, isForeign, binds, grants, isNew } = assessment
   const { sale, total, currency } = record
   const command = commandOf(event)
-  // After a take-over the payment stays with the old order. Otherwise the ledger refuses a second use.
+  const isListed = sale.lines.some((line) => productOf(catalogue, source, line) !== undefined)
+  // The refunds of a checkout that only collected this sale's money belong to this sale from now on.
+  const collector = (isListed && binds && context?.emptyCheckout) || undefined
+  const replaces = command?.replaces ?? collector
+  // After a take-over the payment stays with the old order. Otherwise the ledger refuses a second use that grants.
   const staysWithOwner =
-    context?.isPaymentTaken === true && (!isNew || command?.replaces !== undefined)
+    context?.isPaymentTaken === true && (!isNew || !isListed || replaces !== undefined)
   const payment =
     binds && !staysWithOwner && facts.payment?.money.amount ? facts.payment : undefined
   const isSilent = isNew && sale.imported
@@ -191,7 +195,7 @@ function apply(
       })),
       ...hooks,
       ...(command?.action === 'sync' ? [{ type: 'sync', reference: command.run }] : []),
-      ...takeOverEffects(command, names, sale.subscription === undefined),
+      ...takeOverEffects({ replaces }, names, sale.subscription === undefined && !collector),
     ],
     entitle: entitlementClaims(catalogue, source, record, assessment),
     // The provider may report a subscription's first payment, or a change of it, only as this sale.

@@ -4,6 +4,7 @@ import type { Effect, OrderLedger } from '../../../workflow/order.ts'
 import { presentName, productOf, sumEntitlements, type Catalogue } from '../catalogue.ts'
 import type { CreditRule, SaleLot } from '../credits/line-lots.ts'
 import type { Dispute, Line, Refund, Sale } from '../facts.ts'
+import { totalOfLine } from './line-total.ts'
 
 /** The data of the effect `sale`. Its amount is the total. */
 export type SaleData = Omit<Sale, 'buyer' | 'total'> & {
@@ -222,7 +223,7 @@ const digits = 36
 const whole = 10n ** BigInt(digits)
 
 /** A part that names an unknown line, or a line without a total, stays with the whole sale. */
-function splitOf({ sale, refunds, splits }: SaleRecord): Split {
+function splitOf({ sale, total, refunds, splits }: SaleRecord): Split {
   let tax = 0n
   const named = new Map<string, { amount: bigint; total: bigint }>()
   for (const [id, split] of splits) {
@@ -241,7 +242,8 @@ function splitOf({ sale, refunds, splits }: SaleRecord): Split {
       const known = named.get(lineId)
       const amount = (known?.amount ?? 0n) + take(given)
       const isGone = isFull === true || (known !== undefined && known.amount >= known.total)
-      named.set(lineId, { amount, total: isGone ? amount : BigInt(Math.round(line.total ?? 0)) })
+      const cost = sale.record === 'invoice' ? totalOfLine(line, sale.lines, Number(total)) : line.total
+      named.set(lineId, { amount, total: isGone ? amount : BigInt(Math.round(cost ?? 0)) })
     }
   }
   return { tax, named }

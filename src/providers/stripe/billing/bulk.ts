@@ -73,7 +73,7 @@ export async function readInBulk(
       const email = textIn(invoice, 'customer_email') ?? undefined
       return {
         subscription,
-        buyer: await fetchSubscriber(api, { ...subscription, id, metadata }, search, email),
+        buyer: await fetchSubscriber(api, { ...subscription, id, metadata }, search, { email }),
         lines,
         payments,
         creditNotes: await fetchCreditNotes(api, invoice),

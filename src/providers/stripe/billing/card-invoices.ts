@@ -11,6 +11,7 @@ import type {
   PurchaseAdapter,
 } from '../../../billing/rules/purchases.ts'
 import { operationMetadata } from '../destination/stripe-objects.ts'
+import { patienceMs } from '../origins.ts'
 import { idIn } from '../records/json-fields.ts'
 import { unlessMissing } from '../subscription/pages.ts'
 import { invalid, priceToSell } from './checkout.ts'
@@ -48,7 +49,12 @@ async function read(api: Stripe, invoice: Stripe.Invoice): Promise<CardInvoice> 
   if (status === 'draft') return { id, state: missing > 0 ? 'empty' : 'draft' }
   if (status !== 'open' || missing > 0) return { id, state: 'altered' }
   const intent = await intentOf(api, invoice)
-  if (intent?.status === 'processing' || intent?.status === 'succeeded')
+  // An attempt that is not listed yet may be a debit, so it does not count as declined for a day.
+  const isUnlisted =
+    intent === undefined &&
+    invoice.attempted &&
+    Date.now() - Number(invoice.status_transitions.finalized_at) * 1000 < patienceMs.proof
+  if (isUnlisted || intent?.status === 'processing' || intent?.status === 'succeeded')
     return { id, state: 'processing' }
   const hasFailed =
     invoice.attempted || intent?.status === 'requires_action' || Boolean(intent?.last_payment_error)

@@ -6,9 +6,10 @@ import type Stripe from 'stripe'
 import type { SaleEvents, SaleGatherInput } from '../../../billing/rules/adapter.ts'
 import type { Buyer, Line, Sale, SaleFacts } from '../../../billing/rules/facts.ts'
 import { names } from '../../../workflow/resolution.ts'
+import { operationMetadata } from '../destination/stripe-objects.ts'
+import { sessionOfInvoice, wholePayments } from '../origins.ts'
 import { idIn, recordIn, recordsIn, textIn, timeOf, type Json } from '../records/json-fields.ts'
 import { subscriptionMetadataOf, subscriptionOf } from '../stripe-names.ts'
-import { matching } from '../subscription/pages.ts'
 import { invoiceLines, lineDetails, priceFinder, withPrices } from '../subscription/prices.ts'
 import { fetchSubscriber } from './buyer.ts'
 import { creditNoteFacts, fetchCreditNotes, type FetchedNote } from './credit-notes.ts'
@@ -75,7 +76,13 @@ export const invoiceEvents: readonly SaleEvents<Stripe>[] = [
   {
     types: ['invoice_payment.paid'],
     route: (event) => ({ names: names({ invoice: idIn(objectOf(event), 'invoice') }) }),
-    facts: (event) => paymentFacts([objectOf(event)]),
+    isComplete: (event) => !isAttached(objectOf(event)),
+    gather: async ({ api, event }) =>
+      fetchReturns(api, paymentIds([objectOf(event)].filter(isAttached))),
+    facts: (event, fetched) => ({
+      ...returnFacts(fetched ?? {}),
+      ...paymentFacts([objectOf(event)]),
+    }),
   },
 ]
 
@@ -87,43 +94,34 @@ async function gather(input: SaleGatherInput<Stripe>): Promise<FetchedInvoice> {
   const subscription = id === undefined ? null : { ...(await api.subscriptions.retrieve(id)) }
   const billed = await asBilled(api, subscription ?? {}, data, [invoice])
   const lines = await withPrices(billed, priceFinder(api, subscription ?? {}))
-  const payments = await fetchPayments(api, invoice)
+  // Only the payment of a possible receipt is awaited. Any other follows with `invoice_payment.paid`.
+  const mayBeReceipt = subscription === null && metadataIn(invoice)[operationMetadata] === undefined
+  const payments = await (mayBeReceipt ? wholePayments : fetchPayments)(api, invoice)
   const metadata = { ...subscriptionMetadataOf(invoice), ...subscription?.metadata }
   const email = textIn(invoice, 'customer_email') ?? undefined
-  const paidBy = payments.flatMap(
-    (each) => paymentNames(recordIn(each, 'payment') ?? {})[0]?.value ?? [],
-  )
+  const paidBy = paymentIds(payments)
+  const paid = { email, paidBy: paidBy.find((each) => each.startsWith('pi_')) }
   return {
     subscription: subscription ?? {},
-    ...(subscription === null
-      ? {
-          buyer: { metadata: metadataIn(invoice), email },
-          checkout: await fetchCheckout(api, invoice, paidBy),
-        }
-      : { buyer: await fetchSubscriber(api, { ...subscription, metadata }, input, email) }),
+    checkout: mayBeReceipt ? (await sessionOfInvoice({ api }, invoice, payments))?.id : undefined,
+    buyer:
+      subscription === null
+        ? { metadata: metadataIn(invoice), email }
+        : await fetchSubscriber(api, { ...subscription, metadata }, input, paid),
     lines,
     payments,
     creditNotes: await fetchCreditNotes(api, invoice),
-    ...(withHistory && (await fetchReturns(api, paidBy))),
+    ...((withHistory || payments.some(isAttached)) && (await fetchReturns(api, paidBy))),
   }
 }
 
-/** An invoice does not name its session. They share a payment intent, which the session has first. */
-async function fetchCheckout(
-  api: Stripe,
-  invoice: Json & { readonly id: string },
-  paidBy: readonly string[],
-): Promise<string | undefined> {
-  const intent = paidBy.find((each) => each.startsWith('pi_'))
-  const customer = idIn(invoice, 'customer')
-  const filter = intent ? { payment_intent: intent } : customer ? { customer } : undefined
-  if (filter === undefined) return undefined
-  const page = await api.checkout.sessions.list({ ...filter, limit: 100 })
-  const sessions = matching('GET /v1/checkout/sessions', filter, recordsIn({ ...page }, 'data'))
-  const session = sessions.find(
-    (each) => idIn(each, 'payment_intent') === intent || idIn(each, 'invoice') === invoice.id,
-  )
-  return textIn(session ?? {}, 'id') ?? undefined
+/** Such a payment was made before it paid the invoice, so another order may have got its refunds. */
+function isAttached(payment: Json): boolean {
+  return payment['is_default'] === false
+}
+
+function paymentIds(payments: readonly Json[]): string[] {
+  return payments.flatMap((each) => paymentNames(recordIn(each, 'payment') ?? {})[0]?.value ?? [])
 }
 
 /** Prorations that were invoiced by hand name their subscription, although the invoice does not. */

@@ -5,6 +5,7 @@ import type { Dispute, Refund, SaleFacts } from '../../../billing/rules/facts.ts
 import { name, names } from '../../../workflow/resolution.ts'
 import type { AnyEvent } from '../../../workflow/workflow.ts'
 import { Vocabulary } from '../../vocabulary.ts'
+import { patienceMs, waitIfYoung } from '../origins.ts'
 import { idIn, textIn, type Json } from '../records/json-fields.ts'
 import { allOf, matching } from '../subscription/pages.ts'
 import { moneyIn, objectOf, required, unexpected } from './fields.ts'
@@ -94,7 +95,11 @@ export const returnEvents: readonly SaleEvents<Stripe>[] = [
     route,
     async gather({ api, event }) {
       const charge = objectOf(event)
-      return { refunds: await listFor(api, 'refunds', idIn(charge, 'payment_intent') ?? charge.id) }
+      const refunds = await listFor(api, 'refunds', idIn(charge, 'payment_intent') ?? charge.id)
+      const listed = refunds.reduce((sum, { amount }) => sum + Number(amount), 0)
+      // An older endpoint gets no other event about the refund, so one that is not listed yet is awaited.
+      if (listed < Number(charge['amount_refunded'])) waitIfYoung(event['created'], patienceMs.some)
+      return { refunds }
     },
     facts: (_, fetched) => returnFacts(fetched as Returns),
   },

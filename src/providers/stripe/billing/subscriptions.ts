@@ -1,8 +1,9 @@
 /** Stripe's subscriptions for `billing`. */
 import type Stripe from 'stripe'
 import type { SubscriptionEvents } from '../../../billing/rules/adapter.ts'
-import type { Subscription, SubscriptionStatus } from '../../../billing/rules/facts.ts'
+import type { Buyer, Subscription, SubscriptionStatus } from '../../../billing/rules/facts.ts'
 import { names } from '../../../workflow/resolution.ts'
+import type { AnyEvent } from '../../../workflow/workflow.ts'
 import { idIn, recordIn, recordsIn, timeOf, type Json } from '../records/json-fields.ts'
 import { subscriptionMetadataOf, subscriptionOf } from '../stripe-names.ts'
 import { retrieveSubscription, withDetails } from '../subscription/look.ts'
@@ -12,7 +13,7 @@ import {
   pausedCollections,
   subscriptionEventTypes,
 } from '../subscription/states.ts'
-import { fetchSubscriber } from './buyer.ts'
+import { fetchSubscriber, sessionBuyer } from './buyer.ts'
 import { fetchFailure } from './failures.ts'
 import { metadataIn, objectOf, unexpected, wholeNumber } from './fields.ts'
 import { pricesOf } from './renewals.ts'
@@ -102,7 +103,7 @@ export const subscriptionEvents: SubscriptionEvents<Stripe> = {
       id: found.id,
       prices: pricesOf(found),
       isPaidUp: found['is_paid_up'] === true,
-      buyer: found.buyer ?? { metadata: metadataIn(found) },
+      buyer: withSession(found.buyer ?? { metadata: metadataIn(found) }, event),
       createdAt: timeOf(found.created),
       endedAt: timeOf(found.ended_at),
       trialEnd: timeOf(found.trial_end),
@@ -120,6 +121,13 @@ export const subscriptionEvents: SubscriptionEvents<Stripe> = {
       pause: pausedCollection(found) ?? undefined,
     }
   },
+}
+
+/** A session's own event has what the list of sessions may not have shown yet. */
+function withSession(buyer: Buyer, event: AnyEvent): Buyer {
+  if (!String(event['type']).startsWith('checkout.')) return buyer
+  const { metadata, reference, email } = sessionBuyer(objectOf(event))
+  return { metadata: { ...metadata, ...buyer.metadata }, reference, email: email ?? buyer.email }
 }
 
 /** Translates a subscription's status. */

@@ -152,7 +152,7 @@ async function fetchWithBuyer(
     return found
   }
   // Reading Checkout Sessions is an optional permission here.
-  const buyer = await unlessRefused(fetchSessionBuyer(input.api, found.id), [403])
+  const buyer = await unlessRefused(fetchSessionBuyer(input.api, { ...found }), [403])
   return { ...found, ...(buyer && { buyer: { metadata: buyer.metadata } }) }
 }
 
