@@ -96,8 +96,14 @@ export interface Provider {
   /** When the provider next does something by itself. */
   nextDue(): number
   runDue(): void
-  checkoutParams(choice: Choice): object
+  checkoutParams(choice: Choice, product?: string): object
   pay(checkout: string, isTrial: boolean, choice: Choice): void
+  /** Pays a checkout, and yields whenever a further part of the payment can be seen. */
+  payInSteps?(checkout: string): Iterable<unknown>
+  /** Opens the session of a Payment Link for a monthly plan. */
+  openLink?(reference: string, choice: Choice): string
+  /** Collects an overdue bill through a checkout for its amount, and attaches that payment. */
+  collect?(bill: Bill): Iterable<unknown>
   /** A card that works again also pays what is overdue. */
   setCard(works: boolean): void
   /** Only Stripe follows `isFree`, which makes no proration. */

@@ -1,6 +1,6 @@
 /** One buyer's life in progress: the app, its provider, and the webhooks and time between them. */
 import { isDeepStrictEqual } from 'node:util'
-import { createHookledger, type Hookledger } from 'hookledger'
+import { createHookledger, handle, type Hookledger } from 'hookledger'
 import { drain, type RunOnceParts } from '../../src/engine/run-once.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import { day, hour, minute, splitBooks, sum } from './books.ts'
@@ -12,10 +12,14 @@ import { checkAccess, checkCredits } from './oracle/holdings.ts'
 import { checkAnnouncement, checkStatement } from './oracle/statements.ts'
 import type { Announcement, Statement } from './oracle/statements.ts'
 import { readStatement } from './page.ts'
-import { productsOf, type Shop, type Step } from './script.ts'
+import { isStripe, productsOf, type Shop, type Step } from './script.ts'
 import type { World } from './world.ts'
 
 export const subjects = ['user:1', 'team:1'] as const
+
+/** The guide's function, with its fallback. */
+const subjectOfLink = ({ reference, email }: Partial<Record<'reference' | 'email', string | undefined>>) =>
+  reference ? `user:${reference}` : email && `email:${email}`
 
 export class Life {
   readonly provider: Provider
@@ -39,9 +43,12 @@ export class Life {
   told: Statement | undefined
   /** The next charges that the buyer was told since anybody last acted. */
   announced: Announcement[] = []
+  /** While a backup waits to be restored: the app's calls since, which the runbook has it repeat. */
+  repeats: (() => Promise<unknown>)[] | undefined
   /** The books of `support`, as of the last call of `books`. */
   beside: Books = { subscriptions: [], bills: [] }
-  readonly #world: World
+  readonly world: World
+  #isHandled: (type: string) => boolean = () => true
   #parts!: RunOnceParts
   #books: Books = { subscriptions: [], bills: [] }
   #releases = 0
@@ -50,23 +57,29 @@ export class Life {
   #reconciledAt = Date.now()
 
   constructor(world: World, provider: Provider, shop: Shop, trace: Life['trace']) {
-    this.#world = world
+    this.world = world
     this.provider = provider
     this.history = new History(shop)
     this.trace = trace
   }
 
-  async deploy(): Promise<void> {
+  /** `same` deploys the last catalogue again. `none` deploys a release without billing. */
+  async deploy(catalogue: 'next' | 'same' | 'none' = 'next'): Promise<void> {
     const { shop } = this.history
+    if (catalogue === 'next') this.#releases++
+    const billing = {
+      products: productsOf(shop, this.#releases - 1),
+      grace: { days: shop.graceDays ?? 3 },
+      ...(shop.link && { subject: subjectOfLink }),
+    }
+    const orders = { app: 'shop', createsFrom: new Date(0), creates: () => false, fulfill() {} }
     await this.app?.stop()
     this.app = createHookledger({
-      database: this.#world.pool,
+      database: this.world.pool,
       acceptDurability: 'a test',
       sources: { shop: this.provider.source },
-      billing: {
-        products: productsOf(shop, this.#releases++),
-        grace: { days: shop.graceDays ?? 3 },
-      },
+      ...(shop.orders && { orders }),
+      ...(catalogue === 'none' ? { handlers: [handle('shop', 'customer.deleted', () => {})] } : { billing }),
       gather: { callsPerSecond: 10_000, callsPerSecondPerAccount: 10_000 },
       reconcile: { callsPerSecond: 10_000, sliceMs: 365 * day },
       limits: { partitionsAheadDays: 1, statementTimeoutMs: 60_000 },
@@ -74,6 +87,10 @@ export class Life {
     // A refusal that a life expects is no reason for a line in its output.
     partsOf(this.app).signals.on('worker.loop.failed', (event) => this.trace('failed', event))
     await partsOf(this.app).register()
+    const { sale, subscription } = partsOf(this.app).config.billing?.providers[0] ?? {}
+    // The endpoint keeps its events through a rollback.
+    if (sale && subscription && !shop.orders)
+      this.#isHandled = (type) => sale.handlers.has(type) || subscription.handlers.has(type)
     const parts = await partsOf(this.app).runOnceParts()
     // Upkeep would create partitions after every jump in time.
     this.#parts = { ...parts, jobs: parts.jobs.filter(({ phase }) => phase !== 'periodic') }
@@ -89,7 +106,7 @@ export class Life {
   }
 
   async merge(from: string, into: string): Promise<void> {
-    const tx = await this.#world.pool.connect()
+    const tx = await this.world.pool.connect()
     try {
       await tx.query('begin')
       await this.app.mergeSubjects(tx, { from, into, actor: 'support', reason: 'a random life' })
@@ -125,16 +142,31 @@ export class Life {
   /** Delivers webhooks and does a worker's work, until neither causes more. */
   async settle(): Promise<void> {
     this.books()
+    do await this.work()
+    while (await this.#awaitLateList())
+  }
+
+  /** The same, but without time for what Stripe shows late. It does not read the books, which may be incomplete. */
+  async work(): Promise<void> {
     await this.#deliver()
     do await drain(this.#parts, Infinity)
     while (await this.#deliver())
   }
 
+  /** Moves time to the next fetch that has asked to wait. */
+  async #awaitLateList(): Promise<boolean> {
+    if (!isStripe(this.history.shop)) return false
+    const { rows } = await this.world.pool.query(`select min(due_at) as due, min(asked_at) as asked
+      from hookledger.fetches where last_error = 'retry requested'`)
+    const { due, asked } = rows[0]
+    if (due === null) return false
+    demand(Date.now() - asked < 10 * minute, 'a fetch waits for what Stripe already shows')
+    await this.world.setTime(Math.max(Date.now(), +due) + 100)
+    return true
+  }
+
   async #deliver(): Promise<boolean> {
-    const { sale, subscription } = partsOf(this.app).config.billing!.providers[0]!
-    const all = this.provider
-      .takeWebhooks()
-      .filter(({ type }) => !type || sale.handlers.has(type) || subscription.handlers.has(type))
+    const all = this.provider.takeWebhooks().filter(({ type }) => !type || this.#isHandled(type))
     if (all.length === 0) return false
     if (this.webhooks === 'lost') {
       this.history.facts.add('lostWebhook')
@@ -158,7 +190,7 @@ export class Life {
   async pass(ms: number): Promise<void> {
     // Whole minutes keep a life's times the same on a slow machine.
     const until = Math.floor((Date.now() + ms) / minute) * minute
-    const goTo = (at: number) => this.#world.setTime(Math.max(at, Date.now()))
+    const goTo = (at: number) => this.world.setTime(Math.max(at, Date.now()))
     const sendAt = Math.min(
       Date.now() + hour + minute,
       (this.running()?.usageEnd ?? Infinity) - minute / 2,
@@ -221,7 +253,7 @@ export class Life {
     const { runs } = await this.app.reconcile({ deep: true })
     await this.settle()
     this.isBehind = false
-    const { rows } = await this.#world.pool.query<Finding>(
+    const { rows } = await this.world.pool.query<Finding>(
       `select kind, evidence from hookledger.findings where state = 'open' order by kind`,
     )
     this.trace('reconciled', { error: runs[0]!.error, rows })

@@ -32,6 +32,7 @@ export async function play(
   const life = new Life(world, provider, script.shop, trace)
   let played = 0
   try {
+    if (script.shop.orders) await life.deploy('none').then(() => life.pass(hour))
     await life.deploy()
     for (const step of script.steps) {
       await life.pass(7 * minute)

@@ -32,6 +32,16 @@ export interface Shop {
   readonly support?: 'grouped' | 'ungrouped'
   /** The buyer subscribes on the page, and the server decides the seats. */
   readonly serverSeats?: boolean
+  /** The seed of Stripe's answers to its open questions. Default: the believed ones. */
+  readonly answers?: number
+  /** What has Stripe's shapes from before 2025-03-31: only the events, or the responses too. */
+  readonly older?: 'events' | 'all'
+  /** The first subscription comes from a Payment Link, which has a reference and no tag. */
+  readonly link?: boolean
+  /** Checkout makes an invoice for each pack. */
+  readonly receipts?: boolean
+  /** The shop had `orders` before it added billing, and keeps them. Its `creates` declines every sale. */
+  readonly orders?: boolean
 }
 
 export interface Choice {
@@ -164,9 +174,12 @@ const corrections = [
   'move',
   'merge',
   'dashboardEnd',
+  'restore',
+  'rollback',
+  'collect',
 ]
 
-/** An ordinary life has no refund, dispute or correction by support. */
+/** An ordinary life has no refund, dispute, correction by support, restore or rollback. */
 export const isOrdinary = ({ steps }: Script): boolean =>
   !steps.some((step) => corrections.includes(step.do))
 
@@ -301,10 +314,27 @@ export function generate(seed: number): Script {
         webhooks: maybe(0.16, 'lost', 'reversed', 'twice'),
       })
   }
+  const stripe = {
+    answers: maybe(onStripe && 0.8, seed),
+    older: maybe(provider === 'classic' && 0.6, 'events', 'all'),
+    link: maybe(onStripe && 0.5, true),
+    receipts: maybe(onStripe && 0.5, true),
+    orders: maybe(onStripe && 0.4, true),
+  }
+  const mishaps = [
+    maybe(onStripe && 0.4, { do: 'restore', hours: pick(2, 26) }),
+    maybe(onStripe && (stripe.orders ? 0.7 : 0.2), { do: 'rollback', hours: pick(5, 120, 400) }),
+    maybe(onStripe && 0.3, { do: 'collect' }),
+  ]
+  for (const step of mishaps.filter((each) => each !== undefined)) {
+    const last = steps.findIndex((each) => each.do === 'addSupport')
+    const at = Math.floor(random() * (last < 0 ? steps.length : last))
+    steps.splice(at, 0, { ...step, webhooks: undefined })
+  }
   // JSON drops the undefined fields.
   return JSON.parse(
     JSON.stringify({
-      shop: { ...shop, ...priced, ...page },
+      shop: { ...shop, ...priced, ...page, ...stripe },
       steps: [{ do: 'subscribe', ...subscribe() }, ...steps],
     }),
   )

@@ -14,6 +14,7 @@ import {
   type Subscription,
 } from './books.ts'
 import { subjects, type Life } from './life.ts'
+import { restore, rollBack } from './mishaps.ts'
 import {
   charged,
   checkAction,
@@ -24,11 +25,11 @@ import {
   type Outcome,
 } from './oracle/actions.ts'
 import { demand } from './oracle/history.ts'
-import { checkTopUp } from './oracle/statements.ts'
+import { checkMonthlyLimit, checkTopUp } from './oracle/statements.ts'
 import { actOnPage, buySupport, checkoutOnPage, chooseSupport } from './page.ts'
 import { isStripe, priceOf, type Step } from './script.ts'
 
-type Act = (life: Life, step: Step) => unknown
+export type Act = (life: Life, step: Step) => unknown
 
 const signed = { actor: 'support', reason: 'a random life' }
 const credit = 'tokens'
@@ -85,7 +86,7 @@ async function checkout(
   if (life.history.shop.provider === 'lemon' && life.webhooks === 'lost') life.webhooks = undefined
   const params = {
     customer_email: `${subject.replace(':', '')}@example.com`,
-    ...life.provider.checkoutParams(step),
+    ...life.provider.checkoutParams(step, request.product),
   }
   const isOnPage = life.history.shop.serverSeats && 'price' in request
   const { id } = isOnPage
@@ -96,10 +97,27 @@ async function checkout(
         successUrl: 'https://app.example/paid',
         params,
       })
-  life.provider.pay(id, isTrial, step)
+  await pay(life, id, step, isTrial)
   if (isOnPage)
     demand(life.running()!.terms.quantity === (step.quantity ?? 1), 'other seats were sold')
   checkPayer(life, subject, life.books().bills.at(-1)!)
+}
+
+/** On Stripe, webhooks are handled between the parts of a payment. */
+async function pay(life: Life, id: string, step: Step, isTrial = false): Promise<void> {
+  const { provider, history } = life
+  if (history.shop.answers === undefined || life.webhooks) return provider.pay(id, isTrial, step)
+  for (const _ of provider.payInSteps!(id)) await life.work()
+}
+
+/** Only the reference names the buyer. The app links the customer afterwards, as usage and changes require. */
+async function subscribeByLink(life: Life, step: Step): Promise<void> {
+  await pay(life, life.provider.openLink!('1', step), step)
+  await life.settle()
+  const { customer } = life.running()!
+  const link = { source: 'shop', customer, subject: life.subject, ...signed }
+  await life.app.linkCustomer(life.world.pool, link)
+  life.payers.set(life.subject, customer)
 }
 
 function checkPayer(life: Life, name: string, { customer }: Bill): void {
@@ -163,6 +181,7 @@ async function mayTopUp(life: Life, run: () => Promise<unknown>, isConsent = fal
     bought,
   )
   if (!bought[0] || life.history.facts.has('moved')) return
+  checkMonthlyLimit(life.books(), life.history, bought[0])
   checkPayer(life, life.subject, bought[0])
   checkTopUp(bought[0], life.told)
   demand(
@@ -189,7 +208,14 @@ const spend: Act = (life, step) =>
     demand(ok === amount <= balance, 'a spend contradicts the balance', { ok, amount, balance })
     if (ok && step.do === 'hold') await billing.settle(request)
     if (ok) life.history.facts.add('spent')
-    if (ok) life.history.spends.push({ ...request, at: Date.now() })
+    if (!ok) return
+    const spent = { ...request, at: Date.now() }
+    life.history.spends.push(spent)
+    life.repeats?.push(async () => {
+      // Credits may have expired since.
+      spent.amount = (await life.app.billing.spend(request)).ok ? amount : 0
+      spent.at = Date.now()
+    })
   })
 
 /** Gives money back from a sale that a card paid, and notes whether that leaves the buyer short of credits. */
@@ -236,13 +262,10 @@ export const steps: Record<string, Act> = {
     }
     const isFirst = life.books().subscriptions.length === 0
     setCard(life, true)
-    await checkout(
-      life,
-      life.subject,
-      step,
-      request,
-      isFirst && interval === 'month' && life.history.shop.trial,
-    )
+    const { link, trial, euros } = life.history.shop
+    if (isFirst && link && !trial && euros !== 'options' && interval === 'month')
+      await subscribeByLink(life, step)
+    else await checkout(life, life.subject, step, request, isFirst && interval === 'month' && trial)
     life.history.owners.set(life.running()!.id, life.subject)
   },
   chooseSupport,
@@ -304,7 +327,9 @@ export const steps: Record<string, Act> = {
     if (!life.history.shop.meter) return
     const running = life.running()
     const request = { subject: life.subject, meter: 'events', amount, key: life.key() }
-    life.trace('result', await life.app.billing.report(request))
+    const result = await life.app.billing.report(request)
+    life.trace('result', result)
+    if (result.billable) life.repeats?.push(() => life.app.billing.report(request))
     demand((await life.app.billing.report(request)).replayed, 'a repeated report counted')
     if (running?.usageEnd && ['active', 'past_due'].includes(running.status))
       life.history.used += amount
@@ -335,9 +360,11 @@ export const steps: Record<string, Act> = {
     ),
   ),
   buy: subscribed(async (life, step) => {
-    const made = await call(life, step, (key) =>
-      life.app.billing.buy({ subject: life.subject, product: 'pack', key }),
-    )
+    const made = await call(life, step, (key) => {
+      const buy = () => life.app.billing.buy({ subject: life.subject, product: 'pack', key })
+      life.repeats?.push(() => buy().catch(thrown))
+      return buy()
+    })
     const paid = newBills(made).filter(({ status }) => status === 'paid')
     demand(
       paid.length === Number(made.outcome.status === 'done'),
@@ -455,4 +482,16 @@ export const steps: Record<string, Act> = {
   }),
   redeploy: (life) => life.deploy(),
   reconcile: (life) => life.reconcile(),
+  restore: (life, step) => restore(life, step, steps),
+  rollback: (life, step) => rollBack(life, step, steps),
+  /** A renewal fails, a checkout collects its amount, and support refunds half of that. */
+  collect: subscribed(async (life, step) => {
+    setCard(life, false)
+    await steps['renewal']!(life, step)
+    const bill = life.books().bills.findLast(({ status, dueAt }) => status === 'failed' && !dueAt)
+    if (bill) for (const _ of life.provider.collect!(bill)) await life.settle()
+    setCard(life, true)
+    await life.settle()
+    if (bill) await steps['refund']!(life, { do: 'refund', share: 0.5 })
+  }),
 }

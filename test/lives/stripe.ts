@@ -8,6 +8,7 @@ import {
   type StripeDouble,
 } from '../../src/dev/testing/stripe/double/stripe-double.ts'
 import { openInvoices, timeline } from '../../src/dev/testing/stripe/double/timeline.ts'
+import { drawStripeAnswers } from '../../src/dev/testing/stripe/questions/answers.ts'
 import {
   addMonths,
   day,
@@ -22,6 +23,7 @@ import { answerFetches, type Call, type Reply } from './direct-fetch.ts'
 import { coupons, meterOf, priceById, priceOf, prices, type Price, type Shop } from './script.ts'
 
 const signingSecret = 'whsec_lives_0123456789abcdef'
+const olderVersion = '2025-02-24.acacia'
 const listed = (id: unknown): Price => priceById(String(id).split('_')[1])
 const ms = (seconds: number | null | undefined) => (seconds ? seconds * 1000 : undefined)
 
@@ -33,6 +35,8 @@ export async function openStripe(shop: Shop): Promise<Provider> {
     billingMode,
     retries: true,
     draftHour: true,
+    ...(shop.answers !== undefined && { answers: drawStripeAnswers(shop.answers) }),
+    ...(shop.older && { endpointApiVersion: olderVersion }),
   })
   stock(double, shop)
   const events: Stripe.Event[] = []
@@ -45,6 +49,7 @@ export async function openStripe(shop: Shop): Promise<Provider> {
       signingSecrets: [signingSecret],
       apiKey: 'sk_test_lives_0123456789',
       apiBase: served.url,
+      ...(shop.older === 'all' && { apiVersion: olderVersion }),
     }),
     books: () => ({
       subscriptions: double.all('subscription').map((each) => subscriptionOf(double, each)),
@@ -52,7 +57,7 @@ export async function openStripe(shop: Shop): Promise<Provider> {
         ...purchases(double),
         ...double
           .all('invoice')
-          .flatMap((each) => (each.metadata?.['unrelated'] ? [] : billOf(double, each))),
+          .flatMap((each) => (each.metadata?.['unrelated'] || isReceipt(double, each) ? [] : billOf(double, each))),
       ].sort((a, b) => a.at - b.at),
     }),
     takeWebhooks: () =>
@@ -65,11 +70,27 @@ export async function openStripe(shop: Shop): Promise<Provider> {
       bank.runDue()
       for (const due of timeline(double)) if (due.at * 1000 <= Date.now()) due.run()
     },
-    checkoutParams: ({ coupon }) => ({
+    checkoutParams: ({ coupon }, product) => ({
+      ...(shop.receipts && product === 'pack' && { invoice_creation: { enabled: true } }),
       ...(coupon && { discounts: [{ coupon }] }),
       ...(shop.euros === 'options' && { currency: 'eur' }),
     }),
-    pay: bank.pay,
+    pay: (checkout) => void [...bank.payInSteps(checkout)],
+    payInSteps: bank.payInSteps,
+    openLink(reference, { plan = 'pro', quantity = 1 }) {
+      const meter = meterOf(shop, plan)
+      const price = (product: string) => keyed(double, priceOf(product, 'month')).id
+      const lines = [{ price: price(plan), quantity }, ...(meter ? [{ price: price(meter) }] : [])]
+      return double.createSession({ lines, clientReferenceId: reference }).id
+    },
+    *collect({ id, customer }) {
+      const { amount_remaining: unitAmount, currency } = double.find('invoice', id)!
+      const lines = [{ price: double.createPrice({ unitAmount, currency }).id }]
+      const session = double.createSession({ customer, lines, metadata: { hookledger: 'dunning:1' } })
+      const { payment_intent } = double.completeSession(session.id)
+      yield
+      double.attachPayment(id, String(payment_intent))
+    },
     setCard: bank.setCard,
     change({ id }, { plan, interval, quantity, servers }, isDeferred, isFree) {
       const { items, schedule, pending_update } = double.find('subscription', id)!
@@ -183,7 +204,7 @@ const isDebiting = (double: StripeDouble, invoice: string): boolean =>
 function openBank(
   double: StripeDouble,
   { paysBy }: Shop,
-): Pick<Provider, 'pay' | 'setCard' | 'nextDue' | 'runDue'> {
+): Required<Pick<Provider, 'payInSteps' | 'setCard' | 'nextDue' | 'runDue'>> {
   let hasMoney = true
   const arrivals = new Map<string, number>()
   const underWay = () =>
@@ -196,8 +217,9 @@ function openBank(
       return { id, isSent, at: arrivals.get(attempt)! }
     })
   return {
-    pay(checkout) {
-      double.completeSession(checkout)
+    *payInSteps(checkout) {
+      const { step } = double.stepwise(() => double.completeSession(checkout))
+      while (step()) yield
       const { subscription, customer } = double.find('checkout.session', checkout)!
       if (paysBy === 'debit') double.setCard(String(customer), 'debits')
       if (subscription && paysBy === 'invoice')
@@ -318,10 +340,15 @@ function returnsOf(double: StripeDouble, sale: string): Pick<Bill, 'refunded' | 
   }
 }
 
+function isReceipt(double: StripeDouble, { id }: Stripe.Invoice): boolean {
+  return double.all('checkout.session').some((each) => each.mode === 'payment' && each.invoice === id)
+}
+
 function purchases(double: StripeDouble): Bill[] {
   return double
     .all('checkout.session')
     .filter(({ mode, status }) => mode === 'payment' && status === 'complete')
+    .filter(({ metadata }) => metadata?.['hookledger'] !== 'dunning:1')
     .map(({ id, customer, created, amount_total: total }) => ({
       ...{ id, customer: String(customer), subscription: undefined, at: created * 1000 },
       ...{ total: total!, due: total!, usage: 0, ...returnsOf(double, id) },

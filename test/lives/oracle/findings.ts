@@ -141,11 +141,13 @@ export function checkFindings(
     source_silent: true,
     beyond_reach: facts.has('longGap'),
     event_missing: facts.has('lostWebhook'),
+    database_went_back: facts.has('restored'),
     refunded_but_running: isReturned,
     credit_debt: facts.has('spent'),
     // Polar bills the usage of a former product if the buyer returns to it. The finding must then close.
     usage_mismatch:
       isUsageLost ||
+      facts.has('repeatedInNextPeriod') ||
       (history.endangered.has('usage') && !open.some(({ kind }) => kind === 'usage_mismatch')),
     usage_late: isUsageLost,
     usage_withheld: isUsageLost && facts.has('moved'),

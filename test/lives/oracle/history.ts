@@ -4,6 +4,8 @@ import type { Shop } from '../script.ts'
 export class History {
   readonly shop: Shop
   readonly spends: { key: string; subject: string; at: number; amount: number }[] = []
+  /** The bills of top-ups. */
+  readonly topUps = new Set<string>()
   /** The units that were reported while a subscription billed usage. */
   used = 0
   /** When each bill was first seen as paid. */
@@ -32,6 +34,8 @@ export class History {
     | 'longGap'
     | 'spent'
     | 'activeUnpaid'
+    | 'restored'
+    | 'repeatedInNextPeriod'
   >()
   /** Whether the seller wrote the present schedule in the dashboard. */
   isNegotiated = false

@@ -1,7 +1,7 @@
 /** What the buyer is told is what the provider then charges. An amount may be left out, but never be wrong. */
 import { billsOf, minute, type Bill, type Books, type Subscription } from '../books.ts'
 import { isStripe, priceOf, type Shop } from '../script.ts'
-import { demand } from './history.ts'
+import { demand, type History } from './history.ts'
 
 interface Charge {
   readonly at: string | null
@@ -118,4 +118,17 @@ export function checkTopUp({ total, currency }: Bill, told: Statement | undefine
       total,
       currency,
     })
+}
+
+/** A rule allows three charges in a month. After a merge, those of two rules can add up to more. */
+export function checkMonthlyLimit({ bills }: Books, history: History, bought: Bill): void {
+  history.topUps.add(bought.id)
+  const monthOf = ({ at }: Bill): string => new Date(at).toISOString().slice(0, 7)
+  const charged = bills.filter(
+    (each) =>
+      history.topUps.has(each.id) &&
+      ['paid', 'pending'].includes(each.status) &&
+      monthOf(each) === monthOf(bought),
+  )
+  demand(charged.length <= 3 || history.mergedInto, 'top-ups passed their monthly limit', charged)
 }
