@@ -94,12 +94,12 @@ export const invoiceEndpoints: readonly WriteEndpoint[] = [
   ),
   endpoint(
     'POST /v1/invoiceitems',
-    'currency customer invoice metadata pricing quantity',
+    'currency customer invoice metadata price pricing quantity',
     (given) => {
       const input = {
         customer: requiredText(given, 'customer'),
         invoice: requiredText(given, 'invoice'),
-        price: requiredText(nested(given, 'pricing'), 'price'),
+        price: text(given, 'price') ?? requiredText(nested(given, 'pricing'), 'price'),
         currency: text(given, 'currency'),
         quantity: integer(given, 'quantity') ?? 1,
         metadata: newMetadata(given),

@@ -242,9 +242,11 @@ export function attachPayment(tx: Transaction, id: string, intent: string): Stri
   })
   tx.emit('invoice_payment.paid', payment)
   const rest = invoice.amount_remaining - amount
-  return rest === 0
-    ? markPaid(tx, invoice)
-    : tx.change(invoice, { amount_paid: invoice.amount_paid + amount, amount_remaining: rest })
+  if (rest > 0)
+    return tx.change(invoice, { amount_paid: invoice.amount_paid + amount, amount_remaining: rest })
+  const paid = markPaid(tx, invoice)
+  followInvoice(tx, paid)
+  return paid
 }
 
 /** Takes an attached payment off its invoice, which is open again: `invoice.updated`. Stripe has this as a preview. */
