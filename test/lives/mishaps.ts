@@ -59,7 +59,7 @@ export async function rollBack(life: Life, { hours = 120 }: Step, steps: Steps):
   await playAll(life, steps, [{ do: 'pack' }])
   await life.pass(65 * minute)
   const request = { subject: life.subject, product: 'pack', successUrl: 'https://app.example/paid' }
-  const params = provider.checkoutParams({}, 'pack')
+  const params = { ...provider.checkoutParams({}, 'pack') }
   const { id } = await life.app.billing.checkout({ ...request, params })
   await life.deploy('none')
   const sale = life.books().bills.at(-1)!
