@@ -42,7 +42,10 @@ describe("a Payment Link's subscription", () => {
     if (what === 'every list') store.stripe.setListLag(60_000)
     store.stripe.completeSession(store.stripe.createSession(link).id, buyer)
     const events = store.take()
-    await receive(store, events.filter((each) => !isSession(each)))
+    await receive(
+      store,
+      events.filter((each) => !isSession(each)),
+    )
     await catchUp(store, events.filter(isSession))
     expect(await store.holdings('user:1')).toEqual({ pro: 1, tokens: 1000 })
     expect(await store.holdings('email:ada@example.com')).toEqual({})
@@ -74,7 +77,10 @@ describe("a Payment Link's subscription", () => {
   it("is found by the upgrade notes' query if it went to the wrong subject", async () => {
     const store = await open({ billing: { subject } })
     const buy = (clientReferenceId) =>
-      store.stripe.completeSession(store.stripe.createSession({ ...link, clientReferenceId }).id, buyer)
+      store.stripe.completeSession(
+        store.stripe.createSession({ ...link, clientReferenceId }).id,
+        buyer,
+      )
     buy('2')
     await store.deliver()
     // It is too old to be waited for, so it ends as it did in 0.7.0.
@@ -86,7 +92,11 @@ describe("a Payment Link's subscription", () => {
     const notes = readFileSync('docs/operations/upgrades/0.8.0.md', 'utf8')
     const [, query] = /```sql\n(with checkouts[^`]+)```/.exec(notes)!
     expect(await store.bench.rows(query)).toEqual([
-      { order_id: `stripe:subscription:${subscription}`, subject: 'email:ada@example.com', reference: '1' },
+      {
+        order_id: `stripe:subscription:${subscription}`,
+        subject: 'email:ada@example.com',
+        reference: '1',
+      },
     ])
   })
 })
@@ -114,9 +124,16 @@ describe('a receipt', () => {
     const orders = { ...shopConfig({}).orders, fulfill() {}, changed() {} }
     const store = await openNow(answers, { orders, billing: { sharedAccount: true } })
     store.buy('workshop', { metadata: {}, invoiceCreation: true, customerCreation: 'always' })
-    await receive(store, store.queued.filter(({ type }) => type === 'invoice.paid'))
+    await receive(
+      store,
+      store.queued.filter(({ type }) => type === 'invoice.paid'),
+    )
     await catchUp(store)
-    expect(await store.column('select state from orders order by 1')).toEqual(['paid', 'receipt', 'receipt'])
+    expect(await store.column('select state from orders order by 1')).toEqual([
+      'paid',
+      'receipt',
+      'receipt',
+    ])
     expect(await store.findings()).toEqual([])
   })
 })
@@ -155,7 +172,9 @@ describe("a checkout's payment that is attached to an invoice", () => {
     const { stripe } = store
     const { customer, total: unitAmount } = stripe.find('invoice', invoice)
     const lines = [{ price: stripe.createPrice({ unitAmount }).id }]
-    const { payment_intent: paymentIntent } = stripe.completeSession(stripe.createSession({ customer, lines }).id)
+    const { payment_intent: paymentIntent } = stripe.completeSession(
+      stripe.createSession({ customer, lines }).id,
+    )
     const paid = store.take()
     stripe.attachPayment(invoice, paymentIntent)
     return { paid, attached: store.take(), paymentIntent }
@@ -170,7 +189,10 @@ describe("a checkout's payment that is attached to an invoice", () => {
     const store = await open({ billing: { sharedAccount: true } })
     const customer = store.stripe.createCustomer().id
     const lines = [{ price: 'price_lifetime' }, { price: 'price_pack' }]
-    const { paid, attached, paymentIntent } = attach(store, store.stripe.createInvoice({ customer, lines, metadata }).id)
+    const { paid, attached, paymentIntent } = attach(
+      store,
+      store.stripe.createInvoice({ customer, lines, metadata }).id,
+    )
     const refund = (amount) => (store.stripe.refund({ paymentIntent, amount }), store.take())
     for (const events of orders[order](paid, attached, refund(2950))) await store.deliver(events)
     expect(await store.holdings()).toEqual({ pro: 1, tokens: 250 })
@@ -197,34 +219,47 @@ describe("a checkout's payment that is attached to an invoice", () => {
   it.each([
     ['workshop', []],
     ['lifetime', ['fulfilled_twice']],
-  ])('grants only once if the checkout sold something, and the invoice a %s', async (sold, findings) => {
-    const store = await open()
-    const customer = store.stripe.createCustomer().id
-    const price = sold === 'workshop' ? store.stripe.createPrice({ unitAmount: 4900 }).id : 'price_lifetime'
-    const { id } = store.stripe.createInvoice({ customer, lines: [{ price }], metadata })
-    const { paymentIntent } = store.buy('lifetime', { customer })
-    await store.deliver()
-    store.stripe.attachPayment(id, paymentIntent)
-    expect([await store.settled(), await store.findings()]).toEqual([{ pro: 1 }, findings])
-    store.stripe.refund({ paymentIntent })
-    expect(await store.settled()).toEqual({})
-  })
+  ])(
+    'grants only once if the checkout sold something, and the invoice a %s',
+    async (sold, findings) => {
+      const store = await open()
+      const customer = store.stripe.createCustomer().id
+      const price =
+        sold === 'workshop' ? store.stripe.createPrice({ unitAmount: 4900 }).id : 'price_lifetime'
+      const { id } = store.stripe.createInvoice({ customer, lines: [{ price }], metadata })
+      const { paymentIntent } = store.buy('lifetime', { customer })
+      await store.deliver()
+      store.stripe.attachPayment(id, paymentIntent)
+      expect([await store.settled(), await store.findings()]).toEqual([{ pro: 1 }, findings])
+      store.stripe.refund({ paymentIntent })
+      expect(await store.settled()).toEqual({})
+    },
+  )
 })
 
-it.each(['now', 'by 0.7.0'])("counts a line's tax once in a sale that is recorded %s", async (when) => {
-  const store = await open({ billing: { products } })
-  const { stripe } = store
-  stripe.configure({ endpointApiVersion: '2025-02-24.acacia' })
-  const lines = [{ price: 'price_lifetime' }, { price: 'price_pack' }]
-  const { id } = stripe.createInvoice({ customer: stripe.createCustomer().id, lines, metadata, taxPercent: 20 })
-  const [course, pack] = stripe.payInvoice(id).lines.data
-  await store.deliver()
-  if (when !== 'now')
-    await store.bench.rows(`set local session_replication_role = replica; update fulfillment_effects
+it.each(['now', 'by 0.7.0'])(
+  "counts a line's tax once in a sale that is recorded %s",
+  async (when) => {
+    const store = await open({ billing: { products } })
+    const { stripe } = store
+    stripe.configure({ endpointApiVersion: '2025-02-24.acacia' })
+    const lines = [{ price: 'price_lifetime' }, { price: 'price_pack' }]
+    const { id } = stripe.createInvoice({
+      customer: stripe.createCustomer().id,
+      lines,
+      metadata,
+      taxPercent: 20,
+    })
+    const [course, pack] = stripe.payInvoice(id).lines.data
+    await store.deliver()
+    if (when !== 'now')
+      await store.bench
+        .rows(`set local session_replication_role = replica; update fulfillment_effects
       set data = jsonb_set(jsonb_set(data, '{lines,0,total}', '6860'), '{lines,1,total}', '1400') where effect_type = 'sale'`)
-  stripe.createCreditNote({ invoice: id, line: course.id, refund: 5880 })
-  stripe.createCreditNote({ invoice: id, line: pack.id, amount: 600, refund: 600 })
-  expect(await store.settled()).toEqual({ tokens: 250 })
-  await store.reconcile()
-  expect(await store.findings()).toEqual([])
-})
+    stripe.createCreditNote({ invoice: id, line: course.id, refund: 5880 })
+    stripe.createCreditNote({ invoice: id, line: pack.id, amount: 600, refund: 600 })
+    expect(await store.settled()).toEqual({ tokens: 250 })
+    await store.reconcile()
+    expect(await store.findings()).toEqual([])
+  },
+)

@@ -18,7 +18,10 @@ import type { World } from './world.ts'
 export const subjects = ['user:1', 'team:1'] as const
 
 /** The guide's function, with its fallback. */
-const subjectOfLink = ({ reference, email }: Partial<Record<'reference' | 'email', string | undefined>>) =>
+const subjectOfLink = ({
+  reference,
+  email,
+}: Partial<Record<'reference' | 'email', string | undefined>>) =>
   reference ? `user:${reference}` : email && `email:${email}`
 
 export class Life {
@@ -72,14 +75,21 @@ export class Life {
       grace: { days: shop.graceDays ?? 3 },
       ...(shop.link && { subject: subjectOfLink }),
     }
-    const orders = { app: 'shop', createsFrom: new Date(0), creates: () => false, async fulfill() {} }
+    const orders = {
+      app: 'shop',
+      createsFrom: new Date(0),
+      creates: () => false,
+      async fulfill() {},
+    }
     await this.app?.stop()
     this.app = createHookledger({
       database: this.world.pool,
       acceptDurability: 'a test',
       sources: { shop: this.provider.source },
       ...(shop.orders && { orders }),
-      ...(catalogue === 'none' ? { handlers: [handle('shop', 'customer.deleted', async () => {})] } : { billing }),
+      ...(catalogue === 'none'
+        ? { handlers: [handle('shop', 'customer.deleted', async () => {})] }
+        : { billing }),
       gather: { callsPerSecond: 10_000, callsPerSecondPerAccount: 10_000 },
       reconcile: { callsPerSecond: 10_000, sliceMs: 365 * day },
       limits: { partitionsAheadDays: 1, statementTimeoutMs: 60_000 },

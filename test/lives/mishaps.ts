@@ -47,7 +47,11 @@ export async function restore(life: Life, { hours = 2 }: Step, steps: Steps): Pr
   await life.settle()
   const purchases = newBills({ before, after: life.books() })
   // Credits that have expired in the meantime can make one top-up due.
-  demand(purchases.length <= Number(Boolean(history.shop.packDays || history.shop.expires)), 'a repeated call charged again', purchases)
+  demand(
+    purchases.length <= Number(Boolean(history.shop.packDays || history.shop.expires)),
+    'a repeated call charged again',
+    purchases,
+  )
   for (const { id } of purchases) history.topUps.add(id)
   if (periodOf() !== period) history.facts.add('repeatedInNextPeriod')
   await playAll(life, steps, [spend])

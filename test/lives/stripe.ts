@@ -57,7 +57,9 @@ export async function openStripe(shop: Shop): Promise<Provider> {
         ...purchases(double),
         ...double
           .all('invoice')
-          .flatMap((each) => (each.metadata?.['unrelated'] || isReceipt(double, each) ? [] : billOf(double, each))),
+          .flatMap((each) =>
+            each.metadata?.['unrelated'] || isReceipt(double, each) ? [] : billOf(double, each),
+          ),
       ].sort((a, b) => a.at - b.at),
     }),
     takeWebhooks: () =>
@@ -86,7 +88,11 @@ export async function openStripe(shop: Shop): Promise<Provider> {
     *collect({ id, customer }) {
       const { amount_remaining: unitAmount, currency } = double.find('invoice', id)!
       const lines = [{ price: double.createPrice({ unitAmount, currency }).id }]
-      const session = double.createSession({ customer, lines, metadata: { hookledger: 'dunning:1' } })
+      const session = double.createSession({
+        customer,
+        lines,
+        metadata: { hookledger: 'dunning:1' },
+      })
       const { payment_intent } = double.completeSession(session.id)
       yield
       double.attachPayment(id, String(payment_intent))
@@ -341,7 +347,9 @@ function returnsOf(double: StripeDouble, sale: string): Pick<Bill, 'refunded' | 
 }
 
 function isReceipt(double: StripeDouble, { id }: Stripe.Invoice): boolean {
-  return double.all('checkout.session').some((each) => each.mode === 'payment' && each.invoice === id)
+  return double
+    .all('checkout.session')
+    .some((each) => each.mode === 'payment' && each.invoice === id)
 }
 
 function purchases(double: StripeDouble): Bill[] {

@@ -242,7 +242,8 @@ function splitOf({ sale, total, refunds, splits }: SaleRecord): Split {
       const known = named.get(lineId)
       const amount = (known?.amount ?? 0n) + take(given)
       const isGone = isFull === true || (known !== undefined && known.amount >= known.total)
-      const cost = sale.record === 'invoice' ? totalOfLine(line, sale.lines, Number(total)) : line.total
+      const cost =
+        sale.record === 'invoice' ? totalOfLine(line, sale.lines, Number(total)) : line.total
       named.set(lineId, { amount, total: isGone ? amount : BigInt(Math.round(cost ?? 0)) })
     }
   }

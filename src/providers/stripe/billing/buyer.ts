@@ -19,6 +19,12 @@ export function sessionBuyer(session: Json): Buyer {
   }
 }
 
+/** An invoice of the subscription that is at hand, with the intent that paid it. */
+interface Billed {
+  readonly invoice?: Json | undefined
+  readonly paidBy?: string | undefined
+}
+
 /**
  * The buyer of the Checkout Session that created a subscription. Empty if there is none. It waits for a session
  * of which there is a sign, and with `isNeeded` for a moment also without one.
@@ -27,33 +33,36 @@ export async function fetchSessionBuyer(
   api: Stripe,
   subscription: Found,
   isNeeded = false,
-  paidBy?: string,
+  { invoice = {}, paidBy }: Billed = {},
 ): Promise<Buyer> {
   const search = { api, ...(!isNeeded && { blindMs: 0 }) }
-  // Until its first payment, a subscription has no subject, and it is fetched again then.
+  // A session completes with the first payment, which 3-D Secure can delay. Until then, no subject is fixed.
+  const isFirst = invoice['billing_reason'] === 'subscription_create'
+  const paidAt = isFirst ? recordIn(invoice, 'status_transitions')?.['paid_at'] : undefined
+  const begun = { ...subscription, created: paidAt ?? subscription['created'] }
   const session = await unlessMissing(
-    subscription['status'] === 'incomplete'
+    subscription['status'] === 'incomplete' && paidAt == null
       ? listedSession(search, { subscription: subscription.id })
-      : sessionOfSubscription(search, subscription, paidBy),
+      : sessionOfSubscription(search, begun, isFirst ? paidBy : undefined),
   )
   return sessionBuyer(session ?? {})
 }
 
-/** The buyer of a subscription. Its own metadata overrides its session's. `invoice` is the one that was paid. */
+/** The buyer of a subscription. Its own metadata overrides its session's. */
 export async function fetchSubscriber(
   api: Stripe,
   subscription: Found,
   { needsBuyer, needsEmail, needsCheckout, known }: BuyerSearch,
-  invoice: { readonly email?: string | undefined; readonly paidBy?: string | undefined } = {},
+  billed: Billed & { readonly email?: string | undefined } = {},
 ): Promise<Buyer> {
   const metadata = metadataIn(subscription)
   if (!needsBuyer || metadata['hookledger'] !== undefined) return { metadata }
-  const isNeeded = needsCheckout?.({ metadata, email: invoice.email })
-  const session = known ?? (await fetchSessionBuyer(api, subscription, isNeeded, invoice.paidBy))
+  const isNeeded = needsCheckout?.({ metadata, email: billed.email })
+  const session = known ?? (await fetchSessionBuyer(api, subscription, isNeeded, billed))
   const buyer = {
     ...session,
     metadata: { ...session.metadata, ...metadata },
-    email: session.email ?? invoice.email,
+    email: session.email ?? billed.email,
   }
   const id = idIn(subscription, 'customer')
   if (id === null || !needsEmail(buyer)) return buyer

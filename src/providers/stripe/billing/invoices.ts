@@ -100,7 +100,7 @@ async function gather(input: SaleGatherInput<Stripe>): Promise<FetchedInvoice> {
   const metadata = { ...subscriptionMetadataOf(invoice), ...subscription?.metadata }
   const email = textIn(invoice, 'customer_email') ?? undefined
   const paidBy = paymentIds(payments)
-  const paid = { email, paidBy: paidBy.find((each) => each.startsWith('pi_')) }
+  const paid = { invoice, email, paidBy: paidBy.find((each) => each.startsWith('pi_')) }
   return {
     subscription: subscription ?? {},
     checkout: mayBeReceipt ? (await sessionOfInvoice({ api }, invoice, payments))?.id : undefined,

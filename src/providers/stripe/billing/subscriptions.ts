@@ -81,7 +81,7 @@ export const subscriptionEvents: SubscriptionEvents<Stripe> = {
     return {
       ...detailed,
       payment_failure: owed && (await fetchFailure(api, owed.id)),
-      buyer: await fetchSubscriber(api, found, search),
+      buyer: await fetchSubscriber(api, found, search, { invoice: fetched.latest }),
       is_paid_up: isPaidUp,
       scheduled_change: await fetchScheduled(api, found),
     }

@@ -6,6 +6,7 @@
 import type Stripe from 'stripe'
 import type { FetchInput } from '../../../workflow/gathering.ts'
 import { priceInvoices } from '../billing/bills.ts'
+import type { Json } from '../records/json-fields.ts'
 import { garbage, pagesOf, type PageParameters } from './pages.ts'
 import { termsOf, type LookedSubscription } from './period.ts'
 import { pausedCollection } from './states.ts'
@@ -41,6 +42,7 @@ export async function retrieveSubscription(
   readonly found: Stripe.Subscription
   readonly isInDoubt: boolean
   readonly isPaidUp?: boolean
+  readonly latest?: Json
 }> {
   const found = { ...(await api.subscriptions.retrieve(id, { expand: ['latest_invoice'] })) }
   const latest = found.latest_invoice
@@ -53,6 +55,7 @@ export async function retrieveSubscription(
     found: { ...found, latest_invoice: latest.id },
     isInDoubt: isDoubtful && found.status === 'active',
     isPaidUp,
+    latest: { ...latest },
   }
 }
 

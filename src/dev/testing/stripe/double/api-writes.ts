@@ -38,7 +38,10 @@ import { setupIntentEndpoints } from './setup-intents.ts'
 import { withStoredFields } from './stored-fields.ts'
 
 /** Parameters that only older API versions accept. */
-export const removedIn: Readonly<Record<string, string>> = { payment_method_types: '2026-09-30', price: '2025-03-31' }
+export const removedIn: Readonly<Record<string, string>> = {
+  payment_method_types: '2026-09-30',
+  price: '2025-03-31',
+}
 
 /** Every request that changes something. */
 export const writeEndpoints: readonly WriteEndpoint[] = [
