@@ -167,6 +167,7 @@ describe('usage', () => {
     const { shop, subscription, restore } = await withLoss()
     await restore()
     await shop.skip(hours * hour)
+    expect(await shop.reconciled()).toEqual([])
     for (const reports of rounds) await send(shop, reports)
     await shop.closePeriod(subscription)
     await shop.skip(3 * hour)

@@ -1,5 +1,4 @@
 /** What paid lines add up to. Pure. */
-import { totalOfLine } from '../../rules/sale/line-total.ts'
 import type { Line, Product, Sale, Terms } from './records.ts'
 
 /** Units by product name. */
@@ -66,13 +65,22 @@ export function returnedFraction(sale: Sale, line: Line): number {
     )
   const own = parts.filter((part) => part.line === line.id)
   if (own.some(({ isFull }) => isFull)) return 1
-  const isStripes = sale.orderId.startsWith('stripe:sale:in_')
-  const cost = isStripes ? totalOfLine(line, sale.lines, total) : (line.total ?? 0)
-  const lineTotal = (cost * (total - tax)) / total
+  const lineTotal = (costOf(sale, line) * (total - tax)) / total
   const named = lineTotal > 0 ? Math.min(1, sum(own.map(({ amount }) => amount)) / lineTotal) : 0
   const assigned = tax + sum(parts.map(({ amount }) => amount))
   const spread = returned > assigned ? (returned - assigned) / (total - assigned) : 0
   return named + (1 - named) * spread
+}
+
+/** Up to 0.7.0, a line of a Stripe invoice could be recorded with its tax twice. The lines then exceed their sale. */
+function costOf(
+  { orderId, lines, total: paid }: Sale,
+  { total = 0, amount = total }: Line,
+): number {
+  const totals = sum(lines.map((each) => each.total ?? NaN))
+  if (!orderId.startsWith('stripe:sale:in_') || !(totals - paid > lines.length)) return total
+  const hasNoDiscount = totals + sum(lines.map((each) => each.amount ?? NaN)) === 2 * paid
+  return hasNoDiscount ? (total + amount) / 2 : Math.floor((total * paid) / totals)
 }
 
 export function sum(numbers: readonly number[]): number {

@@ -2,6 +2,7 @@
  * Compares usage with the provider: with the meter's summary on a period's second and last days, and
  * then with its invoices. A summary also counts events that came too late, so only invoices prove billing.
  */
+import { lastRestoresSql } from '../../calls/last-restores.ts'
 import { meterReader } from '../../rules/usage/meter-cache.ts'
 import { meterNames } from '../../rules/usage/terms.ts'
 import { formatMoney } from '../../../core/money.ts'
@@ -42,6 +43,8 @@ export async function compareUsage(deps: CheckDeps, run: SourceRun): Promise<voi
       const own = await compare(comparison)
       const mayBillEarlier = isOver(period) && usage.billsOnArrival === true && hasSurplus(own)
       result = mayBillEarlier ? await withEarlierPeriods(db, comparison) : own
+      if (!isOver(period) && hasSurplus(own) && (await awaitsRepeats(db)))
+        result = { dueAt: period.now + 6 * hour }
       if (mayBillEarlier && !hasSurplus(result) && (await reopenEarlier(db, period)))
         hasReopened = true
     } catch (error) {
@@ -58,6 +61,12 @@ export async function compareUsage(deps: CheckDeps, run: SourceRun): Promise<voi
 
 const hasSurplus = ({ figures }: Result): boolean =>
   figures !== undefined && figures.provider > figures.reported
+
+/** After a restore, a meter is ahead until the app has repeated the lost reports. It gets three days for that. */
+async function awaitsRepeats(db: Database): Promise<boolean> {
+  const text = `select from (${lastRestoresSql(db.schema)}) r where noticed_at > now() - interval '3 days'`
+  return (await db.query({ text })).length > 0
+}
 
 /** Polar keeps the unbilled units of a product that was left, and bills them if the subscriber ever returns to it. */
 async function withEarlierPeriods(db: Database, comparison: Comparison): Promise<Result> {

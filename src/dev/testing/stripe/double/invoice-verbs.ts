@@ -244,7 +244,7 @@ export function attachPayment(tx: Transaction, id: string, intent: string): Stri
   const rest = invoice.amount_remaining - amount
   if (rest > 0)
     return tx.change(invoice, { amount_paid: invoice.amount_paid + amount, amount_remaining: rest })
-  const paid = markPaid(tx, invoice)
+  const paid = markPaid(tx, tx.change(invoice, { next_payment_attempt: null }))
   followInvoice(tx, paid)
   return paid
 }
