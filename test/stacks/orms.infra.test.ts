@@ -1,10 +1,13 @@
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { checkOutRelease } from '../compatibility/released.ts'
 import { createHookledgerDatabase } from '../support/hookledger-database.ts'
 import { installPacked, pinned, root, type Project } from '../support/packed.ts'
 import { applyOnce, describeInApp, describeInHandler, useScene } from './conformance.ts'
+import { compare, expectSameRows, ormClients } from './differential.ts'
 import { describeJoinablePrisma, describeJoinableTypeOrm } from './joinable-orms.ts'
+import { features } from './old-programs.ts'
 import { expectEveryStatementInPlace, misplaced, runUntilKilled } from './shared-traffic.ts'
 import { describeTypeOrm } from './typeorm-cases.ts'
 
@@ -75,6 +78,19 @@ describe.each([
   it.each(['Prisma', 'TypeORM'])('keeps handlers and requests apart on joinable %s', (library) =>
     expectEveryStatementInPlace(project, library),
   )
+
+  const clients = ormClients(load)
+  it.each(['Prisma', 'TypeORM'])('gives old programs the same rows with %s', (library) =>
+    expectSameRows(clients[library]),
+  )
+
+  it.runIf(typeorm.startsWith('1')).each(features)('would see that 0.7.0 differs in %s', async (feature) => {
+    const { released } = await checkOutRelease('0.7.0')
+    const hookledger = await import(/* @vite-ignore */ join(released, 'src/index.js'))
+    const found = await compare(clients['TypeORM'], { seeds: 200, uses: [feature], hookledger })
+    expect(found.differences).toHaveLength(1)
+    console.log(feature, JSON.stringify({...found.differences[0], scripts: 0}))
+  })
 
   it('would mix them up if only the pool of Prisma were joinable', async () => {
     const { lines } = await runUntilKilled(project, 'the pool of Prisma')

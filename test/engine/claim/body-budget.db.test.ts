@@ -9,7 +9,7 @@ it('ends a batch by the memory of its bodies, and keeps the order of the rest', 
     const [{ id }] = (await db.query('select txid_current() as id')).rows
     batches.set(id, [...(batches.get(id) ?? []), String(event['id'])])
   })
-  const limits = { workBatchMs: 600_000 }
+  const limits = { workBatchMs: 600_000, partitionsAheadDays: 3 }
   const bench = await createProbe({ workflows: [], handlers: [note], limits })
   onTestFinished(() => bench.close())
   const [objects, text] = [Array(140_000).fill({}), 'x'.repeat(1_000_000)]

@@ -27,7 +27,7 @@ beforeAll(async () => {
       handle('probe', 'updated', save, { oneAtATime: byKey }),
       handle('probe', 'gathers', save, { oneAtATime: true, gather: async () => null }),
     ],
-    limits: { firstRetryMs: 600_000 },
+    limits: { firstRetryMs: 600_000, partitionsAheadDays: 3 },
   })
   await bench.rows('create table public.seen (id text)')
 })
