@@ -27,12 +27,11 @@ const rateFloors: Readonly<Record<string, readonly [local: number, distant: numb
   orders: [0.35, 0.65],
 }
 
-/** A handler is also compared with these routes, turn by turn. It must be as fast as pg-boss. */
-const rivals: readonly (readonly [route: string, floor?: number])[] = [
-  ['pg_boss', 1],
-  ['graphile_worker'],
-  ['bare'],
-]
+/** These sides are also compared with other routes, turn by turn. A handler must be as fast as pg-boss. */
+const rivals: Readonly<Record<string, readonly (readonly [route: string, floor?: number])[]>> = {
+  handler: [['pg_boss', 1], ['graphile_worker'], ['bare']],
+  one_at_a_time: [['handler', 0.85], ['pg_boss']],
+}
 
 /** Code that runs once per batch is called rarely, so V8 still compiles it after 5,000 events. */
 const warmUpTurns = 6
@@ -54,7 +53,7 @@ export async function benchEndToEnd(context: BenchContext): Promise<Report> {
     const isQueue = queues.includes(name.split(':')[0] ?? '')
     const route = queues.includes(name) ? await bestSetting(context, name) : name
     sides.push({ name: route, route })
-    if (!isQueue && name !== 'bare')
+    if (!isQueue && name !== 'bare' && name !== 'one_at_a_time')
       sides.push(...apps.map(({ version, app }) => ({ name: `${name}@${version}`, route, app })))
   }
   const runs = new Map<string, Measured[]>()
@@ -75,9 +74,9 @@ export async function benchEndToEnd(context: BenchContext): Promise<Report> {
       ratios['orders 300MB_vs_memory'] = rounded(300 / summaryOf(turns).memoryMb)
       floors['orders 300MB_vs_memory'] = 1
     }
-    for (const [rival, least] of side === 'handler' ? rivals : []) {
+    for (const [rival, least] of rivals[side] ?? []) {
       const theirs = [...runs].find(
-        ([key]) => key.startsWith(rival) && key.endsWith(` ${scenario}`),
+        ([key]) => key.split(/[ :]/)[0] === rival && key.endsWith(` ${scenario}`),
       )
       if (theirs === undefined) continue
       const key = `${name} vs ${rival}`

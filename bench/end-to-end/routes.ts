@@ -134,6 +134,16 @@ export const routes: Readonly<Record<string, Route>> = {
     return mounted({ pool, schema }, { workflows: [], handlers: [handler] })
   },
 
+  one_at_a_time(pool, schema) {
+    const handler = handle(
+      'stripe',
+      'invoice.paid',
+      ({ event, db }) => credit(db, schema, event.data.object.id),
+      { oneAtATime: true },
+    )
+    return mounted({ pool, schema }, { workflows: [], handlers: [handler] })
+  },
+
   apply(pool, schema) {
     const workflow = defineWorkflow('credits', {
       sources: ['stripe'],

@@ -2,6 +2,7 @@
 import { PrismaPg } from '@prisma/adapter-pg'
 import { drizzle } from 'drizzle-orm/node-postgres'
 import { custom, joinable, outsideTransaction } from 'hookledger'
+import knex from 'knex'
 import pg from 'pg'
 import { beforeAll, expect, it, onTestFinished } from 'vitest'
 import { deliverTo, probe, workOff } from '../support/probe.ts'
@@ -179,6 +180,26 @@ it('runs late work only for the functions of a batch that committed', async () =
   await scene.bench.work()
   expect(await late[2]).toMatchObject({ code: 'HKL_TRANSACTION_CONTROL' })
   expect(await teams()).toEqual([1, 3, 11, 13, 21, 23])
+})
+
+it("does not take Knex's first look at the server's version for a write", async () => {
+  const real = scene.bench.database.pool({ options })
+  const query = real.query.bind(real)
+  let [begun, undo, checks] = [ignore, ignore, 0]
+  const [first, second] = [new Promise((r) => (begun = r)), new Promise((r) => (undo = r))]
+  // The second transaction's connection is slow, so it asks for the version inside the first.
+  real.query = (given) => (++checks === 2 ? first.then(() => query(given)) : query(given))
+  const root = knex({ client: 'pg', connectionPool: joinable(real) })
+  const { checkVersion } = root.client
+  root.client.checkVersion = (on) =>
+    checkVersion.call(root.client, on).finally(() => root.client.version && undo())
+  const state = await applyOnce(scene, () =>
+    Promise.allSettled([
+      root.transaction((tx) => tx('teams').insert({ id: 1 }).then(begun).then(() => second).then(fail)),
+      root.transaction((tx) => tx('teams').insert({ id: 2 })),
+    ]),
+  )
+  expect([state, await teams()]).toEqual([processed, [2]])
 })
 
 it('closes a late connection that the app discards', async () => {

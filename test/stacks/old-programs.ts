@@ -43,7 +43,7 @@ export function programOf(seed: number, { uses, role, nestsInCallback }: Options
   let count = 0
   const mark = () =>
     `insert into marks values (${++count}, concat_ws(' ', nullif(current_setting('app.tenant', true), ''), to_char('2026-01-01Z'::timestamptz, 'HH24')))`
-  const credit = () => sql(`update accounts set credits = credits + ${++count * 1000 + 1}`)
+  const credit = () => sql(`update public.accounts set credits = credits + ${++count * 1000 + 1}`)
   const duplicate = `insert into public.marks values (0, '')`
   const local = ([name, value]: string[]) =>
     sql(
@@ -52,7 +52,7 @@ export function programOf(seed: number, { uses, role, nestsInCallback }: Options
         : `set local ${name} = '${value}'`,
     )
   const settings = [
-    ...using('settings', ['app.tenant', 'c'], ['search_path', 'clinic, public']),
+    ...using('settings', ['app.tenant', 'c'], ['search_path', 'clinic']),
     ...using('settings', ['timezone', 'Asia/Tokyo']),
     ...using('policies', ['app.tenant', 'a'], ['app.tenant', 'b'], ['app.staff', 'on']),
     ...using('roles', ['role', role]),

@@ -6,7 +6,7 @@ export function withoutLeadingComments(text: string): string {
 
 /** Keywords, and the functions that ORMs use in reads. Any other name before a parenthesis may write. */
 const harmless =
-  /\b(?:select|from|join|lateral|on|using|where|and|or|not|in|any|all|exists|as|by|count|sum|min|max|coalesce|set_config)\s*\(/gi
+  /\b(?:select|from|join|lateral|on|using|where|and|or|not|in|any|all|exists|as|by|over|filter|when|then|else|cast|row|array|unnest|count|sum|min|max|coalesce|nullif|greatest|least|now|version|lower|upper|left|length|concat|abs|round|extract|date_trunc|to_jsonb?|jsonb?_(?:agg|build_object|build_array)|current_(?:setting|schema|database)|set_config)\s*\(/gi
 
 /** False only for a plain `select`, which loses nothing in a rollback. One with `for` would lose its locks. */
 export function mayWrite(text: string): boolean {
@@ -18,7 +18,7 @@ export function mayWrite(text: string): boolean {
 
 /** More keywords and built-in functions. A name that is missing here only costs a check. */
 const builtIn =
-  /\binto\s+[\w".]+(?:\s+as\s+\w+)?\s*\(|\b(?:values|conflict|set|returning|over|filter|when|then|else|cast|row|array|unnest|now|nullif|greatest|least|lower|upper|round|extract|date_trunc|nextval|gen_random_uuid|txid_current|current_setting|hashtextextended|format_type|left|length|concat|abs|varchar|numeric|(?:jsonb?|array|to|pg)_\w+)\s*\(/gi
+  /\binto\s+[\w".]+(?:\s+as\s+\w+)?\s*\(|\b(?:values|conflict|set|returning|nextval|gen_random_uuid|txid_current|hashtextextended|format_type|varchar|numeric|(?:jsonb?|array|to|pg)_\w+)\s*\(/gi
 
 /** Whether a statement may run a function or procedure of the app. Triggers are not seen. */
 export function mayCallOwnFunction(text: string): boolean {
