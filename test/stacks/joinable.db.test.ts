@@ -100,6 +100,17 @@ const cases = {
     dead('ran beside it'),
     [],
   ],
+  'fails if a caught error of the pool aborts a transaction': [
+    () =>
+      transaction((tx) =>
+        pool
+          .query('select 1 / 0')
+          .catch(ignore)
+          .then(() => add(1, tx)),
+      ).catch(ignore),
+    dead('ran beside it'),
+    [],
+  ],
   'lets a savepoint of db undo a whole service': [
     async ({ db }) => {
       await db.query('savepoint optional')

@@ -94,7 +94,8 @@ export function programOf(seed: number, { uses, role, nestsInCallback }: Options
         ...using('context', () => [{ op: 'transactional' as const, steps: [sql(mark())], fails: false }]),
         () => once.splice(Math.floor(random() * once.length), 1).map((op) => ({ op })),
       ])()
-    script.steps.push(...some(outside))
+    // The request of a mutex would also write in a script that is refused.
+    script.steps.push(...some(outside).filter(({ op }) => op !== 'mutex' || !script.mayBeRefused))
     return script
   }
   return [scriptOf(), scriptOf(), scriptOf()]

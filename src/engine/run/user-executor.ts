@@ -274,10 +274,13 @@ export class UserSession {
   #noteError(error: unknown, by: Sender): void {
     if (this.sessions.isEngineError(error, this.#sessionOf(by))) this.#engineError ??= error
     // On connections of their own, the error of one would not have aborted the other's work.
-    const isOthers = sqlstateOf(error) === '25P02' && this.#failure?.by !== by
-    if (isOthers || error === this.#engineError || error instanceof HookledgerError)
-      this.fail(error)
+    if (sqlstateOf(error) === '25P02' && this.#failure?.isRecoverable && this.#failure.by !== by) {
+      const fix = 'an error aborted a nested transaction and a statement that ran beside it'
+      const refusal = refused(`${fix}, so use its tx for that statement, or await the transaction first`)
+      this.#failure = { error: refusal, isRecoverable: false }
+    }
+    if (error === this.#engineError || error instanceof HookledgerError) this.fail(error)
     this.#failure ??= { error, isRecoverable: this.#savepoints.length > 0, by }
-    this.#lastError = this.#failure.error
+    if (sqlstateOf(error) !== '25P02') this.#lastError = this.#failure.error
   }
 }
