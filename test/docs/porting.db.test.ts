@@ -12,7 +12,7 @@ async function open() {
   const project = writeExamples({ path, text: text.replace('2026-12-01T09:00:00', switchedAt) })
   const database = await createHookledgerDatabase()
   const db = database.pool()
-  await db.query(`create table public.payments (id text, email text, refunded boolean default false);
+  await db.query(`create table public.purchases (id text, email text, refunded boolean default false);
     create table public.plans (id text, status text); create table public.members (subscription text, account text)`)
   vi.stubEnv('DATABASE_URL', database.url)
   // The page's own test assigns these.
@@ -32,7 +32,7 @@ async function open() {
 it('passes the test that it prints', async () => {
   const { project, rows } = await open()
   await project.load('sale.example.ts')
-  expect(await rows('select email from payments')).toEqual([{ email: 'ada@example.com' }])
+  expect(await rows('select email from purchases')).toEqual([{ email: 'ada@example.com' }])
 })
 
 it('serves a subscription once through a failed hook, and forwards the old types', async () => {
@@ -47,23 +47,23 @@ it('serves a subscription once through a failed hook, and forwards the old types
   const { double } = simulated
   // `changed` fails once, after `fulfill` has saved its row and sent its mail.
   await db.query(`create sequence public.runs;
-    alter table payments add check (nextval('public.runs') <> 2)`)
+    alter table purchases add check (nextval('public.runs') <> 2)`)
   double.createPrice({ id: 'price_pro', unitAmount: 900, interval: 'month' })
   const { id } = double.createSession({ lines: [{ price: 'price_pro' }] })
   await expect(simulated.pay(id, { email: 'ada@example.com' })).rejects.toThrow('23514')
   await db.query('update hookledger.inbox_delayed set due_at = now()')
   await simulated.settle()
   await simulated.renew(id)
-  expect(await rows('select left(id, 3) as id from payments order by id')).toEqual([
+  expect(await rows('select left(id, 3) as id from purchases order by id')).toEqual([
     { id: 'cs_' },
     { id: 'in_' },
   ])
   expect([sent.length, await rows('select status from plans')]).toEqual([2, [{ status: 'active' }]])
 
   const old = double.payPaymentIntent(double.createPaymentIntent({ amount: 500 }).id).id
-  await db.query('insert into payments values ($1)', [old])
+  await db.query('insert into purchases values ($1)', [old])
   await simulated.refund(old)
-  expect(await rows('select id from payments where refunded')).toEqual([{ id: old }])
+  expect(await rows('select id from purchases where refunded')).toEqual([{ id: old }])
 })
 
 it("retries a method after the commit, and finds a renewal's seller", async () => {

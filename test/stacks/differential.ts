@@ -83,7 +83,9 @@ class Player {
       case 'nested':
         return (client.nested?.(on, body) ?? this.#inSavepoint(on, body)).catch(ignore)
       case 'transactional':
-        return appTransaction.getStore() ? body(appTransaction.getStore()) : client.transaction(body)
+        return appTransaction.getStore()
+          ? body(appTransaction.getStore())
+          : client.transaction(body)
       case 'wait':
         return this.#waitForRow(step)
       case 'mutex':
@@ -112,10 +114,15 @@ class Player {
       await request.query(`begin; select from counters where id = 'wait' for update`)
       const met = until(async () => isOver || this.#isWaiting('transactionid'), Boolean)
       const ended = met.then(() => sleep(isOver ? 0 : 120)).then(() => request.query('commit'))
-      this.#requests.set(step, ended.finally(() => request.release()))
+      this.#requests.set(
+        step,
+        ended.finally(() => request.release()),
+      )
     }
     await this.#client
-      .transaction((tx) => this.#client.query(tx, `update counters set n = n + 1 where id = 'wait'`))
+      .transaction((tx) =>
+        this.#client.query(tx, `update counters set n = n + 1 where id = 'wait'`),
+      )
       .catch(ignore)
     isOver = true
   }
@@ -144,11 +151,18 @@ interface Run {
 
 /** Returns the programs that differ, and how many events were processed and refused. */
 export async function compare(open: OpenClient, run: Run) {
-  const { seeds, uses = features, hookledger: { createHookledger, handle, joinable, stripe } = current } = run
+  const {
+    seeds,
+    uses = features,
+    hookledger: { createHookledger, handle, joinable, stripe } = current,
+  } = run
   const database = await createHookledgerDatabase()
   const admin = database.pool()
   const url = new URL(database.url)
-  const [app, role] = ['app', 'other'].map((name) => `${name}_${url.pathname.slice(1)}`) as [string, string]
+  const [app, role] = ['app', 'other'].map((name) => `${name}_${url.pathname.slice(1)}`) as [
+    string,
+    string,
+  ]
   await admin.query(tables(app, role, decodeURIComponent(url.password)))
   url.searchParams.set('options', '-c search_path=public')
   // Without policies both have one role, so that each fault can be found alone.
@@ -160,14 +174,22 @@ export async function compare(open: OpenClient, run: Run) {
     database: database.pool({ options: '-c search_path=public' }),
     sources: { probe: stripe({ environment: 'test', signingSecrets: [probeSecret] }) },
     handlers: [handle('probe', 'script', ({ event }) => play(event['index'] as number))],
-    limits: { lockTimeoutMs: 60, firstRetryMs: 1, maxRetryMs: 20, maxAttempts: 50, partitionsAheadDays: 3, workBatchMs: 60_000 },
+    limits: {
+      lockTimeoutMs: 60,
+      firstRetryMs: 1,
+      maxRetryMs: 20,
+      maxAttempts: 50,
+      partitionsAheadDays: 3,
+      workBatchMs: 60_000,
+    },
   })
 
   /** Starts the batches in a request's transaction, which then fails. */
   async function inHandlers(scripts: Script[]) {
     const bodies = scripts.map((_, index) => probe('script', { index }))
     await deliverTo(instance, bodies)
-    const text = 'select state, last_error from hookledger.webhook_inbox where event_id = any ($1) order by event_id'
+    const text =
+      'select state, last_error from hookledger.webhook_inbox where event_id = any ($1) order by event_id'
     const work = () => instance.runOnce({ budgetMs: 60_000, checks: false })
     const states = async () => {
       let failure
@@ -187,7 +209,11 @@ export async function compare(open: OpenClient, run: Run) {
   try {
     const first = 1000 * Number(process.env['HOOKLEDGER_ROUND'] ?? 1)
     for (let seed = first; seed < first + seeds && result.differences.length === 0; seed++) {
-      const scripts = programOf(seed, { uses, role, nestsInCallback: joined.nestsInCallback === true })
+      const scripts = programOf(seed, {
+        uses,
+        role,
+        nestsInCallback: joined.nestsInCallback === true,
+      })
       await admin.query(empty)
       const inside = new Player(joined, admin)
       play = (index) => inside.play(scripts[index]?.steps ?? [])
@@ -202,7 +228,13 @@ export async function compare(open: OpenClient, run: Run) {
       const isFair = ({ state, last_error }, index) =>
         state === 'processed' || (scripts[index]?.mayBeRefused && /ran beside it/.test(last_error))
       if (!states.every(isFair) || `${actual}` !== `${expected}`)
-        result.differences.push({ seed, states, actual, expected, scripts: JSON.stringify(scripts) })
+        result.differences.push({
+          seed,
+          states,
+          actual,
+          expected,
+          scripts: JSON.stringify(scripts),
+        })
       result.processed += done.length
       result.refused += scripts.length - done.length
     }

@@ -47,9 +47,13 @@ describe("a handler's db", () => {
     [['begin isolation level serializable']],
     [['savepoint a; commit']],
     [['savepoint a', 'release hookledger_user_0']],
-    [['begin', -1, 'commit']],
   ])('fails the event for %j', async (statements) => {
     expect(await runAll([1, ...statements])).toMatchObject({ state: 'dead' })
+    expect(await teams()).toEqual([])
+  })
+
+  it('retries the event for the commit of a nested transaction that has failed', async () => {
+    expect(await runAll([1, 'begin', -1, 'commit'])).toMatchObject({ state: 'pending' })
     expect(await teams()).toEqual([])
   })
 

@@ -206,7 +206,13 @@ it("does not take Knex's first look at the server's version for a write", async 
     checkVersion.call(root.client, on).finally(() => root.client.version && undo())
   const state = await applyOnce(scene, () =>
     Promise.allSettled([
-      root.transaction((tx) => tx('teams').insert({ id: 1 }).then(begun).then(() => second).then(fail)),
+      root.transaction((tx) =>
+        tx('teams')
+          .insert({ id: 1 })
+          .then(begun)
+          .then(() => second)
+          .then(fail),
+      ),
       root.transaction((tx) => tx('teams').insert({ id: 2 })),
     ]),
   )

@@ -57,7 +57,10 @@ export function programOf(seed: number, { uses, role, nestsInCallback }: Options
     ...using('policies', ['app.tenant', 'a'], ['app.tenant', 'b'], ['app.staff', 'on']),
     ...using('roles', ['role', role]),
   ]
-  const once = [...using('lock waits', 'wait' as const), ...using('advisory locks', 'mutex' as const)]
+  const once = [
+    ...using('lock waits', 'wait' as const),
+    ...using('advisory locks', 'mutex' as const),
+  ]
 
   function scriptOf(): Script {
     const script: Script = { steps: [], mayBeRefused: false }
@@ -68,9 +71,7 @@ export function programOf(seed: number, { uses, role, nestsInCallback }: Options
         ...using('policies', () => [credit()]),
         ...(mayFail ? [() => [sql(duplicate, random() < 0.5)]] : []),
         ...using('beside', 1, 2).flatMap(() =>
-          nestsInCallback && !isSafe
-            ? []
-            : () => [{ op: 'beside' as const, text: mark() }],
+          nestsInCallback && !isSafe ? [] : () => [{ op: 'beside' as const, text: mark() }],
         ),
         ...(depth < 2 ? [() => [block('nested', isSafe, depth + 1)]] : []),
       ])()
@@ -89,9 +90,15 @@ export function programOf(seed: number, { uses, role, nestsInCallback }: Options
         () => [{ op: 'together', steps: [plain(random() < 0.5), plain(random() < 0.5)] }],
         ...[1, 2, 3].map(() => () => [block('transaction'), sql(mark())]),
         ...using('policies', () => [credit()]),
-        ...using('settings', () => [sql(`set app.tenant = 'd'`), sql(mark()), sql('reset app.tenant')]),
+        ...using('settings', () => [
+          sql(`set app.tenant = 'd'`),
+          sql(mark()),
+          sql('reset app.tenant'),
+        ]),
         ...using('settings', () => [local(['app.tenant', 'e']), sql(mark())]),
-        ...using('context', () => [{ op: 'transactional' as const, steps: [sql(mark())], fails: false }]),
+        ...using('context', () => [
+          { op: 'transactional' as const, steps: [sql(mark())], fails: false },
+        ]),
         () => once.splice(Math.floor(random() * once.length), 1).map((op) => ({ op })),
       ])()
     // The request of a mutex would also write in a script that is refused.

@@ -84,13 +84,16 @@ describe.each([
     expectSameRows(clients[library]),
   )
 
-  it.runIf(typeorm.startsWith('1')).each(features)('would see that 0.7.0 differs in %s', async (feature) => {
-    const { released } = await checkOutRelease('0.7.0')
-    const hookledger = await import(/* @vite-ignore */ join(released, 'src/index.js'))
-    const found = await compare(clients['TypeORM'], { seeds: 200, uses: [feature], hookledger })
-    expect(found.differences).toHaveLength(1)
-    console.log(feature, JSON.stringify({...found.differences[0], scripts: 0}))
-  })
+  it.runIf(typeorm.startsWith('1')).each(features)(
+    'would see that 0.7.0 differs in %s',
+    async (feature) => {
+      const { released } = await checkOutRelease('0.7.0')
+      const hookledger = await import(/* @vite-ignore */ join(released, 'src/index.js'))
+      const found = await compare(clients['TypeORM'], { seeds: 200, uses: [feature], hookledger })
+      expect(found.differences).toHaveLength(1)
+      console.log(feature, JSON.stringify({ ...found.differences[0], scripts: 0 }))
+    },
+  )
 
   it('would mix them up if only the pool of Prisma were joinable', async () => {
     const { lines } = await runUntilKilled(project, 'the pool of Prisma')

@@ -116,7 +116,12 @@ export class Sessions {
   }
 
   /** Follows a statement of transaction control, after which `depth` savepoints are open. */
-  controlled(session: Session, command: string, depth: number, undoesAbove = Infinity): void {
+  controlled(
+    session: Session,
+    command: string,
+    depth: number,
+    undoesAbove: number = Infinity,
+  ): void {
     const { lasting, local } = session
     const saved = this.#saved[undoesAbove]
     if (command === 'BEGIN' || command === 'SAVEPOINT')

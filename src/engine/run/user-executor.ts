@@ -276,7 +276,9 @@ export class UserSession {
     // On connections of their own, the error of one would not have aborted the other's work.
     if (sqlstateOf(error) === '25P02' && this.#failure?.isRecoverable && this.#failure.by !== by) {
       const fix = 'an error aborted a nested transaction and a statement that ran beside it'
-      const refusal = refused(`${fix}, so use its tx for that statement, or await the transaction first`)
+      const refusal = refused(
+        `${fix}, so use its tx for that statement, or await the transaction first`,
+      )
       this.#failure = { error: refusal, isRecoverable: false }
     }
     if (error === this.#engineError || error instanceof HookledgerError) this.fail(error)
