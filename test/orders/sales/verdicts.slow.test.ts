@@ -118,6 +118,19 @@ describe.each([false, true])('a tagged invoice with fetchSale: %s', (fetchSale) 
   })
 })
 
+it('never holds the row of a tagged invoice between its two payments', async () => {
+  const shop = await open({ ...withoutCreates, fetchSale: true })
+  await shop.rows(`insert into shop.carts (id) values ('7')`)
+  const invoice = shop.invoice({ metadata: tag })
+  for (const amount of [900, 4000]) shop.stripe.attachPayment(invoice, pay(shop, { amount }))
+  await shop.deliver()
+  expect(await shop.column('select state from shop.told order by number')).toEqual([
+    'partly_paid',
+    'paid',
+  ])
+  expect(await shop.rows('select kind from findings')).toEqual([])
+})
+
 it('has a refund wait for a tagged invoice that is still being fetched', async () => {
   const shop = await open({ ...withoutCreates, fetchSale: true })
   await shop.rows(`insert into shop.carts (id) values ('7')`)
@@ -218,8 +231,8 @@ describe('a declined renewal', () => {
   it('opens at most 100 findings for an account', async () => {
     const { shop, renew } = await renewed(byMetadata, 3)
     await shop.rows(`update findings set finding_id = gen_random_uuid();
-      insert into findings (finding_id, class, kind, severity, owner, evidence, due_at, source_id)
-      select gen_random_uuid(), class, kind, severity, owner, evidence, due_at, source_id
+      insert into findings (finding_id, class, kind, severity, owner, evidence, due_at, event_key)
+      select gen_random_uuid(), class, kind, severity, owner, evidence, due_at, event_key
       from findings, generate_series(1, 32); select`)
     renew()
     await shop.deliver()

@@ -45,6 +45,8 @@ export interface Report {
   readonly command?: Command | undefined
   /** Set for the event of a sale that creates its order. */
   readonly terms?: Terms | undefined
+  /** The ids of all payments that a tagged invoice has for this row, if it has several. Each has its own event. */
+  readonly together?: readonly string[] | undefined
   /** Whether `fulfill` can get the sale without a fetch. */
   readonly hasSale?: boolean
   /** It is the payment's state when the event was stored, not a webhook that may be out of date. */
@@ -69,6 +71,7 @@ export function readReport(
     payment: read == null ? null : checkedPayment(read),
     command: isOwn ? (event['command'] as Command | undefined) : undefined,
     terms: isOwn ? (event['terms'] as Terms | undefined) : undefined,
+    together: isOwn ? (event['together'] as string[] | undefined) : undefined,
     hasSale: isOwn && event['sale'] !== undefined,
     isPresent: isOwn || (event.synthetic && String(event['id']).startsWith('object:')),
   }

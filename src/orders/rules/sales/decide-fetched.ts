@@ -69,8 +69,8 @@ async function roomForRenewals(
       text: `insert into ${sql.schema}check_rotations values ('declined-renewals', '') on conflict (name) do update set after_order = ''`,
     })
   const open = await sql.query({
-    text: `select from ${sql.schema}findings where kind = 'renewal_declined' and state in ('open', 'repairing')
-      and source_id = $1 limit ${mostRenewalFindings}`,
+    text: `select from ${sql.schema}findings f where kind = 'renewal_declined' and state in ('open', 'repairing')
+      and (select source_id from ${sql.schema}inbox_events where event_key = f.event_key) = $1 limit ${mostRenewalFindings}`,
     values: [sourceId],
   })
   return mostRenewalFindings - open.length

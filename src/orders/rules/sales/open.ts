@@ -16,11 +16,13 @@ const lostInRestore = 'the sale may have been fulfilled in the period that a res
 
 export function decideWithSale(
   rows: AppRows,
-  input: OrderInput,
-  { terms, payment, account }: Report,
+  given: OrderInput,
+  report: Report,
   decide: (input: OrderInput) => Decision,
 ): Decision {
+  const input = awaitingSiblings(given, report)
   const { event, order, context } = input
+  const { terms, payment, account } = report
   if (!rows.derives || context === undefined) return decide(input)
   const { sourceId: source } = context
   const facts = new OrderFacts(input.payments as readonly LedgerPayment[], input.effects)
@@ -51,6 +53,19 @@ export function decideWithSale(
   const extras = extrasOf(decision)
   const flag = { kind: 'fulfilled_without_items', figures: { sale: terms.order } }
   return withExtras(decision, { ...extras, flags: [...(extras?.flags ?? []), flag], source: 'app' })
+}
+
+/**
+ * Until the last payment of a tagged invoice is recorded, the others count as installments. Otherwise the row would be
+ * held for a moment, and a `changed` that refunds held orders would return the first payment.
+ */
+function awaitingSiblings(input: OrderInput, { together = [], payment }: Report): OrderInput {
+  const { context, payments } = input
+  const isAwaited = (id: string): boolean =>
+    id !== payment?.id && payments.every((each) => each.id !== id)
+  return context?.row && together.some(isAwaited)
+    ? { ...input, context: { ...context, row: { ...context.row, installments: true } } }
+    : input
 }
 
 /**

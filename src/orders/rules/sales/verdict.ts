@@ -19,7 +19,7 @@ export type SaleVerdict =
       readonly sale: Sale
       readonly payments: readonly ProviderPayment[]
     }
-  /** A tag or `idOf` names rows of the app. `payments` are those whose own events cannot find their row. */
+  /** A tag or `idOf` names rows of the app. `payments` are those whose own events cannot find their row, in the order of `rows`. */
   | {
       readonly kind: 'row'
       readonly rows: readonly [string, ...string[]]
@@ -81,7 +81,13 @@ export function partsOf(verdict: SaleVerdict, { fetchSale }: OrdersOptions): Sal
       const { rows, sale, payments, untracked, hasNoPayment } = verdict
       return {
         reason: 'a tag or idOf names the order of the sale',
-        parts: payments.map((each) => ({ payment: paymentJson(each) })),
+        parts: payments.map((each, index) => {
+          const together = payments.filter((_, other) => rows[other] === rows[index])
+          return {
+            payment: paymentJson(each),
+            ...(together.length > 1 && { together: together.map(({ id }) => id) }),
+          }
+        }),
         tagged: { sale: sale.id, rows, hasNoPayment },
         ...(payments.length > 0 && fetchSale && { sale: paymentJson(sale) }),
         ...(untracked && { uncounted: { row: rows[0], sale: sale.id, reason: untracked } }),
