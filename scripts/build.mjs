@@ -112,7 +112,9 @@ function declare() {
       names.add(join(dirname(name), path))
       return `${path}.js`
     })
-    for (const folder of ['.', 'cjs']) write(`${folder}/${name}.d.ts`, linked)
+    // Without the optional package, its types become `any`.
+    const lenient = linked.replace(/^import .* from "stripe";$/gm, '// @ts-ignore\n$&')
+    for (const folder of ['.', 'cjs']) write(`${folder}/${name}.d.ts`, lenient)
   }
 }
 

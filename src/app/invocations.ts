@@ -77,7 +77,7 @@ export class Invocations {
     return this.#finishing
   }
 
-  /** Waits for the outbox's retries that are due before `until`, because the next invocation may be a day away. */
+  /** Waits for the retries of the outbox, and of fetches that asked for one, that are due before `until`, because the next invocation may be a day away. */
   async #processWithRetries(until: number): Promise<void> {
     const { signal } = this.#closing
     let retries: number[] = []
@@ -86,12 +86,16 @@ export class Invocations {
       const stopListening = this.#parts.signals.on('outbox.attempt.failed', ({ nextInMs }) => {
         if (nextInMs !== null) retries.push(performance.now() + nextInMs)
       })
+      const stopFetches = this.#parts.signals.on('gather.request.failed', ({ error, nextInMs }) => {
+        if (error === 'retry requested') retries.push(performance.now() + nextInMs)
+      })
       try {
         await drainReceived(await this.#parts.runOnceParts(), keys, until)
       } catch (error) {
         this.#report('work', error)
       } finally {
         stopListening()
+        stopFetches()
       }
     }
     await (this.#processing = this.#processing.then(() => run(this.#received.splice(0))))

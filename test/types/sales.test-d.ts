@@ -33,6 +33,11 @@ createHookledger({
   },
 })
 
+declare const sale: Sale
+const [intent]: Stripe.PaymentIntent[] = sale.raw.intents
+if (intent) intent.metadata = { old: String(sale.raw.invoice?.['payment_intent']) }
+check<Equal<NonNullable<typeof sale.raw.session>['amount_total'], number | null>>()
+
 handle(
   'stripe',
   'checkout.session.expired',

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { appExecutor, type AppTransaction } from '../../adapters/app-transaction.ts'
 import { invalid } from '../../config/config-problem.ts'
 import type { ResolvedOrders } from '../../config/orders.ts'
-import { HookledgerError } from '../../core/errors.ts'
+import { HookledgerError, RetryAfter } from '../../core/errors.ts'
 import { checkAction, warnUnknown } from '../../core/unknown-options.ts'
 import { storeMadeEvents } from '../../inbox/made-events.ts'
 import type { SourceNamespace } from '../../inbox/source.ts'
@@ -149,7 +149,8 @@ export function createOrders(parts: CaptureParts): Orders {
         argument('HKL_CONFIRM_INVALID', 'confirm', () => checked(orders, request)),
       ).catch((error: unknown) => {
         if (!isFetchFailure(error) && sqlstateOf(error) !== '55P03') throw error
-        report(parts, error)
+        // A sale whose objects are still appearing is no failure.
+        if (!(error instanceof RetryAfter)) report(parts, error)
         return { outcome: 'pending' }
       })
     },

@@ -27,7 +27,7 @@ export const patienceMs: Readonly<Record<'none' | 'some' | 'proof', number>> = {
 export function waitIfYoung(seconds: unknown, boundMs: number): void {
   if (!isYoung(seconds, boundMs)) return
   const ageMs = Date.now() - Number(seconds) * 1000
-  throw new RetryAfter(Math.ceil(Math.min(boundMs - ageMs, Math.max(1000, ageMs), 60_000)))
+  throw new RetryAfter(Math.ceil(Math.min(boundMs - ageMs, Math.max(2000, 2 * ageMs), 60_000)))
 }
 
 function isYoung(seconds: unknown, boundMs: number): boolean {

@@ -1,6 +1,7 @@
 /** Sales under the answers that Stripe's documentation allows, and the invoices of a subscription. */
 import { money } from 'hookledger'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { Invocations } from '../../../src/app/invocations.ts'
 import { club, useSalesShop } from './scene.ts'
 import { orders, withoutCreates } from './shop.ts'
 
@@ -141,6 +142,15 @@ describe('a payment', () => {
     expect(await shop.summary()).toBe('paid delivered')
   })
 
+  it("waits for those seconds after the webhook's response, on a host without a worker", async () => {
+    const shop = await open()
+    shop.agoMs = 6000
+    pay(shop, { namesMethods: true })
+    await shop.store()
+    await new Invocations(shop.parts).afterResponse([0n])
+    expect(await shop.summary()).toBe('paid delivered')
+  })
+
   it("has its customer's address, unless the key may not read it", async () => {
     const shop = await open()
     const customer = shop.stripe.createCustomer({ email: 'ada@example.com' }).id
@@ -262,6 +272,19 @@ describe('an invoice', () => {
     await shop.deliver().then(() => shop.pass(8000))
     expect(shop.sales[0].items).toMatchObject([{ quantity: 0.5, total: money(5390, 'usd') }])
   })
+})
+
+it.each([undefined, older])('has its tax and its products (API version %s)', async (apiVersion) => {
+  const shop = await open({}, { apiVersion })
+  shop.agoMs = 10_000
+  shop.buy()
+  await shop.deliver()
+  shop.stripe.payInvoice(shop.invoice({ taxPercent: 10 }))
+  await shop.deliver()
+  expect(shop.sales).toMatchObject([
+    { tax: money(0, 'usd'), items: [{ name: 'E-book' }] },
+    { tax: money(490, 'usd'), items: [{ name: null, total: money(5390, 'usd') }] },
+  ])
 })
 
 describe.each([undefined, older])("a subscription's invoice (API version %s)", (apiVersion) => {

@@ -7,6 +7,7 @@ import { partsOf, type Hookledger } from '../../../hookledger.ts'
 import { runningOf } from '../../../maintenance/registration.ts'
 import { describeRollback } from '../../../maintenance/rollbacks.ts'
 import type { Database } from '../../../postgres/executor.ts'
+import { patienceMs } from '../../../providers/stripe/origins.ts'
 import type { StripeSource } from '../../../providers/stripe/stripe.ts'
 import { signStripe } from '../sign.ts'
 import { stockCatalogue, type SimulatedPrices } from './catalogue-prices.ts'
@@ -211,6 +212,9 @@ export async function deliver(
       values: [events.map(({ id }) => id)],
     })
     if (idle && !left) return
+    // A payment or invoice waits a few seconds for a checkout that it could belong to.
+    const isEarly = performance.now() < until - settleMs + 2 * patienceMs.none
+    if (left?.last_error === 'retry requested' && isEarly) continue
     if (left?.last_error) throw new Error(`${left.event_type} failed: ${left.last_error}`)
     // A worker of the newer version may be running, and gets a moment to take its events.
     if (performance.now() < until - settleMs + newerWorkerMs) continue

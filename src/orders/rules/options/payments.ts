@@ -4,7 +4,7 @@ import type { LookupOutcome } from '../../../outbox/destination.ts'
 import type { CustomOptions } from '../../../outbox/destinations/custom.ts'
 import type { EventMeta } from '../../../workflow/event.ts'
 import type { EndpointState } from '../../../workflow/records.ts'
-import type { Sale } from './sale.ts'
+import type { Sale, SaleItem } from './sale.ts'
 
 /** What a provider reports about one payment. A missing member is unknown, and changes nothing. */
 export interface ProviderPayment {
@@ -159,7 +159,9 @@ export type Unpaid = 'unpaid' | 'failed'
 
 /** A paid sale, as its provider reports it. */
 export interface ProviderSale {
-  readonly sale: Omit<Sale, 'source' | 'account' | 'firstCheckout' | 'raw'> & {
+  readonly sale: Omit<Sale, 'source' | 'account' | 'firstCheckout' | 'tax' | 'items' | 'raw'> & {
+    readonly tax?: Sale['tax'] | undefined
+    readonly items: readonly (Omit<SaleItem, 'name'> & Partial<Pick<SaleItem, 'name'>>)[]
     readonly firstCheckout?: Sale['firstCheckout'] | undefined
     readonly raw: {
       readonly session: Readonly<Record<string, unknown>> | null

@@ -12,6 +12,8 @@ export interface Sale {
   readonly account: string | null
   /** After discounts, and with taxes and shipping. It can be zero. */
   readonly total: Money
+  /** The part of `total` that is tax. Null for a bare payment. */
+  readonly tax: Money | null
   /** For a debit or a manual capture without an invoice, this is when the buyer agreed to pay. */
   readonly paidAt: Date
   /** That of the subscription, invoice, checkout and a single payment, merged in this order. */
@@ -45,6 +47,8 @@ export interface Sale {
 export interface SaleItem {
   readonly price: string | null
   readonly product: string | null
+  /** The product's own name. An invoice's line has only a `description`, which can be any text. */
+  readonly name: string | null
   readonly description: string | null
   /** An invoice's line can have a fraction. */
   readonly quantity: number

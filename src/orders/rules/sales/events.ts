@@ -9,6 +9,7 @@ import { skip, type Decision } from '../../../workflow/decision.ts'
 import { withExtras, type Extras } from '../../../workflow/extras.ts'
 import type { MadeEvent } from '../../../workflow/records.ts'
 import type { AnyEvent } from '../../../workflow/workflow.ts'
+import type { ProviderSale } from '../options/payments.ts'
 import type { Sale } from '../options/sale.ts'
 
 export const announcedType = 'hookledger.announced'
@@ -117,8 +118,13 @@ export function readSale(frozen: Sale): Sale {
   const stored = structuredClone(frozen)
   const exact = ({ amount, currency }: Money): Money => money(amount, currency)
   const items = stored.items.map((item) => ({ ...item, total: exact(item.total) }))
-  // Version 0.7.0 stored none.
-  const firstCheckout = stored.firstCheckout ?? null
-  const paidAt = new Date(stored.paidAt)
-  return { ...stored, total: exact(stored.total), paidAt, items, firstCheckout }
+  const [total, tax] = [exact(stored.total), stored.tax && exact(stored.tax)]
+  return wholeSale({ ...stored, total, tax, paidAt: new Date(stored.paidAt), items })
+}
+
+/** Fills in what a sale lacks that version 0.7.0 stored, or that a source written for it returns. */
+export function wholeSale(sale: ProviderSale['sale'] & Pick<Sale, 'source' | 'account'>): Sale {
+  const { firstCheckout = null, tax = null } = sale
+  const items = sale.items.map((item) => ({ ...item, name: item.name ?? null }))
+  return { ...sale, firstCheckout, tax, items, raw: sale.raw as Sale['raw'] }
 }

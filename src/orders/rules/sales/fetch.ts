@@ -6,7 +6,7 @@ import type { ProviderSale, Unpaid } from '../options/payments.ts'
 import type { Sale } from '../options/sale.ts'
 import type { OrdersSetup } from '../options/setup.ts'
 import { checkedPayment, paymentJson } from '../route/read-report.ts'
-import type { SaleParts } from './events.ts'
+import { wholeSale, type SaleParts } from './events.ts'
 
 export interface FetchedSale extends ProviderSale {
   readonly sale: Sale
@@ -24,8 +24,7 @@ export async function fetchSale(
   try {
     const found = await payments.sale(id, signal, account)
     if (found === null || typeof found === 'string') return found
-    const firstCheckout = found.sale.firstCheckout ?? null
-    const sale = { ...found.sale, firstCheckout, source, account: account ?? null } as Sale
+    const sale = wholeSale({ ...found.sale, source, account: account ?? null })
     return { ...found, sale, payments: found.payments.map(checkedPayment) }
   } catch (error) {
     throw error instanceof RetryAfter ? error : failure('sale', error)

@@ -5,7 +5,7 @@ import type { ProviderSale } from '../../../orders/rules/options/payments.ts'
 import type { Sale, SaleAddress, SaleItem } from '../../../orders/rules/options/sale.ts'
 import { metadataIn, moneyIn, required, timeIn, wholeNumber } from '../billing/fields.ts'
 import { integerIn, lineTotal } from '../billing/line-amounts.ts'
-import { idIn, listIn, objectIn, recordIn, textIn, type Json } from '../records/json-fields.ts'
+import { idIn, listIn, objectIn, recordIn, recordsIn, textIn, type Json } from '../records/json-fields.ts'
 import { chargeOf } from '../records/stripe-facts.ts'
 import {
   embeddedPrice,
@@ -69,6 +69,7 @@ export function translateSale(
     sale: {
       id: required(textIn(main, 'id'), 'id'),
       total,
+      tax: taxOf(objects, total.currency),
       paidAt: new Date(
         invoice
           ? timeIn(objectIn(invoice, 'status_transitions'), 'paid_at')
@@ -139,6 +140,18 @@ function totalOf({ session, invoice, intents }: SaleObjects): Money {
   return session ? moneyIn(session, 'amount_total') : moneyIn(intents[0] ?? {}, 'amount')
 }
 
+/** Versions before 2025-03-31 can have both of an invoice's lists. A credited tax can outweigh the billed one. */
+function taxOf({ session, invoice }: SaleObjects, currency: string): Money | null {
+  if (invoice === null) {
+    const tax = integerIn(objectIn(session ?? {}, 'total_details'), 'amount_tax')
+    return tax === undefined ? null : money(tax, currency)
+  }
+  const taxes = recordsIn(invoice, 'total_taxes')
+  const parts = taxes.length > 0 ? taxes : recordsIn(invoice, 'total_tax_amounts')
+  const sum = parts.reduce((sum, each) => sum + (integerIn(each, 'amount') ?? 0), 0)
+  return money(Number(invoice['total']) > 0 ? Math.max(0, sum) : 0, currency)
+}
+
 function linesOf({ session, invoice }: SaleObjects): readonly Json[] {
   return session ? listIn(session, 'line_items') : listIn(invoice ?? {}, 'lines')
 }
@@ -149,6 +162,8 @@ function itemOf(line: Json, currency: string): SaleItem {
   return {
     price: textIn(price, 'id') ?? idIn(details, 'price'),
     product: idIn(price, 'product') ?? idIn(details, 'product'),
+    // A session's line is described by its product's name.
+    name: line['object'] === 'item' ? textIn(line, 'description') : null,
     description: textIn(line, 'description'),
     quantity: quantityOf(line),
     total: money(required(total, 'amount'), currency),
