@@ -82,7 +82,7 @@ export class Environment {
   }
 
   /** The variable as it is, for what the simulated services and the configuration share. */
-  value(name: 'STRIPE_WEBHOOK_SECRET' | 'SHOP_EMAIL_URL'): string | undefined {
+  value(name: 'STRIPE_WEBHOOK_SECRET' | 'SHOP_EMAIL_URL' | 'DOWNLOAD_SECRET'): string | undefined {
     return this.#get(name)
   }
 
@@ -103,6 +103,7 @@ export class Environment {
       | 'STRIPE_WEBHOOK_SECRET'
       | 'RESEND_BASE_URL'
       | 'RESEND_API_KEY'
+      | 'DOWNLOAD_SECRET'
       | 'SHOP_EMAIL_URL',
     value: string,
   ): void {

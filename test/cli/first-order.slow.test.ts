@@ -85,7 +85,7 @@ test('init --checkout leads to an email, and to a refunded sale', async () => {
   const checkout = await open(store, '')
   await open(checkout.url, 'action=pay&email=<b>@example.com')
   await shows(store, '19.00 USD Paid paid not needed email: sent')
-  await shows(`${store}/emails`, 'email to &lt;b&gt;@example.com: Your e-book Download it here')
+  await shows(`${store}/emails`, 'email to &lt;b&gt;@example.com: Your download Thank you!')
   await open(checkout.url, 'action=refund')
   await shows(store, 'refunded not needed')
 })

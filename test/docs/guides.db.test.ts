@@ -191,17 +191,18 @@ describe('README.md', () => {
     vi.stubEnv('RESEND_BASE_URL', resend.url)
     vi.stubEnv('RESEND_API_KEY', 're_test')
     vi.stubEnv('APP_URL', 'https://shop.example')
-    await rowsOf('create table public.downloads (order_id text, token text, revoked boolean)')
+    vi.stubEnv('DOWNLOAD_SECRET', 'a_secret_of_the_shop')
+    await rowsOf(`create table public.downloads
+      (token text, order_id text, product text, file text, quantity numeric, revoked boolean)`)
     const { simulated, files } = await withStripe('README.md')
     const { double } = simulated
     const url = await listening((await files.load('app.ts')).app.listen(0))
     const bodies = []
     double.onEvent((event) => bodies.push(JSON.stringify(event)))
-    const [{ id }] = ['ebook', 'other'].map((product) =>
-      double.completeSession(double.createSession({ metadata: { product } }).id, {
-        email: 'ada@example.com',
-      }),
-    )
+    const [{ id }] = ['price_ebook', 'price_other'].map((id) => {
+      const lines = [{ price: double.createPrice({ id, unitAmount: 1900 }).id }]
+      return double.completeSession(double.createSession({ lines }).id, { email: 'ada@example.com' })
+    })
     for (const body of [...bodies, ...bodies])
       await fetch(`${url}/webhooks/stripe`, {
         method: 'POST',
@@ -216,7 +217,7 @@ describe('README.md', () => {
     await simulated.refund(id)
     const rows = await rowsOf('table public.downloads')
     expect(rows).toMatchObject([{ order_id: id, revoked: true }])
-    const text = `Download it here: https://shop.example/download/${rows[0].token}`
+    const text = expect.stringContaining(`1 × E-book: https://shop.example/download/${rows[0].token}`)
     expect(resend.emails).toMatchObject([{ to: 'ada@example.com', text }])
   })
 
@@ -230,11 +231,11 @@ describe('README.md', () => {
   })
 })
 
-describe('docs/guides/checkout.md', () => {
+describe('the recipes for a Checkout shop', () => {
   it('has a test that passes after init --checkout', async () => {
     // The example assigns these, so they must be restored.
-    for (const name of ['STRIPE_API_KEY', 'STRIPE_API_BASE']) vi.stubEnv(name, '')
-    const { directory, load } = await open('docs/guides/checkout.md')
+    for (const name of ['STRIPE_API_KEY', 'STRIPE_API_BASE', 'DOWNLOAD_SECRET']) vi.stubEnv(name, '')
+    const { directory, load } = await open('docs/reference/sales.md')
     writeFileSync(join(directory, 'hookledger.config.ts'), configFile({}, false, 'checkout'))
     await load('sale.mts')
     expect(await rowsOf('select revoked from public.downloads')).toEqual([{ revoked: false }])
@@ -247,7 +248,7 @@ describe('docs/guides/checkout.md', () => {
       schedule: false,
     }).start()
     closing.push(() => boss.stop({ graceful: false }))
-    const email = (await (await open('docs/guides/checkout.md')).load('queue.ts')).queuedEmail(boss)
+    const email = (await (await open('docs/guides/outbox.md')).load('queue.ts')).queuedEmail(boss)
     const operation = {
       operationId: crypto.randomUUID(),
       request: email.encode({ body: { to: 'ada' } }),

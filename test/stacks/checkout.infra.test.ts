@@ -46,6 +46,7 @@ it('sells, emails and revokes a download', { timeout: 400_000 }, async () => {
   onTestFinished(() => database.drop())
   await database.pool().query(/create table[^`]+/.exec(project.read('hookledger.config.ts'))[0])
   const double = createStripeDouble({ signingSecret: secret })
+  for (const id of ['price_ebook', 'price_workbook']) double.createPrice({ id, unitAmount: 900 })
   const [stripe, resend, browser] = await Promise.all([
     serveStripeDouble(double),
     startResendMock(),
@@ -58,6 +59,8 @@ it('sells, emails and revokes a download', { timeout: 400_000 }, async () => {
     APP_URL: url,
     DATABASE_URL: database.url,
     CRON_SECRET: secret,
+    DOWNLOAD_SECRET: secret,
+    CONSOLE_PASSWORD: secret,
     STRIPE_WEBHOOK_SECRET: secret,
     STRIPE_API_KEY: 'sk_test_0123456789',
     STRIPE_API_BASE: stripe.url,
@@ -91,24 +94,43 @@ it('sells, emails and revokes a download', { timeout: 400_000 }, async () => {
   // The first buyer returns before any webhook.
   const page = await browser.newPage()
   await page.goto(`${url}/buy`)
+  await page.getByLabel('Workbook').check()
+  await page.getByLabel('Quantity').fill('3')
   await page.getByRole('button', { name: 'Buy' }).click()
   await page.locator('button[value=pay]').click()
-  await page.getByText('Thank you!').waitFor()
+  await page.getByText('3 × Workbook').waitFor()
   await expect.poll(() => resend.emails, patient).toHaveLength(1)
   const [link] = /http\S+/.exec(resend.emails[0].text)
-  expect(await (await fetch(link)).text()).toBe(project.read('private/ebook.txt'))
+  expect(await (await fetch(link)).text()).toBe(project.read('private/workbook.txt'))
   double.refund({ paymentIntent: double.all('payment_intent')[0].id })
   await deliver()
   await expect.poll(() => status(link), patient).toBe(404)
 
   // The second never returns, and the first attempt to email them is refused.
   resend.faults.push('rate limit')
-  await fetch(`${url}/api/checkout`, { method: 'POST' })
+  const order = (price, quantity) =>
+    fetch(`${url}/api/checkout`, { method: 'POST', body: new URLSearchParams({ price, quantity }) })
+  await order('price_ebook', '1')
   double.completeSession(double.all('checkout.session').at(-1).id, { email: 'bob@example.com' })
   await deliver()
   await expect
     .poll(() => resend.emails.slice(1), patient)
     .toMatchObject([{ to: 'bob@example.com' }])
+  expect((await order('constructor', '1')).status).toBe(400)
+  expect((await order('price_ebook', '0.5')).status).toBe(400)
+
+  // The third returns before their payment, and the page refreshes until it is there.
+  await order('price_ebook', '2')
+  const late = double.all('checkout.session').at(-1).id
+  await page.goto(`${url}/success?id=${late}`)
+  await page.getByText('once the payment is confirmed').waitFor()
+  double.completeSession(late)
+  await page.getByText('2 × E-book').waitFor()
+
+  expect(await status(`${url}/ops/console`)).toBe(401)
+  const owner = await browser.newPage({ httpCredentials: { username: 'me', password: secret } })
+  await owner.goto(`${url}/ops/console/orders/${late}`)
+  await owner.getByText('18.00 USD').first().waitFor()
   for (const id of ['cs_none', '%00'])
     expect(await (await fetch(`${url}/success?id=${id}`)).text()).toContain('no such purchase')
 })

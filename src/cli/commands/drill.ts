@@ -191,6 +191,7 @@ export function shield(): void {
   process.env['DATABASE_URL'] = 'postgresql://127.0.0.1:1/drill'
   process.env[worldVariable] = '{}'
   process.env['STRIPE_WEBHOOK_SECRET'] ||= 'whsec_drill_only_0123456789abcdef'
+  process.env['DOWNLOAD_SECRET'] ||= 'drill_only_0123456789'
   // where the configuration reads a key, the provider's records are drilled: those of the drill's provider
   process.env['STRIPE_API_KEY'] = apiKey
 }

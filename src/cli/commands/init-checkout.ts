@@ -1,43 +1,66 @@
-/** What `init --checkout` writes: a shop that sells one download and emails its link. */
+/** The configuration that `init --checkout` writes: a shop that sells downloads and emails their links. */
 
-export const checkoutImports = `import { Resend } from 'resend'
-import type Stripe from 'stripe'
+export const checkoutImports = `import { createHmac } from 'node:crypto'
+import { Resend } from 'resend'
 `
 
 export const checkoutDeclarations = `export const siteUrl = process.env.APP_URL || (apiBase && 'http://localhost:3000')
 
-// What you sell. The amount is in cents.
-export const checkout: Stripe.Checkout.SessionCreateParams = {
-  mode: 'payment',
-  metadata: { product: 'ebook' },
-  line_items: [
-    { quantity: 1, price_data: { currency: 'usd', unit_amount: 1900, product_data: { name: 'E-book' } } },
-  ],
+// What you sell, by Stripe's price id. The amount is in cents, for your pages and the simulated Stripe.
+// At Stripe, give each product a tax code, such as txcd_10302000 for an e-book. Many accounts require one.
+export const products: Record<string, { name: string; amount: number; file: string }> = {
+  price_ebook: { name: 'E-book', amount: 1900, file: 'ebook.txt' },
+  price_workbook: { name: 'Workbook', amount: 900, file: 'workbook.txt' },
 }
 
+// A token is the same on every run, so a link survives a restore. The secret keeps it from those who see the order's id.
+export function tokenOf(line: string) {
+  const secret = process.env.DOWNLOAD_SECRET ?? ''
+  if (secret.length < 16) throw new Error('Set DOWNLOAD_SECRET to at least 16 random characters')
+  return createHmac('sha256', secret).update(line).digest('base64url')
+}
+
+type Email = { to: string; subject: string; text: string }
+async function send(email: Email, idempotencyKey?: string) {
+  const result = await new Resend().emails.send({ from: 'shop@example.com', ...email }, { idempotencyKey })
+  if (result.error) console.error('The email was not sent:', result.error.message)
+  return result
+}
 // Called after the commit, and retried if it fails. Resend sends each key only once.
-const email = custom<{ to: string; subject: string; text: string }>({
-  contract: { idempotency: 'key' },
-  call: ({ body, key }) =>
-    new Resend().emails.send({ from: 'shop@example.com', ...body }, { idempotencyKey: key }),
-})
+const email = custom<Email>({ contract: { idempotency: 'key' }, call: ({ body, key }) => send(body, key) })
+const owner = process.env.OWNER_EMAIL
 
 `
 
 export function checkoutOptions(now: Date): string {
   return `  destinations: { email },
+  // Tells you of held sales and failures. Slack also works while your email service is down.
+  notifications: {
+    call: owner ? ({ text, url }) => send({ to: owner, subject: 'Your shop', text: \`\${text}\\n\${url}\` }) : undefined,
+    slack: process.env.SLACK_WEBHOOK_URL,
+    consoleUrl: siteUrl && new URL('/ops/console', siteUrl).href,
+  },
   orders: {
     app: 'shop',
     // Earlier sales are ignored. Keep this time fixed.
     createsFrom: new Date('${now.toISOString().slice(0, 19)}Z'),
-    // Which of your Stripe account's sales this code fulfills.
-    creates: (sale) => sale.metadata.product === 'ebook',
-    // Runs once per sale, in the transaction that records the payment.
+    // Takes every sale, so that none goes unnoticed. Narrow this if another app shares
+    // your Stripe account, or if you add billing.
+    creates: () => true,
+    // Runs once per sale, in the transaction that records the payment. A hold waits for you in the console.
     async fulfill({ db, order, sale, outbox }) {
-      const token = crypto.randomUUID()
-      await db.query('insert into public.downloads values ($1, $2)', [order.id, token])
-      const text = \`Download it here: \${new URL(\`/download/\${token}\`, siteUrl)}\`
-      const body = { to: sale.buyer.email, subject: 'Your e-book', text }
+      if (sale.items.length === 0) throw hold('the sale has no items')
+      if (!sale.buyer.email) throw hold('the sale has no email address')
+      let text = 'Thank you! Download your purchase here:\\n'
+      for (const [line, { price, quantity }] of sale.items.entries()) {
+        const product = products[price ?? '']
+        if (!product) throw hold(\`no product has the price \${price}\`)
+        const token = tokenOf(\`\${order.id}/\${line}\`)
+        const values = [token, order.id, product.name, product.file, quantity]
+        await db.query('insert into public.downloads values ($1, $2, $3, $4, $5)', values)
+        text += \`\\n\${quantity} × \${product.name}: \${new URL(\`/download/\${token}\`, siteUrl)}\`
+      }
+      const body = { to: sale.buyer.email, subject: 'Your download', text }
       await outbox.add({ to: 'email', key: order.id, body })
     },
     // Runs after every new fact, such as a refund or a lost dispute.
@@ -51,11 +74,15 @@ export function checkoutOptions(now: Date): string {
 // Creates your table for "hookledger dev" and "hookledger drill". It never runs in production.
 export async function setup(db: { query(text: string): Promise<unknown> }) {
   await db.query(\`create table if not exists public.downloads (
-    order_id text primary key, token text not null unique, revoked boolean not null default false)\`)
+    token text primary key, order_id text not null, product text not null, file text not null,
+    quantity numeric not null, revoked boolean not null default false, unique (order_id, token))\`)
 }
 
-// Both commands buy this.
-export const drill = { order: async () => checkout }`
+// Both commands buy the first product.
+export const drill = { order: async () => ({ line_items: [{ price: Object.keys(products)[0], quantity: 1 }] }) }
+export const simulatedPrices = Object.fromEntries(
+  Object.entries(products).map(([id, { name, amount }]) => [id, { name, amount }]),
+)`
 }
 
 /** A Stripe client that follows `dev` to its simulation. `apiKey` is the expression that reads the key. */
@@ -70,87 +97,4 @@ export function stripeClient() {
   return new Stripe(key, { host, port, protocol: 'http' })
 }
 `
-}
-
-/**
- * The pages and routes for Next.js, by path.
- *
- * @param root the folder of `app/`
- * @param client the name of the Stripe client's module in `lib/`
- * @param database the expression that reads the database's URL
- */
-export function checkoutPages(
-  root: string,
-  client: string,
-  database: string,
-): Record<string, string> {
-  const config = `${root ? '../' : ''}../../hookledger.config`
-  return {
-    [`${root}app/buy/page.tsx`]: `export default function Buy() {
-  return (
-    <form method="post" action="/api/checkout">
-      <button>Buy the e-book</button>
-    </form>
-  )
-}
-`,
-    [`${root}app/api/checkout/route.ts`]: `import { checkout, siteUrl } from '../${config}'
-import { stripeClient } from '../../../lib/${client}'
-
-export async function POST() {
-  if (!siteUrl) throw new Error('Set APP_URL to the address of this site')
-  const session = await stripeClient().checkout.sessions.create({
-    ...checkout,
-    success_url: \`\${new URL('/success', siteUrl)}?id={CHECKOUT_SESSION_ID}\`,
-    cancel_url: new URL('/buy', siteUrl).href,
-  })
-  return Response.redirect(session.url!, 303)
-}
-`,
-    [`${root}app/success/page.tsx`]: `import { after } from 'next/server'
-import { Suspense } from 'react'
-import { hookledger } from '${config}'
-
-type Props = { searchParams: Promise<{ id?: string | string[] }> }
-
-export default function Success(props: Props) {
-  return (
-    <Suspense fallback={<p>Checking your payment…</p>}>
-      <Result {...props} />
-    </Suspense>
-  )
-}
-
-async function Result({ searchParams }: Props) {
-  const { id } = await searchParams
-  if (typeof id !== 'string' || !/^cs_\\w{1,190}$/.test(id)) return <p>We found no such purchase.</p>
-  // The buyer can arrive before the webhook. Whichever comes first fulfills the sale.
-  const result = await hookledger.orders.confirm({ id, source: 'stripe', payment: id })
-  if (result.outcome === 'unknown') return <p>We found no such purchase.</p>
-  if (result.outcome === 'pending') return <p>We will email your link once the payment is confirmed.</p>
-  if (result.state !== 'paid') return <p>This purchase is not available. Please contact us.</p>
-  // Sends the email now, on a host without a worker.
-  after(() => hookledger.runOnce({ budgetMs: 10_000, checks: false }))
-  return <p>Thank you! Your download link is on its way by email.</p>
-}
-`,
-    [`${root}app/download/[token]/route.ts`]: `import { readFile } from 'node:fs/promises'
-import { join } from 'node:path'
-import pg from 'pg'
-
-// Use your app's own database client, if it has one.
-const db = new pg.Pool({ connectionString: ${database} }).on('error', ({ message }) => console.error(message))
-const valid = 'select from public.downloads where token = $1 and not revoked'
-
-export async function GET(_request: Request, { params }: { params: Promise<{ token: string }> }) {
-  const { token } = await params
-  if (!/^[\\w-]+$/.test(token) || !(await db.query(valid, [token])).rowCount)
-    return new Response('This link is not valid.', { status: 404 })
-  const file = await readFile(join(process.cwd(), 'private/ebook.txt'))
-  const headers = { 'content-disposition': 'attachment; filename=ebook.txt', 'cache-control': 'no-store' }
-  return new Response(new Uint8Array(file), { headers })
-}
-`,
-    'private/ebook.txt': 'Replace this file with what you sell.\n',
-  }
 }

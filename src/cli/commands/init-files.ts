@@ -24,7 +24,7 @@ export function configFile(
 ): string {
   const [imports, before, options] = {
     handlers: ['handle, stripe', `${handler}\n\n`, handlers],
-    checkout: ['custom, stripe', checkoutDeclarations, checkoutOptions(new Date())],
+    checkout: ['custom, hold, stripe', checkoutDeclarations, checkoutOptions(new Date())],
     orders: call
       ? ['http, stripe, type TransactionClient', '', orders('shop', shopRoute(call))]
       : ['custom, stripe, type TransactionClient', '', orders('warehouse', warehouse)],

@@ -1,7 +1,8 @@
 /** Detects the project's web framework and generates the routes for it. */
 import { existsSync } from 'node:fs'
 import { join, posix } from 'node:path'
-import { checkoutPages, stripeClientFile } from './init-checkout.ts'
+import { checkoutPages } from './init-checkout-pages.ts'
+import { stripeClientFile } from './init-checkout.ts'
 import { variableText, type WayIn } from './init-files.ts'
 import { dependenciesOf, type VariableNames } from './init-project.ts'
 
@@ -17,7 +18,12 @@ export interface FrameworkRoutes {
   readonly step: string
 }
 
-const nextRoutes = (webhookFolder: string): Record<'folder' | 'helper' | 'code', string>[] => [
+const staffAccess = `// Return { actor: user.email, roles: ['operator'] } for your staff, and 'admin' for yourself. Null denies access.
+  authorize: () => null,`
+const ownerAccess = `// Your browser asks for it at /ops/console, and you are then an admin. For a team, use authorize instead.
+  password: process.env.CONSOLE_PASSWORD,`
+
+const nextRoutes = (webhookFolder: string, access: string): Record<'folder' | 'helper' | 'code', string>[] => [
   {
     folder: webhookFolder,
     helper: 'webhookRoute',
@@ -36,8 +42,7 @@ export const maxDuration = 60`,
     helper: 'consoleRoutes',
     code: `export const { GET, POST } = consoleRoutes(hookledger, {
   prefix: '/ops',
-  // Return { actor: user.email, roles: ['operator'] } for your staff. Null denies access.
-  authorize: () => null,
+  ${access}
 })`,
   },
 ]
@@ -94,6 +99,7 @@ import { createExpressHandler } from 'hookledger/express'`,
 export function frameworkRoutes(
   cwd: string,
   existing: readonly string[] = [],
+  way?: WayIn,
 ): FrameworkRoutes | null {
   const dependencies = dependenciesOf(cwd)
   const has = (path: string): boolean => existsSync(join(cwd, path))
@@ -104,7 +110,7 @@ export function frameworkRoutes(
     const webhookFolder = isTaken ? 'api/hookledger/stripe' : 'api/webhooks/stripe'
     return {
       framework: 'Next.js',
-      files: nextRoutes(webhookFolder).map(({ folder, helper, code }) =>
+      files: nextRoutes(webhookFolder, way === 'checkout' ? ownerAccess : staffAccess).map(({ folder, helper, code }) =>
         sourceFile(
           `${nextRoot(cwd)}app/${folder}/route.ts`,
           `import { ${helper} } from 'hookledger/next'`,

@@ -86,7 +86,7 @@ export const initCommand: CommandDef = command(
     const variables = variableNamesOf(world.cwd)
     if (existing.length > 0) delete variables.STRIPE_WEBHOOK_SECRET
     const tools = toolsOf(world.cwd, world.program, way)
-    const { files = [], folder = '.', ...routes } = frameworkRoutes(world.cwd, existing) ?? {}
+    const { files = [], folder = '.', ...routes } = frameworkRoutes(world.cwd, existing, way) ?? {}
     const own = {
       path: posix.join(folder, 'hookledger.config.ts'),
       content: configFile(variables, existing.length > 0, way, call),
@@ -215,6 +215,9 @@ function steps(
     orders && [
       'Adapt rows, the hooks, setup and drill.order to your table, and test them under crashes:',
       `${program} drill --budget 45s`,
+    ],
+    checkout && [
+      `In production, set APP_URL, RESEND_API_KEY, OWNER_EMAIL, and a random DOWNLOAD_SECRET${isNext ? ' and CONSOLE_PASSWORD' : ''}.`,
     ],
     isNext && [`Finally, ${routes.step}.`],
   ].filter((step) => Array.isArray(step))

@@ -27,6 +27,9 @@ export const developmentSecret = 'whsec_development_only_0123456789'
 /** The API key if STRIPE_API_KEY is not set. Only the simulated Stripe accepts it. */
 export const developmentKey = 'sk_test_development_only'
 
+/** What the shop of `init --checkout` derives its links from, if DOWNLOAD_SECRET is not set. */
+const developmentDownloadSecret = 'development_only_0123456789'
+
 /** Points a configuration that is loaded from now on at the simulated services of `dev`. */
 export function provideSimulated(
   environment: Environment,
@@ -39,7 +42,7 @@ export function provideSimulated(
   environment.provide('SHOP_EMAIL_URL', emailUrl)
 }
 
-/** Points the Resend clients that are created from now on at `dev`, and returns the variables that do so. */
+/** Points the Resend clients that are created from now on at `dev`, and returns the variables that a shop needs. */
 export function provideEmails(
   environment: Environment,
   providerUrl: string,
@@ -47,7 +50,9 @@ export function provideEmails(
   const variables = { RESEND_BASE_URL: providerUrl, RESEND_API_KEY: 're_development_only' }
   environment.provide('RESEND_BASE_URL', variables.RESEND_BASE_URL)
   environment.provide('RESEND_API_KEY', variables.RESEND_API_KEY)
-  return variables
+  environment.provide('DOWNLOAD_SECRET', developmentDownloadSecret)
+  const isOwn = environment.value('DOWNLOAD_SECRET') !== developmentDownloadSecret
+  return isOwn ? variables : { ...variables, DOWNLOAD_SECRET: developmentDownloadSecret }
 }
 
 /** Writes `dev.env`, the variables for an app that runs beside `dev`. Returns its path. */

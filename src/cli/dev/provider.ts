@@ -90,14 +90,10 @@ export async function openProvider(
         for (const path of ['/', '/orders'])
           pages.set(path, (url, form) => ordersPage(desk, url, form))
       }
+      const prices = stockCatalogue(double, billing?.products ?? {}, source ?? '', simulatedPrices)
       if (billing === undefined || source === undefined) return orders !== null
       await clock.read(parts.database())
-      const store: Store = {
-        hookledger,
-        clock,
-        source,
-        prices: stockCatalogue(double, billing.products, source, simulatedPrices),
-      }
+      const store: Store = { hookledger, clock, source, prices }
       pages.set('/', (url, form) => storefront(double, store, url, form))
       return store.prices.size > 0 || orders !== null
     },

@@ -18,6 +18,7 @@ import { localDoor } from './local-door.ts'
 import { consoleSecret, enterWithKey, keyPath } from './local-key.ts'
 import { createOidcFlow, type OidcFlow } from './oidc.ts'
 import { consolePage } from './page.ts'
+import { passwordCheck } from './password.ts'
 import { sessionDoor } from './session-door.ts'
 import { createSessions } from './sessions.ts'
 
@@ -45,6 +46,11 @@ export interface ConsoleMountOptions {
   readonly prefix?: string | undefined
   /** Who asks; in the place of what the configuration says. */
   readonly authorize?: Authorize | undefined
+  /**
+   * Instead of `authorize`: the browser asks for this password, and whoever has it is the admin `owner`.
+   * If it is undefined or shorter than 16 characters, nobody is admitted.
+   */
+  readonly password?: string | undefined
 }
 
 /**
@@ -59,8 +65,16 @@ export interface ConsoleMountOptions {
  * app.all('/ops/*', (c) => ops.fetch(c.req.raw))
  */
 export function createConsole(hookledger: Hookledger, options: ConsoleMountOptions = {}): Console {
-  warnUnknown('createConsole()', options, ['prefix', 'authorize'])
-  return mountConsole(partsOf(hookledger), options)
+  warnUnknown('createConsole()', options, ['prefix', 'authorize', 'password'])
+  if (!('password' in options)) return mountConsole(partsOf(hookledger), options)
+  if (options.authorize) throw invalid('the console takes either authorize or password')
+  const check = passwordCheck(options.password)
+  const { prefix } = options
+  const open = mountConsole(partsOf(hookledger), { prefix, authorize: check.authorize })
+  const isOwn = (path: string): boolean => open.isOwn(path)
+  const fetch = async (request: Request): Promise<Response> =>
+    (isOwn(new URL(request.url).pathname) ? check.refusal(request) : null) ?? open.fetch(request)
+  return { fetch, isOwn, node: nodeMount(fetch, isOwn) }
 }
 
 /** For a console that only this machine can reach: whoever is on it may do everything, `open`, or with the `key`. */

@@ -226,3 +226,31 @@ describe('a console that anybody could open', () => {
     expect(() => oidc({ ...right, ...wrong } as never)).toThrow(message)
   })
 })
+
+describe('a password', () => {
+  const password = 'long: enough, and ünguessable'
+  const open = (path: string, set: string | undefined, typed?: string): Promise<Response> => {
+    const authorization = `Basic ${Buffer.from(`me:${typed}`).toString('base64')}`
+    const headers = typed === undefined ? {} : { authorization }
+    const ops = createConsole(shop.hookledger, { prefix: '/ops', password: set })
+    return ops.fetch(new Request(`https://a.test${path}`, { headers }))
+  }
+
+  it('makes the browser ask, and admits only the owner', async () => {
+    for (const path of ['/ops/console', '/ops/api/session', '/ops/api/orders'])
+      for (const typed of [undefined, '', 'wrong']) {
+        const { status, headers } = await open(path, password, typed)
+        expect([status, headers.get('www-authenticate')?.slice(0, 5)]).toEqual([401, 'Basic'])
+      }
+    expect(await (await open('/ops/api/session', password, password)).text()).toMatch(/owner.*admin/)
+    expect((await open('/elsewhere', password)).status).toBe(404)
+  })
+
+  it.each([undefined, '', 'short'])('admits nobody if it is %j', async (set) => {
+    expect((await open('/ops/api/orders', set, set ?? '')).status).toBe(503)
+  })
+
+  it('cannot be combined with authorize', () => {
+    expect(() => mount({ password })).toThrow('either authorize or password')
+  })
+})

@@ -7,6 +7,8 @@ import { stripeId } from './stripe-ids.ts'
 
 /** What a catalogue leaves to Stripe: the amount, and whether it recurs. */
 export interface SimulatedPrice {
+  /** The product's name at Stripe. Default: its name in the catalogue, or else the id. */
+  readonly name?: string
   /** In minor units. Default: 4900 once, 2000 per interval, or 1 per unit of a meter, where it can be a fraction. */
   readonly amount?: number
   /** For a product with a `meter`: the units of each period that are free. Default: 0. */
@@ -17,11 +19,11 @@ export interface SimulatedPrice {
   readonly interval?: 'once' | 'day' | 'week' | 'month' | 'year'
 }
 
-/** Simulated prices by product name or catalogue id. */
+/** Simulated prices by product name or catalogue id. Any other key must be a price id, such as `price_1Q…`. */
 export type SimulatedPrices = Readonly<Record<string, SimulatedPrice>>
 
 /**
- * Creates or updates a price for every id of a source. Returns each product's first price.
+ * Creates or updates a price for every id of a source, and for the other price ids of `prices`. Returns each product's first price.
  *
  * @throws HookledgerError HKL_CONFIG_INVALID naming the entry of `prices` that is wrong
  */
@@ -44,6 +46,9 @@ export function stockCatalogue(
         if (!stocked.has(name)) stocked.set(name, price)
       }
     }
+    const listed = keysOf(products)
+    for (const [id, price] of Object.entries(prices))
+      if (!listed.includes(id)) stock(double, id, id, price, undefined)
   })
   // Real prices exist before the app starts, so there is nothing to deliver.
   for (const { id } of events) double.forget(id)
@@ -52,9 +57,9 @@ export function stockCatalogue(
 
 function stock(
   double: StripeDouble,
-  name: string,
+  defaultName: string,
   key: string,
-  { interval = 'once', amount, currency = 'usd', included }: SimulatedPrice,
+  { name = defaultName, interval = 'once', amount, currency = 'usd', included }: SimulatedPrice,
   meter: string | undefined,
 ): Stripe.Price {
   const known = double.all('price').find((price) => price.lookup_key === key)
@@ -110,6 +115,7 @@ export function inferInterval(
 const isWhole = (value: unknown): boolean => Number.isSafeInteger(value) && Number(value) >= 0
 
 const fieldRules: Readonly<Record<string, { accepts(value: unknown): boolean; fix: string }>> = {
+  name: { accepts: (value) => typeof value === 'string' && value !== '', fix: 'use a string' },
   amount: { accepts: isWhole, fix: 'use a whole number of minor units' },
   included: { accepts: isWhole, fix: 'use a whole number of units' },
   currency: {
@@ -122,15 +128,17 @@ const fieldRules: Readonly<Record<string, { accepts(value: unknown): boolean; fi
   },
 }
 
+function keysOf(products: Products): string[] {
+  return Object.entries(products).flatMap(([name, { ids }]) => [name, ...Object.values(ids).flat()])
+}
+
 function checkPrices(prices: SimulatedPrices, products: Products): void {
-  const known = Object.entries(products).flatMap(([name, { ids }]) => [
-    name,
-    ...Object.values(ids).flat(),
-  ])
+  const known = keysOf(products)
   const invalid = (path: string, fix: string): Error =>
     new HookledgerError('HKL_CONFIG_INVALID', `simulatedPrices.${path} is not valid: ${fix}`)
   for (const [name, price] of Object.entries(prices)) {
-    if (!known.includes(name)) throw invalid(name, `use one of ${known.join(', ')}`)
+    if (!known.includes(name) && !/^price_\w+$/.test(name))
+      throw invalid(name, `use one of ${[...known, 'your ids that start with price_'].join(', ')}`)
     if (typeof price !== 'object' || !price)
       throw invalid(name, 'use { amount, currency, interval }')
     const owner =
@@ -142,7 +150,7 @@ function checkPrices(prices: SimulatedPrices, products: Products): void {
       if (field === 'amount' && owner?.meter && Number.isFinite(value) && value >= 0) continue
       const rule = Object.hasOwn(fieldRules, field) ? fieldRules[field] : undefined
       if (!rule?.accepts(value))
-        throw invalid(`${name}.${field}`, rule?.fix ?? 'use amount, currency or interval')
+        throw invalid(`${name}.${field}`, rule?.fix ?? 'use name, amount, currency or interval')
     }
   }
 }

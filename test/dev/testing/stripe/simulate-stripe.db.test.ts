@@ -97,6 +97,8 @@ test('updates the prices of an earlier run, and names a bad one', () => {
     recurring: { interval: 'year' },
   })
   expect([double.all('price').length, double.unacknowledged()]).toEqual([4, []])
+  stockCatalogue(double, {}, 'stripe', { price_1Q: { name: 'Mug', amount: 700 } })
+  expect(double.find('price', 'price_1Q')).toMatchObject({ nickname: 'Mug', unit_amount: 700 })
   expect(() => stock({ tem: {} })).toThrow('simulatedPrices.tem is not valid')
   expect(() => stock({ team: { amount: 9.99 } })).toThrow('simulatedPrices.team.amount')
   expect(() => stock({ team: { interval: 'monthly' } })).toThrow('use once, day')

@@ -1,0 +1,90 @@
+/** The configuration that `init --checkout` writes, with a simulated Stripe and a mock of Resend. */
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { simulateStripe } from 'hookledger/testing'
+import { afterAll, beforeAll, expect, it, vi } from 'vitest'
+import { configFile } from '../../src/cli/commands/init-files.ts'
+import { partsOf } from '../../src/hookledger.ts'
+import { createHookledgerDatabase } from '../support/hookledger-database.ts'
+import { startResendMock } from '../support/resend-mock.ts'
+
+const folder = mkdtempSync(join(import.meta.dirname, '../../.build/init-'))
+let database, simulated, resend, shop, db
+
+beforeAll(async () => {
+  ;[database, simulated, resend] = await Promise.all([
+    createHookledgerDatabase(),
+    simulateStripe(),
+    startResendMock(),
+  ])
+  const variables = {
+    ...simulated.env,
+    DATABASE_URL: database.url,
+    RESEND_BASE_URL: resend.url,
+    RESEND_API_KEY: 're_test',
+    DOWNLOAD_SECRET: 'a_secret_of_the_shop',
+    OWNER_EMAIL: 'owner@example.com',
+  }
+  for (const [name, value] of Object.entries(variables)) vi.stubEnv(name, value)
+  writeFileSync(join(folder, 'hookledger.config.ts'), configFile({}, false, 'checkout'))
+  shop = await import(join(folder, 'hookledger.config.ts'))
+  await shop.setup((db = database.pool()))
+  simulated.connect(shop.hookledger, shop.simulatedPrices)
+})
+afterAll(async () => {
+  await Promise.all([shop.hookledger.stop(), simulated.close(), resend.close()])
+  await database.drop()
+  vi.unstubAllEnvs()
+  rmSync(folder, { recursive: true })
+})
+
+const ebook = { price: 'price_ebook', quantity: 2 }
+
+/** Runs `fulfill` by itself, and returns its email. */
+async function emailOf(id: string, email: string | null = 'ada@example.com') {
+  const add = vi.fn()
+  await partsOf(shop.hookledger).options.orders.fulfill({
+    db: { query: async () => {} },
+    order: { id },
+    sale: { items: [ebook, ebook], buyer: { email } },
+    outbox: { add },
+  })
+  return add.mock.calls[0][0].body.text
+}
+
+it('writes the same links on every run, and none without its secret or an address', async () => {
+  const first = await emailOf('cs_1')
+  expect(new Set(first.match(/http\S+/g)).size).toBe(2)
+  expect(await emailOf('cs_1')).toBe(first)
+  expect(await emailOf('cs_2')).not.toBe(first)
+  await expect(emailOf('cs_1', null)).rejects.toThrow('no email address')
+  vi.stubEnv('DOWNLOAD_SECRET', '')
+  await expect(emailOf('cs_1')).rejects.toThrow('Set DOWNLOAD_SECRET')
+  vi.stubEnv('DOWNLOAD_SECRET', 'another_secret_of_the_shop')
+  expect(await emailOf('cs_1')).not.toBe(first)
+})
+
+it('delivers each item, holds a sale that it does not know, and tells the owner', async () => {
+  const { double } = simulated
+  const unknown = { price: double.createPrice({ id: 'price_new', unitAmount: 500 }).id }
+  const ids = [
+    double.createSession({ lines: [ebook, { price: 'price_workbook' }] }).id,
+    double.createSession({ lines: [ebook, unknown] }).id,
+    double.createPaymentIntent({ amount: 500 }).id,
+  ]
+  for (const id of ids) await simulated.pay(id, { email: 'ada@example.com' })
+  expect(await Promise.all(ids.map((id) => shop.hookledger.orders.get(id)))).toMatchObject([
+    { state: 'paid', total: { amount: 4700n } },
+    { state: 'held', reason: expect.stringContaining('no product has the price price_new') },
+    { state: 'held', reason: expect.stringContaining('no items') },
+  ])
+  expect((await db.query('select product from public.downloads order by 1')).rows).toEqual([
+    { product: 'E-book' },
+    { product: 'Workbook' },
+  ])
+  await shop.hookledger.runOnce({ budgetMs: 30_000 })
+  expect(resend.emails[0].text).toMatch(/2 × E-book: http.*\n1 × Workbook: http/)
+  expect(resend.emails.slice(1)).toContainEqual(
+    expect.objectContaining({ to: 'owner@example.com', text: expect.stringMatching(/held/) }),
+  )
+})
