@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { simulateStripe } from 'hookledger/testing'
 import { afterAll, beforeAll, expect, it, vi } from 'vitest'
 import { configFile } from '../../src/cli/commands/init-files.ts'
+import { openCheckout } from '../../src/dev/drill/test-checkout.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import { createHookledgerDatabase } from '../support/hookledger-database.ts'
 import { startResendMock } from '../support/resend-mock.ts'
@@ -14,7 +15,7 @@ let database, simulated, resend, shop, db
 beforeAll(async () => {
   ;[database, simulated, resend] = await Promise.all([
     createHookledgerDatabase(),
-    simulateStripe(),
+    simulateStripe({ managedPayments: true }),
     startResendMock(),
   ])
   const variables = {
@@ -66,6 +67,7 @@ it('writes the same links on every run, and none without its secret or an addres
 
 it('delivers each item, holds a sale that it does not know, and tells the owner', async () => {
   const { double } = simulated
+  expect(await openCheckout(double, await shop.drill.order())).toMatch(/^cs_/)
   const unknown = { price: double.createPrice({ id: 'price_new', unitAmount: 500 }).id }
   const ids = [
     double.createSession({ lines: [ebook, { price: 'price_workbook' }] }).id,

@@ -21,13 +21,22 @@ export function tokenOf(line: string) {
 }
 
 type Email = { to: string; subject: string; text: string }
-async function send(email: Email, idempotencyKey?: string) {
-  const result = await new Resend().emails.send({ from: 'shop@example.com', ...email }, { idempotencyKey })
+type Download = { token: string; product: string; quantity: number }
+function emailOf(to: string, downloads: readonly Download[]): Email {
+  const links = downloads.map((d) => \`\${d.quantity} × \${d.product}: \${new URL(\`/download/\${d.token}\`, siteUrl)}\`)
+  return { to, subject: 'Your download', text: \`Thank you! Download your purchase here:\\n\\n\${links.join('\\n')}\` }
+}
+
+async function send(email: Email, options?: { idempotencyKey: string }) {
+  const result = await new Resend().emails.send({ from: 'shop@example.com', ...email }, options)
   if (result.error) console.error('The email was not sent:', result.error.message)
   return result
 }
 // Called after the commit, and retried if it fails. Resend sends each key only once.
-const email = custom<Email>({ contract: { idempotency: 'key' }, call: ({ body, key }) => send(body, key) })
+const email = custom<Email>({
+  contract: { idempotency: 'key' },
+  call: ({ body, key }) => send(body, { idempotencyKey: key }),
+})
 const owner = process.env.OWNER_EMAIL
 
 `
@@ -51,17 +60,22 @@ export function checkoutOptions(now: Date): string {
     async fulfill({ db, order, sale, outbox }) {
       if (sale.items.length === 0) throw hold('the sale has no items')
       if (!sale.buyer.email) throw hold('the sale has no email address')
-      let text = 'Thank you! Download your purchase here:\\n'
+      const downloads: Download[] = []
       for (const [line, { price, quantity }] of sale.items.entries()) {
         const product = products[price ?? '']
         if (!product) throw hold(\`no product has the price \${price}\`)
         const token = tokenOf(\`\${order.id}/\${line}\`)
         const values = [token, order.id, product.name, product.file, quantity]
         await db.query('insert into public.downloads values ($1, $2, $3, $4, $5)', values)
-        text += \`\\n\${quantity} × \${product.name}: \${new URL(\`/download/\${token}\`, siteUrl)}\`
+        downloads.push({ token, product: product.name, quantity })
       }
-      const body = { to: sale.buyer.email, subject: 'Your download', text }
-      await outbox.add({ to: 'email', key: order.id, body })
+      await outbox.add({ to: 'email', key: order.id, body: emailOf(sale.buyer.email, downloads) })
+    },
+    // Runs when you click Send again in the console.
+    async resend({ db, order, to, outbox }) {
+      if (!to) throw new Error('This order has no email address')
+      const { rows } = await db.query<Download>('select * from public.downloads where order_id = $1', [order.id])
+      await outbox.add({ to: 'email', key: order.id, body: emailOf(to, rows) })
     },
     // Runs after every new fact, such as a refund or a lost dispute.
     async changed({ db, order: { id, state } }) {

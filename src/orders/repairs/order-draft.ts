@@ -19,6 +19,7 @@ import type { ChoiceOffer } from '../../repair/findings/plan.ts'
 import type { PlannedFrom } from '../../repair/findings/planned-draft.ts'
 import type { DraftInput, RepairContext } from '../../repair/findings/ports.ts'
 import type { OrderPayment } from './fetch-payments.ts'
+import { resendAdvice } from '../rules/finding-kinds.ts'
 import { orderOffers } from './order-choices.ts'
 import { planRefund } from './order-refund.ts'
 import { planRetry } from './order-retry.ts'
@@ -61,6 +62,8 @@ export async function chooseOrderRepair(input: Input): Promise<Chosen> {
     hooks.unshift(
       'does not run your fulfill hook, because the order is already fulfilled: deliver anything more yourself',
     )
+  const resend = resendAdvice(input.finding.evidence)
+  if (resend !== undefined && hooks.includes(runsFulfill)) hooks.push(resend)
   return { ...chosen, change: change && { ...change, notes: [...change.notes, ...hooks] } }
 }
 

@@ -131,8 +131,17 @@ function heldCause({ kept }: Evidence): string {
   return kept === '' ? 'Sale held: {reason}.' : 'Payment held: {reason}. {kept} is kept.'
 }
 
+/** An email service drops a key that it has seen, even if the email now has another link. */
+export function resendAdvice({ reason }: Evidence): string | undefined {
+  if (!String(reason).includes('fulfilled in the period that a restore has lost')) return undefined
+  return 'its email can be dropped as a repeat, so if fulfill makes a new link or code on each run, send it again with hookledger outbox resend'
+}
+
 /** Another system may have delivered a held sale, so a refund must not come first. */
-function heldAdvice({ order, kept }: Evidence): string {
+function heldAdvice({ order, kept, reason }: Evidence): string {
+  const resend = resendAdvice({ reason })
+  if (resend !== undefined)
+    return `Plan a repair. Choose keep if the buyer still has what fulfill delivered, and accept if the restore has removed it, such as a download’s token. After accept, ${resend}.`
   const sale =
     'check first whether something else has served the buyer. If so, plan a repair and choose keep. If not, correct the cause, such as a product that fulfill does not know, and choose accept.'
   const row =

@@ -1,3 +1,4 @@
+import { inspect } from 'node:util'
 import { handle, money, stripe } from 'hookledger'
 import { perAccount } from 'hookledger/providers'
 import { describe, expect, it, onTestFinished } from 'vitest'
@@ -44,6 +45,7 @@ describe('a sale is held', () => {
     await shop.work()
     await shop.rows('delete from incarnations where lost')
     expect(await shop.summary()).toBe('held held payment_held payment_held')
+    expect(inspect(await shop.repair('accept'), { depth: 5 })).toContain('hookledger outbox resend')
   })
 
   it.each([

@@ -22,6 +22,9 @@ export interface SimulatedPrice {
 /** Simulated prices by product name or catalogue id. Any other key must be a price id, such as `price_1Q…`. */
 export type SimulatedPrices = Readonly<Record<string, SimulatedPrice>>
 
+/** Managed Payments refuses a product without a tax code. */
+const digitalTaxCode = 'txcd_10302000'
+
 /**
  * Creates or updates a price for every id of a source, and for the other price ids of `prices`. Returns each product's first price.
  *
@@ -48,7 +51,7 @@ export function stockCatalogue(
     }
     const listed = keysOf(products)
     for (const [id, price] of Object.entries(prices))
-      if (!listed.includes(id)) stock(double, id, id, price, undefined)
+      if (!listed.includes(id)) stock(double, id, id, price, undefined, digitalTaxCode)
   })
   // Real prices exist before the app starts, so there is nothing to deliver.
   for (const { id } of events) double.forget(id)
@@ -61,13 +64,14 @@ function stock(
   key: string,
   { name = defaultName, interval = 'once', amount, currency = 'usd', included }: SimulatedPrice,
   meter: string | undefined,
+  taxCode?: string,
 ): Stripe.Price {
   const known = double.all('price').find((price) => price.lookup_key === key)
   const id = known?.id ?? (key.startsWith('price_') ? key : stripeId('price', key))
   const product = key.startsWith('prod_') ? key : stripeId('prod', key)
   double.forget(id)
   double.forget(product)
-  double.createProduct({ id: product, name, defaultPrice: id })
+  double.createProduct({ id: product, name, defaultPrice: id, ...(taxCode && { taxCode }) })
   const unitAmount = amount ?? (meter !== undefined ? 1 : interval === 'once' ? 4900 : 2000)
   return double.createPrice({
     id,

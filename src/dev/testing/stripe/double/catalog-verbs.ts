@@ -70,12 +70,13 @@ export function updateCustomer(
 /** Adds a product: `product.created`. */
 export function createProduct(
   tx: Transaction,
-  input: { id?: string; name: string; defaultPrice?: string; metadata?: Metadata },
+  input: { id?: string; name: string; defaultPrice?: string; metadata?: Metadata; taxCode?: string },
 ): Stripe.Product {
   const product = tx.create({
     ...buildProduct(tx, input),
     ...givenId(tx, input.id),
     default_price: input.defaultPrice ?? null,
+    ...(input.taxCode && { tax_code: input.taxCode }),
   })
   return tx.emit('product.created', product)
 }

@@ -13,7 +13,7 @@ const known = {
   setWebhookEndpoints: 'id url status connect enabledEvents apiVersion',
   createCustomer: 'email name description metadata defaultMethod testClock balance',
   updateCustomer: 'email name description metadata defaultMethod balance',
-  createProduct: 'id name defaultPrice metadata',
+  createProduct: 'id name defaultPrice metadata taxCode',
   createPrice:
     'id product currency unitAmount tiers tiersMode taxBehavior interval intervalCount metered meter lookupKey transferLookupKey nickname metadata',
   createCoupon: 'id percentOff amountOff duration months',
