@@ -201,7 +201,9 @@ describe('README.md', () => {
     double.onEvent((event) => bodies.push(JSON.stringify(event)))
     const [{ id }] = ['price_ebook', 'price_other'].map((id) => {
       const lines = [{ price: double.createPrice({ id, unitAmount: 1900 }).id }]
-      return double.completeSession(double.createSession({ lines }).id, { email: 'ada@example.com' })
+      return double.completeSession(double.createSession({ lines }).id, {
+        email: 'ada@example.com',
+      })
     })
     for (const body of [...bodies, ...bodies])
       await fetch(`${url}/webhooks/stripe`, {
@@ -217,7 +219,9 @@ describe('README.md', () => {
     await simulated.refund(id)
     const rows = await rowsOf('table public.downloads')
     expect(rows).toMatchObject([{ order_id: id, revoked: true }])
-    const text = expect.stringContaining(`1 × E-book: https://shop.example/download/${rows[0].token}`)
+    const text = expect.stringContaining(
+      `1 × E-book: https://shop.example/download/${rows[0].token}`,
+    )
     expect(resend.emails).toMatchObject([{ to: 'ada@example.com', text }])
   })
 
@@ -234,7 +238,8 @@ describe('README.md', () => {
 describe('the recipes for a Checkout shop', () => {
   it('has a test that passes after init --checkout', async () => {
     // The example assigns these, so they must be restored.
-    for (const name of ['STRIPE_API_KEY', 'STRIPE_API_BASE', 'DOWNLOAD_SECRET']) vi.stubEnv(name, '')
+    for (const name of ['STRIPE_API_KEY', 'STRIPE_API_BASE', 'DOWNLOAD_SECRET'])
+      vi.stubEnv(name, '')
     const { directory, load } = await open('docs/reference/sales.md')
     writeFileSync(join(directory, 'hookledger.config.ts'), configFile({}, false, 'checkout'))
     await load('sale.mts')

@@ -23,7 +23,10 @@ const staffAccess = `// Return { actor: user.email, roles: ['operator'] } for yo
 const ownerAccess = `// Your browser asks for it at /ops/console, and you are then an admin. For a team, use authorize instead.
   password: process.env.CONSOLE_PASSWORD,`
 
-const nextRoutes = (webhookFolder: string, access: string): Record<'folder' | 'helper' | 'code', string>[] => [
+const nextRoutes = (
+  webhookFolder: string,
+  access: string,
+): Record<'folder' | 'helper' | 'code', string>[] => [
   {
     folder: webhookFolder,
     helper: 'webhookRoute',
@@ -110,12 +113,13 @@ export function frameworkRoutes(
     const webhookFolder = isTaken ? 'api/hookledger/stripe' : 'api/webhooks/stripe'
     return {
       framework: 'Next.js',
-      files: nextRoutes(webhookFolder, way === 'checkout' ? ownerAccess : staffAccess).map(({ folder, helper, code }) =>
-        sourceFile(
-          `${nextRoot(cwd)}app/${folder}/route.ts`,
-          `import { ${helper} } from 'hookledger/next'`,
-          code,
-        ),
+      files: nextRoutes(webhookFolder, way === 'checkout' ? ownerAccess : staffAccess).map(
+        ({ folder, helper, code }) =>
+          sourceFile(
+            `${nextRoot(cwd)}app/${folder}/route.ts`,
+            `import { ${helper} } from 'hookledger/next'`,
+            code,
+          ),
       ),
       folder: '.',
       path: `/${webhookFolder}`,

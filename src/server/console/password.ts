@@ -16,7 +16,9 @@ export function passwordCheck(given: string | undefined): PasswordCheck {
   const digest = (text: string): Buffer => hash('sha256', text, 'buffer')
   const isOwner = ({ headers }: Request): boolean => {
     const encoded = /^Basic +(\S+)$/i.exec(headers.get('authorization') ?? '')?.[1] ?? ''
-    const typed = Buffer.from(encoded, 'base64').toString().replace(/^[^:]*:/, '')
+    const typed = Buffer.from(encoded, 'base64')
+      .toString()
+      .replace(/^[^:]*:/, '')
     return password.length >= shortest && timingSafeEqual(digest(typed), digest(password))
   }
   return {

@@ -242,7 +242,9 @@ describe('a password', () => {
         const { status, headers } = await open(path, password, typed)
         expect([status, headers.get('www-authenticate')?.slice(0, 5)]).toEqual([401, 'Basic'])
       }
-    expect(await (await open('/ops/api/session', password, password)).text()).toMatch(/owner.*admin/)
+    expect(await (await open('/ops/api/session', password, password)).text()).toMatch(
+      /owner.*admin/,
+    )
     expect((await open('/elsewhere', password)).status).toBe(404)
   })
 

@@ -5,7 +5,15 @@ import type { ProviderSale } from '../../../orders/rules/options/payments.ts'
 import type { Sale, SaleAddress, SaleItem } from '../../../orders/rules/options/sale.ts'
 import { metadataIn, moneyIn, required, timeIn, wholeNumber } from '../billing/fields.ts'
 import { integerIn, lineTotal } from '../billing/line-amounts.ts'
-import { idIn, listIn, objectIn, recordIn, recordsIn, textIn, type Json } from '../records/json-fields.ts'
+import {
+  idIn,
+  listIn,
+  objectIn,
+  recordIn,
+  recordsIn,
+  textIn,
+  type Json,
+} from '../records/json-fields.ts'
 import { chargeOf } from '../records/stripe-facts.ts'
 import {
   embeddedPrice,

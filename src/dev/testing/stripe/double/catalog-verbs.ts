@@ -70,7 +70,13 @@ export function updateCustomer(
 /** Adds a product: `product.created`. */
 export function createProduct(
   tx: Transaction,
-  input: { id?: string; name: string; defaultPrice?: string; metadata?: Metadata; taxCode?: string },
+  input: {
+    id?: string
+    name: string
+    defaultPrice?: string
+    metadata?: Metadata
+    taxCode?: string
+  },
 ): Stripe.Product {
   const product = tx.create({
     ...buildProduct(tx, input),
