@@ -13,7 +13,11 @@ const pageShape = z.object({
   has_more: z.boolean(),
 })
 
-export type Page = z.output<typeof pageShape>
+export interface Page {
+  readonly data: (Record<string, unknown> & { id: string; created: number })[]
+  readonly has_more: boolean
+}
+
 type Query = TakingsRead['query']
 
 /** Each method rejects with RecordsError or BudgetSpent. */

@@ -1,6 +1,6 @@
 /** A month that release 0.7.0 handled correctly gets its outcomes after the upgrade, and no finding. */
 import { join } from 'node:path'
-import { createHookledger } from 'hookledger'
+import { createHookledger, stripe as stripeSource } from 'hookledger'
 import { createStripeDouble, serveStripeDouble } from 'hookledger/testing'
 import { expect, it, onTestFinished } from 'vitest'
 import { writeFileSync } from 'node:fs'
@@ -27,8 +27,8 @@ function playDay(stripe) {
       stripe.createInvoice({ customer, lines: [{ price: 'price_ebook' }], ...more }).id,
     )
   }
-  const tag = { hookledger: 'app:user:7' }
-  stripe.refund({ paymentIntent: buy('price_ebook').payment_intent, amount: 100 })
+  const tag = { hookledger: `app:user:${stripe.all('charge').length}` }
+  const plain = buy('price_ebook')
   buy('price_ebook', { invoiceCreation: true })
   buy('price_ebook', { coupon: 'FREE' })
   invoice()
@@ -39,6 +39,7 @@ function playDay(stripe) {
   buy('price_club', declined)
   invoice(declined)
   invoice({ metadata: { hookledger_order: 'other:1' } })
+  return plain.payment_intent
 }
 
 it('explains 30 days of sales, with those that creates declined', async () => {
@@ -63,17 +64,13 @@ it('explains 30 days of sales, with those that creates declined', async () => {
   stripe.createPrice({ id: 'price_club', unitAmount: 900, interval: 'month' })
   stripe.createPrice({ id: 'price_pro', unitAmount: 1900, interval: 'month', lookupKey: 'pro' })
   stripe.createCoupon({ id: 'FREE', percentOff: 100 })
-  for (const days of [29, 15, 0.1]) {
-    agoMs = days * 86_400_000
-    playDay(stripe)
-  }
+  const payments = [29, 15, 0.1].map((days) => ((agoMs = days * 86_400_000), playDay(stripe)))
 
   await runCliIn(released, migrate, env)
   await pool.query(
-    `create schema shop; ${tables}; update installation set created_at = now() - interval '31 days'`,
+    `create schema shop; ${tables}; update installation set created_at = now() - interval '29.5 days'`,
   )
   const file = join(released, 'takings-events.json')
-  writeFileSync(file, JSON.stringify(events))
   const program = `import { readFileSync } from 'node:fs'
     import { createHookledger, stripe } from '${join(released, 'src/index.js')}'
     import { stripeDelivery } from '${join(released, 'src/dev/testing/index.js')}'
@@ -88,14 +85,20 @@ it('explains 30 days of sales, with those that creates declined', async () => {
       await hookledger.ingest(stripeDelivery(event, { secret: '${secret}' }))
     await hookledger.runOnce({ budgetMs: 120000, checks: false })
     await hookledger.stop()`
-  await runIn(released, ['--input-type=module', '--eval', program])
-  await pool.query(`update workflow_versions set first_registered_at = now() - interval '31 days'`)
+  const deliver = () => {
+    writeFileSync(file, JSON.stringify(events.splice(0)))
+    return runIn(released, ['--input-type=module', '--eval', program])
+  }
+  await deliver()
+  for (const paymentIntent of payments) stripe.refund({ paymentIntent, amount: 100 })
+  await deliver()
+  await pool.query(`update workflow_versions set first_registered_at = now() - interval '29.5 days'`)
   const findings = async () =>
     (await pool.query(`select kind, evidence from findings where state = 'open'`)).rows
   expect(await findings()).toEqual([])
 
   await runCliIn(current, migrate, env)
-  const hookledger = createHookledger({ ...shopConfig(source), billing, database: pool })
+  const hookledger = createHookledger({ ...shopConfig(source), sources: { stripe: stripeSource(source) }, billing, database: pool })
   onTestFinished(() => hookledger.stop())
   await hookledger.reconcile()
   await pool.query(`update takings_lines set seen_at = seen_at - interval '2 hours'`)
