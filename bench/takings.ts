@@ -21,7 +21,7 @@ type Figures = Record<string, number>
 type Shop = Awaited<ReturnType<typeof openShop>>
 
 const secret = `whsec_${'b'.repeat(32)}`
-const hourPassed = `update takings_positions set due_at = now() where kind in ('payment', 'sale');
+const hoursPassed = `update takings_positions set due_at = now() - interval '1 hour' where kind in ('payment', 'sale');
   update takings_sources set counted_at = now() - interval '61 minutes'`
 
 export async function benchTakings({ options }: BenchContext): Promise<Report> {
@@ -88,7 +88,7 @@ async function measure(sales: number): Promise<Figures> {
     const works: Record<string, () => Promise<unknown>> = {
       deep: () => run('deep'),
       scheduled: () => run('scheduled'),
-      hourly: () => pool.query(hourPassed).then(() => run('scheduled')),
+      hourly: () => pool.query(hoursPassed).then(() => run('scheduled')),
       headline: () => takingsSummary(db, config),
       count: () => shop.hookledger.takings(),
     }
@@ -131,8 +131,9 @@ async function idleReads({ double, parts, pool }: Shop): Promise<number> {
   }
   await reads('deep')
   const [deep, plain] = [await reads('deep'), await reads('scheduled')]
-  await pool.query(hourPassed)
-  return 30 * (deep + 23 * (await reads('scheduled')) + 120 * plain)
+  await pool.query(hoursPassed)
+  // Of a day's 144 runs, one is deep, and takings read in every twelfth.
+  return 30 * (deep + 11 * (await reads('scheduled')) + 132 * plain)
 }
 
 const copied =

@@ -159,8 +159,8 @@ async function readGaps(
             from unnest($3::text[]) n(source) left join ${s}takings_sources t using (source)`,
           values: [
             ...[from, to, covered, lineKinds],
-            // Each list may miss one of its turns.
-            2 * (hourMs + everyMs) + lagMs,
+            // An idle shop is read every two hours, and a run may be late.
+            3 * hourMs + 2 * everyMs + lagMs,
             2 * Math.max(deepEveryMs, everyMs) + hourMs,
             config.orders?.options.accounts === true,
           ],

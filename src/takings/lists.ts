@@ -64,7 +64,10 @@ export async function readLists(context: TakingsRun): Promise<boolean> {
   return true
 }
 
-/** A merchant is read until its position has passed its latest event. Those that have waited longest come first. */
+/**
+ * A merchant is read until its position has passed its latest event. The source's own account is always read, but
+ * an hour later if no event has arrived since, which saves an idle shop half of the requests.
+ */
 function duePositions({ db, run, owner, config, isThorough }: TakingsRun): Promise<Position[]> {
   const times = ['read_from', 'through', 'window_from', 'window_to']
   return query<Position>(db, {
@@ -72,7 +75,11 @@ function duePositions({ db, run, owner, config, isThorough }: TakingsRun): Promi
         ${times.map((each) => `${ms(`p.${each}`)} as ${each}`).join()}
       from ${db.schema}takings_accounts a cross join unnest($2::text[]) with ordinality k(kind, place)
       left join ${db.schema}takings_positions p on (p.source_id, p.kind) = (a.source_id, k.kind)
-      where a.source = $1 and ($3 or p.due_at is null or p.due_at <= now()) and (a.account is null or $4 and (
+      where a.source = $1 and ($3 or p.due_at is null or p.due_at <= now() - case
+          when a.account is null and p.problem is null and p.window_to is null and p.through > coalesce(
+            (select received_at from ${db.schema}inbox_events order by event_key desc limit 1), '-infinity')
+          then interval '1 hour' else '0' end)
+        and (a.account is null or $4 and (
         $5 or p.through is null or p.through <= a.news_at + $6::float8 * interval '1 millisecond'))
       order by a.account is not null, min(p.due_at) over (partition by a.source_id) nulls first, a.source_id, k.place`,
     values: [

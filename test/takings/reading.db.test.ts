@@ -10,7 +10,7 @@ const pay = (shop) =>
   shop.stripe.payPaymentIntent(shop.stripe.createPaymentIntent({ amount: 500 }).id)
 
 describe('the reading of takings', () => {
-  it('asks for charges and events hourly, and for all four lists in a deep run', async () => {
+  it('asks for charges and events hourly unless the shop is idle, and for all four lists in a deep run', async () => {
     const shop = await open()
     shop.buy()
     await shop.deliver()
@@ -20,6 +20,12 @@ describe('the reading of takings', () => {
     })
     expect(paths(await shop.takings('scheduled'))).toBe('charges events refunds disputes')
     expect(paths(await shop.takings('scheduled'))).toBe('')
+    await shop.asOwner(`update inbox_events set received_at = now() - interval '1 minute'`)
+    await shop.age('1 hour')
+    expect(paths(await shop.takings('scheduled'))).toBe('')
+    await shop.age('1 hour')
+    expect(paths(await shop.takings('scheduled'))).toBe('charges events')
+    await shop.asOwner('update inbox_events set received_at = now()')
     await shop.age('1 hour')
     expect(paths(await shop.takings('scheduled'))).toBe('charges events')
     expect(paths(await shop.takings('deep'))).toBe('charges events refunds disputes')
@@ -27,7 +33,7 @@ describe('the reading of takings', () => {
     expect(isAllServed(summary)).toBe(true)
     expect(takingsHeadline(summary)).toBe('Stripe took 1 payment: 1 was served.')
 
-    await shop.rows(`update takings_positions set through = through - interval '3 hours'`)
+    await shop.rows(`update takings_positions set through = through - interval '4 hours'`)
     expect((await shop.stored()).notes).toEqual([expect.stringContaining('read only up to')])
   })
 
