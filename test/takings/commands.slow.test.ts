@@ -1,18 +1,22 @@
 import { join } from 'node:path'
 import { expect, it, vi } from 'vitest'
 import { run } from '../cli/memory-world.ts'
+import { club } from '../orders/sales/scene.ts'
 import { startApi } from '../support/console-api.ts'
 import { useTakingsShop } from './scene.ts'
 
 const open = useTakingsShop()
 const declined = { metadata: { declined: 'yes' } }
 
-it('finds declined sales, explains them, and serves one or all', async () => {
-  const shop = await open()
+function cliOf(shop) {
   vi.stubEnv('TAKINGS_ACCESS', JSON.stringify(shop.access))
   const config = join(import.meta.dirname, 'shop.config.ts')
-  const cli = (...line) =>
-    run([...line, '--config', config], { variables: { DATABASE_URL: shop.url } })
+  return (...line) => run([...line, '--config', config], { variables: { DATABASE_URL: shop.url } })
+}
+
+it('finds declined sales, explains them, and serves one or all', async () => {
+  const shop = await open({ creates: ({ metadata }) => (metadata.declined ?? 'no') === 'no' })
+  const cli = cliOf(shop)
   shop.buy()
   const first = shop.buy({ ...declined, lines: [{ price: 'price_ebook', quantity: 2 }] })
   const invoice = shop.stripe.payInvoice(shop.invoice(declined))
@@ -64,6 +68,15 @@ it('finds declined sales, explains them, and serves one or all', async () => {
   expect(
     await shop.column(`select count(*) from operator_acts where act = 'takings confirm'`),
   ).toEqual(['3'])
+
+  // A declined renewal has a finding, and is offered again too.
+  const member = shop.buy({ lines: club, metadata: { declined: 'no' }, subscriptionMetadata: declined.metadata })
+  const renewal = shop.stripe.renewSubscription(member.subscription).latest_invoice
+  await shop.deliver()
+  await shop.takings()
+  expect(await shop.outcomes(renewal)).toContain('sale reported')
+  expect((await cli('explain', renewal)).stdout).toContain('but creates declined it')
+  expect((await cli('takings', 'confirm', '--all')).stdout).toMatch(new RegExp(`${renewal} +fulfilled`))
 })
 
 it('pages through the lines in the API, and says why a sale was not confirmed', async () => {

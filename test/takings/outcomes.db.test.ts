@@ -130,6 +130,18 @@ describe('takings', () => {
     expect(await shop.unexplained()).toHaveLength(2)
   })
 
+  it('wait for the rest of a row, but not of an order that a sale created', async () => {
+    const shop = await open({ rows: 'select *, true as installments from shop.carts' })
+    await shop.rows(`insert into shop.carts (id, total) values ('7', 9800)`)
+    const [deposit, created] = [shop.buy({ metadata: { hookledger_order: 'shop:7' } }), shop.buy()]
+    await shop.deliver()
+    await shop.asOwner(`update orders set state = 'partly_paid';
+      delete from fulfillment_effects where effect_type = 'fulfillment'`)
+    await shop.settle()
+    expect(await shop.outcomes(deposit.id)).toBe(both('waiting'))
+    expect(await shop.outcomes(created.id)).toBe(both('unexplained'))
+  })
+
   it('fetch a line again before they report it', async () => {
     const shop = await open()
     const { id, payment_intent: paymentIntent } = shop.buy()

@@ -100,9 +100,10 @@ function Unlisted(props: { sale: string; bought: string | null; mayOffer: boolea
   )
 }
 
-function isOfferable({ kind, outcome, order_id: order }: Line): boolean {
-  const isSale = kind === 'payment' || kind === 'sale'
-  return isSale && order === null && (outcome === 'declined' || outcome === 'unexplained')
+/** Only a declined sale has `bought`, and a declined renewal can have a finding. */
+function isOfferable({ kind, outcome, order_id: order, bought }: Line): boolean {
+  const isOpen = outcome === 'unexplained' || (outcome === 'reported' && bought !== null)
+  return (kind === 'payment' || kind === 'sale') && (outcome === 'declined' || (isOpen && order === null))
 }
 
 function Details({ finding_id: finding, order_id: order, bought, account }: Line): ReactNode {
@@ -110,7 +111,7 @@ function Details({ finding_id: finding, order_id: order, bought, account }: Line
     <span className="wraps">
       {finding !== null && <Link to={linkTo('finding', { finding_id: finding })}>Finding</Link>}{' '}
       {order !== null && <Link to={linkTo('order', { order_id: order })}>Order</Link>}{' '}
-      {order === null && visibleText(bought ?? '')}{' '}
+      {visibleText(bought ?? '')}{' '}
       {account !== null && <span className="muted">on {visibleText(account)}</span>}
     </span>
   )
@@ -229,16 +230,16 @@ function Outcomes({ counts }: { counts: Summary['counts'] }): ReactNode {
 /** Oldest first, so that a subscription's first sale comes before its renewals. */
 async function declinedSales(): Promise<string[]> {
   const from = new Date(Date.now() - 30 * 86_400_000).toISOString()
-  const sales = new Map<string, string>()
-  let cursor: string | undefined
-  do {
-    const page = await get('GET /takings', {
-      query: { outcome: 'declined', from, limit: 200, ...(cursor && { cursor }) },
-    })
-    for (const line of page.items.filter(isOfferable)) sales.set(line.sale ?? line.id, line.id)
-    cursor = page.next ?? undefined
-  } while (cursor !== undefined)
-  return [...sales.values()].reverse()
+  const sales = new Map<string, Line>()
+  for (const outcome of ['declined', 'reported'] as const) {
+    let cursor: string | undefined
+    do {
+      const page = await get('GET /takings', { query: { outcome, from, limit: 200, ...(cursor && { cursor }) } })
+      for (const line of page.items.filter(isOfferable)) sales.set(line.sale ?? line.id, line)
+      cursor = page.next ?? undefined
+    } while (cursor !== undefined)
+  }
+  return [...sales.values()].sort((a, b) => a.occurred_at.localeCompare(b.occurred_at)).map(({ id }) => id)
 }
 
 /** Few enough for one request to end within a serverless function's time. */

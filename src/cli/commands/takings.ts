@@ -6,7 +6,7 @@ import {
   saleOf,
   type SaleToConfirm,
 } from '../../operator/takings/confirm.ts'
-import { listLines } from '../../operator/takings/lines.ts'
+import { findDeclined, listLines, type TakingsLine } from '../../operator/takings/lines.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { countTakings, unreadNotes } from '../../takings/counts.ts'
 import { lineKinds, outcomes, periodMs, type TakingsOutcome } from '../../takings/outcomes.ts'
@@ -37,7 +37,7 @@ const countCommand: CommandDef = databaseCommand(
     const takings = await countTakings(db, parts.config, { from, to })
     out.result(takings, takingsText)
     const isUnexplained = lineKinds.some((kind) => takings.counts[kind].unexplained > 0)
-    return takings.complete && !isUnexplained ? 0 : 1
+    return isUnexplained ? 3 : takings.complete ? 0 : 1
   },
 )
 
@@ -132,18 +132,14 @@ function periodOf(args: PeriodArgs): { from: string; to: string | undefined } {
 }
 
 /** Oldest first, so that a subscription's first sale comes before its renewals. */
-async function salesWith(
-  db: Database,
-  outcome: TakingsOutcome,
-  args: PeriodArgs,
-): Promise<SaleToConfirm[]> {
-  const { items } = await listLines(db, {
-    ...periodOf(args),
-    outcome,
-    limit: 10_000_000,
-    unbounded: true,
-  })
-  return items
-    .flatMap((line) => (line.kind === 'payment' || line.kind === 'sale' ? saleOf(line) : []))
-    .reverse()
+async function salesWith(db: Database, outcome: TakingsOutcome, args: PeriodArgs): Promise<SaleToConfirm[]> {
+  const linesWith = async (wanted: TakingsOutcome): Promise<TakingsLine[]> =>
+    (await listLines(db, { ...periodOf(args), outcome: wanted, limit: 10_000_000, unbounded: true })).items.filter(
+      ({ kind }) => kind === 'payment' || kind === 'sale',
+    )
+  const lines = await linesWith(outcome)
+  // A declined renewal can have a finding.
+  for (const line of outcome === 'declined' ? await linesWith('reported') : [])
+    if (await findDeclined(db, saleOf(line).sale)) lines.push(line)
+  return lines.sort((a, b) => a.occurred_at.localeCompare(b.occurred_at)).map(saleOf)
 }

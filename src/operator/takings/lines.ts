@@ -133,7 +133,8 @@ export interface TakingsStory {
 
 export async function takingsStory(db: Database, id: string): Promise<TakingsStory> {
   const { items: lines } = await listLines(db, { id, limit: 50 })
-  const line = lines.find(({ outcome, sale }) => outcome === 'declined' && sale !== null)
-  const found = line ?? (lines.length === 0 ? await findDeclined(db, id) : undefined)
-  return { lines, declined: found?.sale ? { sale: found.sale, bought: found.bought } : null }
+  // A declined renewal can have a finding.
+  const line = lines.find(({ outcome }) => outcome === 'declined' || outcome === 'reported')
+  const found = line || lines.length === 0 ? await findDeclined(db, line?.sale ?? id) : undefined
+  return { lines, declined: found ? { sale: found.sale, bought: found.bought } : null }
 }
