@@ -92,13 +92,20 @@ it('explains 30 days of sales, with those that creates declined', async () => {
   await deliver()
   for (const paymentIntent of payments) stripe.refund({ paymentIntent, amount: 100 })
   await deliver()
-  await pool.query(`update workflow_versions set first_registered_at = now() - interval '29.5 days'`)
+  await pool.query(
+    `update workflow_versions set first_registered_at = now() - interval '29.5 days'`,
+  )
   const findings = async () =>
     (await pool.query(`select kind, evidence from findings where state = 'open'`)).rows
   expect(await findings()).toEqual([])
 
   await runCliIn(current, migrate, env)
-  const hookledger = createHookledger({ ...shopConfig(source), sources: { stripe: stripeSource(source) }, billing, database: pool })
+  const hookledger = createHookledger({
+    ...shopConfig(source),
+    sources: { stripe: stripeSource(source) },
+    billing,
+    database: pool,
+  })
   onTestFinished(() => hookledger.stop())
   await hookledger.reconcile()
   await pool.query(`update takings_lines set seen_at = seen_at - interval '2 hours'`)

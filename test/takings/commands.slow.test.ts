@@ -70,13 +70,19 @@ it('finds declined sales, explains them, and serves one or all', async () => {
   ).toEqual(['3'])
 
   // A declined renewal has a finding, and is offered again too.
-  const member = shop.buy({ lines: club, metadata: { declined: 'no' }, subscriptionMetadata: declined.metadata })
+  const member = shop.buy({
+    lines: club,
+    metadata: { declined: 'no' },
+    subscriptionMetadata: declined.metadata,
+  })
   const renewal = shop.stripe.renewSubscription(member.subscription).latest_invoice
   await shop.deliver()
   await shop.takings()
   expect(await shop.outcomes(renewal)).toContain('sale reported')
   expect((await cli('explain', renewal)).stdout).toContain('but creates declined it')
-  expect((await cli('takings', 'confirm', '--all')).stdout).toMatch(new RegExp(`${renewal} +fulfilled`))
+  expect((await cli('takings', 'confirm', '--all')).stdout).toMatch(
+    new RegExp(`${renewal} +fulfilled`),
+  )
 })
 
 it('pages through the lines in the API, and says why a sale was not confirmed', async () => {

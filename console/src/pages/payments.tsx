@@ -103,7 +103,10 @@ function Unlisted(props: { sale: string; bought: string | null; mayOffer: boolea
 /** Only a declined sale has `bought`, and a declined renewal can have a finding. */
 function isOfferable({ kind, outcome, order_id: order, bought }: Line): boolean {
   const isOpen = outcome === 'unexplained' || (outcome === 'reported' && bought !== null)
-  return (kind === 'payment' || kind === 'sale') && (outcome === 'declined' || (isOpen && order === null))
+  return (
+    (kind === 'payment' || kind === 'sale') &&
+    (outcome === 'declined' || (isOpen && order === null))
+  )
 }
 
 function Details({ finding_id: finding, order_id: order, bought, account }: Line): ReactNode {
@@ -234,12 +237,16 @@ async function declinedSales(): Promise<string[]> {
   for (const outcome of ['declined', 'reported'] as const) {
     let cursor: string | undefined
     do {
-      const page = await get('GET /takings', { query: { outcome, from, limit: 200, ...(cursor && { cursor }) } })
+      const page = await get('GET /takings', {
+        query: { outcome, from, limit: 200, ...(cursor && { cursor }) },
+      })
       for (const line of page.items.filter(isOfferable)) sales.set(line.sale ?? line.id, line)
       cursor = page.next ?? undefined
     } while (cursor !== undefined)
   }
-  return [...sales.values()].sort((a, b) => a.occurred_at.localeCompare(b.occurred_at)).map(({ id }) => id)
+  return [...sales.values()]
+    .sort((a, b) => a.occurred_at.localeCompare(b.occurred_at))
+    .map(({ id }) => id)
 }
 
 /** Few enough for one request to end within a serverless function's time. */

@@ -132,11 +132,20 @@ function periodOf(args: PeriodArgs): { from: string; to: string | undefined } {
 }
 
 /** Oldest first, so that a subscription's first sale comes before its renewals. */
-async function salesWith(db: Database, outcome: TakingsOutcome, args: PeriodArgs): Promise<SaleToConfirm[]> {
+async function salesWith(
+  db: Database,
+  outcome: TakingsOutcome,
+  args: PeriodArgs,
+): Promise<SaleToConfirm[]> {
   const linesWith = async (wanted: TakingsOutcome): Promise<TakingsLine[]> =>
-    (await listLines(db, { ...periodOf(args), outcome: wanted, limit: 10_000_000, unbounded: true })).items.filter(
-      ({ kind }) => kind === 'payment' || kind === 'sale',
-    )
+    (
+      await listLines(db, {
+        ...periodOf(args),
+        outcome: wanted,
+        limit: 10_000_000,
+        unbounded: true,
+      })
+    ).items.filter(({ kind }) => kind === 'payment' || kind === 'sale')
   const lines = await linesWith(outcome)
   // A declined renewal can have a finding.
   for (const line of outcome === 'declined' ? await linesWith('reported') : [])

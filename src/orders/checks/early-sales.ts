@@ -20,6 +20,8 @@ export async function findEarlySales(
   const { name, account, source } = run.source
   const list = source.records.kinds.find(({ holds }) => holds === 'events')
   if (list === undefined || orders?.sources.get(name)?.payments.saleOf === undefined) return
+  // A source of `perAccount` has no account of its own to list.
+  if (orders.sources.get(name)?.hasMerchants) return
   const position = `early-sales:${name}`
   const [row] = await db.query<{ ms: string }>({
     text: `select coalesce((select after_order::numeric from ${db.schema}check_rotations where name = $1),
