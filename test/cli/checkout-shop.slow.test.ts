@@ -84,6 +84,10 @@ it('delivers each item, holds a sale that it does not know, and tells the owner'
     { product: 'E-book' },
     { product: 'Workbook' },
   ])
+  const add = vi.fn()
+  const again = { db, order: { id: ids[0] }, to: 'bob@example.com', outbox: { add } }
+  await partsOf(shop.hookledger).options.orders.resend(again)
+  expect(add.mock.calls[0][0].body).toMatchObject({ to: again.to, text: resend.emails[0].text })
   await shop.hookledger.runOnce({ budgetMs: 30_000 })
   expect(resend.emails[0].text).toMatch(/2 × E-book: http.*\n1 × Workbook: http/)
   expect(resend.emails.slice(1)).toContainEqual(

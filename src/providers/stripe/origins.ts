@@ -60,7 +60,8 @@ export async function wholePayments(
   const areWhole = (payments: readonly Json[]): boolean =>
     payments.reduce((sum, each) => sum + (integerIn(each, 'amount_paid') ?? 0), 0) >= collected
   const known = await fetchPayments(api, invoice, embedded)
-  if (invoice['status'] !== 'paid' || areWhole(known)) return known
+  if (invoice['status'] !== 'paid' || invoice['paid_out_of_band'] === true || areWhole(known))
+    return known
   // An earlier API version names no attached payment, but the list has it.
   const listed = 'parent' in invoice ? known : await fetchPayments(api, asListed(invoice))
   if (!areWhole(listed)) waitIfYoung(paidAt(invoice), patienceMs.some)
@@ -207,11 +208,13 @@ async function referencedSession(search: OriginSearch, intent: Json): Promise<In
     ? { ...whole }
     : (await recentSessions(search, intent)).find(({ id }) => id.startsWith(reference))
   if (session === undefined) return { boundMs: isApps ? patienceMs.some : patienceMs.proof }
+  if (session['status'] === 'open')
+    return isApps ? { boundMs: patienceMs.some } : { session, boundMs: 0 }
+  // Only a subscription's invoice can confirm its payment, which the caller reads.
   const isOwn =
     session['mode'] === 'subscription'
-      ? !isApps
-      : (idIn(session, 'payment_intent') ?? intent['id']) === intent['id'] &&
-        (session['status'] === 'open' || session['payment_intent'] != null)
+      ? session['amount_total'] !== 0 && (session['status'] === 'complete' || !isApps)
+      : idIn(session, 'payment_intent') === intent['id']
   return isOwn ? { session, boundMs: 0 } : { boundMs: 0 }
 }
 

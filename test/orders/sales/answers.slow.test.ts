@@ -124,7 +124,9 @@ describe('a payment', () => {
 
   it('that the app made is offered at once, whatever its reference is', async () => {
     const shop = await open()
-    const copied = [shop.buy().id, shop.buy({ lines: club }).id]
+    const copied = [{}, { lines: club }, { lines: club, trialDays: 7 }].map(
+      (each) => shop.buy(each).id,
+    )
     await shop.deliver()
     const ids = ['in_store', 'prod_mug', ...copied].map(
       (orderReference) => pay(shop, { orderReference }).id,
@@ -344,6 +346,16 @@ describe.each([undefined, older])("a subscription's invoice (API version %s)", (
       await shop.deliver()
     }
     expect(shop.sales.map(({ isRenewal }) => isRenewal)).toEqual([false, true, false])
+  })
+
+  it('keeps the item of a renewal that a planned cancellation shortens', async () => {
+    const { shop, subscription } = await subscribed()
+    const { latest_invoice: id } = shop.stripe.renewSubscription(subscription)
+    const invoice = structuredClone(shop.stripe.find('invoice', id))
+    invoice.lines.data[0].parent.subscription_item_details.proration = true
+    shop.answer(`/v1/invoices/${id}`, invoice)
+    await shop.deliver()
+    expect(shop.sales[1]).toMatchObject({ isRenewal: true, items: [{ price: 'price_club' }] })
   })
 
   it('keeps the item of a first invoice that is a proration', async () => {

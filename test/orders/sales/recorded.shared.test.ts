@@ -61,6 +61,7 @@ it('makes one order of each paid invoice', async () => {
       total: { amount: BigInt(invoice.total) },
       buyer: { email: invoice.customer_email, customer: invoice.customer },
       subscription: invoice.parent.subscription_details.subscription,
+      isRenewal: invoice.billing_reason === 'subscription_cycle',
       items: bought.map(({ pricing, quantity }) => ({ ...pricing.price_details, quantity })),
     })
   }

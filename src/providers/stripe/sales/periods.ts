@@ -16,6 +16,23 @@ export function needsSubscription(invoice: Json): boolean {
   return invoice['billing_reason'] === 'subscription_cycle' && !billsAhead(invoice)
 }
 
+/** The lines that are items. A proration is one if it bills a shortened period, and not if it pays for a change. */
+export function boughtLines(
+  lines: readonly Json[],
+  invoice: Json,
+  subscription?: Json,
+): readonly Json[] {
+  // An anchor shortens the first period, or the one after a trial. A planned cancellation shortens the last.
+  const isFirst = invoice['billing_reason'] === 'subscription_create'
+  const isShortRenewal = needsSubscription(invoice) && isRenewal(invoice, subscription)
+  const isPeriod = (line: Json): boolean =>
+    isFirst ||
+    (isShortRenewal && Number(objectIn(line, 'period')['start']) >= Number(invoice['period_end']))
+  return lines.filter(
+    (line) => !isCreditLine(line) && (lineDetails(line)['proration'] !== true || isPeriod(line)),
+  )
+}
+
 /** Whether the invoice costs nothing, and has neither a new period nor an item of its own. */
 export function buysNothing(invoice: Json, subscription?: Json): boolean {
   if (Number(invoice['total']) > 0 || invoice['billing_reason'] === 'subscription_create')

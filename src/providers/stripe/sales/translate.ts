@@ -15,16 +15,9 @@ import {
   type Json,
 } from '../records/json-fields.ts'
 import { chargeOf } from '../records/stripe-facts.ts'
-import {
-  embeddedPrice,
-  isCreditLine,
-  lineDetails,
-  priceFinder,
-  priceIds,
-  withPrices,
-} from '../subscription/prices.ts'
+import { embeddedPrice, priceFinder, priceIds, withPrices } from '../subscription/prices.ts'
 import { sessionMetadata } from './notice.ts'
-import { buysNothing, isRenewal } from './periods.ts'
+import { boughtLines, buysNothing, isRenewal } from './periods.ts'
 
 /** The session and the invoice have all their lines. */
 export interface SaleObjects {
@@ -60,10 +53,6 @@ export function translateSale(
     )
   const subscription = subscriptionDetails(bill)
   const metadata = { ...metadataIn(bill), ...sessionMetadata(checkout) }
-  // A first invoice is a proration if its subscription has an anchor. A later one only pays for a change.
-  const isBought = (line: Json): boolean =>
-    !isCreditLine(line) &&
-    (lineDetails(line)['proration'] !== true || bill['billing_reason'] === 'subscription_create')
   return {
     ...(!session && invoice && buysNothing(invoice, objects.subscription) && { buysNothing: true }),
     due: invoice ? collected(payments) : total,
@@ -96,9 +85,9 @@ export function translateSale(
           recordIn(intent, 'shipping') ??
           recordIn(bill, 'customer_shipping'),
       ),
-      items: linesOf(objects)
-        .filter(isBought)
-        .map((line) => itemOf(line, total.currency)),
+      items: boughtLines(linesOf(objects), bill, objects.subscription).map((line) =>
+        itemOf(line, total.currency),
+      ),
       checkout: textIn(checkout, 'id'),
       invoice: textIn(invoice ?? objects.receipt ?? {}, 'id') ?? idIn(checkout, 'invoice'),
       subscription: subscription.id ?? idIn(checkout, 'subscription'),
