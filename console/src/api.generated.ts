@@ -2594,6 +2594,11 @@ interface Responses {
         kind: ('worker' | 'cron') | null
         seen_at: string | null
       }
+      takings: {
+        headline: string
+        all_served: boolean
+        notes: string[]
+      } | null
       first: {
         code: string
         text: string

@@ -1,6 +1,8 @@
 /** The one diagnosis that `status`, the overview, `doctor` and notifications print. */
 import type { ResolvedConfig } from '../config/options.ts'
 import type { Database } from '../postgres/executor.ts'
+import { takingsSummary } from '../takings/counts.ts'
+import { isAllServed, restsOnEvents, takingsHeadline } from '../takings/headline.ts'
 import type { Cause, FoundCause } from './cause.ts'
 import { causesOf } from './causes.ts'
 import { readFacts } from './facts.ts'
@@ -8,31 +10,50 @@ import { cannotStart, hostOf, neverRun, type Host } from './host.ts'
 
 export interface Diagnosed {
   readonly found: readonly FoundCause[]
-  /** How long the host may be silent. */
-  readonly patienceMs: number
-  /** What the commands and the API add to their JSON. */
-  readonly report: {
-    readonly causes: Cause[]
-    readonly host: { readonly kind: Host['kind']; readonly seen_at: string | null }
-    readonly never_run: string[]
-  }
+  /** Null if the schema cannot be read. */
+  readonly host: Host | null
+  readonly unchecked: string[]
 }
 
-export async function diagnoseCauses(db: Database, config: ResolvedConfig): Promise<Diagnosed> {
+export async function findCauses(db: Database, config: ResolvedConfig): Promise<Diagnosed> {
   const facts = await readFacts(db, config)
-  if ('schemaError' in facts) return diagnosed([cannotStart(facts.schemaError)], null, [])
+  if ('schemaError' in facts) return { found: [cannotStart(facts.schemaError)], host: null, unchecked: [] }
   const host = hostOf(facts)
-  return diagnosed(causesOf(facts), host, neverRun(facts, host))
+  return { found: causesOf(facts), host, unchecked: neverRun(facts, host) }
 }
 
-function diagnosed(found: FoundCause[], host: Host | null, unchecked: string[]): Diagnosed {
-  const causes = found.map(({ code, name, count, since, text, action, kind, id }) => {
-    return { code, name, count, since, text, action, kind, id }
-  })
-  const seen = host?.seenAt == null ? null : new Date(host.seenAt).toISOString()
-  return {
-    found,
-    patienceMs: host?.patienceMs ?? 0,
-    report: { causes, host: { kind: host?.kind ?? null, seen_at: seen }, never_run: unchecked },
+/** What the commands and the API add to their JSON. */
+export interface DiagnosisReport {
+  readonly causes: Cause[]
+  readonly host: { readonly kind: Host['kind']; readonly seen_at: string | null }
+  /** Null if no source sells. A declined sale and an unread period are told here, and are no causes. */
+  readonly takings: {
+    readonly headline: string
+    readonly all_served: boolean
+    readonly notes: string[]
+  } | null
+  readonly never_run: string[]
+}
+
+export async function diagnoseCauses(
+  db: Database,
+  config: ResolvedConfig,
+): Promise<{ readonly found: readonly FoundCause[]; readonly report: DiagnosisReport }> {
+  const { found, host, unchecked } = await findCauses(db, config)
+  const report = {
+    causes: found.map(({ code, name, count, since, text, action, kind, id }) => {
+      return { code, name, count, since, text, action, kind, id }
+    }),
+    host: { kind: host?.kind ?? null, seen_at: host?.seenAt ? new Date(host.seenAt).toISOString() : null },
+    takings: host && (await takingsOf(db, config)),
+    never_run: unchecked,
   }
+  return { found, report }
+}
+
+async function takingsOf(db: Database, config: ResolvedConfig): Promise<DiagnosisReport['takings']> {
+  const summary = await takingsSummary(db, config)
+  const { isOn, uncovered, notes } = summary
+  if (isOn) return { headline: takingsHeadline(summary), all_served: isAllServed(summary), notes: [...notes] }
+  return uncovered.length === 0 ? null : { headline: restsOnEvents(uncovered), all_served: true, notes: [] }
 }

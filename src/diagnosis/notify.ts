@@ -12,7 +12,7 @@ import { groupBy } from '../core/group-by.ts'
 import type { Database, Executor, Statement } from '../postgres/executor.ts'
 import type { AppOperation } from '../workflow/outbox-port.ts'
 import type { FoundCause } from './cause.ts'
-import { diagnoseCauses } from './diagnose.ts'
+import { findCauses } from './diagnose.ts'
 import { describeProblem, problemsSql, type ProblemType } from './problems.ts'
 
 /** What notifying needs of a configured Hookledger. */
@@ -62,12 +62,12 @@ export async function notifyChanges(context: NotifyContext, isHost = false): Pro
   const { config } = context
   if (Object.keys(config.notifications.channels).length === 0) return 0
   const db = context.database()
-  const { found, patienceMs } = await diagnoseCauses(db, config)
+  const { found, host } = await findCauses(db, config)
   const causes = found.filter(
     ({ code, brief }) => brief !== null && !(isHost && notRunning.includes(code)),
   )
   const read = async (on: Pick<Executor, 'query'>): Promise<Change[]> => {
-    const problems = await on.query<Problem>(problemsStatement(db.schema, config, patienceMs))
+    const problems = await on.query<Problem>(problemsStatement(db.schema, config, host?.patienceMs ?? 0))
     const announced = await on.query<Announced>({
       text: `select code, name, total::text, is_problem, notified_at < now() - interval '15 minutes' as may_repeat,
         gone_at < now() - interval '50 seconds' as is_over from ${db.schema}announced_causes`,

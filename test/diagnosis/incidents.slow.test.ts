@@ -29,6 +29,28 @@ describe.each(['cron', 'worker'] as const)('with a %s', (host) => {
     expect(await site.causes()).toEqual([])
   })
 
+  it('counts a declined sale in the headline, without an alarm', async () => {
+    const site = await open(host)
+    await site.sell()
+    await site.sell(true, { metadata: { declined: 'yes' } })
+    await site.keepRunning(90)
+    const headline = 'Stripe took 2 payments: 1 was served, and your code declined 1.'
+    expect(await site.overview()).toMatchObject({ verdict: headline, causes: [] })
+    for (const command of ['status', 'doctor']) expect((await site.cli(command)).stdout.split('\n')[0]).toContain(headline)
+    expect(site.notifications).toEqual([])
+  })
+
+  it('names a payment that nobody served', async () => {
+    const site = await open(host)
+    await site.sell()
+    // As after a fault in routing, the ledger has nothing of a sale that creates accepted.
+    await site.rows(`begin; set local session_replication_role = replica; delete from fulfillment_effects; delete from ledger_payments;
+      delete from order_names; delete from orders; delete from ledger_decisions where order_id is not null; commit`)
+    for (let runs = 0; runs < 2; runs++) await site.keepRunning(90)
+    await site.tick()
+    await site.expectFirst('unexplained_money', /^Unexplained money: 1 finding/)
+  })
+
   it('names a redirect before the endpoint', async () => {
     const site = await open(host)
     await site.sell(false)

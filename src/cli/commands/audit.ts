@@ -6,7 +6,7 @@ import { usageError } from '../command.ts'
 import type { Style } from '../format/output.ts'
 import { databaseCommand } from '../project.ts'
 import { duration, plural } from '../format/table.ts'
-import { diagnoseCauses } from '../../diagnosis/diagnose.ts'
+import { findCauses } from '../../diagnosis/diagnose.ts'
 import { withNeverRun } from '../format/diagnosis-text.ts'
 
 /** The command. */
@@ -24,7 +24,7 @@ export const auditCommand: CommandDef = databaseCommand(
     const report = await auditFor(db, parts.config, bodies, (result) =>
       out.progress(`audit: ${result.promise} ${result.check}`),
     )
-    const warnings = (await diagnoseCauses(db, parts.config)).report.never_run
+    const warnings = (await findCauses(db, parts.config)).unchecked
     out.result({ ...report, never_run: warnings }, withNeverRun(auditText))
     return report.holds ? 0 : 3
   },

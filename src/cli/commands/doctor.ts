@@ -23,8 +23,8 @@ import { command } from '../command.ts'
 import type { Style } from '../format/output.ts'
 import { openProject, withConnection, type Project } from '../project.ts'
 import { plural } from '../format/table.ts'
-import { diagnoseCauses, type Diagnosed } from '../../diagnosis/diagnose.ts'
-import { causesText, withNeverRun } from '../format/diagnosis-text.ts'
+import { diagnoseCauses, type DiagnosisReport } from '../../diagnosis/diagnose.ts'
+import { causesText, takingsText, withNeverRun } from '../format/diagnosis-text.ts'
 
 /** The command. */
 export const doctorCommand: CommandDef = command(
@@ -44,7 +44,7 @@ export const doctorCommand: CommandDef = command(
   },
 )
 
-type DoctorReport = Awaited<ReturnType<typeof examine>> & Diagnosed['report']
+type DoctorReport = Awaited<ReturnType<typeof examine>> & DiagnosisReport
 
 async function examine(db: Database, project: Project) {
   const { limits, environment, acceptDurability: accepted } = project.parts.config
@@ -177,6 +177,7 @@ function doctorText(report: DoctorReport, style: Style): string {
     : style.bad(plural(open.length + fence.length + destinations.length, 'finding'))
   return [
     ...causesText(report.causes, style),
+    ...takingsText(report.takings, style),
     ...report.sources.flatMap(needsText),
     ...lines,
     ...fence,

@@ -10,8 +10,8 @@ import { command } from '../command.ts'
 import { openProject, requireCurrent, withConnection } from '../project.ts'
 import { reconciliationText } from '../format/status-reconciliation.ts'
 import { columns, duration, joinLines, moment, plural, relative } from '../format/table.ts'
-import { diagnoseCauses, type Diagnosed } from '../../diagnosis/diagnose.ts'
-import { causesText, withNeverRun } from '../format/diagnosis-text.ts'
+import { diagnoseCauses, type DiagnosisReport } from '../../diagnosis/diagnose.ts'
+import { causesText, takingsText, withNeverRun } from '../format/diagnosis-text.ts'
 
 /** The command. */
 export const statusCommand: CommandDef = command(
@@ -47,7 +47,7 @@ export const statusCommand: CommandDef = command(
 
 /** The report for a person. */
 export function statusText(
-  report: StatusReport & Partial<Diagnosed['report']> & { readonly rollback?: string },
+  report: StatusReport & Partial<DiagnosisReport> & { readonly rollback?: string },
   style: Style,
 ): string {
   const { events, pending, waiting, deliveries, workers } = report
@@ -68,6 +68,7 @@ export function statusText(
       : `, the last new event ${relative(deliveries.last_new_event_at)}`
   return joinLines([
     ...causesText(report.causes ?? [], style),
+    ...takingsText(report.takings ?? null, style),
     style.strong(`${report.schema} (${report.environment}), migration ${report.migration}`),
     '',
     columns(counts, [1]),
@@ -93,7 +94,7 @@ export function statusText(
   ])
 }
 
-function idleText(host: Diagnosed['report']['host'] | undefined): string {
+function idleText(host: DiagnosisReport['host'] | undefined): string {
   if (host?.kind !== 'cron') return 'no heartbeat from any process in the last 30 seconds'
   return `last cron call: ${host.seen_at === null ? 'none' : relative(host.seen_at)}`
 }

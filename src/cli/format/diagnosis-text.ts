@@ -1,5 +1,6 @@
 /** The diagnosis, as `status`, `doctor` and `audit` print it. */
 import type { Cause } from '../../diagnosis/cause.ts'
+import type { DiagnosisReport } from '../../diagnosis/diagnose.ts'
 import { printable } from '../../observe/printable.ts'
 import type { Style } from './output.ts'
 
@@ -19,6 +20,17 @@ export function causesText(causes: readonly Cause[], style: Style): string[] {
     return [style.bad(printable(each.text)), printable(next)]
   })
   return lines.length === 0 ? [] : [...lines, '']
+}
+
+/** What Stripe took in 30 days, and why that may not be all. */
+export function takingsText(takings: DiagnosisReport['takings'], style: Style): string[] {
+  if (takings === null) return []
+  const { headline, all_served: isAllServed, notes } = takings
+  return [
+    isAllServed ? headline : `${style.warning(headline)} See: hookledger takings`,
+    ...notes.map((note) => `${style.faint('note')} ${printable(note)}`),
+    '',
+  ]
 }
 
 /** Ends a report's text with the checks that have never run. */

@@ -4,7 +4,7 @@
  */
 import { z } from 'zod'
 import type { ResolvedConfig } from '../../config/options.ts'
-import { diagnoseCauses } from '../../diagnosis/diagnose.ts'
+import { diagnoseCauses, type DiagnosisReport } from '../../diagnosis/diagnose.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { newestMigration } from '../../postgres/schema/migrate.ts'
 import { gatheringStatus } from '../events/looks.ts'
@@ -14,7 +14,7 @@ import {
   reconciliationStatus,
 } from '../findings/reconciliation.ts'
 import { destinationStatus } from '../outbox/destinations.ts'
-import { count, text, time, type View } from '../shared/columns.ts'
+import { count, flag, text, time, type View } from '../shared/columns.ts'
 import { reference } from '../shared/reference.ts'
 import { activityFigures, totalOf, type Activity } from './activity.ts'
 import {
@@ -49,6 +49,8 @@ export const overviewView = overviewFacts.extend({
   causes: z.array(adviceView.extend({ name: text, count, since: time.nullable(), action: text })),
   /** What runs the background work, and when it last did. */
   host: z.strictObject({ kind: z.enum(['worker', 'cron']).nullable(), seen_at: time.nullable() }),
+  /** What Stripe took in 30 days. `notes` say why that may not be all. Null if no source sells. */
+  takings: z.strictObject({ headline: text, all_served: flag, notes: z.array(text) }).nullable(),
   first: adviceView.nullable(),
   /** The causes with their actions, and then the checks that have never run. */
   todo: z.array(adviceView),
@@ -116,9 +118,10 @@ export async function overview(
   return {
     ...facts,
     served: unserved.count === 0 ? 'yes' : 'no',
-    verdict: verdictOf(unserved, todo),
+    verdict: verdictOf(unserved, todo, report),
     causes: report.causes,
     host: report.host,
+    takings: report.takings,
     first: todo[0] ?? null,
     todo,
     last_minute: minute,
@@ -157,7 +160,7 @@ function withReconciliation(facts: OverviewFacts): OverviewFacts {
   return { ...facts, stages: order.filter((each) => each !== undefined) }
 }
 
-function verdictOf({ count, orders, events }: UnservedReport, todo: readonly Advice[]): string {
+function verdictOf({ count, orders, events }: UnservedReport, todo: readonly Advice[], { takings }: DiagnosisReport): string {
   if (count === 0) {
     const has = (...codes: string[]): boolean => todo.some(({ code }) => codes.includes(code))
     if (has('money_differs')) return 'What some customers have may not match what they paid.'
@@ -174,9 +177,8 @@ function verdictOf({ count, orders, events }: UnservedReport, todo: readonly Adv
       return 'No paid customer is known to be waiting, but not everything was checked.'
     if (has('hook_fails', 'dead_events', 'cannot_start', 'schema_older'))
       return 'Some paid customers may not be served.'
-    return todo.length > 0
-      ? 'No paid customer is known to be waiting, but something needs attention.'
-      : 'Every paid customer is served.'
+    if (todo.length > 0) return 'No paid customer is known to be waiting, but something needs attention.'
+    return takings?.all_served === false ? takings.headline : 'Every paid customer is served.'
   }
   const parts = [
     ...(orders === 0 ? [] : [orders === 1 ? '1 order' : `${orders} orders`]),

@@ -12,13 +12,13 @@ const grave = ['money_differs', 'cannot_start', 'schema_older', 'hook_fails', 'd
 
 /** The answer, as large as it matters, with all that there is to do, the worst first. */
 export function Verdict({ overview }: { overview: Overview }): ReactNode {
-  const { served, verdict, todo, causes, unserved } = overview
+  const { served, verdict, todo, causes, takings, unserved } = overview
   // A single customer is already named among the next steps.
   const isNamed = unserved.count === 1 && todo.some(({ code }) => code === 'unserved')
   const tone =
     served === 'no' || grave.includes(todo[0]?.code ?? '')
       ? 'bad'
-      : todo.length === 0
+      : todo.length === 0 && takings?.all_served !== false
         ? 'good'
         : 'warn'
   return (
@@ -30,7 +30,7 @@ export function Verdict({ overview }: { overview: Overview }): ReactNode {
         <div>
           <p className="verdict-answer">{verdict}</p>
           {todo.length === 0 ? (
-            <p className="muted">Nothing needs attention.</p>
+            tone === 'good' && <p className="muted">Nothing needs attention.</p>
           ) : (
             <ol className="todo" aria-label="Next steps, most urgent first">
               {todo.map((each, index) => (
@@ -40,6 +40,13 @@ export function Verdict({ overview }: { overview: Overview }): ReactNode {
                 </li>
               ))}
             </ol>
+          )}
+          {takings !== null && (
+            <p className="muted">
+              {takings.headline !== verdict && `${takings.headline} `}
+              {visibleText(takings.notes.map((note) => `Not read: ${note}. `).join(''))}
+              {takings.headline.includes('Stripe took') && <Link to={linkTo('payments')}>Payments of the last 30 days</Link>}
+            </p>
           )}
         </div>
       </div>
