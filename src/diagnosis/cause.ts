@@ -46,7 +46,7 @@ export function quoting(
   error: string,
   { safeAction, ...draft }: Omit<Draft, 'text'> & { readonly safeAction?: string },
 ): FoundCause {
-  const name = /^(?:[A-Z][A-Za-z]*Error(?=:)|SQLSTATE \w{5})|(?<=\()HKL_[A-Z_]+(?=\)$)/.exec(
+  const name = /^[A-Z][A-Za-z]*Error(?=:)|SQLSTATE [0-9A-Z]{5}\b|(?<=\()HKL_[A-Z_]+(?=\)$)/.exec(
     error,
   )?.[0]
   const safe = [name, statusIn(error)].filter(Boolean).join(', ')

@@ -3,7 +3,9 @@
  * not called, late reconciliation and waiting events are not worth a line. Pure.
  */
 import { moneyFindingKinds } from '../billing/checks/money/kinds.ts'
+import { hookDestinationName } from '../billing/rules/hooks.ts'
 import { adviceFor, allKinds, causeOf, labelOf } from '../features/finding-kinds.ts'
+import { ordersWorkflowName } from '../orders/rules/options/options.ts'
 import { recordOf } from '../workflow/kinds/kind.ts'
 import { isBodyGone, originOf } from '../workflow/kinds/operation.ts'
 import {
@@ -19,7 +21,7 @@ import {
 } from './cause.ts'
 import type { Facts, FindingFacts, SourceFacts } from './facts.ts'
 import { hostOf, notRunning, startCause } from './host.ts'
-import { lateWork, otherCauses } from './symptoms.ts'
+import { failedJob, lateWork, otherCauses } from './symptoms.ts'
 import { webhookCause } from './webhooks.ts'
 
 /** A provider or a destination that fails for less than this is only having a bad moment. */
@@ -42,7 +44,7 @@ export function causesOf(facts: Facts): FoundCause[] {
   )
   const ranked = (rank: Rank): FoundCause[] =>
     findings.filter((each) => rankOf(each) === rank).map(findingCause)
-  return [
+  const causes = [
     stopped,
     ...ranked('lost commits'),
     silent,
@@ -57,6 +59,7 @@ export function causesOf(facts: Facts): FoundCause[] {
     ...ranked('other'),
     ...otherCauses(facts),
   ].filter((each) => each !== undefined)
+  return causes.length > 0 ? causes : failedJob(facts, host)
 }
 
 /** At most one for each source, and one for each of the first merchants. */
@@ -135,18 +138,21 @@ function providerCause(name: string, error: string, since: number, isKey = false
   )
 }
 
-/** The engine knows the hooks of `orders` only as the functions of its effects. */
-const hookNames: Readonly<Record<string, string>> = {
-  'the function for fulfillment of app-orders': 'fulfill',
-  'the function for change of app-orders': 'changed',
+/** The engine knows the hooks of the features only as the functions of their effects. */
+function hookName(hook: string | null, error: string): string {
+  if (hook === null) return error.startsWith('orders.rows ') ? 'orders.rows' : ''
+  if (hook === `the function for fulfillment of ${ordersWorkflowName}`) return 'fulfill'
+  if (hook === `the function for change of ${ordersWorkflowName}`) return 'changed'
+  return hook.startsWith('the function for hook of billing-') ? 'inTransaction' : hook
 }
+
 const mostErrors = 3
 
 function hookCauses({ events, fetches, now }: Facts): FoundCause[] {
   const ofEvents = events
     .slice(0, mostErrors)
     .map(({ hook, count, dead, orders, error, since, id }, at) => {
-      const name = hook === null ? '' : (hookNames[hook] ?? hook)
+      const name = hookName(hook, error)
       const affected =
         orders > 0 ? plural(orders, name === 'fulfill' ? 'sale' : 'order') : plural(count, 'event')
       const others =
@@ -215,7 +221,7 @@ function destinationCause({
       todoCode: dead + unknown > 0 ? 'operations_ask' : 'destination_fails',
       name,
       kind: 'operation',
-      action: `Fix it at that service. ${next.length === 0 ? 'It is retried.' : `Then ${next.join(', and ')}.`}`,
+      action: `${name === hookDestinationName ? 'Fix the afterCommit hook and deploy.' : 'Fix it at that service.'} ${next.length === 0 ? 'It is retried.' : `Then ${next.join(', and ')}.`}`,
       explains: [
         'findings operation_dead',
         'findings operation_uncertain',

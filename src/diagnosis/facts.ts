@@ -68,8 +68,8 @@ export interface Facts {
   readonly decidedAt: number | null
   /** The event of the oldest batch that has not ended. */
   readonly batch: { readonly since: number; readonly id: string } | null
-  /** Events that no worker has tried, or that wait for something other than a fix of their error. */
-  readonly waiting: (Omit<Failing, 'error'> & { readonly error: string | null }) | null
+  /** Events that are ready for their first attempt, or that were in a batch that crashed. */
+  readonly waiting: Omit<Failing, 'error'> | null
   readonly events: readonly (Failing & {
     readonly hook: string | null
     readonly dead: number
@@ -160,17 +160,18 @@ function factsSql(s: string): string {
       from ${s}processes, unnest(roles) role group by role) x) as roles,
     (select ${ms('decided_at')} from ${s}ledger_decisions order by decision_id desc limit 1) as "decidedAt",
     ${one(`select ${ms('started_at')} as since, e.id from ${s}inbox_batches b ${event('b.event_keys[1]')} order by started_at limit 1`)} as batch,
-    ${one(`select w.count, w.error, ${ms('e.received_at')} as since, e.id from (
-        select count(*), min(event_key) as key, min(error) as error from (
-          select event_key, null as error from ${s}inbox_ready where attempts = 0
-          union all select event_key, null from ${s}inbox_suspects
-          union all select event_key, last_error from ${s}inbox_delayed where attempts = 0) w) w ${event('w.key')}`)} as waiting,
+    ${one(`select w.count, ${ms('e.received_at')} as since, e.id from (
+        select count(*), min(event_key) as key from (
+          select event_key from ${s}inbox_ready where attempts = 0
+          union all select event_key from ${s}inbox_suspects) w) w ${event('w.key')}`)} as waiting,
     ${list(`select hook, count(*), count(*) filter (where is_dead) as dead, count(distinct order_id) as orders,
         ${ms('min(e.received_at)')} as since, ${first('error', 'event_key')} as error, ${first('e.id', 'event_key')} as id
       from (select event_key, hook, order_id, regexp_replace(reason, '^failed \\d+ times, last: ', '') as error, attempts, true as is_dead
           from ${s}inbox_dead x where not exists (select from ${s}findings f
             where f.event_key = x.event_key and f.order_id is null and f.kind = 'dead_event' and f.state in ('dismissed', 'closed') offset 0)
-        union all select event_key, hook, order_id, last_error, attempts, false from ${s}inbox_delayed where attempts > 0) f
+        union all select event_key, hook, order_id, last_error, attempts, false from ${s}inbox_delayed
+          -- A broken rows query uses no attempt. Neither does a short wait for a row, which is no failure.
+          where attempts > 0 or last_error not like 'waits for %') f
       ${event('f.event_key')} where is_dead or attempts > 1 or e.received_at < now() - interval '5 minutes'
       group by hook, ${errorGroupSql('error')} order by count(*) desc, since`)} as events,
     ${list(`select coalesce(c.name, n.provider) as source, nullif(n.provider_account, c.own) as merchant, count(*), bool_or(told) as "isTold",

@@ -25,17 +25,14 @@ export function lateWork(facts: Facts, host: Host, known: readonly FoundCause[])
     known.some((each) => each.code === code && each.name === (name ?? each.name))
   const late = [
     waiting !== null &&
-      isLate(Math.max(waiting.since, waiting.error === null ? (decidedAt ?? 0) : 0)) &&
-      quoting(
-        `${are(waiting.count, 'event')} waiting`,
-        waiting.error ?? 'nothing was processed lately',
-        {
-          ...waiting,
-          code: 'worker_stuck',
-          kind: 'event',
-          action: check,
-        },
-      ),
+      isLate(Math.max(waiting.since, decidedAt ?? 0)) &&
+      cause({
+        ...waiting,
+        code: 'worker_stuck',
+        kind: 'event',
+        text: `${are(waiting.count, 'event')} waiting, and nothing was processed lately.`,
+        action: check,
+      }),
     isLate(fetchDueAt) &&
       !isExplained('provider_fails') &&
       !isExplained('api_key_refused') &&
@@ -96,6 +93,14 @@ function lateRuns({ sources, now, reconcileMs }: Facts, host: Host, action: stri
     const text = `Reconciliation of ${name} last completed at ${moment(completedAt)}.`
     return cause({ ...about, code: 'reconcile_late', text, action })
   })
+}
+
+/** A background job that failed in the last scheduled call. A worker only logs those. */
+export function failedJob({ invocations: { cron } }: Facts, host: Host): FoundCause[] {
+  if (host.kind !== 'cron' || !cron?.result || cron.completedAt !== cron.calledAt) return []
+  const head = 'A step of the last cron call failed'
+  const action = 'Correct the error if it lasts. The next call tries again.'
+  return [quoting(head, cron.result, { code: 'job_fails', since: cron.calledAt, action, brief: null })]
 }
 
 export function otherCauses({

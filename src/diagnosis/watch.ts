@@ -24,6 +24,13 @@ export interface WatchParts extends NotifyContext {
 /** The last three are rows that only limit how often something happens. */
 type Caller = 'worker' | 'cron' | 'webhook' | 'cron_refused' | 'receiver' | 'heartbeat_url'
 
+interface Call {
+  readonly result?: string | null
+  readonly isCompleted?: boolean
+  readonly cannotStart?: boolean
+  readonly seconds?: number
+}
+
 /** A little under a minute, because a scheduler that calls every minute is not punctual. */
 const minuteSeconds = 55
 const checkSeconds = 300
@@ -107,7 +114,7 @@ export class Watch {
   ): Promise<T> {
     let slow: Promise<unknown> | undefined
     const timer = setTimeout(
-      () => (slow = this.#record('cron', unfinished).catch(() => {})),
+      () => (slow = this.#record('cron', { result: unfinished }).catch(() => {})),
       slowMs,
     )
     this.#active.cron++
@@ -120,9 +127,10 @@ export class Watch {
       await this.#failed('cron', outcome.reason)
       throw outcome.reason
     }
-    // The failures of a call that completes have causes of their own.
-    if (slow !== undefined || !this.#seen.isCronRecorded)
-      await this.#record('cron').catch(this.#report)
+    // A reconciliation run stores its own error, where an erasure reaches it.
+    const result = outcome.value.failures?.filter((line) => !/^reconcile \S+: /.test(line)).join('; ')
+    if (result || slow !== undefined || !this.#seen.isCronRecorded)
+      await this.#record('cron', { result: result || null, isCompleted: true }).catch(this.#report)
     await this.#beat().catch(this.#report)
     return outcome.value
   }
@@ -130,7 +138,7 @@ export class Watch {
   /** Anybody can cause this, so each process writes at most once a minute. */
   async cronRefused(result: string): Promise<void> {
     if (this.#mayTry('cron_refused', minuteSeconds))
-      await this.#record('cron_refused', result).catch(() => {})
+      await this.#record('cron_refused', { result }).catch(() => {})
   }
 
   /** Wraps the work after a webhook's response. If the cron route is dead, the next sale thus raises the alarm. */
@@ -164,7 +172,7 @@ export class Watch {
 
   async #check(caller: 'webhook' | 'receiver'): Promise<void> {
     try {
-      if ((await this.#record(caller, null, checkSeconds)) && this.#hasChannels)
+      if ((await this.#record(caller, { seconds: checkSeconds })) && this.#hasChannels)
         await checkAndSend(this.#parts)
     } catch (error) {
       // The receiver's role may not check, and gets no right for it.
@@ -196,7 +204,7 @@ export class Watch {
     const result = isOwn
       ? `${String(message).slice(0, 500)} (${String(code)})`
       : describeDatabaseError(error)
-    const isRecorded = await this.#record(caller, result, minuteSeconds, cannotStart).then(
+    const isRecorded = await this.#record(caller, { result, cannotStart }).then(
       () => true,
       () => false,
     )
@@ -209,23 +217,19 @@ export class Watch {
   }
 
   /** Writes only if the row is `seconds` old or has another result, and returns whether it did. */
-  async #record(
-    caller: Caller,
-    result: string | null = null,
-    seconds = minuteSeconds,
-    cannotStart = false,
-  ): Promise<boolean> {
+  async #record(caller: Caller, call: Call = {}): Promise<boolean> {
+    const { result = null, isCompleted = result === null, cannotStart = false, seconds = minuteSeconds } = call
     const db = this.#parts.database()
     const gap = `(extract(epoch from excluded.completed_at - i.completed_at) * 1000)::bigint`
     const rows = await db.query({
       text: `insert into ${db.schema}invocations as i (caller, result, cannot_start, completed_at)
-        values ($1, $2, $3::boolean, case when $2::text is null then now() end)
+        values ($1, $2, $3::boolean, case when $5::boolean then now() end)
         on conflict (caller) do update set called_at = now(), result = excluded.result, cannot_start = excluded.cannot_start,
           completed_at = coalesce(excluded.completed_at, i.completed_at),
           gaps_ms = case when ${gap} >= ${minuteSeconds * 1000} then (${gap} || i.gaps_ms)[1:5] else i.gaps_ms end
         where i.called_at <= now() - $4::integer * interval '1 second' or i.result is distinct from excluded.result
         returning 1`,
-      values: [caller, result && storable(result), cannotStart, seconds],
+      values: [caller, result && storable(result), cannotStart, seconds, isCompleted],
     })
     return rows.length > 0
   }

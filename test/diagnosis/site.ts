@@ -161,7 +161,9 @@ class Site {
 
   /** The same while the host keeps running, with one round of its work at the end. */
   async keepRunning(minutes: number) {
-    await this.pass(minutes, ['invocations'])
+    // Reconciliation has run meanwhile, and is due again after ten minutes.
+    if (minutes > 11) await this.pass(minutes - 11, ['invocations', 'reconciliation_runs'])
+    await this.pass(Math.min(minutes, 11), ['invocations'])
     await this.tick()
   }
 

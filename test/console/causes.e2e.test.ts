@@ -1,0 +1,41 @@
+import { expect, it, onTestFinished } from 'vitest'
+import { useSite } from '../diagnosis/site.ts'
+import { barriersOf } from '../support/barriers.ts'
+import { openBrowser } from '../support/browser.ts'
+
+const open = useSite()
+
+it('shows a shop with a cron route its causes as text, and leads to all failures', async () => {
+  const site = await open('cron')
+  await site.sell()
+  await site.sell(true, { metadata: { declined: 'yes' } })
+  await site.keepRunning(90)
+  const hookledger = site.instance()
+  const served = await openBrowser(hookledger)
+  onTestFinished(() => served.close().then(() => hookledger.stop()))
+  const { page, go } = await served.look({ width: 1280 })
+  const folder = process.env['HOOKLEDGER_SCREENSHOTS']
+  const capture = async (name: string) => folder && page.screenshot({ path: `${folder}/causes-${name}.png`, fullPage: true })
+  await go('/')
+  expect(await page.locator('.verdict').innerText()).toMatch(/^Stripe took 2 payments.+declined 1/)
+  await capture('declined')
+
+  site.broken.fulfill = () => {
+    throw new TypeError('<b>no key</b> for this product')
+  }
+  site.stripe.openDispute({ paymentIntent: site.stripe.all('checkout.session').find(({ metadata }) => !metadata.declined).payment_intent })
+  for (let sales = 0; sales < 2; sales++) await site.sell()
+  await site.keepRunning(6)
+  await expect.poll(() => go('/').then(() => page.locator('.verdict').innerText())).toMatch(
+    /fulfill fails for 2 sales: TypeError: <b>no key<\/b>[^]+1 dispute is open, due/,
+  )
+  expect(await page.locator('main').innerText()).toMatch(/Cron route\s+Last call/)
+  expect(await page.locator('main').innerText()).not.toMatch(/start a worker|heartbeat/i)
+  expect(await barriersOf(page)).toEqual([])
+  await capture('wide')
+  await page.setViewportSize({ width: 390, height: 800 })
+  await page.emulateMedia({ colorScheme: 'dark' })
+  await capture('narrow')
+  await page.getByRole('link', { name: /fulfill fails/ }).click()
+  expect(page.url()).toContain('/inbox/failures')
+})
