@@ -17,7 +17,8 @@ export interface Diagnosed {
 
 export async function findCauses(db: Database, config: ResolvedConfig): Promise<Diagnosed> {
   const facts = await readFacts(db, config)
-  if ('schemaError' in facts) return { found: [cannotStart(facts.schemaError)], host: null, unchecked: [] }
+  if ('schemaError' in facts)
+    return { found: [cannotStart(facts.schemaError)], host: null, unchecked: [] }
   const host = hostOf(facts)
   return { found: causesOf(facts), host, unchecked: neverRun(facts, host) }
 }
@@ -44,16 +45,29 @@ export async function diagnoseCauses(
     causes: found.map(({ code, name, count, since, text, action, kind, id }) => {
       return { code, name, count, since, text, action, kind, id }
     }),
-    host: { kind: host?.kind ?? null, seen_at: host?.seenAt ? new Date(host.seenAt).toISOString() : null },
+    host: {
+      kind: host?.kind ?? null,
+      seen_at: host?.seenAt ? new Date(host.seenAt).toISOString() : null,
+    },
     takings: host && (await takingsOf(db, config)),
     never_run: unchecked,
   }
   return { found, report }
 }
 
-async function takingsOf(db: Database, config: ResolvedConfig): Promise<DiagnosisReport['takings']> {
+async function takingsOf(
+  db: Database,
+  config: ResolvedConfig,
+): Promise<DiagnosisReport['takings']> {
   const summary = await takingsSummary(db, config)
   const { isOn, uncovered, notes } = summary
-  if (isOn) return { headline: takingsHeadline(summary), all_served: isAllServed(summary), notes: [...notes] }
-  return uncovered.length === 0 ? null : { headline: restsOnEvents(uncovered), all_served: true, notes: [] }
+  if (isOn)
+    return {
+      headline: takingsHeadline(summary),
+      all_served: isAllServed(summary),
+      notes: [...notes],
+    }
+  return uncovered.length === 0
+    ? null
+    : { headline: restsOnEvents(uncovered), all_served: true, notes: [] }
 }

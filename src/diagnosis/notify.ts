@@ -67,7 +67,9 @@ export async function notifyChanges(context: NotifyContext, isHost = false): Pro
     ({ code, brief }) => brief !== null && !(isHost && notRunning.includes(code)),
   )
   const read = async (on: Pick<Executor, 'query'>): Promise<Change[]> => {
-    const problems = await on.query<Problem>(problemsStatement(db.schema, config, host?.patienceMs ?? 0))
+    const problems = await on.query<Problem>(
+      problemsStatement(db.schema, config, host?.patienceMs ?? 0),
+    )
     const announced = await on.query<Announced>({
       text: `select code, name, total::text, is_problem, notified_at < now() - interval '15 minutes' as may_repeat,
         gone_at < now() - interval '50 seconds' as is_over from ${db.schema}announced_causes`,

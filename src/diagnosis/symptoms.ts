@@ -100,7 +100,9 @@ export function failedJob({ invocations: { cron } }: Facts, host: Host): FoundCa
   if (host.kind !== 'cron' || !cron?.result || cron.completedAt !== cron.calledAt) return []
   const head = 'A step of the last cron call failed'
   const action = 'Correct the error if it lasts. The next call tries again.'
-  return [quoting(head, cron.result, { code: 'job_fails', since: cron.calledAt, action, brief: null })]
+  return [
+    quoting(head, cron.result, { code: 'job_fails', since: cron.calledAt, action, brief: null }),
+  ]
 }
 
 export function otherCauses({

@@ -128,7 +128,9 @@ export class Watch {
       throw outcome.reason
     }
     // A reconciliation run stores its own error, where an erasure reaches it.
-    const result = outcome.value.failures?.filter((line) => !/^reconcile \S+: /.test(line)).join('; ')
+    const result = outcome.value.failures
+      ?.filter((line) => !/^reconcile \S+: /.test(line))
+      .join('; ')
     if (result || slow !== undefined || !this.#seen.isCronRecorded)
       await this.#record('cron', { result: result || null, isCompleted: true }).catch(this.#report)
     await this.#beat().catch(this.#report)
@@ -218,7 +220,12 @@ export class Watch {
 
   /** Writes only if the row is `seconds` old or has another result, and returns whether it did. */
   async #record(caller: Caller, call: Call = {}): Promise<boolean> {
-    const { result = null, isCompleted = result === null, cannotStart = false, seconds = minuteSeconds } = call
+    const {
+      result = null,
+      isCompleted = result === null,
+      cannotStart = false,
+      seconds = minuteSeconds,
+    } = call
     const db = this.#parts.database()
     const gap = `(extract(epoch from excluded.completed_at - i.completed_at) * 1000)::bigint`
     const rows = await db.query({

@@ -15,7 +15,8 @@ it('shows a shop with a cron route its causes as text, and leads to all failures
   onTestFinished(() => served.close().then(() => hookledger.stop()))
   const { page, go } = await served.look({ width: 1280 })
   const folder = process.env['HOOKLEDGER_SCREENSHOTS']
-  const capture = async (name: string) => folder && page.screenshot({ path: `${folder}/causes-${name}.png`, fullPage: true })
+  const capture = async (name: string) =>
+    folder && page.screenshot({ path: `${folder}/causes-${name}.png`, fullPage: true })
   await go('/')
   expect(await page.locator('.verdict').innerText()).toMatch(/^Stripe took 2 payments.+declined 1/)
   await capture('declined')
@@ -23,12 +24,15 @@ it('shows a shop with a cron route its causes as text, and leads to all failures
   site.broken.fulfill = () => {
     throw new TypeError('<b>no key</b> for this product')
   }
-  site.stripe.openDispute({ paymentIntent: site.stripe.all('checkout.session').find(({ metadata }) => !metadata.declined).payment_intent })
+  site.stripe.openDispute({
+    paymentIntent: site.stripe.all('checkout.session').find(({ metadata }) => !metadata.declined)
+      .payment_intent,
+  })
   for (let sales = 0; sales < 2; sales++) await site.sell()
   await site.keepRunning(6)
-  await expect.poll(() => go('/').then(() => page.locator('.verdict').innerText())).toMatch(
-    /fulfill fails for 2 sales: TypeError: <b>no key<\/b>[^]+1 dispute is open, due/,
-  )
+  await expect
+    .poll(() => go('/').then(() => page.locator('.verdict').innerText()))
+    .toMatch(/fulfill fails for 2 sales: TypeError: <b>no key<\/b>[^]+1 dispute is open, due/)
   expect(await page.locator('main').innerText()).toMatch(/Cron route\s+Last call/)
   expect(await page.locator('main').innerText()).not.toMatch(/start a worker|heartbeat/i)
   expect(await barriersOf(page)).toEqual([])
@@ -36,6 +40,7 @@ it('shows a shop with a cron route its causes as text, and leads to all failures
   await page.setViewportSize({ width: 390, height: 800 })
   await page.emulateMedia({ colorScheme: 'dark' })
   await capture('narrow')
+  expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(390)
   await page.getByRole('link', { name: /fulfill fails/ }).click()
   expect(page.url()).toContain('/inbox/failures')
 })

@@ -36,7 +36,8 @@ describe.each(['cron', 'worker'] as const)('with a %s', (host) => {
     await site.keepRunning(90)
     const headline = 'Stripe took 2 payments: 1 was served, and your code declined 1.'
     expect(await site.overview()).toMatchObject({ verdict: headline, causes: [] })
-    for (const command of ['status', 'doctor']) expect((await site.cli(command)).stdout.split('\n')[0]).toContain(headline)
+    for (const command of ['status', 'doctor'])
+      expect((await site.cli(command)).stdout.split('\n')[0]).toContain(headline)
     expect(site.notifications).toEqual([])
   })
 

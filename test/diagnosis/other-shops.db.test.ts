@@ -24,7 +24,9 @@ it('names a broken rows query, although its events use no attempt', async () => 
   onTestFinished(() => shop.pool.query('alter table shop.baskets rename to carts'))
   await shop.play(paid())
   await shop.pool.query(anHourOld)
-  expect(await textsOf(shop.hookledger)).toEqual([expect.stringMatching(/^orders\.rows fails for 1 event: .+carts/)])
+  expect(await textsOf(shop.hookledger)).toEqual([
+    expect.stringMatching(/^orders\.rows fails for 1 event: .+carts/),
+  ])
 })
 
 it('has no cause for a payment that waits a moment for its row', async () => {
@@ -40,7 +42,11 @@ it('names a failing handler, and not an event that is gone once it is dismissed'
   onTestFinished(bench.close)
   await bench.deliver(probe('note'))
   await bench.hookledger.runOnce({ budgetMs: 60_000 })
-  expect(await textsOf(bench.hookledger)).toEqual(['The handler of note fails for 1 event: RangeError: no stock.'])
-  await bench.rows(`update findings set state = 'dismissed', dismissed_until = 'infinity', dismissed_evidence = evidence`)
+  expect(await textsOf(bench.hookledger)).toEqual([
+    'The handler of note fails for 1 event: RangeError: no stock.',
+  ])
+  await bench.rows(
+    `update findings set state = 'dismissed', dismissed_until = 'infinity', dismissed_evidence = evidence`,
+  )
   expect(await textsOf(bench.hookledger)).toEqual([])
 })

@@ -160,7 +160,11 @@ function withReconciliation(facts: OverviewFacts): OverviewFacts {
   return { ...facts, stages: order.filter((each) => each !== undefined) }
 }
 
-function verdictOf({ count, orders, events }: UnservedReport, todo: readonly Advice[], { takings }: DiagnosisReport): string {
+function verdictOf(
+  { count, orders, events }: UnservedReport,
+  todo: readonly Advice[],
+  { takings }: DiagnosisReport,
+): string {
   if (count === 0) {
     const has = (...codes: string[]): boolean => todo.some(({ code }) => codes.includes(code))
     if (has('money_differs')) return 'What some customers have may not match what they paid.'
@@ -177,7 +181,8 @@ function verdictOf({ count, orders, events }: UnservedReport, todo: readonly Adv
       return 'No paid customer is known to be waiting, but not everything was checked.'
     if (has('hook_fails', 'dead_events', 'cannot_start', 'schema_older'))
       return 'Some paid customers may not be served.'
-    if (todo.length > 0) return 'No paid customer is known to be waiting, but something needs attention.'
+    if (todo.length > 0)
+      return 'No paid customer is known to be waiting, but something needs attention.'
     return takings?.all_served === false ? takings.headline : 'Every paid customer is served.'
   }
   const parts = [

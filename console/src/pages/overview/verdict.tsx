@@ -45,7 +45,9 @@ export function Verdict({ overview }: { overview: Overview }): ReactNode {
             <p className="muted">
               {takings.headline !== verdict && `${takings.headline} `}
               {visibleText(takings.notes.map((note) => `Not read: ${note}. `).join(''))}
-              {takings.headline.includes('Stripe took') && <Link to={linkTo('payments')}>Payments of the last 30 days</Link>}
+              {takings.headline.includes('Stripe took') && (
+                <Link to={linkTo('payments')}>Payments of the last 30 days</Link>
+              )}
             </p>
           )}
         </div>
