@@ -36,6 +36,10 @@ beforeAll(async () => {
     create policy everything on tenants to ${worker} using (true);
     create table public.open_rows (id int); alter table open_rows enable row level security;
     create policy a on open_rows to ${app} using (true); create policy b on open_rows to ${worker} using (true);
+    create table public.notes (owner text); alter table notes enable row level security;
+    create policy same on notes using (owner = current_setting('app.current_user') or owner = 'user');
+    create table public.letters (owner text); alter table letters enable row level security;
+    create policy by_role on letters using (owner = current_user);
     create function public.credit() returns void language sql as 'update tenants set credits = credits + 100';
     create function public.credit_again() returns void language plpgsql as 'begin perform credit(); end';
     create function public.enter(is_local boolean) returns text language sql
@@ -198,7 +202,7 @@ describe('another role', () => {
     ])
   })
 
-  it.each(statements)('refuses %s otherwise', async (text) => {
+  it.each([...statements, 'select from letters'])('refuses %s otherwise', async (text) => {
     const own = joinable(poolOf(app))
     const state = await applyAs(worker, () => asTenant(own, text).catch(ignore))
     expect([state, await credits()]).toEqual([dead(`grant ${app} to`), [0, 0]])
@@ -208,6 +212,8 @@ describe('another role', () => {
     const own = joinable(poolOf(app))
     const state = await applyAs(worker, async ({ db }) => {
       await asTenant(own, 'insert into open_rows values (1)')
+      await own.query('set app.current_user = ada')
+      await own.query(`insert into notes values ('ada')`)
       await own.query(`insert into teams select 1 where 'tenants' <> ''`)
       await db.query(`update tenants set credits = 1 where id = 'b'`)
     })
@@ -267,6 +273,14 @@ describe('locks', () => {
       false,
     ])
     expect(await isFree()).toBe(true)
+  })
+
+  it('continues after a rollback of a lock that it did not get', async () => {
+    const request = await scene.bench.pool.connect()
+    onTestFinished(() => request.release(true))
+    await request.query('select pg_advisory_lock(8)')
+    const attempt = (tx) => tx.query('select pg_try_advisory_lock(8)').then(fail)
+    await inHook(() => transaction(pool, attempt).catch(() => pool.query(update)))
   })
 
   const lock = (on) => on.query('select pg_advisory_lock(7)')

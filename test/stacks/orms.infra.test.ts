@@ -91,7 +91,6 @@ describe.each([
       const hookledger = await import(/* @vite-ignore */ join(released, 'src/index.js'))
       const found = await compare(clients['TypeORM'], { seeds: 200, uses: [feature], hookledger })
       expect(found.differences).toHaveLength(1)
-      console.log(feature, JSON.stringify({ ...found.differences[0], scripts: 0 }))
     },
   )
 

@@ -141,8 +141,8 @@ async function expectMerchantsApart({ url, database }: Shop) {
     select id, '${secret}' || id as secret, 0 as customers from unnest(array['a', 'b']) id`)
   const body = JSON.stringify({ id: 'evt_1', type: 'customer.created', data: { object: {} } })
   const request = { method: 'POST', body, headers: signStripe(body, `${secret}a`) }
-  const statuses = []
-  for (const id of ['a', 'a', 'b', 'nobody'])
+  const statuses = [(await fetch(`${url}/page`, request)).status]
+  for (const id of ['a', 'b', 'nobody'])
     statuses.push((await fetch(`${url}/webhooks/shops/${id}`, request)).status)
   expect(statuses).toEqual([200, 200, 400, 400])
   const counts = 'select customers from public.merchants order by id'

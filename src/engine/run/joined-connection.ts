@@ -140,7 +140,10 @@ class JoinedConnection {
   }
 
   #endUse(): void {
-    if (--this.#uses === 0) this.#call.sessions.giveBack(this.#pool, this.session)
+    if (--this.#uses !== 0) return
+    this.#call.sessions.giveBack(this.#pool, this.session)
+    // A statement after `release` must not give it back again.
+    this.#uses = Infinity
   }
 
   #enqueue<T>(work: () => Promise<T>): Promise<T> {

@@ -17,6 +17,9 @@ interface Description {
 /** A policy that a migration adds takes effect after at most this many milliseconds. */
 const policiesMs = 1000
 
+/** It is valid in PostgreSQL too. A setting such as `app.current_user` does not match. */
+const asksForRole = /(?<![\w.'"])current_(?:user|role)(?!\w)/i
+
 /** What is known about one pool. */
 export class JoinedPool {
   /** The pool's settings that differ, and the values that they replace. */
@@ -64,7 +67,7 @@ export class JoinedPool {
   }
 
   async readPolicies(read: Read): Promise<void> {
-    const values = [this.#role]
+    const values = [this.#role, asksForRole.source]
     const [row] = await read<{ tables: string; may_set: string }>({ text: policies, values })
     const guarded = new Set(JSON.parse(row?.tables ?? '[]') as string[])
     const rows = guarded.size === 0 ? [] : await read<Record<'name' | 'body', string>>(dependents)
@@ -73,7 +76,7 @@ export class JoinedPool {
       size = guarded.size
       for (const { name, words } of users) if (words.some((w) => guarded.has(w))) guarded.add(name)
     }
-    this.#guarded = guarded.add('current_user').add('current_role')
+    this.#guarded = guarded
     this.#maySetRole = row?.may_set === 'true'
     this.#readAt = performance.now()
   }
@@ -85,8 +88,9 @@ export class JoinedPool {
    */
   roleFor(text: string, chosen: string | null | undefined): string | undefined {
     if (!this.hasOtherRole || (chosen ?? 'none') !== 'none') return undefined
-    const name = wordsOf(codeOf(text)).find((word) => this.#guarded.has(word))
-    if (name === undefined) return undefined
+    const code = codeOf(text)
+    const name = wordsOf(code).find((word) => this.#guarded.has(word)) ?? asksForRole.exec(code)?.[0]
+    if (name === undefined || /^\s*set\b/i.test(code)) return undefined
     if (this.#maySetRole) return this.#role
     throw new HookledgerError(
       'HKL_CLIENT_UNSUPPORTED',
@@ -116,11 +120,11 @@ const policies = `select pg_has_role(session_user, $1::name,
     from pg_class c cross join unnest('{r,a,w,d}'::"char"[]) command
     join pg_roles r on r.rolname in ($1::name, current_user)
     cross join lateral (
-      select coalesce(string_agg(p.oid || case when t.text ~* '\\m(current_user|current_role|user(?![."])|pg_has_role)\\M' then r.rolname else '' end, ' ' order by p.oid), '') as list,
+      select coalesce(string_agg(p.oid || case when t.text ~ '\\m(USER|pg_has_role)\\M' or t.text ~* $2 then r.rolname else '' end, ' ' order by p.oid), '') as list,
         bool_or(p.polpermissive and t.text ~ '^(true ?)+$') and bool_and(p.polpermissive) as is_open
       from pg_policy p, concat_ws(' ', pg_get_expr(p.polqual, c.oid), pg_get_expr(p.polwithcheck, c.oid),
         (select string_agg(f.prosrc, ' ') from pg_depend d join pg_proc f on f.oid = d.refobjid
-         where d.classid = 'pg_policy'::regclass and d.objid = p.oid and f.prosrc ~* 'current_(user|role)')) t(text)
+         where d.classid = 'pg_policy'::regclass and d.objid = p.oid and f.prosrc ~* $2)) t(text)
       where p.polrelid = c.oid and p.polcmd in ('*', command)
         and exists (select from unnest(p.polroles) o where case when o = 0 then true else pg_has_role(r.oid, o, 'usage') end)) p
     where c.relrowsecurity

@@ -64,7 +64,7 @@ export class Sessions {
       throw refused(
         `an SQL function has changed ${session.unclear} outside a transaction, so call it in one, or use SET`,
       )
-    this.#noteLocks(session, changes)
+    this.#checkLocks(session, changes)
     const own = { ...this.db.lasting, ...this.db.local, ...session.lasting, ...session.local }
     const role = session.pool?.roleFor(statement.text, own['role'])
     Object.assign(this.#original, { ...session.pool?.replaced, ...this.#original })
@@ -93,7 +93,12 @@ export class Sessions {
         session.lasting = { ...session.lasting, [name]: value }
       } else if (isLocal === undefined) session.unclear = name
     }
-    return changes === undefined ? result : withOwnNames(result, changes)
+    if (changes === undefined) return result
+    // A lone false is a `pg_try_advisory_lock` that got nothing.
+    const cells = result.rows.flatMap((row) => Object.values(row) as unknown[])
+    if (cells.length !== 1 || (cells[0] !== false && cells[0] !== 'f'))
+      for (const key of changes.locks) this.#locks.push({ key, session, depth: this.#saved.length })
+    return withOwnNames(result, changes)
   }
 
   /** The statements that give the real session these values, and the original ones for all other settings. */
@@ -150,7 +155,7 @@ export class Sessions {
   }
 
   /** One session never waits for its own lock, and a rollback releases the locks that it has taken. */
-  #noteLocks(session: Session, changes: SessionChanges | undefined): void {
+  #checkLocks(session: Session, changes: SessionChanges | undefined): void {
     for (const key of changes?.unlocks ?? []) {
       const own = this.#locks.filter((each) => each.session === session)
       const ended = key === '' ? own : [own.findLast((each) => each.key === key) ?? own.at(-1)]
@@ -158,13 +163,10 @@ export class Sessions {
     }
     if (!changes?.unlocks.length && this.#locks.some(({ isLost }) => isLost))
       throw refused('a rollback has released an advisory lock, so take it before the transaction')
-    for (const key of changes?.locks ?? []) {
-      if (this.#locks.some((each) => each.key === key && each.session !== session))
-        throw refused(
-          'two connections want one advisory lock, so use pg_advisory_xact_lock in a transaction, or await the first',
-        )
-      this.#locks.push({ key, session, depth: this.#saved.length })
-    }
+    if (this.#locks.some((each) => each.session !== session && changes?.locks.includes(each.key)))
+      throw refused(
+        'two connections want one advisory lock, so use pg_advisory_xact_lock in a transaction, or await the first',
+      )
   }
 }
 

@@ -39,8 +39,8 @@ export function codeOf(text: string): string {
 
 /** The names and keywords in a text, in lower case and without quotes. */
 export function wordsOf(text: string): string[] {
-  const words = text.toLowerCase().match(/"[^"]+"|[\p{L}\p{N}_$]+/gu) ?? []
-  return words.map((word) => word.replaceAll('"', ''))
+  const lower = text.toLowerCase()
+  return [...(lower.match(/[\p{L}\p{N}_$]+/gu) ?? []), ...lower.split('"')]
 }
 
 /** Statements that could end the engine's transaction, or take away its right to write. */
