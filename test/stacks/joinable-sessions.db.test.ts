@@ -212,7 +212,7 @@ describe('another role', () => {
     const own = joinable(poolOf(app))
     const state = await applyAs(worker, async ({ db }) => {
       await asTenant(own, 'insert into open_rows values (1)')
-      await own.query('set app.current_user = ada')
+      await own.query('set app."current_user" = ada')
       await own.query(`insert into notes values ('ada')`)
       await own.query(`insert into teams select 1 where 'tenants' <> ''`)
       await db.query(`update tenants set credits = 1 where id = 'b'`)

@@ -89,7 +89,8 @@ export class JoinedPool {
   roleFor(text: string, chosen: string | null | undefined): string | undefined {
     if (!this.hasOtherRole || (chosen ?? 'none') !== 'none') return undefined
     const code = codeOf(text)
-    const name = wordsOf(code).find((word) => this.#guarded.has(word)) ?? asksForRole.exec(code)?.[0]
+    const name =
+      wordsOf(code).find((word) => this.#guarded.has(word)) ?? asksForRole.exec(code)?.[0]
     if (name === undefined || /^\s*set\b/i.test(code)) return undefined
     if (this.#maySetRole) return this.#role
     throw new HookledgerError(
