@@ -202,8 +202,9 @@ describe("a checkout's payment that is attached to an invoice", () => {
     await expectQuiet(store)
   })
 
-  it("takes an overdue renewal's credits back with its refund", async () => {
+  it.each([undefined, '2025-02-24.acacia'])("takes a renewal's credits back with its refund (events of %s)", async (endpointApiVersion) => {
     const store = await open({ billing: { sharedAccount: true } })
+    store.stripe.configure({ endpointApiVersion })
     const { id } = store.subscribe('solo')
     await store.deliver()
     const renewed = store.stripe.renewSubscription(id, { early: true, outcome: 'failed' })

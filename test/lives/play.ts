@@ -3,7 +3,7 @@ import { partsOf } from '../../src/hookledger.ts'
 import { auditChecks, defaultAuditLimits, runCheck } from '../../src/operator/audit/audit.ts'
 import { day, hour, minute, sum } from './books.ts'
 import { Life } from './life.ts'
-import { checkFindings, checkLosses } from './oracle/findings.ts'
+import { checkFindings, checkLosses, checkTakings } from './oracle/findings.ts'
 import { demand, Violation } from './oracle/history.ts'
 import { watchExpiry } from './page.ts'
 import { isStripe, type Script } from './script.ts'
@@ -101,6 +101,13 @@ async function finish(life: Life): Promise<void> {
       await life.pass(91 * day)
       open = await life.reconcile()
     }
+  }
+  if (isStripe(history.shop)) {
+    // A line counts as unexplained only an hour after it was first read.
+    await life.pass(2 * hour)
+    open = await life.reconcile()
+    const { rows } = await life.world.pool.query('select kind, id, outcome from hookledger.takings')
+    checkTakings(life.books(), history, rows)
   }
   for (const check of auditChecks.filter(({ name }) => /^(credit|usage|top_up)_/.test(name))) {
     const result = await runCheck(partsOf(life.app).database(), check, defaultAuditLimits)

@@ -133,7 +133,8 @@ function saleHandler(setup: BillingSetup, events: SaleEvents): AnyHandler {
     lookup: contextLookup(setup, (event, fetched) => {
       if (fetched === undefined && !event.synthetic && events.renewal?.matches(event) === true) {
         const { names, subscription } = events.route(event)
-        return { names, items: [], subscription }
+        const payment = names.find(({ kind }) => kind === 'payment_intent')?.value
+        return { names, items: [], payment, subscription }
       }
       const { facts, names } = read(event, fetched)
       const { sale, payment } = facts

@@ -1,5 +1,5 @@
 /** Every loss is reported, and every finding has a cause in the provider's books. */
-import { billsOf, day, keptShare, minute, paidUntil, sum, type Books } from '../books.ts'
+import { billsOf, day, hour, keptShare, minute, paidUntil, sum, type Books } from '../books.ts'
 import { newBills } from './actions.ts'
 import { demand, type History } from './history.ts'
 
@@ -185,5 +185,21 @@ export function checkFindings(
       `false alarm (${kind})`,
       evidence,
     )
+  }
+}
+
+/** No line is unexplained, and each bill that took money has one that says it was served or returned. */
+export function checkTakings(
+  { bills }: Books,
+  history: History,
+  lines: readonly Record<'kind' | 'id' | 'outcome', string>[],
+): void {
+  const unexplained = lines.filter(({ outcome }) => outcome === 'unexplained')
+  demand(unexplained.length === 0, 'a line of the takings is unexplained', unexplained)
+  for (const { id, status, total } of bills) {
+    const { outcome = 'no line' } = lines.find((each) => each.id === id) ?? {}
+    // Lists are not read up to the present.
+    if (status === 'paid' && total > 0 && history.paidAt.get(id)! < Date.now() - 2 * hour)
+      demand(/^(served|returned|reported)$/.test(outcome), 'a paid bill is not served', { id, outcome })
   }
 }
