@@ -55,8 +55,13 @@ cross join lateral (
   select array_agg(x.sale order by x.object_id <> k.object, x.answered_at) filter (where x.accepted) as accepted,
     max(x.answered_at) filter (where x.accepted) as accepted_at, min(x.sale) filter (where not x.accepted) as declined
   from /* schema */creates_answers x where x.source_id = any (k.sources) and x.object_id = any (array[k.object, k.session, k.invoice])) v
+-- A payment stays with its first order. Its refunds go to a billing sale that has taken that order over.
 left join lateral (
-  select * from /* schema */ledger_payments p where l.kind <> 'sale' and p.source_id = any (k.sources) and p.payment_id = l.payments[1]
+  select p.applied, p.amount, p.currency, coalesce((select n.order_id from /* schema */order_names n
+      where (n.source_id, n.kind, n.name) = (p.source_id, 'payment_intent', p.payment_id) and n.order_id <> p.order_id
+        and exists (select from /* schema */fulfillment_effects e
+          where (e.order_id, e.effect_type, e.effect_reference) = (n.order_id, 'takeOver', p.order_id) offset 0)), p.order_id) as order_id
+  from /* schema */ledger_payments p where l.kind <> 'sale' and p.source_id = any (k.sources) and p.payment_id = l.payments[1]
   order by p.source_id <> l.source_id limit 1) p on true
 -- The ids that its order may have. An accepted sale must have an order of its own, so the names that routing has
 -- learned do not count for it. While lists lag, the order of a purchase can get the id of its payment.

@@ -200,6 +200,7 @@ describe("a checkout's payment that is attached to an invoice", () => {
     await store.deliver(refund(2950))
     expect(await store.holdings()).toEqual({})
     await expectQuiet(store)
+    expect(await store.column(`select outcome from takings where kind = 'refund'`)).toEqual(['recorded', 'recorded'])
   })
 
   it.each([undefined, '2025-02-24.acacia'])("takes a renewal's credits back with its refund (events of %s)", async (endpointApiVersion) => {

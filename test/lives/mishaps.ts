@@ -77,7 +77,7 @@ export async function rollBack(life: Life, { hours = 120 }: Step, steps: Steps):
   }
   await life.deploy('same')
   // The catch-up may read the provider's records, which is how a lost webhook is found too.
-  history.facts.add('lostWebhook')
+  history.facts.add('rolledBack').add('lostWebhook')
   await life.reconcile()
   life.isBehind = true
 }

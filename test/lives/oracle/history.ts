@@ -35,6 +35,7 @@ export class History {
     | 'spent'
     | 'activeUnpaid'
     | 'restored'
+    | 'rolledBack'
     | 'repeatedInNextPeriod'
   >()
   /** Whether the seller wrote the present schedule in the dashboard. */
