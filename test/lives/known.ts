@@ -400,4 +400,12 @@ export const known: Record<string, Script> = {
     { do: 'report', amount: 2500 },
     'cancel',
   ),
+  'a collected renewal and a long rollback, beside orders in an older API version': {
+    shop: { provider: 'classic', credits: true, older: 'all', orders: true },
+    steps: [{ do: 'subscribe' }, { do: 'collect' }, { do: 'rollback', hours: 120 }],
+  },
+  'a Payment Link with late lists, and a restore': {
+    shop: { provider: 'flexible', credits: true, meter: 'shared', answers: 49, link: true },
+    steps: [{ do: 'subscribe' }, { do: 'restore', hours: 26 }],
+  },
 }
