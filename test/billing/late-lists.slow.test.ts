@@ -200,23 +200,29 @@ describe("a checkout's payment that is attached to an invoice", () => {
     await store.deliver(refund(2950))
     expect(await store.holdings()).toEqual({})
     await expectQuiet(store)
-    expect(await store.column(`select outcome from takings where kind = 'refund'`)).toEqual(['recorded', 'recorded'])
+    expect(await store.column(`select outcome from takings where kind = 'refund'`)).toEqual([
+      'recorded',
+      'recorded',
+    ])
   })
 
-  it.each([undefined, '2025-02-24.acacia'])("takes a renewal's credits back with its refund (events of %s)", async (endpointApiVersion) => {
-    const store = await open({ billing: { sharedAccount: true } })
-    store.stripe.configure({ endpointApiVersion })
-    const { id } = store.subscribe('solo')
-    await store.deliver()
-    const renewed = store.stripe.renewSubscription(id, { early: true, outcome: 'failed' })
-    await store.deliver()
-    const { paid, attached, paymentIntent } = attach(store, renewed.latest_invoice as string)
-    await store.deliver(paid)
-    await store.deliver(attached)
-    expect(await store.holdings()).toEqual({ pro: 1, tokens: 2000 })
-    store.stripe.refund({ paymentIntent })
-    expect(await store.settled()).toEqual({ pro: 1, tokens: 1000 })
-  })
+  it.each([undefined, '2025-02-24.acacia'])(
+    "takes a renewal's credits back with its refund (events of %s)",
+    async (endpointApiVersion) => {
+      const store = await open({ billing: { sharedAccount: true } })
+      store.stripe.configure({ endpointApiVersion })
+      const { id } = store.subscribe('solo')
+      await store.deliver()
+      const renewed = store.stripe.renewSubscription(id, { early: true, outcome: 'failed' })
+      await store.deliver()
+      const { paid, attached, paymentIntent } = attach(store, renewed.latest_invoice as string)
+      await store.deliver(paid)
+      await store.deliver(attached)
+      expect(await store.holdings()).toEqual({ pro: 1, tokens: 2000 })
+      store.stripe.refund({ paymentIntent })
+      expect(await store.settled()).toEqual({ pro: 1, tokens: 1000 })
+    },
+  )
 
   it.each([
     ['workshop', []],

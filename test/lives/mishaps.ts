@@ -45,7 +45,9 @@ export async function restore(life: Life, { hours = 2 }: Step, steps: Steps): Pr
   for (const repeat of repeats as (() => Promise<unknown>)[]) await repeat()
   life.hasUnsentUsage = true
   await life.settle()
-  const purchases = newBills({ before, after: life.books() })
+  const purchases = newBills({ before, after: life.books() }).filter(
+    ({ status }) => status === 'paid' || status === 'pending',
+  )
   // Credits that have expired in the meantime can make one top-up due.
   demand(
     purchases.length <= Number(Boolean(history.shop.packDays || history.shop.expires)),

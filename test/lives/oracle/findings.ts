@@ -143,7 +143,8 @@ export function checkFindings(
     event_missing: facts.has('lostWebhook'),
     database_went_back: facts.has('restored'),
     // Nothing records billing's refunds while it is rolled back.
-    unexplained_money: facts.has('rolledBack') && !open.some(({ kind }) => kind === 'unexplained_money'),
+    unexplained_money:
+      facts.has('rolledBack') && !open.some(({ kind }) => kind === 'unexplained_money'),
     refunded_but_running: isReturned,
     credit_debt: facts.has('spent'),
     // Polar bills the usage of a former product if the buyer returns to it. The finding must then close.
@@ -203,6 +204,9 @@ export function checkTakings(
     // Lists are not read up to the present, and Stripe lists sales for only 30 days.
     if (outcome === 'no line' && history.facts.has('longGap')) continue
     if (status === 'paid' && total > 0 && history.paidAt.get(id)! < Date.now() - 2 * hour)
-      demand(/^(served|returned|reported)$/.test(outcome), 'a paid bill is not served', { id, outcome })
+      demand(/^(served|returned|reported)$/.test(outcome), 'a paid bill is not served', {
+        id,
+        outcome,
+      })
   }
 }

@@ -126,7 +126,9 @@ cross join lateral (select
       or l.kind = 'payment' and p.applied and (p.amount, upper(p.currency)) = (l.amount, l.currency)) then 'served'
     when not f.is_open or own.state = 'dismissed' then 'dismissed'
     when l.status = 'pending' or m.is_deposit and not c.is_known and not c.is_rows then 'waiting'
-    when o.state = 'partly_paid' and (l.kind = 'sale' or l.kind = 'payment' and p.order_id is not null) then 'waiting'
+    -- Only a row is paid in installments. An order that a sale created has all its money from the start.
+    when o.state = 'partly_paid' and (l.kind = 'sale' or l.kind = 'payment' and p.order_id is not null)
+      and (c.is_rows or v.accepted is null) then 'waiting'
     -- A refund or dispute of a payment that the ledger lacks says nothing beyond that payment's own line.
     when l.kind in ('refund', 'dispute') and (p.order_id is null or o.feature is null) then 'unclaimed'
     when l.kind in ('refund', 'dispute') or c.is_known then null
