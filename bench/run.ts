@@ -18,6 +18,7 @@ import { benchProcess } from './process.ts'
 import { benchQuietDay } from './quiet-day/quiet-day.ts'
 import { benchReconcile } from './reconcile.ts'
 import { benchReconcileRows } from './reconcile-rows.ts'
+import { benchLaunchDay } from './launch-day/launch-day.ts'
 import { benchRenewalDay } from './renewal-day/renewal-day.ts'
 import { belowFloor, type BenchContext, type BenchOptions, type Report } from './report.ts'
 import { startBenchServer } from './server.ts'
@@ -57,6 +58,7 @@ const benches: Readonly<Record<string, (context: BenchContext) => Promise<Report
   'hot-subject': benchHotSubject,
   'locked-account': benchLockedAccount,
   'renewal-day': benchRenewalDay,
+  'launch-day': benchLaunchDay,
   usage: benchUsage,
   takings: benchTakings,
   years: benchYears,
@@ -71,6 +73,7 @@ const smaller: Readonly<
   suspects: { events: '1000' },
   workers: { events: '3000' },
   'renewal-day': { events: '2000', rounds: '1' },
+  'launch-day': { events: '2000', rounds: '1' },
   'locked-account': { seconds: '10', rounds: '1' },
   dispatch: { events: '6000' },
   'hot-subject': { rounds: '5' },

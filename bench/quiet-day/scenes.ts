@@ -120,7 +120,7 @@ export class Shop {
       invocations: this.#deliveries(events),
       check: async () => {
         strictEqual((await this.#office.pool.query(text, [id])).rowCount, 1)
-        ok(requests() - before <= 4, `the sale took ${requests() - before} requests`)
+        ok(requests() - before <= 2, `the sale took ${requests() - before} requests`)
       },
     }
   }
@@ -157,7 +157,7 @@ export const budgets = {
   subscriber: [80, 90],
   renewal: [28, 34],
   order: [9, 19],
-  sale: [36, 42],
+  sale: [28, 34],
 } as const
 
 /** The name of a scene. */

@@ -50,9 +50,9 @@ export class Site {
     return child
   }
 
-  async startApps(name: string, count: number, apiBase = ''): Promise<void> {
+  async startApps(name: string, count: number, apiBase = '', file = 'app-child.js'): Promise<void> {
     while (this.#apps.length < count)
-      this.#apps.push(await this.fork('app-child.js', [name, this.#url, this.schema, apiBase]))
+      this.#apps.push(await this.fork(file, [name, this.#url, this.schema, apiBase]))
   }
 
   apps(): Promise<AppState[]> {

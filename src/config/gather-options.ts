@@ -1,5 +1,6 @@
 /** How providers are asked: the option `gather`, checked and resolved once. */
 import type { GatherSettings } from '../workflow/gathering.ts'
+import type { ConfiguredSource } from './options.ts'
 import { invalid, requireKnown } from './config-problem.ts'
 
 /** The defaults: a few calls in a second, since the provider's limits are the app's too. */
@@ -17,17 +18,44 @@ export const defaultGatherSettings: GatherSettings = Object.freeze({
   overdueMs: 3_600_000,
 })
 
+/**
+ * Stripe allows a live account 25 requests a second on each endpoint and 100 in all, and a fetch usually makes one
+ * request to each of two endpoints. A sandbox allows 25 in all, and other providers allow fewer.
+ */
+export function providerDefaults(
+  sources: ReadonlyMap<string, ConfiguredSource>,
+  hasBilling: boolean,
+): Partial<GatherSettings> {
+  const withApi = [...sources.values()].filter(({ source }) => source.calls ?? source.records)
+  const isLiveStripe = ({ source, environment }: ConfiguredSource): boolean =>
+    environment === 'live' && /^stripe(?:@|$)/.test(source.provider)
+  if (withApi.length === 0 || !withApi.every(isLiveStripe)) return {}
+  // Billing's background fetches have a small share of the limit, and many at once would time out waiting for it.
+  return {
+    callsPerSecond: 40,
+    callsPerSecondPerAccount: 20,
+    ...(!hasBilling && { concurrency: 24 }),
+  }
+}
+
 /** Rates may be fractions: one call in ten seconds is 0.1. */
 const rates: ReadonlySet<string> = new Set(['callsPerSecond', 'callsPerSecondPerAccount'])
 
 /** @throws HookledgerError HKL_CONFIG_INVALID, one line that names the option */
-export function resolveGatherOptions(given: Partial<GatherSettings> = {}): GatherSettings {
+export function resolveGatherOptions(
+  given: Partial<GatherSettings> = {},
+  defaults: Partial<GatherSettings> = {},
+): GatherSettings {
   if (typeof given !== 'object' || given === null)
     throw invalid('gather must be an object, such as { callsPerSecond: 20 }')
   for (const key of Object.keys(given))
     requireKnown('option of gather', key, Object.keys(defaultGatherSettings))
   const defined = Object.entries(given).filter(([, value]) => value !== undefined)
-  const settings: GatherSettings = { ...defaultGatherSettings, ...Object.fromEntries(defined) }
+  const settings: GatherSettings = {
+    ...defaultGatherSettings,
+    ...defaults,
+    ...Object.fromEntries(defined),
+  }
   for (const [name, value] of Object.entries(settings)) {
     if (rates.has(name)) {
       if (!Number.isFinite(value) || value <= 0)

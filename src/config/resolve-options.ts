@@ -23,7 +23,7 @@ import { environmentVariable } from './environment.ts'
 import { statedEnvironment } from './schema-environment.ts'
 import { besideBilling, besideOrders } from './orders-beside-billing.ts'
 import { resolveOrders, withOrderRecords } from './orders.ts'
-import { resolveGatherOptions } from './gather-options.ts'
+import { providerDefaults, resolveGatherOptions } from './gather-options.ts'
 import { resolveReconcileOptions } from './reconcile-options.ts'
 import { resolveNotifications } from './notification-options.ts'
 import { handlersWorkflow } from '../workflow/handler-fetches.ts'
@@ -101,7 +101,7 @@ export function resolveOptions(
   for (const handler of handlers)
     requireKnown('source of a handler', handler.source, sources.keys())
   checkSimpleOptions(options)
-  const gather = resolveGatherOptions(options.gather)
+  const gather = resolveGatherOptions(options.gather, providerDefaults(sources, billing !== null))
   const reconciling = resolveReconcileOptions(
     { ...options, escalate: options.findings?.escalate },
     destinations.keys(),

@@ -85,21 +85,22 @@ export async function drainReceived(
     return { ...query.statement, onRows: (rows) => void (known = query.read(rows)) }
   }
   const work = { ...parts.work, db: withOptions(parts.work.db, { thenRead }) }
-  const jobs = invocationJobs({ ...parts, work }, takeKnown).jobs.filter(
+  const fetchFor = async ({ asked }: RunReport): Promise<void> => {
+    if (asked.length === 0) return
+    known = undefined
+    const isReady = await gatherer?.serve(asked, until).catch((error: unknown) => {
+      signals.emit('worker.loop.failed', { loop: 'gather', message: describeDatabaseError(error) })
+    })
+    if (isReady === true) emitReport(signals, await runBatch(work, { kind: 'these', keys: asked }))
+  }
+  const jobs = invocationJobs({ ...parts, work }, takeKnown, fetchFor).jobs.filter(
     (job) => job.phase === undefined,
   )
   const query = conditionsQuery(jobs.map(({ condition }) => condition))
 
   const report = await runBatch(work, { kind: 'these', keys })
   emitReport(signals, report)
-  if (report.asked.length > 0) {
-    known = undefined
-    const isReady = await gatherer?.serve(report.asked, until).catch((error: unknown) => {
-      signals.emit('worker.loop.failed', { loop: 'gather', message: describeDatabaseError(error) })
-    })
-    if (isReady === true)
-      emitReport(signals, await runBatch(work, { kind: 'these', keys: report.asked }))
-  }
+  await fetchFor(report)
   await runDueJobs(parts, jobs, until, takeKnown)
 }
 
@@ -107,6 +108,7 @@ export async function drainReceived(
 function invocationJobs(
   parts: RunOnceParts,
   takeKnown?: () => ReadonlySet<string> | undefined,
+  fetchFor?: (report: RunReport) => Promise<void>,
 ): { jobs: Job[]; done: WorkDone } {
   const { db, dispatcher, gatherer, work } = parts
   const done = { events: 0, operations: 0, idle: true }
@@ -122,7 +124,9 @@ function invocationJobs(
     async turn(until) {
       for (let more = true; more && performance.now() < until;) {
         const next = await scan.next()
-        if (count(next.report)) return true
+        const hasWorked = count(next.report)
+        await fetchFor?.(next.report)
+        if (hasWorked) return true
         more = next.more
       }
       return false

@@ -13,3 +13,14 @@ export async function countedRequest<T>(signal: AbortSignal, send: () => Promise
 export function areAllAnswered(signal: AbortSignal): boolean {
   return unanswered.get(signal) === 0
 }
+
+const shared = new WeakSet<AbortSignal>()
+
+/** Says that the fetch with this signal has used another one's response, so that its rate limit is not charged. */
+export function markShared(signal: AbortSignal): void {
+  shared.add(signal)
+}
+
+export function wasShared(signal: AbortSignal): boolean {
+  return shared.has(signal)
+}

@@ -61,7 +61,9 @@ export class OrderLoader {
   /** Claims whose order or row is locked by another transaction are left out. @throws BatchOutdated if the guess was wrong */
   async load(claims: readonly Claim[]): Promise<Loaded> {
     if (this.#early === undefined) {
-      const locked = await this.#lock(await this.#admit(claims))
+      const admitted = await this.#admit(claims)
+      if (admitted.length > 0 && admitted.every(hasOwnFetch)) return this.#loadTogether(admitted)
+      const locked = await this.#lock(admitted)
       return { ...locked, ...(await this.#inputs(locked.ready)) }
     }
     const { guess, loading } = this.#early
@@ -73,6 +75,24 @@ export class OrderLoader {
     if (claim?.orderId !== guess.orderId || claim.candidate !== guess.candidate)
       throw new BatchOutdated()
     return { ...loaded, claims: loaded.claims.map(({ inputs }) => ({ ...claim, inputs })) }
+  }
+
+  /** Locks the orders and reads the fetched responses in one round trip. */
+  async #loadTogether(claims: readonly Claim[]): Promise<Loaded> {
+    const { db, reading, limits } = this.#ctx
+    const [locked, read] = await Promise.all([
+      this.#lock(claims),
+      readEvidence(db, this.#tx, claims, reading, limits.evidenceMs),
+    ])
+    await reach('G6')
+    const keys = new Set(locked.ready.map(({ event }) => event.key))
+    const ready = read.claims.filter(({ event }) => keys.has(event.key))
+    return {
+      ...locked,
+      failures: read.failures.filter(({ claim }) => keys.has(claim.event.key)),
+      fetches: new Map([...read.fetches].filter(([key]) => keys.has(key))),
+      claims: await withCustomers(db, this.#tx, ready, 'batch'),
+    }
   }
 
   async #admit(claims: readonly Claim[]): Promise<readonly Claim[]> {
@@ -108,4 +128,9 @@ export class OrderLoader {
     if (inputs.fetches.size > 0) await reach('G6')
     return { ...inputs, claims: await withCustomers(db, this.#tx, inputs.claims, 'batch') }
   }
+}
+
+/** No other batch locks the target of an event's own fetch, so locking it cannot wait for the holder of its order. */
+function hasOwnFetch({ candidate: { handler, workflow } }: Claim): boolean {
+  return handler.gather !== undefined && handler.mirror === undefined && workflow.opens === 'event'
 }

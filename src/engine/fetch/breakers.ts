@@ -1,5 +1,5 @@
 /** Records the results of requests in the circuit breakers of their sources and accounts. */
-import type { Executor } from '../../postgres/executor.ts'
+import type { Database, Executor } from '../../postgres/executor.ts'
 import { storable } from '../../postgres/storable-text.ts'
 import { accountBudget, budgetsStatement, figuresOf, rulesOf } from './budget-rows.ts'
 import { insertBudgetsStatement, sourceBudget, type BudgetRow } from './budget-rows.ts'
@@ -28,6 +28,16 @@ export function budgetNames(finished: readonly FinishedFetch[]): string[] {
     sourceBudget(fetch.source.name),
     accountBudget(fetch.sourceId),
   ])
+}
+
+/** Gives each budget one token back for each time that it is named. A lease cuts the sum down to the capacity. */
+export async function returnTokens(db: Database, names: readonly string[]): Promise<void> {
+  const table = `${db.schema}fetch_budgets`
+  await db.query({
+    text: `update ${table} b set tokens = b.tokens + cardinality(array_positions($1::text[], b.budget::text))
+      from (select budget from ${table} where budget = any ($1::text[]) order by budget for update) l where b.budget = l.budget`,
+    values: [names],
+  })
 }
 
 export async function updateBreakers(

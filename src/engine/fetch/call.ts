@@ -5,7 +5,7 @@
 import { HookledgerError, type RetryAfter } from '../../core/errors.ts'
 import { toJson } from '../../core/json.ts'
 import { inOwnContext } from '../../runtime/own-context.ts'
-import { areAllAnswered } from '../../runtime/provider-requests.ts'
+import { areAllAnswered, wasShared } from '../../runtime/provider-requests.ts'
 import type { FetchFailure, ProviderApi } from '../../workflow/provider-api.ts'
 import type { FetchOutcome, GatherContext, LeasedFetch } from './context.ts'
 import { RecordsError } from '../../workflow/records.ts'
@@ -37,7 +37,15 @@ export async function makeRequest(
   if (underWay.stopped || left < settings.callMs) return { kind: 'released' }
   const api = ctx.apiOf(fetch.source.name)
   try {
-    return answeredWith(ctx, fetch, await withDeadline(ctx, fetch, api, underWay))
+    const controller = new AbortController()
+    const outcome = answeredWith(
+      ctx,
+      fetch,
+      await withDeadline(ctx, fetch, api, underWay, controller),
+    )
+    return outcome.kind === 'answered' && wasShared(controller.signal)
+      ? { ...outcome, isShared: true }
+      : outcome
   } catch (error) {
     if (error instanceof Stopped) return { kind: 'released' }
     const outcome = outcomeOf(fetch, failureOf(error, api), settings.maxRetryMs)
@@ -61,9 +69,9 @@ async function withDeadline(
   fetch: LeasedFetch,
   api: ProviderApi | undefined,
   underWay: RequestsUnderWay,
+  controller: AbortController,
 ): Promise<unknown> {
   const { callMs } = ctx.settings
-  const controller = new AbortController()
   const { signal } = controller
   const tooLate = (): Error =>
     areAllAnswered(signal)

@@ -61,7 +61,13 @@ export interface LeasedFetch extends FetchTarget {
 
 /** The result of a request. */
 export type FetchOutcome =
-  | { readonly kind: 'answered'; readonly isFound: boolean; readonly body: Uint8Array }
+  | {
+      readonly kind: 'answered'
+      readonly isFound: boolean
+      readonly body: Uint8Array
+      /** It used another fetch's response, and made no request. */
+      readonly isShared?: true
+    }
   | ({ readonly kind: 'failed'; readonly text: string } & {
       readonly failure: Exclude<FetchFailure, { kind: 'gone' }>
       /** The adapter or the app has postponed the fetch, although the provider is healthy. */

@@ -131,7 +131,7 @@ class Rounds {
         // A result that cannot be written now stays here, and `drain` tries again.
         for (const finished of await request(ctx, leased, this.#requests))
           this.#outcomes.add(finished)
-        return (await this.#settle()) > 0
+        return (await this.#settle(true)) > 0
       }
       if (waitMs === null || waitMs > soonMs) break
       // Instances that wait for the same budget must not all return at once.
@@ -167,8 +167,8 @@ class Rounds {
   }
 
   /** Returns how many events became ready. */
-  async #settle(): Promise<number> {
-    const written = await this.#outcomes.write(this.#ctx)
+  async #settle(isHurried = false): Promise<number> {
+    const written = await this.#outcomes.write(this.#ctx, isHurried)
     if (written === null) return 0
     this.#ended += written.requests
     emitSettled(this.#ctx.signals, written.report)

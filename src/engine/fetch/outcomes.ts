@@ -32,14 +32,14 @@ export class Outcomes {
   }
 
   /** Writes the next results, or returns null if there are none. One that fails alone goes to the end of the queue. */
-  async write(ctx: GatherContext): Promise<Written | null> {
+  async write(ctx: GatherContext, isHurried = false): Promise<Written | null> {
     const isAlone = this.#alone > 0
     const [now, rest] = oneOfEach(this.#waiting, isAlone ? 1 : mostAtOnce)
     if (now.length === 0) return null
     this.#waiting = rest
     if (isAlone) this.#alone--
     try {
-      return { report: await settleFetches(ctx, now), requests: now.length }
+      return { report: await settleFetches(ctx, now, isHurried), requests: now.length }
     } catch (error) {
       const [only] = now
       if (only === undefined || now.length > 1) {

@@ -8,11 +8,11 @@ import { reach } from '../../core/failpoints.ts'
 import type { Executor } from '../../postgres/executor.ts'
 import { withLiterals } from '../../postgres/literal.ts'
 import { storable } from '../../postgres/storable-text.ts'
-import { runParts, type WritePart } from '../../postgres/write-parts.ts'
-import type { GatherSettings } from '../../workflow/gathering.ts'
+import { checkedWrite, runParts, type WritePart } from '../../postgres/write-parts.ts'
+import { gatheredEvent, type GatherSettings } from '../../workflow/gathering.ts'
 import { sameTarget, targetColumns, targetKey } from '../shared/fetch-targets.ts'
 import { targetOfRow, type TargetRow } from '../shared/fetch-targets.ts'
-import { budgetNames, updateBreakers, type BreakerChange } from './breakers.ts'
+import { budgetNames, returnTokens, updateBreakers, type BreakerChange } from './breakers.ts'
 import type { FinishedFetch, GatherContext, LeasedFetch } from './context.ts'
 import { closeOverdue, openOverdue } from './findings.ts'
 import { gatherSetup } from './lease.ts'
@@ -38,18 +38,29 @@ export interface SettleReport {
 
 type Answered = FinishedFetch & { readonly outcome: { readonly kind: 'answered' } }
 
-/** Writes finished requests, at most one of each object, in one transaction. */
+/**
+ * Writes finished requests, at most one of each object, in one transaction. With `isHurried`, responses to the events'
+ * own fetches travel with the commit, and each is assumed to have made its event ready.
+ */
 export async function settleFetches(
   ctx: GatherContext,
   finished: readonly FinishedFetch[],
+  isHurried = false,
 ): Promise<SettleReport> {
   let isLocked = false
-  return ctx.db.transaction((tx) => settleIn(ctx, tx, finished, isLocked), {
-    setup: `${gatherSetup(ctx.lockTimeoutMs)}; ${lockIfHealthy(ctx.db.schema, finished)}`,
-    onSetup: (rows) => void (isLocked = rows.length > 0),
-    beforeCommit: async () => reach('G4'),
-    afterCommit: async () => reach('G5'),
-  })
+  const report = await ctx.db.transaction(
+    (tx) => settleIn(ctx, tx, finished, { isLocked, isHurried }),
+    {
+      setup: `${gatherSetup(ctx.lockTimeoutMs)}; ${lockIfHealthy(ctx.db.schema, finished)}`,
+      onSetup: (rows) => void (isLocked = rows.length > 0),
+      beforeCommit: async () => reach('G4'),
+      afterCommit: async () => reach('G5'),
+    },
+  )
+  const shared = finished.filter(({ outcome }) => outcome.kind === 'answered' && outcome.isShared)
+  // If this fails, the next fetches only start a little later.
+  if (shared.length > 0) await returnTokens(ctx.db, budgetNames(shared)).catch(() => {})
+  return report
 }
 
 /**
@@ -86,7 +97,7 @@ async function settleIn(
   ctx: GatherContext,
   tx: Executor,
   finished: readonly FinishedFetch[],
-  isLocked: boolean,
+  { isLocked, isHurried }: Record<'isLocked' | 'isHurried', boolean>,
 ): Promise<SettleReport> {
   const s = ctx.db.schema
   const breakers = isLocked ? [] : await updateBreakers(ctx, tx, finished)
@@ -125,6 +136,14 @@ async function settleIn(
     ...openOverdue(ctx, overdue),
     ...closeOverdue(ctx, reported, 'the fetch succeeded'),
   ]
+  if (isHurried && isLocked && fetches.every(({ kind }) => kind === gatheredEvent)) {
+    await tx.query({
+      ...checkedWrite(s, parts),
+      repeated: finished.length <= 4,
+      later: (error) => error,
+    })
+    return { readied: answered.length, answered: answered.length, failed, breakers }
+  }
   const counts = await runParts(tx, parts, finished.length <= 4)
   return { readied: counts.get('readied') ?? 0, answered: answered.length, failed, breakers }
 }

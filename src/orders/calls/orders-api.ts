@@ -37,6 +37,7 @@ import { RecordsError, type MadeEvent } from '../../workflow/records.ts'
 import { unfinishedAmong } from '../../app/confirm/confirm-reads.ts'
 import type { ConfirmParts } from '../../app/confirm/create-confirm.ts'
 import { fetchConfirmed, isFetchFailure } from './fetch-confirmed.ts'
+import { isAnnounced, unknownIdsOf } from './unknown-ids.ts'
 import { rowOf } from '../rules/sales/row.ts'
 
 /** The argument of `orders.confirm`. */
@@ -212,10 +213,16 @@ async function confirm(
     account,
     environment: configured.environment,
   })
-  const signal = AbortSignal.timeout(timeoutMs)
-  const fetching = fetchConfirmed(db, orders, { ...request, id, namespaceOf }, signal)
-  const fetched = await withTimeout(timeoutMs, fetching, () => {
-    throw new RecordsError('unavailable', 'the provider timed out')
+  const fetched = await unknownIdsOf(parts.config).within({
+    until,
+    isKnown: () => isAnnounced(db, namespaceOf(request.account ?? undefined), request.payment),
+    fetch(leftMs) {
+      const signal = AbortSignal.timeout(leftMs)
+      const fetching = fetchConfirmed(db, orders, { ...request, id, namespaceOf }, signal)
+      return withTimeout(leftMs, fetching, () => {
+        throw new RecordsError('unavailable', 'the provider timed out')
+      })
+    },
   })
   if (fetched === 'failed') return { outcome: 'decided', ...statusOf(id, neverPaid) }
   if (typeof fetched === 'string') return { outcome: fetched }

@@ -25,9 +25,11 @@ export async function findEarlySales(
   const position = `early-sales:${name}`
   const [row] = await db.query<{ ms: string }>({
     text: `select coalesce((select after_order::numeric from ${db.schema}check_rotations where name = $1),
-      ceil(extract(epoch from created_at)) * 1000)::text as ms from ${db.schema}installation`,
+      floor(extract(epoch from created_at)) * 1000)::text as ms from ${db.schema}installation`,
     values: [position],
   })
+  // A webhook that is still under way fulfills its sale, so it gets the usual time to arrive.
+  if (Number(row?.ms) >= run.settledBefore.getTime()) return
   const startMs = Math.max(createsFromMs, run.now.getTime() - (list.reachMs ?? Infinity))
   for (let toMs = Number(row?.ms), lengthMs = sliceMs; toMs > startMs;) {
     const { sourceId } = await accountSource(db, run.source, account)

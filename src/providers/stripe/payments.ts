@@ -106,8 +106,8 @@ export function stripePayments(records: Records, access: StripeAccess): Payments
         return [{ id, ...returnsOf(await fetchReturns(api, [id]).catch(failed)) }]
       },
     },
-    async sale(id, signal, account) {
-      const api = calls.client(accountOf(account), signal) as Stripe
+    async sale(id, signal, account, rank) {
+      const api = calls.client(accountOf(account), signal, rank) as Stripe
       const objects = await fetchSaleObjects(api, id).catch(failed)
       if (objects === null || typeof objects === 'string') return objects
       const fetching = objects.intents.map((intent) =>

@@ -1,4 +1,5 @@
 /** What `orders` needs from a payment provider. An implementation only translates, and holds no policy. */
+import type { Priority } from '../../../core/priority.ts'
 import type { Money } from '../../../core/money.ts'
 import type { LookupOutcome } from '../../../outbox/destination.ts'
 import type { CustomOptions } from '../../../outbox/destinations/custom.ts'
@@ -211,7 +212,12 @@ export interface Payments<Body = unknown> {
    * With `saleOf`, enables `creates` and `fetchSale`. `id` is that of a sale, a payment, a notice or its event.
    * Return null if it does not exist.
    */
-  sale?(id: string, signal: AbortSignal, account?: string): Promise<ProviderSale | Unpaid | null>
+  sale?(
+    id: string,
+    signal: AbortSignal,
+    account?: string,
+    priority?: Priority,
+  ): Promise<ProviderSale | Unpaid | null>
   /** Lets `creates` catch up on the refunds and disputes that a deployment without `orders` has received. */
   readonly returns?: {
     readonly types: readonly string[]

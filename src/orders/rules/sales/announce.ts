@@ -1,5 +1,6 @@
 /** Announces the sales that a provider's events complete, and handles those announcements. */
 import { RetryAfter } from '../../../core/errors.ts'
+import { priority } from '../../../core/priority.ts'
 import { lazily } from '../../../runtime/load.ts'
 import type { FollowUps } from '../../../workflow/built-in.ts'
 import { skip } from '../../../workflow/decision.ts'
@@ -15,6 +16,7 @@ import { createsFromMs, type OrdersSetup } from '../options/setup.ts'
 import { compareFetched, decideFetched, type Compared } from './decide-fetched.ts'
 import { announcedEvent, bodyOf, type SaleParts } from './events.ts'
 import { reportingHandler } from './tagged-invoices.ts'
+import { sharedFetch } from './shared-fetch.ts'
 import { partsOf } from './verdict.ts'
 
 const { fetchReturns, fetchSale } = lazily(() => import('./fetch.ts'))
@@ -121,11 +123,18 @@ async function gatherSale(
   event: AnyEvent,
   signal: AbortSignal,
 ): Promise<SaleParts> {
-  const { object: id, order, isLate, isReturn } = bodyOf(event)
+  const { object: id, payment, order, isLate, isReturn } = bodyOf(event)
   const account = otherAccount(setup.sources, event.source)
   const wanted = { source: event.source.name ?? '', account, id }
   if (isReturn) return (await fetchReturns(setup, wanted, signal)) ?? notFound(event)
-  const found = await fetchSale(setup, wanted, signal)
+  // A buyer who waits on the success page goes first at the provider's rate limit.
+  const fetch = () => fetchSale(setup, { ...wanted, priority: priority.change }, signal)
+  const sharing = {
+    key: `${wanted.source} ${account} ${payment}`,
+    object: id,
+    receivedAt: event.receivedAt,
+  }
+  const found = await (payment === undefined ? fetch() : sharedFetch(setup, sharing, signal, fetch))
   if (found === null) return notFound(event)
   if (order === undefined)
     return partsOf(await judgeSale(setup, found, event.occurredAt, isLate), setup.options)

@@ -1,5 +1,6 @@
 /** Asks a source for a sale, or for the refunds and disputes that an event is about. No lock is held. */
 import { RetryAfter } from '../../../core/errors.ts'
+import type { Priority } from '../../../core/priority.ts'
 import { RecordsError } from '../../../workflow/records.ts'
 import { failure } from '../options/payment-records.ts'
 import type { ProviderSale, Unpaid } from '../options/payments.ts'
@@ -15,14 +16,19 @@ export interface FetchedSale extends ProviderSale {
 /** Null if the provider does not know the id. `account` is undefined for the source's own. @throws RecordsError */
 export async function fetchSale(
   { sources }: OrdersSetup,
-  { source, account, id }: { source: string; account?: string | undefined; id: string },
+  {
+    source,
+    account,
+    id,
+    priority,
+  }: { source: string; account?: string | undefined; id: string; priority?: Priority },
   signal: AbortSignal,
 ): Promise<FetchedSale | Unpaid | null> {
   const payments = sources.get(source)?.payments
   if (payments?.sale === undefined)
     throw new RecordsError('garbage', `source "${source}" cannot fetch sales: set its API key`)
   try {
-    const found = await payments.sale(id, signal, account)
+    const found = await payments.sale(id, signal, account, priority)
     if (found === null || typeof found === 'string') return found
     const sale = wholeSale({ ...found.sale, source, account: account ?? null })
     return { ...found, sale, payments: found.payments.map(checkedPayment) }

@@ -1,0 +1,68 @@
+/** The Express shop in a process of its own: Hookledger, or a route that retrieves each session itself. */
+import type { AddressInfo } from 'node:net'
+import express, { type RequestHandler } from 'express'
+import Stripe from 'stripe'
+import { createExpressHandler } from '../../src/http/express.ts'
+import { createHookledger, stripe } from '../../src/index.ts'
+import { benchSecret } from '../license.ts'
+import { createBenchPool } from '../server.ts'
+
+const [name = '', url = '', schema = '', apiBase = ''] = process.argv.slice(2)
+const pool = createBenchPool(url, 10)
+const apiKey = 'sk_live_bench'
+const deliver = `insert into ${schema}.delivered values ($1, $2)`
+const app = express()
+
+function ownRoute(): RequestHandler[] {
+  const { hostname: host, port } = new URL(apiBase)
+  const api = new Stripe(apiKey, { host, port, protocol: 'http', telemetry: false })
+  const handle = async (event: Stripe.Event): Promise<void> => {
+    if (event.type !== 'checkout.session.completed') return
+    const { id, line_items: items } = await api.checkout.sessions.retrieve(event.data.object.id, {
+      expand: ['line_items'],
+    })
+    await pool.query(`${deliver} on conflict do nothing`, [id, items?.data.length])
+  }
+  return [
+    express.raw({ type: () => true }),
+    ({ body, headers }, response) => {
+      const signature = headers['stripe-signature'] ?? ''
+      handle(Stripe.webhooks.constructEvent(body as Buffer, signature, benchSecret)).then(
+        () => response.json({ received: true }),
+        () => response.sendStatus(500),
+      )
+    },
+  ]
+}
+
+if (name === 'baseline') app.post('/webhooks/stripe', ...ownRoute())
+else {
+  const hookledger = createHookledger({
+    database: pool,
+    schema,
+    environment: 'live',
+    sources: { stripe: stripe({ signingSecrets: [benchSecret], apiKey, apiBase }) },
+    orders: {
+      app: 'shop',
+      createsFrom: new Date(Date.now() - 3_600_000),
+      creates: () => true,
+      fulfill: ({ db, order, sale }) => db.query(deliver, [order.id, sale.items.length]),
+    },
+  })
+  await hookledger.start()
+  app.post('/webhooks/stripe', createExpressHandler({ ...hookledger, source: 'stripe' }))
+  app.get('/thanks/:id', ({ params: { id } }, response, next) => {
+    hookledger.orders
+      .confirm({ id, source: 'stripe', payment: id })
+      .then(({ outcome }) => response.send(outcome), next)
+  })
+}
+
+const server = app.listen(0, '127.0.0.1', report)
+process.on('message', report).on('disconnect', () => process.exit(0))
+
+function report(): void {
+  const { port } = server.address() as AddressInfo
+  const { maxRSS, userCPUTime, systemCPUTime } = process.resourceUsage()
+  process.send?.({ port, memoryMb: maxRSS / 1024, cpuMs: (userCPUTime + systemCPUTime) / 1000 })
+}
