@@ -90,7 +90,10 @@ describe('hookledger init', () => {
     expect(stdout).toContain('pg stripe resend')
     const written = readFileSync(join(directory, 'hookledger.config.ts'), 'utf8')
     const shown = blocks(page('README.md')).find(({ file }) => file === 'hookledger.config.ts')
-    for (const line of shown.text.split('\n'))
+    // The README's email and `fulfill` are cut to one product. A test of the manual runs them.
+    const shared = shown.text.replace(/^const email [^]*?^\}\)|^ {6}const to [^]*?^ {4}\}/gm, '')
+    expect(shared).toContain('async changed')
+    for (const line of shared.split('\n'))
       expect(written).toContain(line.replace(/new Date.*/, ''))
   })
 

@@ -219,9 +219,7 @@ describe('README.md', () => {
     await simulated.refund(id)
     const rows = await rowsOf('table public.downloads')
     expect(rows).toMatchObject([{ order_id: id, revoked: true }])
-    const text = expect.stringContaining(
-      `1 × E-book: https://shop.example/download/${rows[0].token}`,
-    )
+    const text = `Download it here: https://shop.example/download/${rows[0].token}`
     expect(resend.emails).toMatchObject([{ to: 'ada@example.com', text }])
   })
 
