@@ -93,8 +93,7 @@ describe('hookledger init', () => {
     // The README's email and `fulfill` are cut to one product. A test of the manual runs them.
     const shared = shown.text.replace(/^const email [^]*?^\}\)|^ {6}const to [^]*?^ {4}\}/gm, '')
     expect(shared).toContain('async changed')
-    for (const line of shared.split('\n'))
-      expect(written).toContain(line.replace(/new Date.*/, ''))
+    for (const line of shared.split('\n')) expect(written).toContain(line.replace(/new Date.*/, ''))
   })
 
   it("calls the app's route with --orders --call", async () => {

@@ -9,6 +9,7 @@ import { inspectNow } from '../rules/rows/compare-with-ledger.ts'
 import { fetchSale } from '../rules/sales/fetch.ts'
 import { saleToFetch } from '../rules/sales/for-fulfill.ts'
 import type { Sale } from '../rules/options/sale.ts'
+import { saleOfRow } from '../rules/sales/sale-of-row.ts'
 import type { OrderPayment } from './fetch-payments.ts'
 
 /** Undefined if none is needed. A failure is returned, because it must not block a refund. */
@@ -46,9 +47,12 @@ export async function fetchOrderSale(
       `fetching the sale of order ${id} from source "${source}" failed: ${why}; nothing was changed, try again`,
     )
   const asked = { source, account, id: wanted.payment }
-  return fetchSale(orders, asked, AbortSignal.timeout(callMs)).then(
-    (found) =>
-      found === null || typeof found === 'string' ? failed('it has no such paid sale') : found.sale,
-    (error: Error) => failed(error.message),
-  )
+  const signal = AbortSignal.timeout(callMs)
+  return fetchSale(orders, asked, signal)
+    .then<Sale | HookledgerError>((found) =>
+      found === null || typeof found === 'string'
+        ? failed('it has no such paid sale')
+        : saleOfRow(orders, id, found, signal),
+    )
+    .catch((error: Error) => failed(error.message))
 }

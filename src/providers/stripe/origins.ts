@@ -219,7 +219,7 @@ async function referencedSession(search: OriginSearch, intent: Json): Promise<In
 }
 
 /** A detached payment stays in the list as canceled, and its intent may still refer to that invoice. */
-async function invoiceOfIntent(api: Stripe, id: string): Promise<string | null> {
+export async function invoiceOfIntent(api: Stripe, id: string): Promise<string | null> {
   const filter = { 'payment[type]': 'payment_intent', 'payment[payment_intent]': id }
   const all = await allOf('GET /v1/invoice_payments', (page) => listPayments(api, filter, page))
   const paying = all.find((each) => intentIdOf(each) === id && each['status'] !== 'canceled')

@@ -118,6 +118,12 @@ export function stripePayments(records: Records, access: StripeAccess): Payments
       return {
         ...translateSale(objects),
         payments,
+        async attachedTo() {
+          const [intent] = objects.session?.['mode'] === 'payment' ? objects.intents : []
+          if (intent === undefined || 'invoice' in intent) return idIn(intent ?? {}, 'invoice')
+          const { invoiceOfIntent } = await load(import('./origins.ts'))
+          return invoiceOfIntent(api, String(intent['id'])).catch(failed)
+        },
         catalogueIds: () => catalogueIds(api, objects).catch(failed),
       }
     },

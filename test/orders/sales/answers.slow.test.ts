@@ -236,6 +236,20 @@ describe('an invoice', () => {
     expect(await shop.hookledger.orders.get(invoice.id)).toMatchObject({ kept: money(4900, 'usd') })
   })
 
+  it.each(['corrected row', 'accept'])(
+    "is its row's sale after a %s, although a checkout took its payment",
+    async (by) => {
+      const shop = await open({ ...withoutCreates, fetchSale: true })
+      await shop.rows(`insert into shop.carts (id, total) values ('7', 5000)`)
+      const id = shop.invoice({ metadata: tag })
+      shop.stripe.attachPayment(id, shop.buy().payment_intent)
+      await shop.deliver()
+      if (by === 'accept') await shop.repair('accept')
+      else await shop.rows('update shop.carts set total = 4900').then(() => shop.reconcile())
+      expect(shop.sales).toMatchObject([{ id }])
+    },
+  )
+
   it('is found from a payment whose reference is cut', async () => {
     const shop = await open({ ...withoutCreates, fetchSale: true })
     await shop.rows(`insert into shop.carts (id, total) values ('7', 5000)`)

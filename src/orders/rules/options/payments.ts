@@ -184,6 +184,8 @@ export interface ProviderSale {
   readonly payments: readonly ProviderPayment[]
   /** What may name the order of those payments. A subscription's metadata must not, or all renewals would share one. */
   readonly metadata: Readonly<Record<string, string>>
+  /** The invoice that a checkout's payment has paid, if any. */
+  attachedTo?(): Promise<string | null>
   /** All ids under which billing's catalogue could list one of its lines. */
   catalogueIds(): Promise<readonly string[]>
 }

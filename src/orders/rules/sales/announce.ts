@@ -20,6 +20,7 @@ import { sharedFetch } from './shared-fetch.ts'
 import { partsOf } from './verdict.ts'
 
 const { fetchReturns, fetchSale } = lazily(() => import('./fetch.ts'))
+const { saleOfRow } = lazily(() => import('./sale-of-row.ts'))
 const { judgeSale } = lazily(() => import('./judge.ts'))
 
 /** The event types whose decisions record that a configuration with `creates` made them. */
@@ -141,5 +142,6 @@ async function gatherSale(
   // A checkout completes a moment after its payment.
   if (typeof found === 'string') throw new RetryAfter(1000)
   const parts = [{ command: { order, action: 'review' }, occasion: event['id'] }]
-  return { reason: `order ${order} needs its sale`, sale: paymentJson(found.sale), parts }
+  const sale = paymentJson(await saleOfRow(setup, order, found, signal))
+  return { reason: `order ${order} needs its sale`, sale, parts }
 }
