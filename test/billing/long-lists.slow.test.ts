@@ -1,5 +1,6 @@
 /** Objects that have more than their first page, and checks that must stay silent. */
 import { expect, it } from 'vitest'
+import { importBilling } from '../../src/billing/import/import.ts'
 import { day, useStore } from './store.ts'
 
 const open = useStore()
@@ -18,6 +19,33 @@ it.each(['refund', 'balance'])('reads every line of a credit note with a %s', as
   expect(await store.settled()).toEqual({ tokens: 5000 })
   await store.reconcile()
   expect(await store.findings()).toEqual([])
+})
+
+function payLong({ stripe }, price: string) {
+  const lines = Array(250).fill({ price })
+  const customer = stripe.createCustomer().id
+  stripe.payInvoice(stripe.createInvoice({ customer, lines, metadata }).id)
+}
+
+it('imports and grants invoices of 250 lines', async () => {
+  const store = await open()
+  store.clockMs -= 90 * 60_000
+  payLong(store, 'price_lifetime')
+  store.take()
+  await importBilling(store.parts, { apply: { reason: 'test', actor: 'test' } })
+  store.clockMs += 90 * 60_000
+  payLong(store, 'price_pack')
+  expect(await store.settled()).toEqual({ pro: 250, tokens: 125_000 })
+})
+
+it('reports an invoice above the limit, and serves the next buyer', async () => {
+  const store = await open({ limits: { fetchedBytes: 100_000, bodyBytes: 100_000 } })
+  payLong(store, 'price_pack')
+  store.buy('lifetime')
+  expect(await store.settled()).toEqual({ pro: 1 })
+  expect(
+    await store.column(`select evidence::text from findings where kind = 'fetch_overdue'`),
+  ).toEqual([expect.stringContaining('fetchedBytes')])
 })
 
 it('follows a failed renewal after a year of invoiced seat changes', async () => {
