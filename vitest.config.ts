@@ -2,7 +2,6 @@ import { readFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config'
-import { testFiles } from './scripts/test-groups.ts'
 import { fastestTmpdir } from './test/support/data-dirs.ts'
 import { fileTimes } from './test/support/file-times.ts'
 
@@ -24,75 +23,6 @@ const alias = Object.entries(exports).flatMap(([entry, { default: file }]) =>
 const maxWorkers = Math.min(availableParallelism(), 6)
 
 const globalSetup = ['scripts/compile.mjs', 'test/support/global-postgres.ts']
-
-/** These load a configuration, mock a module or register a global, so they cannot share modules. */
-const isolated = [
-  'test/cli/*.db.test.ts',
-  'test/cli/run-cli.test.ts',
-  'test/observe/traces.db.test.ts',
-  'test/providers/signature.test.ts',
-]
-
-/** Isolated tests of features that quicker tests also cover. CI always runs them. */
-const exhaustiveIsolated = [
-  'test/cli/{billing-actions,doors,finding-acts,outbox,outbox-blocked}.db.test.ts',
-  'test/cli/{reconcile,repair,subject,support}.db.test.ts',
-  'test/merchants/per-account.db.test.ts',
-  'test/providers/stripe/billing/oldest-sdk.db.test.ts',
-]
-
-/** Signs of a test that loads a configuration, replaces a global or expects a warning that comes once. */
-const needsOwnModules = /vi\.(mock|stubGlobal|useFakeTimers)\(|memory-world|'warning'|emitWarning/
-
-/** Slow tests that share modules, because loading and warming up the source takes seconds for each file. */
-const slow = testFiles()
-  .filter((file) => /^test\/(billing|buyer|orders|providers|reconciliation)\/.*\.slow\./.test(file))
-  .filter((file) => !needsOwnModules.test(readFileSync(local(file), 'utf8')))
-
-/** Exhaustive or slow checks of features that quicker tests also cover. CI always runs them. */
-const exhaustive = [
-  'test/{proofs,campaign,compatibility}/*.db.test.ts',
-  'test/**/*plans.db.test.ts',
-  'test/**/*.property.test.ts',
-  'test/app/subjects/doors-reconciled.db.test.ts',
-  'test/dev/demo/simulation/run-simulation.test.ts',
-  'test/docs/{examples,guides.db,shop-recipes.db}.test.ts',
-  'test/engine/**/{entitlement-changes,failing-batch,held-orders,many-workers}.db.test.ts',
-  'test/engine/{play-parity,round-trips,fetch/accounts,fetch/troubles}.db.test.ts',
-  'test/examples/testing-projects.db.test.ts',
-  'test/inbox/receiver-{faults,race}.db.test.ts',
-  'test/postgres/**/{doctor,doctor-server,migrate,upkeep}.db.test.ts',
-  'test/postgres/schema/roles-{console,erase,mirror,reconcile,shop,subjects}.db.test.ts',
-  'test/reconciliation/{garbage-objects,reconcilers,run,run-objects}.db.test.ts',
-  'test/server/{receive-fuzz,console/oidc}.db.test.ts',
-  'test/api/{bulk,customer,customer-billing,handler,reads}.db.test.ts',
-  'test/app/erase/{erase,erase-spellings}.db.test.ts',
-  'test/billing/{actions,action-roles,invoices,paid-twice,priority,renewals}.db.test.ts',
-  'test/billing/{bulk-reads,foreign-pages,policy}.db.test.ts',
-  'test/billing/credits/{groups,holds,holds-model,model}.db.test.ts',
-  'test/billing/{purchases,top-up/buy,usage/counting}.db.test.ts',
-  'test/{engine/operations,providers/seller/sellers,roles-killed}.db.test.ts',
-  'test/cli/init.test.ts',
-  'test/dev/{drill/given-database,rehearsal/guards}.db.test.ts',
-  'test/dev/testing/{crash-at,stripe/advance,stripe/sdk-types}.db.test.ts',
-  'test/examples/{disputes.db,saas}.test.ts',
-  'test/import/adopt/adopt.db.test.ts',
-  'test/ledger/{merge-subjects,versions}.db.test.ts',
-  'test/maintenance/{cold-starts,fence,years}.db.test.ts',
-  'test/merchants/{orders,reconcile}.db.test.ts',
-  'test/operator/{acts-about-subjects,audit,audit-outbox,lists/pages,outbox-live}.db.test.ts',
-  'test/orders/hooks.db.test.ts',
-  'test/outbox/limits.db.test.ts',
-  'test/proofs/mirror-control.test.ts',
-  'test/postgres/connection/pool.db.test.ts',
-  'test/providers/seller/{actions,discounts,lemon-squeezy,missing-subject,paddle,polar}.db.test.ts',
-  'test/providers/stripe/{billing/lives,subscription/stripe-subscription}.db.test.ts',
-  'test/billing/{checks/billing,repairs/repair-billing}.db.test.ts',
-  'test/reconciliation/{compare/compare,mirror,mirror-orders,mirror-stripe}.db.test.ts',
-  'test/repair/findings/repair-{choices,once,restoring,stripe}.db.test.ts',
-  'test/repair/dry-run/dry-run-{openings,simulation}.db.test.ts',
-  'test/repair/{redecide/redecide-mirror,shadow/shadow}.db.test.ts',
-]
 
 /** Tests that start many processes run after the others, whose short deadlines they would starve. */
 const after = (groupOrder: number): { sequence: { groupOrder: number } } => ({
@@ -127,28 +57,16 @@ export default defineConfig({
     hookTimeout: 240_000,
     expect: { poll: { timeout: 30_000 } },
     projects: [
-      project('unit', ['test/**/*.test.ts'], {
-        exclude: [
-          'test/**/*.{db,slow,shared,crash,e2e,prom,infra,patroni}.test.ts',
-          ...isolated,
-          ...exhaustive,
-        ],
-        globalSetup: [],
-      }),
-      project('db', ['test/**/*.db.test.ts'], {
-        exclude: [...isolated, ...exhaustiveIsolated, ...exhaustive],
-      }),
-      project('exhaustive', exhaustive),
-      project('isolated', isolated, { exclude: exhaustiveIsolated, isolate: true }),
+      project('unit', ['test/**/*.test.ts'], { exclude: ['test/**/*.{db,isolated,slow,slow-isolated,shared,crash,e2e,prom,infra,patroni}.test.ts'], globalSetup: [] }),
+      project('db', ['test/**/*.db.test.ts']),
+      // These load a configuration, mock a module or register a global, so they cannot share modules.
+      project('isolated', ['test/**/*.isolated.test.ts'], { isolate: true }),
       project('crash', ['test/**/*.crash.test.ts'], {
         exclude: ['**/*.long.crash.test.ts'],
         ...after(1),
       }),
-      project('slow', slow),
-      project('slow-isolated', ['test/**/*.slow.test.ts', ...exhaustiveIsolated], {
-        exclude: slow,
-        isolate: true,
-      }),
+      project('slow', ['test/**/*.slow.test.ts']),
+      project('slow-isolated', ['test/**/*.slow-isolated.test.ts'], { isolate: true }),
       project('shared', ['test/**/*.shared.test.ts']),
       project('browser', ['test/**/*.e2e.test.ts']),
       project('alerts', ['test/**/*.prom.test.ts']),

@@ -18,11 +18,11 @@ export const groupPatterns: Readonly<Record<string, readonly RegExp[]>> = {
   default: [
     // These guard money and access.
     /^test\/(billing|providers)\/(?!seller\/conformance)/,
-    /^test\/(api\/handler\.db|console\/cross-site\.e2e)/,
+    /^test\/(api\/handler\.slow|console\/cross-site\.e2e)/,
     // Samples of the other groups.
     /^test\/cli\/first-(hour|order|sale)\./,
     /^test\/stacks\/serverless\.slow/,
-    /^test\/proofs\/(failpoints\.crash|commits\.crash|histories\.db)/,
+    /^test\/proofs\/(failpoints\.crash|commits\.crash|histories\.slow)/,
   ],
   patroni: [/\.patroni\./],
   tools: [
@@ -33,16 +33,16 @@ export const groupPatterns: Readonly<Record<string, readonly RegExp[]>> = {
   console: [
     /^test\/diagnosis\//,
     /\.(e2e|prom)\./,
-    /^test\/(api|operator)\/(?!.*(\.(crash|infra)|plans\.db)\.)/,
+    /^test\/(api|operator)\/(?!.*(\.(crash|infra)|plans\.slow)\.)/,
   ],
-  stacks: [/^test\/stacks\/.*\.(infra|slow)\./, /^test\/cases\/packed\./, /\/nats\.slow/],
+  stacks: [/^test\/stacks\/.*\.(infra|slow)\b/, /^test\/cases\/packed\./, /\/nats\.slow/],
   faults: [
     /\.(infra|long)\./,
-    /^test\/campaign\/judge\.db/,
+    /^test\/campaign\/judge\.slow/,
     /^test\/(import|maintenance|outbox|postgres|proofs|reconciliation|repair)\//,
     /^test\/app\//,
     /^test\/orders\/sales\/lives\./,
-    /^test\/operator\/lists\/plans\.db/,
+    /^test\/operator\/lists\/plans\.slow/,
   ],
 }
 
