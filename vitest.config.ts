@@ -57,7 +57,12 @@ export default defineConfig({
     hookTimeout: 240_000,
     expect: { poll: { timeout: 30_000 } },
     projects: [
-      project('unit', ['test/**/*.test.ts'], { exclude: ['test/**/*.{db,isolated,slow,slow-isolated,shared,crash,e2e,prom,infra,patroni}.test.ts'], globalSetup: [] }),
+      project('unit', ['test/**/*.test.ts'], {
+        exclude: [
+          'test/**/*.{db,isolated,slow,slow-isolated,shared,crash,e2e,prom,infra,patroni}.test.ts',
+        ],
+        globalSetup: [],
+      }),
       project('db', ['test/**/*.db.test.ts']),
       // These load a configuration, mock a module or register a global, so they cannot share modules.
       project('isolated', ['test/**/*.isolated.test.ts'], { isolate: true }),

@@ -97,7 +97,9 @@ describe.each(['cron', 'worker'] as const)('with a %s', (host) => {
     expect(causes).toHaveLength(1)
     expect(all).not.toContain('u001b')
     expect(JSON.stringify(site.notifications)).not.toContain('ada@')
-    expect(warnings.find((line) => line.includes(' threw at '))).toContain('incidents.slow-isolated.test.ts')
+    expect(warnings.find((line) => line.includes(' threw at '))).toContain(
+      'incidents.slow-isolated.test.ts',
+    )
   })
 
   it('names a missing table', async () => {
