@@ -111,8 +111,8 @@ export const orderFindingKinds: KindTable<FindingKind> = {
     class: 'contradiction',
     severity: 'high',
     meaning:
-      'A bare payment became an order and was fulfilled, and [its checkout or invoice appeared afterwards](sales.md#when-a-sale-waits).',
-    cause: 'The payment was fulfilled on its own, without the items of {sale}.',
+      'A bare payment became an order and was fulfilled, and [its checkout or invoice appeared afterwards](sales.md#when-a-sale-waits). Or two sales shared a payment, and only one got an order.',
+    cause: 'The order of this payment was made without the items of {sale}.',
     advice:
       'Look up in the provider’s dashboard what was bought, deliver what is missing, and dismiss this. Have creates decline a sale that has no items, unless you sell by bare payments.',
     repairs: null,

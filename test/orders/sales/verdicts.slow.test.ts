@@ -250,3 +250,48 @@ it.each(['expired', 'failed'])('confirms a session that has %s as unpaid', async
   else stripe.asyncPaymentFailed(id)
   expect(await confirm(shop, id)).toMatchObject({ outcome: 'decided', state: 'unpaid' })
 })
+
+it('reports the second of two sales that share a payment and are fetched together', async () => {
+  const shop = await open()
+  shop.stripe.attachPayment(shop.invoice(), shop.buy().payment_intent)
+  await shop.deliver().then(() => shop.reconcile())
+  expect(await shop.summary()).toBe('paid delivered fulfilled_without_items')
+})
+
+it.each([
+  ['closed', 'payment_without_order'],
+  ['paid', ''],
+])('judges a tagged checkout that credit pays, if its row is %s', async (state, expected) => {
+  const shop = await open({ ...withoutCreates, fetchSale: true })
+  await shop.rows(`insert into shop.carts (id, total, state) values ('7', 900, '${state}')`)
+  const customer = shop.stripe.createCustomer({ balance: -4900 }).id
+  shop.buy({ lines: club, customer, metadata: tag })
+  await settle(shop)
+  expect(await shop.summary()).toBe(expected)
+})
+
+it('gives the first checkout to a first invoice that follows a free session', async () => {
+  const shop = await open({ creates: (sale) => sale.firstCheckout?.metadata.product === 'club' })
+  const session = shop.buy({ lines: club, metadata: { product: 'club' } })
+  const data = [{ ...session, invoice: null, amount_total: 0 }]
+  shop.stripe.fault({
+    match: { path: '/v1/checkout/sessions' },
+    respond: { status: 200, body: { object: 'list', data, has_more: false } },
+  })
+  await shop.deliver(shop.events.filter(({ type }) => type === 'invoice.paid'))
+  expect(await shop.column('select id from shop.delivered')).toEqual([session.invoice])
+})
+
+it('has a request wait for a sale whose creates fails only if it is that order', async () => {
+  const shop = await open({ rows: withoutCreates.rows, creates: () => Promise.reject(new Error()) })
+  const ids = ['7', shop.buy().id]
+  await shop.deliver()
+  const tx = await shop.pool.connect()
+  await tx.query('begin')
+  await tx.query('insert into shop.carts (id) select unnest($1::text[])', [ids])
+  for (const id of ids) await shop.hookledger.orders.cancel(tx, { id, key: 'edit' })
+  await tx.query('commit').finally(() => tx.release())
+  await shop.work()
+  const details = await Promise.all(ids.map((id) => shop.hookledger.orders.get(id)))
+  expect(details.map(({ requests }) => requests[0].status)).toEqual(['done', 'pending'])
+})

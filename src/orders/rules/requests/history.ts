@@ -53,10 +53,14 @@ function unfinishedSql(s: string): string {
     `exists (select from ${s}${table} q cross join lateral (select event_type, received_at, occurred_at from ${s}inbox_events
       where event_key = q.event_key offset 0) e where e.event_type = any ($2::text[]) and ${condition}
         and least(e.received_at, case when ${isOfSale} then e.occurred_at end) <= r.created_at + interval '${margin}')`
+  // A sale that has reached `creates` has no tag, so it concerns only the order with its id. It may fail for days.
+  const isOthers = `exists (select from ${s}fetches f
+    where (f.order_id, f.source_id, f.kind, f.object_id) = (q.order_id, q.source_id, q.kind, q.object_id)
+      and f.last_error like '%orders.creates % for sale %:%' and strpos(f.last_error, ' sale ' || k.id || ':') = 0)`
   // The minute covers the events that arrived during the request's transaction.
   return `${isQueued('inbox_ready', `q.event_key <> all ($3::bigint[]) and (${isOfSale} or q.event_key < (select min(n) from unnest($3::bigint[]) n))`, '0')}
     or ${isQueued('inbox_delayed', 'true', '1 minute')}
-    or ${isQueued('inbox_gathers', 'q.waiting', '1 minute')}
+    or ${isQueued('inbox_gathers', `q.waiting and not ${isOthers}`, '1 minute')}
     or exists (select from ${s}inbox_dead x join ${s}ledger_decisions d on d.event_key = x.event_key and not d.final
       where d.evidence ->> 'workflow' = '${ordersWorkflowName}' and d.evidence ->> 'order' = k.id
         and (d.evidence ->> 'payment' is not null

@@ -49,7 +49,8 @@ export function decideWithSale(
   const adds = payment?.status === 'paid' && !facts.payment({ source, payment: payment.id })
   const row = rowOf(rows, order.id, facts, context.row, facts.payments.length + Number(adds))
   const decision = decide({ ...input, facts, context: { ...context, row } })
-  if (terms === undefined || !wasFulfilledBare(input, terms, payment?.id)) return decision
+  if (terms === undefined) return decision
+  if (!wasFulfilledBare(input, terms, payment?.id) && !isOtherSale(facts, terms)) return decision
   const extras = extrasOf(decision)
   const flag = { kind: 'fulfilled_without_items', figures: { sale: terms.order } }
   return withExtras(decision, { ...extras, flags: [...(extras?.flags ?? []), flag], source: 'app' })
@@ -79,6 +80,16 @@ function wasFulfilledBare(
 ): boolean {
   const has = (type: string): boolean => effects.some((each) => each.type === type)
   return order.id === payment && terms.order !== payment && has('sale') && has('fulfillment')
+}
+
+/**
+ * Two sales can share a payment, as when a checkout's is attached to an invoice. The second is usually held as an order
+ * of its own. If both were fetched before either had an order, the payment has led it to the first one's.
+ */
+function isOtherSale(facts: OrderFacts, { names }: Terms): boolean {
+  const { checkout, invoice } = facts.last('sale') ?? {}
+  const isOwn = names.some((id) => id === checkout || id === invoice)
+  return names.length > 0 && (checkout ?? invoice) != null && !isOwn
 }
 
 /** A refusal always holds the sale. A doubt whether it was already fulfilled does so only if no row answers that. */

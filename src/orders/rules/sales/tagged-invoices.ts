@@ -53,8 +53,10 @@ export async function rowExplains(
   await rows.shape(sql)
   const id = rows.canonical(row)
   const state = (await rows.read(sql, [id])).get(id)?.state
+  // Only a tagged invoice's event says how it was settled. A checkout that has no payment was paid from credit.
+  const { receiptAmount, usedCredit = receiptAmount === undefined } = bodyOf(event)
   // It was canceled by a credit note or marked as paid, so the buyer has given nothing through the provider.
-  if (collected === '0' && bodyOf(event).usedCredit !== true) return state !== 'open'
+  if (collected === '0' && !usedCredit) return state !== 'open'
   // `confirm` dates a debit by its start, so the time at which a payment was recorded counts too.
   const payments = await sql.query<{ amount: string; is_near: boolean }>({
     text: `select p.amount::text, abs(extract(epoch from p.recorded_at) * 1000 - $2::bigint) <= ${receiptMs}

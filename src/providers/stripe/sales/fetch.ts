@@ -110,7 +110,8 @@ class SaleReader {
   async #completed(objects: SaleObjects): Promise<SaleObjects> {
     const { session, invoice, intents } = objects
     const { id: subscription } = subscriptionDetails(invoice ?? {})
-    const isLater = subscription !== null && invoice?.['billing_reason'] !== 'subscription_create'
+    // A free session before an anchor has no invoice, so even the first one can come without its session.
+    const isLater = subscription !== null && session === null
     const customer = idIn(session ?? invoice ?? intents[0] ?? {}, 'customer')
     const optional = async (request: Promise<object>): Promise<Json> => ({
       ...(await unlessRefused(request, [403, 404])),
