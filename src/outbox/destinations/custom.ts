@@ -40,7 +40,7 @@ export interface CustomOptions<Body = unknown> {
   /**
    * Does the operation and gives ids and figures for its receipt. Throw `NotDone` where it certainly
    * did nothing, `PermanentError` where it will never be accepted; anything else thrown is uncertain,
-   * except an error with the `status` 401 or 403.
+   * except an error with the `status` 401 or 403 if there is no `lookup`.
    * A result with an `error` and no `data`, or a `Response` that is not `ok`, counts as a throw.
    */
   readonly call: (call: CustomCall<Body>) => Promise<object | null | void>
@@ -71,7 +71,7 @@ export function custom<Body = unknown>(options: CustomOptions<Body>): Destinatio
       ...(options.lookup !== undefined && {
         lookup: (request: OutgoingRequest, signal: AbortSignal) =>
           withDeadline(signal, contract.callMs, (until) =>
-            checkedLookup(until, nothing, () => options.lookup?.(toCall(request, until))),
+            checkedLookup(until, nothing, () => inOwnContext(() => options.lookup?.(toCall(request, until)))),
           ),
       }),
     })
@@ -124,11 +124,11 @@ async function callOnce<Body>(
     const ids = error === null ? keptReceipt(data) : {}
     return { kind: 'sent', receipt: keptReceipt({ ...ids, ...keptReceipt(result) }) }
   } catch (error) {
-    return thrown(error)
+    return thrown(error, options.lookup !== undefined)
   }
 }
 
-function thrown(error: unknown): CallOutcome {
+function thrown(error: unknown, canLookUp: boolean): CallOutcome {
   if (isNotDone(error)) {
     const said = `not done: ${messageOf(error)}`
     if (error.forGood === true) return { kind: 'refused', error: said, settlesEarlier: true }
@@ -141,8 +141,8 @@ function thrown(error: unknown): CallOutcome {
   const { delayMs, statusCode, status = statusCode } = Object(error) as Record<string, unknown>
   const http = Number.isInteger(status) ? ` with status ${status as number}` : ''
   const outcome: CallOutcome = {
-    // A service checks the caller's rights before it acts.
-    kind: status === 401 || status === 403 ? 'retry' : 'uncertain',
+    // A service checks the caller's rights before it acts. Only a lookup can tell whether an earlier step was done.
+    kind: (status === 401 || status === 403) && !canLookUp ? 'retry' : 'uncertain',
     error: `the function threw ${name}${http}`,
     ...delayOf(delayMs),
   }

@@ -47,6 +47,13 @@ describe('what a function throws', () => {
     })
   })
 
+  it('is a retry for a 403, unless a lookup can find what an earlier step did', async () => {
+    const call = () => Promise.reject(Object.assign(new Error('x'), { status: 403 }))
+    const lookup = async () => ({ kind: 'absent' }) as const
+    expect((await callWith(custom({ contract, call }), {})).kind).toBe('retry')
+    expect((await callWith(custom({ contract, call, lookup }), {})).kind).toBe('uncertain')
+  })
+
   it('is a retry where it says that it did nothing', async () => {
     expect(await callWith(throwing(new NotDone('mailbox full')), {})).toEqual({
       kind: 'retry',
