@@ -47,6 +47,7 @@ export interface InvocationParts {
 
 /** How long processing may continue after a webhook's response, in milliseconds. */
 const afterResponseMs = 10_000
+const busyKeyMs = 250
 
 /** Holds what a warm instance remembers between invocations. No timer outlives an invocation. */
 export class Invocations {
@@ -90,7 +91,10 @@ export class Invocations {
         if (error === 'retry requested') retries.push(performance.now() + nextInMs)
       })
       try {
-        await drainReceived(await this.#parts.runOnceParts(), keys, until)
+        const isLocked = await drainReceived(await this.#parts.runOnceParts(), keys, until)
+        // Whoever has the event's `oneAtATime` key may end without looking for it.
+        if (isLocked && this.#parts.config.handlers.some(({ oneAtATime }) => oneAtATime))
+          retries.push(performance.now() + busyKeyMs)
       } catch (error) {
         this.#report('work', error)
       } finally {

@@ -66,13 +66,13 @@ export async function drain(
 
 /**
  * Processes received events, and then runs the due jobs that have no phase. Its own fetches come first,
- * because in a burst every other fetch has an instance too.
+ * because in a burst every other fetch has an instance too. Returns whether a lock kept an event from running.
  */
 export async function drainReceived(
   parts: RunOnceParts,
   keys: readonly bigint[],
   until: number,
-): Promise<void> {
+): Promise<boolean> {
   const { signals, gatherer } = parts
   let known: ReadonlySet<string> | undefined
   const takeKnown = (): typeof known => {
@@ -85,7 +85,9 @@ export async function drainReceived(
     return { ...query.statement, onRows: (rows) => void (known = query.read(rows)) }
   }
   const work = { ...parts.work, db: withOptions(parts.work.db, { thenRead }) }
-  const fetchFor = async ({ asked }: RunReport): Promise<void> => {
+  let isLocked = false
+  const fetchFor = async ({ asked, cooling }: RunReport): Promise<void> => {
+    isLocked ||= cooling.length > 0
     if (asked.length === 0) return
     known = undefined
     const isReady = await gatherer?.serve(asked, until).catch((error: unknown) => {
@@ -102,6 +104,7 @@ export async function drainReceived(
   emitReport(signals, report)
   await fetchFor(report)
   await runDueJobs(parts, jobs, until, takeKnown)
+  return isLocked
 }
 
 /** The shared jobs, and those for which a long-lived process has loops of their own. `done` counts as they run. */

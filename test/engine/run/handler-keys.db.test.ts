@@ -1,6 +1,7 @@
 import { setImmediate as tick } from 'node:timers/promises'
 import { handle } from 'hookledger'
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest'
+import { partsOf } from '../../../src/hookledger.ts'
 import { createProbe, probe, workOff, type Probe } from '../../support/probe.ts'
 
 let bench: Probe
@@ -56,6 +57,27 @@ it.each(['updated', 'gathers'])(
     expect((await states()).map(({ state }) => state)).toEqual(Array(3).fill('processed'))
   },
 )
+
+it('retries after the response, because the holder of the key may never look for the event', async () => {
+  const holder = await bench.pool.connect()
+  await holder.query('begin')
+  await holder.query(
+    `select pg_advisory_xact_lock(('x' || encode(sha256($1), 'hex'))::bit(64)::bigint)`,
+    [`hookledger ${bench.db.schema} sub_1`],
+  )
+  let tries = 0
+  const oneAtATime = () => {
+    tries++
+    return 'sub_1'
+  }
+  const handlers = [handle('probe', 'created', save, { oneAtATime })]
+  await bench.deliver(about('created', 'sub_1', { id: 'a' }))
+  const finished = partsOf(bench.another({ handlers })).invocations.afterResponse([])
+  await expect.poll(() => tries).toBeGreaterThan(2)
+  await holder.query('commit').finally(() => holder.release())
+  await finished
+  expect(await seen()).toEqual(['sub_1'])
+})
 
 it('makes one row for each object with two workers and more keys than a batch locks', async () => {
   const ids = Array.from({ length: 60 }, (_, n) => `sub_${n + 10}`)
