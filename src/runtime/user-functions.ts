@@ -25,6 +25,7 @@ export function userFunctionsOf({
 }): UserFunctions {
   const functions = instances.get(signals) ?? new UserFunctions(signals, config.prepare)
   instances.set(signals, functions)
+  functions.database = config.database
   // Hookledger's own pool needs no check, and may have no second connection for one.
   if (typeof config.database === 'object') functions.checkedPools.set(config.database, undefined)
   return functions
@@ -41,6 +42,8 @@ interface Callbacks {
 export class UserFunctions {
   /** The pools of joinable clients that are known to use this instance's database, and how each differs. */
   readonly checkedPools: WeakMap<object, object | undefined> = new WeakMap()
+  /** Hookledger's own pool or URL, whose custom settings a joinable client must not get. */
+  database: object | string | undefined
   readonly #signals: Signals
   readonly #prepare: Prepare | undefined
   readonly #running = new Map<Promise<void>, { readonly key: bigint; readonly at: number }>()

@@ -44,6 +44,10 @@ beforeAll(async () => {
     create function public.credit_again() returns void language plpgsql as 'begin perform credit(); end';
     create function public.enter(is_local boolean) returns text language sql
       as $$ select set_config('search_path', 'clinic', is_local) $$;
+    create function public.prepare_work() returns void language plpgsql
+      as 'begin create temp table work (n int) on commit drop; end';
+    create table public."Order" (id int); alter table "Order" enable row level security;
+    create policy everything on "Order" to ${worker} using (true);
     grant usage on schema hookledger to ${app}, ${worker};
     grant all on all tables in schema public to ${app}, ${worker};
     grant all on all tables in schema hookledger to ${worker};
@@ -90,6 +94,12 @@ async function inHook(work) {
   return result
 }
 
+/** Processes one event with a Hookledger that uses this pool. */
+function applyOn(database, apply) {
+  const hookledger = scene.bench.another({}, database)
+  return applyOnce({ ...scene, bench: { ...scene.bench, work: () => workOff(hookledger) } }, apply)
+}
+
 describe('settings', () => {
   it.each([
     ['set local app.tenant = a'],
@@ -97,6 +107,7 @@ describe('settings', () => {
     [`select pg_catalog.set_config('app.tenant', concat('a', ''), true)`],
     ['select set_config($1::text, $2, $3)', ['app.tenant', 'a', true]],
     [`do $$ begin perform set_config('app.tenant', 'a', true); end $$`],
+    [`do $$ begin set local app.tenant = 'a'; end $$`],
   ])('ends %s with its transaction, and hides it from the pool', async (text, values?) => {
     const seen = await inHook(async () => [
       await transaction(pool, async (tx) => {
@@ -153,8 +164,34 @@ describe('settings', () => {
     expect(seen).toEqual(['Asia/Tokyo', await show(pool, 'timezone'), 'jp'])
   })
 
+  it('restores a setting of an extension that the function loads', async () => {
+    const own = joinable(poolOf('', '-c auto_explain.log_min_duration=9000'))
+    expect(await applyOn(poolOf(''), () => own.query(`load 'auto_explain'`))).toEqual(processed)
+  })
+
+  it("adopts what a connect listener sets, and hides Hookledger's own options", async () => {
+    const own = joinable(poolOf('').on('connect', (each) => void each.query('set app.tenant to a')))
+    let seen
+    await applyOn(poolOf('', '-c app.bypass=on'), async ({ db }) => {
+      seen = await Promise.all(
+        [own, db].flatMap((on) => [show(on, 'app.tenant'), show(on, 'app.bypass')]),
+      )
+    })
+    expect(seen).toEqual(['a', '', '', 'on'])
+  })
+
+  it.each([
+    ['42P07', 'create temp table work (n int) on commit drop'],
+    ['42P07', 'select public.prepare_work()'],
+    ['42P03', 'declare work cursor for select 1'],
+  ])('does not let the app catch %s from an earlier %s', async (code, text) => {
+    const step = () => transaction(pool, (tx) => tx.query(text)).catch(ignore)
+    expect(await applyOnce(scene, () => step().then(step))).toEqual(retried(code))
+  })
+
   it.each([
     ['listen news', 'LISTEN'],
+    [`do $$ begin set app.tenant = 'secret'; end $$`, 'DO block'],
     [`select set_config(k, 'secret', true) from unnest('{a.b}'::text[]) k`, 'set_config'],
     [`select set_config('transaction_read_only', 'on', true)`, 'mode'],
     ['create temp table if not exists t (n int) on commit drop', 'ON COMMIT'],
@@ -180,13 +217,7 @@ describe('another role', () => {
       await tx.query(`select set_config('app.tenant', 'a', true)`)
       await tx.query(text)
     })
-  function applyAs(role, apply) {
-    const hookledger = scene.bench.another({}, poolOf(role))
-    return applyOnce(
-      { ...scene, bench: { ...scene.bench, work: () => workOff(hookledger) } },
-      apply,
-    )
-  }
+  const applyAs = (role, apply) => applyOn(poolOf(role), apply)
   const statements = ['update "tenants" set credits = credits + 100', 'select credit_again()']
 
   it.each(statements)("runs %s as the client's role if it may", async (text) => {
@@ -214,7 +245,7 @@ describe('another role', () => {
       await asTenant(own, 'insert into open_rows values (1)')
       await own.query('set app."current_user" = ada')
       await own.query(`insert into notes values ('ada')`)
-      await own.query(`insert into teams select 1 where 'tenants' <> ''`)
+      await own.query(`insert into teams select 1 where 'tenants' <> '' order by 1`)
       await db.query(`update tenants set credits = 1 where id = 'b'`)
     })
     expect([state, await credits()]).toEqual([processed, [0, 1]])

@@ -6,6 +6,7 @@ import { guardedClient } from '../../postgres/connection/guarded-client.ts'
 import { connectUnwatched } from '../../postgres/connection/shared-pool-warning.ts'
 import type { Result, Statement } from '../../postgres/executor.ts'
 import { currentScope, sessionKey, type CallScope } from '../../runtime/call-scope.ts'
+import type { UserFunctions } from '../../runtime/user-functions.ts'
 import type {
   Pool,
   PoolClient,
@@ -21,22 +22,16 @@ import type { UserSession } from './user-executor.ts'
 export class Level implements CallScope {
   readonly version = 1
   readonly call: UserSession
-  /** The pools that are known to use Hookledger's database. */
-  readonly checkedPools: WeakMap<object, object | undefined>
+  readonly pools: Pick<UserFunctions, 'checkedPools' | 'database'>
   /** The connections whose transactions enclose this level. */
   readonly #owners: readonly object[]
   readonly #parent: Level | undefined
   #child: Level | undefined
   #lastTurn: Promise<void> | undefined
 
-  constructor(
-    call: UserSession,
-    checkedPools: Level['checkedPools'],
-    parent?: Level,
-    owner?: object,
-  ) {
+  constructor(call: UserSession, pools: Level['pools'], parent?: Level, owner?: object) {
     this.call = call
-    this.checkedPools = checkedPools
+    this.pools = pools
     this.#parent = parent
     this.#owners = parent && owner ? [owner, ...parent.#owners] : []
   }
@@ -73,7 +68,7 @@ export class Level implements CallScope {
       pass()
       return this.takeTurn(owner)
     }
-    level.#child = new Level(this.call, this.checkedPools, level, owner)
+    level.#child = new Level(this.call, this.pools, level, owner)
     const end = (): void => {
       level.#child = undefined
       pass()
@@ -196,12 +191,12 @@ class JoinedConnection {
   }
 
   async #checkPool(): Promise<void> {
-    const { checkedPools } = this.#level
+    const { checkedPools, database } = this.#level.pools
     const read = <R extends object>(statement: Statement): Promise<R[]> =>
       this.#call.read<R>(statement)
     try {
       if (!checkedPools.has(this.#pool))
-        checkedPools.set(this.#pool, await JoinedPool.of(this.#pool, read))
+        checkedPools.set(this.#pool, await JoinedPool.of(this.#pool, database, read))
       const known = (this.session.pool = checkedPools.get(this.#pool) as JoinedPool | undefined)
       if (known?.needsPolicies(this.#call.hasFailed) === true) await known.readPolicies(read)
     } catch (error) {

@@ -24,7 +24,7 @@ const asksForRole = /(?<![\w.'"])current_(?:user|role)(?!\w)/i
 export class JoinedPool {
   /** The pool's settings that differ, and the values that they replace. */
   readonly settings: Record<string, string> = {}
-  readonly replaced: Record<string, string> = {}
+  readonly replaced: Record<string, string | null> = {}
   readonly hasOtherRole: boolean
   readonly #role: string
   #maySetRole = false
@@ -39,17 +39,17 @@ export class JoinedPool {
     for (const [name, value] of Object.entries(JSON.parse(theirs.settings) as typeof own)) {
       if (value === own[name]) continue
       this.settings[name] = value
-      this.replaced[name] = own[name] ?? ''
+      // Null resets it. An extension that is loaded meanwhile would refuse an empty value.
+      this.replaced[name] = own[name] === '' ? null : (own[name] ?? null)
     }
     if (this.hasOtherRole) this.replaced['role'] = own['role'] ?? 'none'
     delete this.settings['role']
   }
 
   /** @throws HookledgerError HKL_CLIENT_UNSUPPORTED if the pool leads to other tables than `read` */
-  static async of(pool: Pool, read: Read): Promise<JoinedPool> {
-    const { options, connectionString } = pool.options
-    const given = `${options} ${new URLSearchParams(connectionString?.split('?')[1]).get('options')}`
-    const names = given.toLowerCase().match(/(?<![\w.])\w+(?:\.\w+)+(?==)/g) ?? []
+  static async of(pool: Pool, own: object | string | undefined, read: Read): Promise<JoinedPool> {
+    const given = `${setupOf(pool as object)} ${setupOf(own)}`
+    const names = given.toLowerCase().match(/(?<![\w.])\w+(?:\.\w+)+/g) ?? []
     const statement = { text: description, values: [`{${names.join()}}`] }
     const [theirs] = (await withoutScope(() => pool.query<Description>(statement))).rows
     const [ours] = await read<Description>(statement)
@@ -100,7 +100,20 @@ export class JoinedPool {
   }
 }
 
-/** PostgreSQL lists no custom settings, so their names come from the connection's options and from ALTER ROLE. */
+interface Setup {
+  readonly options?: { options?: string; connectionString?: string; onConnect?: () => unknown }
+  listeners?(event: 'connect'): (() => unknown)[]
+}
+
+/** The options of a pool or URL, and the source of the functions that prepare a new connection. */
+function setupOf(pool: Setup | string = ''): string {
+  if (typeof pool === 'string') return new URLSearchParams(pool.split('?')[1]).get('options') ?? ''
+  const { options, connectionString, onConnect } = pool.options ?? {}
+  const listeners = pool.listeners?.('connect') ?? []
+  return [options, setupOf(connectionString), onConnect, ...listeners].join(' ')
+}
+
+/** PostgreSQL lists no custom settings, so their names come from `setupOf` and ALTER ROLE. A wrong name is harmless. */
 const description = `select current_user::text as role,
   format('the database %s with the schemas %s, on a server that started at %s UTC',
     current_database(), current_schemas(false), to_json(pg_postmaster_start_time() at time zone 'UTC')) as place,

@@ -21,9 +21,12 @@ export interface SessionChanges {
   readonly renamed: Map<string, string>
 }
 
-const candidate = /^(?:set|reset|listen|create)\b|set_config|pg_(?:try_)?advisory_(?:un)?lock/i
+const candidate = /^(?:set|reset|listen|create|do)\b|set_config|pg_(?:try_)?advisory_(?:un)?lock/i
 const setting =
   /^(set|reset)\s+(?:(local)\s+|session\s+)?((?:"[^"]+"|[\w$]+)(?:\.(?:"[^"]+"|[\w$]+))*)/i
+/** A statement of a DO block that changes a custom setting. */
+const setInBlock =
+  /(?:;|\b(?:begin|then|else|loop))\s*set\s+(?:(local)\s+|session\s+)?(\w+(?:\.\w+)+)/gi
 const calls = /(?<![\w$])(set_config|pg_(?:try_)?advisory_(?:un)?lock(?:_shared|_all)?)"?\s*\(/gi
 const aliases = new Map(
   Object.entries({
@@ -64,6 +67,10 @@ export function sessionChangesOf(
     if (verb?.toLowerCase() === 'reset') return { ...changes, reset: name }
     changes.settings.set(name, local !== undefined)
     return { ...changes, text: `set local ${text.slice(head.length - given.length)}` }
+  }
+  for (const [, isLocal, name = ''] of /^do\b/i.test(code) ? code.matchAll(setInBlock) : []) {
+    if (!isLocal) throw refused('SET in a DO block would outlast the event, so use set_config')
+    changes.settings.set(name.toLowerCase(), true)
   }
   // From the end, so that an edit moves nothing that is still to be edited.
   for (const match of [...code.matchAll(calls)].reverse()) rewriteCall(changes, match, text, values)

@@ -144,11 +144,14 @@ export class Sessions {
   }
 
   /** Whether an error comes from Hookledger's limits, locks or role, so that the app would not have met it. */
-  isEngineError(error: unknown, session: Session): boolean {
+  isEngineError(error: unknown, session: Session, text: string): boolean {
     const state = sqlstateOf(error)
+    const { routine = 'ProcessInterrupts', where } = Object(error) as Record<string, string>
+    // A real COMMIT would have closed an earlier transaction's cursor, and dropped its temporary table.
+    if (state === '42P03') return true
+    if (state === '42P07') return /\bon\s+commit\s+drop\b/i.test(`${text} ${where}`)
     if (state === '42501') return session.pool?.hasOtherRole === true && !this.#applied['role']
     // NOWAIT and RAISE use the same codes.
-    const { routine = 'ProcessInterrupts' } = Object(error) as { routine?: string }
     if (routine !== 'ProcessInterrupts') return routine === 'DeadLockReport'
     const limit = state === '55P03' ? 'lock_timeout' : state === '57014' && 'statement_timeout'
     return limit !== false && !(limit in this.#applied)

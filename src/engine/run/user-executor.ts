@@ -176,7 +176,7 @@ export class UserSession {
         )
       } catch (error) {
         if (isGuarded && sqlstateOf(error) === '23505') this.#lastError = error
-        else this.#noteError(error, owner)
+        else this.#noteError(error, owner, statement.text)
         throw error
       }
     })
@@ -271,8 +271,8 @@ export class UserSession {
     return { command, rows: [], rowCount: 0, fields: [] }
   }
 
-  #noteError(error: unknown, by: Sender): void {
-    if (this.sessions.isEngineError(error, this.#sessionOf(by))) this.#engineError ??= error
+  #noteError(error: unknown, by: Sender, text = ''): void {
+    if (this.sessions.isEngineError(error, this.#sessionOf(by), text)) this.#engineError ??= error
     // On connections of their own, the error of one would not have aborted the other's work.
     if (sqlstateOf(error) === '25P02' && this.#failure?.isRecoverable && this.#failure.by !== by) {
       const fix = 'an error aborted a nested transaction and a statement that ran beside it'

@@ -48,7 +48,7 @@ export async function callFunction<T>(
   const { watchdogMs } = ctx.limits
   const db = new UserSession(name, tx, listeners)
   const runToEnd = async (): Promise<T> => {
-    const level = new Level(db, ctx.functions.checkedPools)
+    const level = new Level(db, ctx.functions)
     const result = await inOwnContext(() => inScope(level, () => run(db)))
     await db.finish()
     return result

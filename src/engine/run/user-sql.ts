@@ -39,7 +39,8 @@ export function codeOf(text: string): string {
 
 /** The names and keywords in a text, in lower case and without quotes. */
 export function wordsOf(text: string): string[] {
-  const lower = text.toLowerCase()
+  // ORDER BY does not name a table that is called "Order".
+  const lower = text.toLowerCase().replace(/\b(?:order|group)\s+by\b/g, '')
   return [...(lower.match(/[\p{L}\p{N}_$]+/gu) ?? []), ...lower.split('"')]
 }
 

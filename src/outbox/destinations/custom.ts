@@ -71,7 +71,9 @@ export function custom<Body = unknown>(options: CustomOptions<Body>): Destinatio
       ...(options.lookup !== undefined && {
         lookup: (request: OutgoingRequest, signal: AbortSignal) =>
           withDeadline(signal, contract.callMs, (until) =>
-            checkedLookup(until, nothing, () => inOwnContext(() => options.lookup?.(toCall(request, until)))),
+            checkedLookup(until, nothing, () =>
+              inOwnContext(() => options.lookup?.(toCall(request, until))),
+            ),
           ),
       }),
     })
