@@ -174,8 +174,9 @@ begin
   perform /* schema */end_purchase(operation, 'superseded');
   update /* schema */card_purchases c set is_open = true where c.order_id = (select max(o) from unnest(orders) o
     where not exists (select from /* schema */credit_lots l where l.order_id = o collate "C" and l.credit = own.credit));
-  -- stop_refunded_top_up did not know these orders when their refunds were recovered.
-  if exists (select from /* schema */fulfillment_effects e where e.order_id = any (orders) and e.recorded_at > rule.set_at
+  -- stop_refunded_top_up did not know these orders when their refunds were recovered. A rule that was set in the
+  -- three days after that may only repeat a lost consent from before the refund.
+  if exists (select from /* schema */fulfillment_effects e where e.order_id = any (orders) and e.recorded_at > rule.set_at - interval '3 days'
     and (e.effect_type = 'refund' or (e.effect_type = 'dispute' and e.data ->> 'status' <> 'won'))) then
     perform /* schema */stop_top_up(account, own.credit, 'refunded');
   end if;

@@ -256,7 +256,7 @@ export class Fence {
       values: [id],
     })
     const gapMs = row?.until == null ? Infinity : Date.parse(row.noticed) - Date.parse(row.until)
-    const writes = `credit spends, grants, erasures, merges and customer links ${row?.until == null ? 'since the backup' : `from ${row.until}`} to ${row?.noticed}`
+    const writes = `usage reports, credit spends, grants, erasures, merges and customer links ${row?.until == null ? 'since the backup' : `from ${row.until}`} to ${row?.noticed}`
     const figures = {
       commits: at.lost ? 'lost' : 'perhaps lost',
       known_until: row?.until ?? null,

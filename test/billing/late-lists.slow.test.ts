@@ -1,6 +1,7 @@
 /** Billing is right whichever of a payment's objects Stripe shows first, and whichever sale the payment began with. */
 import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
+import { importBilling } from '../../src/billing/import/import.ts'
 import { shopConfig } from '../orders/sales/shop.ts'
 import { later } from './later.ts'
 import { products, useStore, type Store } from './store.ts'
@@ -37,7 +38,14 @@ describe("a Payment Link's subscription", () => {
   const buyer = { email: 'ada@example.com' }
   const isSession = ({ type }) => type.startsWith('checkout.')
 
-  it.each(['its filter', 'every list'])('waits while %s lacks its session', async (what) => {
+  const ofOneAddress = ({ reference, email }) =>
+    subject({ reference, email: email === buyer.email ? email : undefined })
+
+  it.each([
+    ['its filter', subject],
+    ['every list', subject],
+    ['every list', ofOneAddress],
+  ])('waits while %s lacks its session (%#)', async (what, subject) => {
     const store = await openNow({ 'session-by-subscription': 'late' }, { billing: { subject } })
     if (what === 'every list') store.stripe.setListLag(60_000)
     store.stripe.completeSession(store.stripe.createSession(link).id, buyer)
@@ -72,6 +80,13 @@ describe("a Payment Link's subscription", () => {
     store.subscribe('solo', { metadata: {} })
     await receive(store)
     expect(await store.holdings('ada@example.com')).toEqual({ pro: 1, tokens: 1000 })
+  })
+
+  it('is not left out by an import that has to wait for its session', async () => {
+    const store = await open({ billing: { subject } })
+    store.clockMs = Date.now() - 6000
+    store.subscribe('solo', { metadata: {} })
+    expect(await importBilling(store.parts, {})).toMatchObject({ subscriptions: 1, unfinished: [] })
   })
 
   it("is found by the upgrade notes' query if it went to the wrong subject", async () => {
@@ -221,6 +236,27 @@ describe("a checkout's payment that is attached to an invoice", () => {
       expect(await store.holdings()).toEqual({ pro: 1, tokens: 2000 })
       store.stripe.refund({ paymentIntent })
       expect(await store.settled()).toEqual({ pro: 1, tokens: 1000 })
+    },
+  )
+
+  it.each([false, true])(
+    'leaves the payment to a late checkout if the invoice sold nothing (refunded before: %s)',
+    async (isRefunded) => {
+      const store = await open()
+      const customer = store.stripe.createCustomer().id
+      const price = store.stripe.createPrice({ unitAmount: 4900 }).id
+      const { id } = store.stripe.createInvoice({ customer, lines: [{ price }], metadata })
+      const { paymentIntent } = store.buy('lifetime', { customer })
+      const paid = store.take()
+      store.stripe.attachPayment(id, paymentIntent)
+      if (isRefunded) store.stripe.refund({ paymentIntent })
+      await store.deliver()
+      await store.deliver(paid)
+      expect(await store.holdings()).toEqual(isRefunded ? {} : { pro: 1 })
+      if (isRefunded) return
+      store.stripe.refund({ paymentIntent })
+      expect(await store.settled()).toEqual({})
+      await expectQuiet(store)
     },
   )
 

@@ -107,13 +107,15 @@ describe('a saved card', () => {
     expect([statuses(), (await shown()).state]).toEqual([[status], state])
   })
 
-  it('stops for the refund of a lost top-up', async () => {
-    const { store, spend, settle, restore, recover, payment, statuses, shown } = await withRule(5)
+  it.each(['kept', 'set again'])('stops for the refund of a lost top-up (rule %s)', async (how) => {
+    const { set, ...shop } = await withRule(5)
+    const { store, spend, settle, restore, recover, payment, statuses, shown } = shop
     await spend(400, { key: 'a' })
     await settle()
     store.stripe.refund(payment())
     await restore()
     await recover()
+    if (how === 'set again') await set()
     await spend(400, { key: 'a' })
     await settle()
     expect([statuses(), (await shown()).reason]).toEqual([['paid'], 'refunded'])
@@ -195,6 +197,18 @@ describe('usage', () => {
     await shop.store.deliver(shop.stripe.all('event'))
     await send(shop, { a: 100, c: 30 })
     expect(shop.sent()).toEqual([100, 30])
+  })
+
+  it('is sent whole for a later subscription, if the one with the lost units has ended', async () => {
+    const { shop, subscription, restore } = await withLoss()
+    shop.stripe.cancelSubscription(subscription.id)
+    await restore()
+    await shop.store.deliver()
+    await send(shop, { a: 100, b: 100 })
+    await shop.skip(4 * day)
+    await shop.subscribe('ada', { customer: subscription.customer as string })
+    await send(shop, { c: 30 })
+    expect(shop.sent()).toEqual([7, 100, 100, 30])
   })
 
   it('waits while the meter cannot be read, and sends the rest once after a lost response', async () => {

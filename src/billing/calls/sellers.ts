@@ -4,7 +4,7 @@ import { checkedName } from '../rules/credits/input.ts'
 import type { ResolvedBilling } from '../../config/billing.ts'
 import { invalid, requireKnown } from '../../config/config-problem.ts'
 import type { ConfiguredSource, ResolvedConfig } from '../../config/options.ts'
-import { HookledgerError } from '../../core/errors.ts'
+import { HookledgerError, RetryAfter } from '../../core/errors.ts'
 import type { Tracing } from '../../core/tracing.ts'
 import type { Database } from '../../postgres/executor.ts'
 import type { Installation } from '../../postgres/schema/migrate.ts'
@@ -67,7 +67,11 @@ function sellerOf(configured: ConfiguredSource): Seller {
         if (cause instanceof HookledgerError) throw cause
         const failure = calls.failureOf(cause)
         const code = failure.kind === 'later' ? 'HKL_BILLING_UNAVAILABLE' : 'HKL_BILLING_REFUSED'
-        throw new HookledgerError(code, `source "${name}": ${explained(failure)}`, { cause })
+        const text =
+          cause instanceof RetryAfter
+            ? 'the provider has not listed its checkout yet: try again in five minutes'
+            : explained(failure)
+        throw new HookledgerError(code, `source "${name}": ${text}`, { cause })
       }
     },
   }

@@ -37,11 +37,12 @@ export async function unsentPart(
  * A batch has the time of its last report, which is usually up to an hour before it is sent. Summaries lag, so
  * the doubt lasts until a batch from an hour after the restore has needed sending. Before a meter was configured,
  * other code may have sent usage; a subscription that was only recovered after the restore had no such time.
+ * One that began after the three days for repeats has only new usage, which must not pay for an earlier one's.
  */
 function doubtSql(s: string): string {
   return `with restores as (${lastRestoresSql(s)}),
     periods as (
-      select p.period_id from restores, ${s}outbox_operations o, ${s}usage_periods p
+      select p.period_id, p.starts_at, p.order_id = o.order_id as is_own from restores, ${s}outbox_operations o, ${s}usage_periods p
       where o.operation_id = $1::uuid and p.meter = $2 and p.customer = $3 and (p.order_id = o.order_id
         or p.account_id = any (array(select account_id from ${s}usage_periods where order_id = o.order_id)))),
     batches as (
@@ -50,6 +51,7 @@ function doubtSql(s: string): string {
     span as (
       select date_trunc('minute', greatest(
           least(r.since - interval '2 hours', (select min(reported_at) from batches where state in ('pending', 'sending', 'uncertain'))),
+          (select min(starts_at) from periods where is_own having min(starts_at) > r.noticed_at + interval '3 days'),
           (select max(c.since) from periods join ${s}usage_checks c using (period_id)
             where c.since not between r.noticed_at and ${s}billing_time(r.noticed_at) + interval '1 day'))) as start
       from restores r where exists (select from batches where operation_id = $1::uuid)

@@ -4,7 +4,7 @@ import type { BulkReader, BuyerSearch, SaleEvents, SubscriptionEvents } from '..
 import type { Item, Sale } from '../rules/facts.ts'
 import type { Opening } from '../rules/openings.ts'
 import type { Command } from '../rules/routing.ts'
-import { HookledgerError } from '../../core/errors.ts'
+import { HookledgerError, RetryAfter } from '../../core/errors.ts'
 import { retry } from '../../runtime/retry.ts'
 import type { FetchInput } from '../../workflow/gathering.ts'
 import type { ProviderRecord } from '../../workflow/records.ts'
@@ -34,7 +34,8 @@ export async function inspect(
     run: (input: Omit<FetchInput, 'object'> & BuyerSearch) => Promise<T>,
   ): Promise<T> =>
     retry(() => call((api, signal) => run({ ...common, api, signal })), {
-      when: (error) => error instanceof HookledgerError && error.retryable,
+      when: (error) =>
+        error instanceof HookledgerError && (error.retryable || error.cause instanceof RetryAfter),
       forMs: 90_000,
       maxPauseMs: 10_000,
     })

@@ -46,8 +46,11 @@ export interface BillingContext {
   readonly freeNames: readonly Name[]
   /** Whether another order has recorded the payment. */
   readonly isPaymentTaken: boolean
-  /** That order, if it is a checkout that bought nothing from the catalogue. An app can attach its payment to an invoice. */
-  readonly emptyCheckout?: string | null
+  /**
+   * That order, if it is a checkout or a one-off invoice that bought nothing from the catalogue. An app can attach a
+   * checkout's payment to an invoice. A checkout does not fetch earlier refunds, so such an invoice must have none.
+   */
+  readonly emptySale?: string | null
   /** When billing first ran, in milliseconds since 1970. */
   readonly cutoverMs: number
   /** How far a test has moved billing's clock. */
@@ -113,8 +116,9 @@ function contextSql(s: string): string {
       exists (select from ${s}ledger_payments p
         where p.source_id = k.source and p.payment_id = k.payment and p.order_id <> k.own offset 0) as "isPaymentTaken",
       (select p.order_id from ${s}ledger_payments p where p.source_id = k.source and p.payment_id = k.payment and p.order_id <> k.own
-        and (select bool_and(e.effect_type = 'sale' and e.data ->> 'record' = 'checkout.session') from ${s}fulfillment_effects e
-          where e.order_id = p.order_id and e.effect_type in ('sale', 'item')) limit 1) as "emptyCheckout",
+        and (select bool_and(e.effect_type = 'sale' and e.data ->> 'record' = 'checkout.session') filter (where e.effect_type in ('sale', 'item'))
+            or bool_and(e.effect_type = 'sale' and e.data @> '{"isAdHoc": true}') from ${s}fulfillment_effects e
+          where e.order_id = p.order_id and e.effect_type in ('sale', 'item', 'refund', 'dispute')) limit 1) as "emptySale",
       case when k.since is not null and exists (select from ${s}erasures)
         then ${s}erased_subject(k.claimed, k.tagged, k.source, k.customer, k.since) end as "erasedAs",
       ${cutoverSql(s, '$2')} as "cutoverMs", ${clockOffsetSql(s)} as "clockOffsetMs",

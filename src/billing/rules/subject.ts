@@ -116,14 +116,14 @@ export function buyerSearch(
 }
 
 /** Whether `billing.subject` returns a subject although it has asked for a reference or for metadata that is missing. */
-function fallsBack({ subject }: Catalogue, source: string, buyer: Buyer): boolean {
+function fallsBack(catalogue: Catalogue, source: string, buyer: Buyer): boolean {
   let lacks = false
   const given = (value: string | undefined): string | undefined => {
     lacks ||= value === undefined
     return value
   }
   try {
-    const found = subject?.({
+    const found = catalogue.subject?.({
       source,
       email: buyer.email ?? 'buyer@example.com',
       metadata: new Proxy({ ...buyer.metadata }, { get: (all, key) => given(all[key as string]) }),
@@ -131,7 +131,9 @@ function fallsBack({ subject }: Catalogue, source: string, buyer: Buyer): boolea
         return given(buyer.reference)
       },
     })
-    return lacks && Boolean(found) && !isPlaceholder(String(found))
+    // A function that knows only some addresses returns nothing for the sample.
+    const mayKnowEmail = buyer.email === undefined && readsEmail(catalogue, source, buyer)
+    return lacks && (mayKnowEmail || (Boolean(found) && !isPlaceholder(String(found))))
   } catch {
     return true
   }

@@ -1,4 +1,4 @@
-/** Moves names and access from an app's order, or from an empty checkout, to the billing order that replaces it. */
+/** Moves names and access from an app's order, or from an empty sale, to the billing order that replaces it. */
 import type { Projection } from '../../workflow/built-in.ts'
 import type { AnyEffectClaim } from '../../workflow/decision.ts'
 import type { Name } from '../../workflow/order.ts'

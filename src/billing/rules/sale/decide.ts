@@ -147,8 +147,8 @@ function apply(
   const { sale, total, currency } = record
   const command = commandOf(event)
   const isListed = sale.lines.some((line) => productOf(catalogue, source, line) !== undefined)
-  // The refunds of a checkout that only collected this sale's money belong to this sale from now on.
-  const collector = (isListed && binds && context?.emptyCheckout) || undefined
+  // The refunds of an order that only collected this sale's money belong to this sale from now on.
+  const collector = (isListed && binds && context?.emptySale) || undefined
   const replaces = command?.replaces ?? collector
   // After a take-over the payment stays with the old order. Otherwise the ledger refuses a second use that grants.
   const staysWithOwner =
