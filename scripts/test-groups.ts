@@ -41,7 +41,7 @@ export const groupPatterns: Readonly<Record<string, readonly RegExp[]>> = {
     /^test\/campaign\/judge\.slow/,
     /^test\/(import|maintenance|outbox|postgres|proofs|reconciliation|repair)\//,
     /^test\/app\//,
-    /^test\/orders\/sales\/lives\./,
+    /^test\/orders\/sales\/(lives|kills)\./,
     /^test\/operator\/lists\/plans\.slow/,
   ],
 }

@@ -11,7 +11,7 @@ import { createBench } from '../../support/hookledger-database.ts'
 import { emptyTables } from '../../support/probe.ts'
 import { shopConfig, tables } from './shop.ts'
 
-const signingSecret = 'whsec_of_the_sales_0123456789'
+export const signingSecret = 'whsec_of_the_sales_0123456789'
 export const ebook = [{ price: 'price_ebook' }]
 export const club = [{ price: 'price_club' }]
 
@@ -41,7 +41,7 @@ export function useSalesShop() {
   }
 }
 
-class Shop {
+export class Shop {
   /** The events that Stripe has not delivered. */
   events = []
   /** How far Stripe's clock is behind. Reconciliation reads only whole seconds that have passed. */

@@ -50,7 +50,11 @@ function olderFields(store: Store, object: Moved): object | undefined {
   switch (object.object) {
     case 'invoice': {
       const details = object.parent?.subscription_details
-      const paying = store.list('invoice_payment').findLast(({ invoice }) => invoice === object.id)
+      const payments = store.list('invoice_payment').filter(({ invoice }) => invoice === object.id)
+      // These versions have one field for the payment, so a part is not shown as if it had paid everything.
+      const paying = payments.findLast(
+        ({ is_default, amount_paid }) => is_default || amount_paid === object.amount_due,
+      )
       const intent = store.find('payment_intent', paying?.payment.payment_intent as string)
       return {
         parent: undefined,

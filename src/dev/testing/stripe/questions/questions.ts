@@ -13,6 +13,12 @@ export const questions: Readonly<Record<string, Question>> = {
     'Both are parts of one confirmation, for which the buyer waits.',
     'Time the intent, the invoice payment and the session.',
   ),
+  'checkout-methods': ask(
+    'Is `automatic_payment_methods` null on every intent that Checkout creates?',
+    'yes no',
+    'It is in all recordings.',
+    'Pay in both modes, and read the intents.',
+  ),
   'receipt-payment': ask(
     'Does a paid receipt list its intent, also under Managed Payments?',
     'yes no',
