@@ -35,7 +35,7 @@ create table /* schema */takings_accounts (
 -- Each list has been read from `read_from` to `through`. An unfinished window has been read down to its cursor.
 create table /* schema */takings_positions (
   source_id integer not null,
-  kind text not null,
+  kind text collate "C" not null,
   read_from timestamptz,
   through timestamptz,
   window_from timestamptz,

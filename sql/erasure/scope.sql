@@ -111,7 +111,8 @@ begin
     'last_evidence', (select max(evidence_id) from /* schema */evidence), 'last_act', (select max(act_id) from /* schema */operator_acts),
     'bodies', ((known ->> 'bodies')::bigint[] || array(
       select event_key from /* schema */payloads where event_key > from_event and /* schema */holds_word(body, words)
-      union select event_key from /* schema */payloads_held where /* schema */holds_word(body, words)))::text,
+      union select event_key from /* schema */payloads_held where /* schema */holds_word(body, words)
+      union select event_key from /* schema */sale_items where event_key > from_event and /* schema */holds_word(convert_to(summary::text, 'UTF8'), words)))::text,
     'evidence', ((known ->> 'evidence')::bigint[] || array(select evidence_id from /* schema */evidence
       where evidence_id > coalesce((known ->> 'last_evidence')::bigint - 1000, 0) and /* schema */holds_word(body, words)))::text,
     'requests', ((known ->> 'requests')::uuid[] || array(
