@@ -48,7 +48,6 @@ export const operationKinds: KindTable<OperationKind> = {
       'Run hookledger status. Have a developer end any long transaction that locks the order’s row, and check that the workers run the newest configuration. If neither applies, report a bug. This closes when the event is processed.',
     repairs: null,
     unserved: 'an event is not being processed',
-    resolvesItself: true,
   },
   fetch_overdue: {
     class: 'lag',
