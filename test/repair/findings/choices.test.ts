@@ -1,5 +1,11 @@
 import { describe, expect, it } from 'vitest'
-import { checkedChoice, offersOf, type OfferContext } from '../../../src/repair/findings/choices.ts'
+import {
+  checkedChoice,
+  choicesOf,
+  offersOf,
+  type OfferContext,
+} from '../../../src/repair/findings/choices.ts'
+import { genericKinds } from '../../../src/workflow/finding-kinds.ts'
 
 const finding = {
   id: '00000000-0000-5000-8000-000000000000',
@@ -11,7 +17,14 @@ const finding = {
   source: null,
   closedBecause: null,
 }
-const about: OfferContext = { finding, workflow: null, payments: ['pi_1'], canRefund: false }
+const repairs = choicesOf(genericKinds, finding)
+const about: OfferContext = {
+  finding,
+  repairs,
+  workflow: null,
+  payments: ['pi_1'],
+  canRefund: false,
+}
 
 function choose(typed: string, of: OfferContext): () => unknown {
   return () => checkedChoice(typed, offersOf(of), of)
