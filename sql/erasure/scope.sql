@@ -14,18 +14,20 @@ language sql stable set search_path = pg_catalog, pg_temp as $$
     union select m.from_subject from /* schema */subject_merges m join roots r on m.into_subject = r.subject) s
 $$;
 
--- The stored events that name the person beyond doubt: by an address, or by an id with a prefix. A subject such as
--- `paid` stands in every sale's body, and must not make all guests' orders its own.
+-- The stored events that name the person as their buyer, by an address or by an id with a prefix. Any other mention, such as
+-- a referrer in metadata, must not make another guest's order theirs. Without a body, only an address in the index counts.
 create or replace function /* schema */erasure_named_events(mentions jsonb) returns bigint[]
 language sql stable set search_path = pg_catalog, pg_temp as $$
-  with named as (select array(select word from unnest((mentions ->> 'words')::text[]) word where word ~ '[@:_%]') as words)
+  with named as (select word from unnest((mentions ->> 'words')::text[]) word where word ~ '[@:_]'),
+  bodies as not materialized (select event_key, body from /* schema */payloads union all select event_key, body from /* schema */payloads_held)
   select array(
-    select b.event_key from (
-      select event_key, body from /* schema */payloads union all select event_key, body from /* schema */payloads_held) b
-    where b.event_key = any ((mentions ->> 'bodies')::bigint[]) and /* schema */holds_word(b.body, words)
+    select b.event_key from bodies b
+    where b.event_key = any ((mentions ->> 'bodies')::bigint[]) and /* schema */readable_text(b.body) ~ (
+      select '"(email|customer_email|receipt_email|email_address|billingEmail|customer|client_reference_id)": ?"('
+        || string_agg(/* schema */regexp_quote(word), '|') || ')"' from named)
     union select i.event_key from /* schema */customer_index i
-    where i.terms && array(select /* schema */term_hash(n.secret, word) from /* schema */installation n, unnest(words) word))
-  from named
+    where i.terms && array(select /* schema */term_hash(n.secret, word) from /* schema */installation n, named where strpos(word, '@') > 0)
+      and not exists (select from bodies b where b.event_key = i.event_key offset 0))
 $$;
 
 -- The subjects' orders, and a guest's: an order of the `orders` option that has no subject, but an event in `named`.
@@ -44,8 +46,8 @@ $$;
 
 -- Events that share a provider customer, subscription or payment with these orders. Those that no workflow handles,
 -- such as customer.created, hold the address but not the subject. An id that another subject's order has too is skipped.
--- From a guest's order and the `named` events, only the sale's own ids are followed, because the person may be the
--- recipient of a gift. That reaches a PaymentIntent which has the shipping address and no email address.
+-- From a guest's order and the `named` events, only the sale's own ids are followed, and not its customer.
+-- That reaches a PaymentIntent which has the shipping address and no email address.
 create or replace function /* schema */erasure_linked_events(order_ids text[], named bigint[]) returns setof bigint
 language sql stable set search_path = pg_catalog, pg_temp as $$
   with unindexed as materialized (

@@ -51,11 +51,15 @@ it('keeps a guest erased through a refund and a reload of the success page', asy
   await shop.expectAudited()
 })
 
-it('takes no order for a subject that is a plain word of its sale', async () => {
-  const shop = await open()
-  await buyWithShipping(shop, email, street)
-  expect(await erase(shop, 'paid')).toMatchObject({ orders: 0 })
-})
+it.each(['paid', 'user:42', 'friend@example.com'])(
+  "takes no other buyer's order that mentions %s",
+  async (subject) => {
+    const shop = await open()
+    shop.buy({ metadata: { referrer: 'user:42', gift_for: 'friend@example.com' } }, { email })
+    await shop.deliver()
+    expect(await erase(shop, subject)).toMatchObject({ orders: 0 })
+  },
+)
 
 it.each(['A\0da', 'Ada \ud83d', '\ude00 \ud83d\ude00 \\u0000'])(
   'reads the sale of the buyer %j',
