@@ -234,7 +234,7 @@ it('prints the error of a failing handler from a route, unless a logger is confi
   }
   const line = 'an event failed and will be retried: no such user'
   expect(printed.mock.calls).toEqual([
-    [expect.stringMatching(/^hookledger: .+ threw at .+serverless\.slow\.test/)],
+    [expect.stringMatching(/^hookledger: .+ threw at .+serverless\./)],
     [`hookledger: ${line}`],
   ])
   expect(log.warn).toHaveBeenCalledWith({ events: 1 }, line)
