@@ -225,6 +225,15 @@ describe('usage', () => {
     expect(shop.sent()).toEqual([7, 100, 100, 30, 5])
   })
 
+  it("names the deducted units in the restore's finding", async () => {
+    const { shop, restore } = await withLoss()
+    await restore()
+    await send(shop, { c: 130 })
+    await send(shop, { d: 130 })
+    const deducted = `select evidence ->> 'usage_units_deducted' from findings where kind = 'database_went_back'`
+    expect([total(shop), await shop.store.column(deducted)]).toEqual([267, ['200']])
+  })
+
   it('is sent whole after a move that lost nothing', async () => {
     const { shop } = await withLoss()
     await (

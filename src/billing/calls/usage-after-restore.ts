@@ -34,6 +34,22 @@ export async function unsentPart(
 }
 
 /**
+ * Adds deducted units to the open finding of the restore. A repeated report looks like a new one, so only the
+ * operator knows whether they are owed, and a finding of their own would be false for all who follow the runbook.
+ */
+export async function noteDeducted(db: Database, units: number): Promise<void> {
+  await db.query({
+    text: `update ${db.schema}findings set evidence = evidence || jsonb_build_object('usage_fix', $2::text,
+        'usage_units_deducted', (coalesce(evidence ->> 'usage_units_deducted', '0')::numeric + $1::numeric)::text)
+      where kind = 'database_went_back' and state = 'open'`,
+    values: [
+      units,
+      'the provider already had that many units, so they were not sent: unless you repeat the lost reports, invoice them as the usage reference says',
+    ],
+  })
+}
+
+/**
  * A batch has the time of its last report, which is usually up to an hour before it is sent. Summaries lag, so
  * the doubt lasts until a batch from an hour after the restore has needed sending. Before a meter was configured,
  * other code may have sent usage; a subscription that was only recovered after the restore had no such time.

@@ -12,7 +12,7 @@ import { windowMsOf } from '../../outbox/promise.ts'
 import { within } from '../../runtime/timeout.ts'
 import type { ProviderApi } from '../../workflow/provider-api.ts'
 import { failureOf, type Attempt, type AttemptParts } from './action-attempt.ts'
-import { unsentPart } from './usage-after-restore.ts'
+import { noteDeducted, unsentPart } from './usage-after-restore.ts'
 
 /** What `seal_usage` writes as an operation's request. */
 type BatchRequest = Omit<UsageBatch, 'id'> & Record<'meter' | 'price', string>
@@ -84,6 +84,9 @@ function destinationOf(
         const unsent = await unsentPart(parts.database(), target, { id, ...batch })
         isSending = true
         if (unsent.amount > 0) await usage.send(api, found, unsent)
+        isSending = false
+        const deducted = batch.amount - unsent.amount
+        if (deducted > 0) await noteDeducted(parts.database(), deducted)
         return { kind: 'sent', receipt: { units: unsent.amount } }
       } catch (cause) {
         const failure = failureOf(calls, cause)
