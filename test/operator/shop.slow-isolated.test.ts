@@ -125,11 +125,19 @@ it('exports what a payment bought, and what went back', async () => {
   shop.stripe.closeDispute(lost.id, 'lost')
   shop.stripe.closeDispute(won.id, 'won')
   await shop.deliver()
+  await shop.reconcile()
   const rows = await exported('operator')
+  const taken = await shop.column(
+    `select payment, amount, currency from takings where kind = 'payment' order by 1`,
+  )
+  expect(rows.map((row) => `${row.payment_id} ${row.amount} ${row.currency}`).sort()).toEqual(
+    taken.sort(),
+  )
   expect(rows.find((row) => row.payment_id === paymentIntent)).toMatchObject({
     amount: '1800',
     product: "'=Mug",
     items: '2 x =Mug',
+    tax: '0',
   })
   expect(rows.map((row) => `${row.refunded} ${row.lost_in_disputes}`).sort()).toEqual([
     '0 0',
