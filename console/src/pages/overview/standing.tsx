@@ -163,7 +163,12 @@ function Processes({ of }: { of: readonly Process[] }): ReactNode {
   return (
     <Rows
       title="Processes"
-      none="None has reported in the last hour."
+      none={
+        <>
+          None has reported in the last hour. Run <code>hookledger start</code>, or call the cron
+          route every minute.
+        </>
+      }
       columns={processColumns}
       rows={of}
       keyOf={({ process_id: id }) => id}
