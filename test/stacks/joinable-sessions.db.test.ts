@@ -164,6 +164,23 @@ describe('settings', () => {
     expect(seen).toEqual(['Asia/Tokyo', await show(pool, 'timezone'), 'jp'])
   })
 
+  it("refuses a transaction only if it has the pool's higher isolation level", async () => {
+    const strict = joinable(poolOf('', '-c default_transaction_isolation=serializable'))
+    const add = (on, id) => on.query('insert into teams values ($1)', [id])
+    await inHook(async () => {
+      await add(strict, 1)
+      await transaction(strict, (tx) =>
+        tx.query('set transaction isolation level read committed').then(() => add(tx, 2)),
+      )
+    })
+    await scene.bench.reset()
+    const state = await applyOnce(scene, () =>
+      transaction(strict, (tx) => add(tx, 3)).catch(ignore),
+    )
+    expect(state).toEqual(dead('default_transaction_isolation'))
+    expect(await scene.column('select id from teams order by id')).toEqual([1, 2])
+  })
+
   it('restores a setting of an extension that the function loads', async () => {
     const own = joinable(poolOf('', '-c auto_explain.log_min_duration=9000'))
     expect(await applyOn(poolOf(''), () => own.query(`load 'auto_explain'`))).toEqual(processed)

@@ -101,6 +101,8 @@ class JoinedConnection {
   #turn: Turn | undefined
   /** As the client sees it. `db` may have ended that transaction's savepoint. */
   #hasBegun = false
+  /** Its open transaction has the pool's default level, which is above READ COMMITTED. */
+  #isTooIsolated = false
   #real: PoolClient | undefined
   /** Its unfinished statements, and one more until `release`. At zero, another connection may take its session. */
   #uses = 1
@@ -153,6 +155,7 @@ class JoinedConnection {
     const boundary = boundaryOf(statement.text)
     // Outside a transaction PostgreSQL only warns, and code that rolls back twice relies on that.
     if (boundary === 'end' && !this.#hasBegun) return { rows: [], rowCount: 0, fields: [] }
+    this.#checkIsolation(statement.text, boundary)
     if (boundary === 'begin' || this.#waits) this.#turn ??= await this.#level.takeTurn(this.session)
     // Transactions that were begun inside this one end first.
     const innerTurn =
@@ -165,6 +168,20 @@ class JoinedConnection {
       if (!this.#call.hasTransaction(this.session)) this.#endTurn()
       innerTurn?.end()
     }
+  }
+
+  /** Prisma and TypeORM state the level after BEGIN, so the statement that follows is the one refused. */
+  #checkIsolation(text: string, boundary: 'begin' | 'end' | null): void {
+    if (boundary !== null)
+      this.#isTooIsolated = boundary === 'begin' && this.session.pool?.hasHigherIsolation === true
+    if (!this.#isTooIsolated) return
+    if (/\bisolation\s+level\s+read\s+committed\b/i.test(text)) this.#isTooIsolated = false
+    else if (boundary === null)
+      throw this.#call.fail(
+        refused(
+          "it is READ COMMITTED, unlike this client's default_transaction_isolation, so ask for that level and lock the rows",
+        ),
+      )
   }
 
   #endTurn(): void {

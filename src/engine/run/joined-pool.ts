@@ -10,6 +10,7 @@ type Read = <R extends object>(statement: Statement) => Promise<R[]>
 interface Description {
   readonly place: string
   readonly role: string
+  readonly isolation: string
   /** As JSON text, because the app's pool may have parsers of its own. */
   readonly settings: string
 }
@@ -26,6 +27,8 @@ export class JoinedPool {
   readonly settings: Record<string, string> = {}
   readonly replaced: Record<string, string | null> = {}
   readonly hasOtherRole: boolean
+  /** Its transactions are REPEATABLE READ or SERIALIZABLE unless they state a level. */
+  readonly hasHigherIsolation: boolean
   readonly #role: string
   #maySetRole = false
   /** The tables whose rows depend on the role, and the views, functions and tables that lead to them. */
@@ -35,6 +38,7 @@ export class JoinedPool {
   private constructor(theirs: Description, ours: Description) {
     this.#role = theirs.role
     this.hasOtherRole = theirs.role !== ours.role
+    this.hasHigherIsolation = !theirs.isolation.startsWith('read ')
     const own = JSON.parse(ours.settings) as Record<string, string>
     for (const [name, value] of Object.entries(JSON.parse(theirs.settings) as typeof own)) {
       if (value === own[name]) continue
@@ -114,7 +118,7 @@ function setupOf(pool: Setup | string = ''): string {
 }
 
 /** PostgreSQL lists no custom settings, so their names come from `setupOf` and ALTER ROLE. A wrong name is harmless. */
-const description = `select current_user::text as role,
+const description = `select current_user::text as role, current_setting('default_transaction_isolation') as isolation,
   format('the database %s with the schemas %s, on a server that started at %s UTC',
     current_database(), current_schemas(false), to_json(pg_postmaster_start_time() at time zone 'UTC')) as place,
   (select json_object_agg(name, coalesce(current_setting(name, true), ''))::text from (
