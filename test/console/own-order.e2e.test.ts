@@ -72,7 +72,7 @@ it('lets an operator refund a part once, and lists the request', async () => {
   await go('/orders/1')
 
   const requests = page.getByRole('region', { name: 'Requests' }).first()
-  await requests.getByRole('button', { name: 'Refund' }).click()
+  await page.getByRole('button', { name: 'Refund', exact: true }).click()
   await page.getByLabel('Reason').fill('one mug was broken')
   await page.getByLabel('Amount in EUR').fill('49.01')
   expect(await page.getByRole('dialog').getByRole('button', { name: 'Refund' }).isDisabled()).toBe(
