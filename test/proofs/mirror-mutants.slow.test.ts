@@ -123,7 +123,7 @@ const mistakes: Readonly<Record<string, Mistake>> = {
   'leaves access as it was': {
     trigger: {
       on: 'update on entitlements',
-      body: 'new.active := old.active; new.quantity := old.quantity;',
+      body: 'new.active := old.active; new.quantity := old.quantity; new.stated := old.stated; new.granted_by := old.granted_by;',
     },
     complaint: /which nothing ever justified|access, org/,
   },
