@@ -3,6 +3,7 @@
  * that it watches. The diagnosis itself loads only when a channel is configured and a check is due.
  */
 import type { HookledgerOptions } from '../config/options.ts'
+import { areStepsPlanned } from '../core/failpoints.ts'
 import type { Signals } from '../core/signals.ts'
 import type { OutboxParts } from '../outbox/outbox.ts'
 import { describeDatabaseError, sqlstateOf } from '../postgres/sqlstate.ts'
@@ -47,6 +48,8 @@ export class Watch {
   readonly #triedAt = new Map<string, number>()
   #startFailure: { readonly error: unknown } | undefined
   #isCheckBroken = false
+  /** The timer of a call that hangs must not open a connection after `stop`. */
+  readonly #slowTimers = new Set<NodeJS.Timeout>()
   #timer: NodeJS.Timeout | undefined
   #checking: Promise<void> | undefined
 
@@ -116,12 +119,16 @@ export class Watch {
     const timer = setTimeout(
       () => (slow = this.#record('cron', { result: unfinished }).catch(() => {})),
       slowMs,
-    )
+    ).unref()
+    this.#slowTimers.add(timer)
+    // Under `crashAt` the call never ends, and nobody stops its instance.
+    if (areStepsPlanned()) clearTimeout(timer)
     this.#active.cron++
     this.#seen.isCronRecorded = false
     const [outcome] = await Promise.allSettled([call()])
     this.#active.cron--
     clearTimeout(timer)
+    this.#slowTimers.delete(timer)
     await slow
     if (outcome.status === 'rejected') {
       await this.#failed('cron', outcome.reason)
@@ -167,6 +174,7 @@ export class Watch {
   }
 
   async close(): Promise<void> {
+    for (const timer of this.#slowTimers) clearTimeout(timer)
     clearTimeout(this.#timer)
     this.#timer = undefined
     await this.#checking

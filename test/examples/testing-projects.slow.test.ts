@@ -94,7 +94,7 @@ describe.each(Object.entries(passed))('the example for %s', (project, tests) => 
       expect(prepared.code, prepared.output).toBe(0)
       const { code, output } = await npmTest(project, database.url)
       expect(output).toMatch(tests)
-      expect(code).toBe(0)
+      expect(code, output).toBe(0)
     } finally {
       await database.drop()
     }
