@@ -92,7 +92,7 @@ export class Invocations {
       })
       try {
         const isLocked = await drainReceived(await this.#parts.runOnceParts(), keys, until)
-        // Whoever has the event's `oneAtATime` key may end without looking for it.
+        // The invocation that holds the event's `oneAtATime` key may end without processing it, so this one retries.
         if (isLocked && this.#parts.config.handlers.some(({ oneAtATime }) => oneAtATime))
           retries.push(performance.now() + busyKeyMs)
       } catch (error) {

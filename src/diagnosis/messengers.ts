@@ -106,7 +106,7 @@ export async function requestHeartbeat(parts: NotifyContext): Promise<void> {
     values: [Object.keys(channels)],
   })
   if (heartbeatUrl === null || stuck.length > 0) return
-  // Whoever knows the URL can silence the monitor, so no error may quote it.
+  // The URL is a secret, because a request to it silences the monitor. So no error may quote it.
   const response = await fetch(heartbeatUrl, {
     redirect: 'manual',
     signal: AbortSignal.timeout(callMs),

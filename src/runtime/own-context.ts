@@ -1,5 +1,5 @@
 /**
- * Runs the app's functions apart from the async context of whoever started them. A service that finds its
+ * Runs the app's functions outside the async context of their caller. A service that finds its
  * transaction in an `AsyncLocalStorage` would otherwise write in that of the request which called `confirm`.
  */
 import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks'

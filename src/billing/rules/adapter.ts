@@ -40,7 +40,7 @@ export interface BuyerSearch {
   readonly needsBuyer: boolean
   /** Whether the buyer's email address is worth another request. */
   readonly needsEmail: (buyer: Buyer) => boolean
-  /** Whether this buyer would get a subject for good that a checkout's reference or metadata could have changed. */
+  /** Whether to wait for the buyer's checkout. Its reference or metadata may decide the subject, which is set only once. */
   readonly needsCheckout?: ((buyer: Buyer) => boolean) | undefined
   /** What `billing import` has already read about the buyer, so that it is not requested again. */
   readonly known?: Buyer | undefined

@@ -47,7 +47,7 @@ export interface ConsoleMountOptions {
   /** Who asks; in the place of what the configuration says. */
   readonly authorize?: Authorize | undefined
   /**
-   * Instead of `authorize`: the browser asks for this password, and whoever has it is the admin `owner`.
+   * Instead of `authorize`: the browser asks for this password, and signs the user in as `owner` with the role `admin`.
    * If it is undefined or shorter than 16 characters, nobody is admitted.
    */
   readonly password?: string | undefined

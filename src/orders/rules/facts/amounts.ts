@@ -78,8 +78,9 @@ function repairingOf(history: PaymentHistory): bigint {
 }
 
 /**
- * What is on its way back, whoever asked for it. A pending refund may be that of a repair, which has no id to tell
- * by, so the larger counts. A request knows its refund, and stops counting once that is reported.
+ * The amount of all refunds that are planned or pending. A repair does not know its refund's id, so a pending refund
+ * may be the same money, and only the larger of the two counts. A request knows its refund's id, so it stops
+ * counting once the provider reports that refund.
  */
 function promisedOf(history: PaymentHistory): bigint {
   return largest([repairingOf(history), sum(history.pendingRefunds)]) + (history.requested ?? 0n)
