@@ -270,7 +270,10 @@ function rankOf({ kind, severity, evidence }: FindingFacts): Rank {
 
 function findingCause(found: FindingFacts): FoundCause {
   const { kind, count, overdue, since, id, order, subject } = found
-  const head = `${capitalized(labelOf(kind))}: ${plural(count, 'finding')}${overdue > 0 ? `, ${overdue} overdue` : ''}.`
+  // The kind's label says that commits were lost, which a promotion alone does not show.
+  const isUnproven = kind === 'database_went_back' && rankOf(found) !== 'lost commits'
+  const label = isUnproven ? 'failover or restore' : labelOf(kind)
+  const head = `${capitalized(label)}: ${plural(count, 'finding')}${overdue > 0 ? `, ${overdue} overdue` : ''}.`
   const whose =
     order === null
       ? ''
