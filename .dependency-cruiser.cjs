@@ -5,9 +5,9 @@ const layers = [
   // Storage
   ['inbox', 'ledger', 'outbox'],
   // Processing
-  ['billing/rules', 'orders/rules', 'providers', 'config', 'maintenance', 'engine'],
+  ['billing/rules', 'orders/rules', 'providers', 'maintenance', 'engine'],
   // Library
-  ['reconciliation', 'repair', 'app', 'import', 'billing', 'orders', 'takings'],
+  ['reconciliation', 'repair', 'app', 'import', 'config', 'billing', 'orders', 'takings'],
   ['features', 'diagnosis', 'parts.ts', 'hookledger.ts'],
   // Interfaces
   ['operator', 'http', 'api', 'buyer', 'server', 'dev', 'cli'],
@@ -65,10 +65,10 @@ module.exports = {
       to: { path: '^src/postgres/connection/(flight|pipeline|hand-over|opening|prepared)\\.ts$' },
     },
     {
-      name: 'engine-without-config',
-      comment: 'each stage declares what it needs, and app/engine-contexts.ts supplies it',
+      name: 'generic-without-config',
+      comment: 'config knows both features, so each generic part declares what it needs instead',
       severity: 'error',
-      from: { path: '^src/engine/' },
+      from: { path: [generic, '^src/(app|import)/'] },
       to: { path: '^src/config/' },
     },
     {
@@ -92,7 +92,7 @@ module.exports = {
       from: { path: '^src/billing/checks/money/' },
       to: {
         path: '^src/(billing|providers|config|ledger|engine)/',
-        pathNot: '^src/billing/checks/(money/|forfeits)',
+        pathNot: '^src/billing/(checks/(money/|forfeits)|with-billing)',
       },
     },
     {

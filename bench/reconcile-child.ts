@@ -56,13 +56,16 @@ async function measure(): Promise<MeasuredPass> {
     signals,
   })
   const checksAt = performance.now()
-  await checkMoney(setup, {
-    from: new Date(0),
-    to: new Date(),
-    signal: new AbortController().signal,
-    verifySuspects: ({ length }) =>
-      Promise.reject(new Error(`${length} subscriptions are suspects`)),
-  })
+  await checkMoney(
+    { ...setup, billing: config.billing },
+    {
+      from: new Date(0),
+      to: new Date(),
+      signal: new AbortController().signal,
+      verifySuspects: ({ length }) =>
+        Promise.reject(new Error(`${length} subscriptions are suspects`)),
+    },
+  )
   const moneySeconds = (performance.now() - checksAt) / 1000
   await pool.end()
   const kinds = report.runs.flatMap(({ coverage }) => Object.values(coverage))

@@ -22,7 +22,7 @@ import type { EntitlementListener } from './config/entitlement-changes-option.ts
 import type { EraseRequest } from './app/erase.ts'
 import { createConfirm, type ConfirmRequest } from './app/confirm/create-confirm.ts'
 import type { HookledgerOptions } from './config/options.ts'
-import { version } from './config/version.ts'
+import { version } from './core/version.ts'
 import { HookledgerError } from './core/errors.ts'
 import type { Limits } from './core/limits.ts'
 import { checkAction, suggestion, warnUnknown } from './core/unknown-options.ts'

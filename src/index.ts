@@ -12,7 +12,7 @@ export { outsideTransaction } from './runtime/call-scope.ts'
 export type { OnCommit, TransactionClient } from './workflow/transaction-client.ts'
 export type { LogTarget } from './observe/log-target.ts'
 export type { HookledgerOptions, FindingOptions } from './config/options.ts'
-export type { AppEntitlement, AppEntitlements } from './config/options.ts'
+export type { AppEntitlement, AppEntitlements } from './repair/shadow/shadow-config.ts'
 export type {
   EntitlementChange,
   EntitlementChangesOption,

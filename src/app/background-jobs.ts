@@ -3,7 +3,6 @@
  * due. Events, fetches, dispatch and reconciliation have loops of their own, and declare their conditions there.
  */
 import { manySuspectsCondition } from '../engine/upkeep/crashed-batches.ts'
-import type { ResolvedConfig } from '../config/options.ts'
 import type { Signals } from '../core/signals.ts'
 import type { WorkContexts } from './engine-contexts.ts'
 import { releaseUnasked, rescueGathers } from '../engine/fetch/stranded-events.ts'
@@ -16,10 +15,11 @@ import type { SupportWork } from '../maintenance/support-work.ts'
 import { runUpkeep } from '../maintenance/upkeep.ts'
 import { shadowJob } from '../repair/shadow/shadow-watch.ts'
 import type { Job } from '../runtime/jobs.ts'
+import type { AppConfig } from './app-config.ts'
 
 /** What the jobs need of the composition root. */
 export interface JobParts {
-  readonly config: ResolvedConfig
+  readonly config: AppConfig
   readonly signals: Signals
   readonly registration: Registration
   readonly support: SupportWork

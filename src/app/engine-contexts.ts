@@ -1,7 +1,6 @@
 /** Builds what batches and sweeps work with from one configuration. */
 import type { ReleaseContext } from '../engine/fetch/stranded-events.ts'
-import type { ResolvedConfig } from '../config/options.ts'
-import { sourceLookup, versionedSources } from '../config/sources.ts'
+import { sourceLookup, versionedSources } from '../providers/known-source.ts'
 import type { Signals } from '../core/signals.ts'
 import type { Tracing } from '../core/tracing.ts'
 import { Ledger } from '../ledger/ledger.ts'
@@ -17,6 +16,7 @@ import { contentOf, type EventReading } from '../engine/shared/stored-events.ts'
 import type { GatherContext } from '../engine/fetch/context.ts'
 import type { SweepContext } from '../engine/upkeep/sweep.ts'
 import type { WorkContext } from '../engine/batch.ts'
+import type { AppConfig } from './app-config.ts'
 
 /** The contexts of a worker. */
 export interface WorkContexts {
@@ -27,7 +27,7 @@ export interface WorkContexts {
 interface ContextParts {
   readonly db: Database
   readonly installed: Installation
-  readonly config: ResolvedConfig
+  readonly config: AppConfig
   readonly signals: Signals
   readonly tracing: Tracing | null
   readonly coveredWaits: SweepContext['coveredWaits']
@@ -75,7 +75,7 @@ export function workContexts(parts: ContextParts): WorkContexts {
 export function gatherContextOf(
   db: Database,
   installed: Installation,
-  config: ResolvedConfig,
+  config: AppConfig,
   signals: Signals,
 ): GatherContext {
   return {
@@ -94,6 +94,6 @@ export function gatherContextOf(
 }
 
 /** How stored events are matched to their sources and parsed. */
-export function readingOf({ sources, limits }: ResolvedConfig): EventReading {
+export function readingOf({ sources, limits }: AppConfig): EventReading {
   return { sources: sourceLookup(sources), parse: (bytes, via) => contentOf(bytes, limits, via) }
 }

@@ -1,5 +1,4 @@
 /** The one way in which billing and orders reach the generic code, which imports neither. */
-import type { ResolvedConfig } from '../config/options.ts'
 import type { FeatureStart } from '../maintenance/registration.ts'
 import type { Destinations } from '../outbox/outbox-port.ts'
 import type { ReconcileFeature } from '../reconciliation/setup.ts'
@@ -17,10 +16,10 @@ export interface Feature extends ReconcileFeature {
 }
 
 /** What operators check of a feature's tables. Every schema has them, so this applies without the feature's option too. */
-export interface FeatureSchema {
+export interface FeatureSchema<Config = unknown> {
   readonly audit?: readonly AuditCheck[]
   /** The audit checks that need the feature's option. */
-  readonly configuredAudit?: (config: ResolvedConfig) => readonly AuditCheck[]
+  readonly configuredAudit?: (config: Config) => readonly AuditCheck[]
   /** By name, without the prefix `hookledger_`. */
   readonly gauges: Readonly<Record<string, Gauge>>
   /** Selects the keys of waiting events that one of the feature's findings covers. */

@@ -1,7 +1,6 @@
 /** What a host without a long-lived worker does in one invocation: after a webhook, or on a schedule. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { invalid } from '../config/config-problem.ts'
-import type { ResolvedConfig } from '../config/options.ts'
+import { invalid } from '../core/config-problem.ts'
 import type { Signals } from '../core/signals.ts'
 import { checkAction } from '../core/unknown-options.ts'
 import {
@@ -19,6 +18,7 @@ import { reconcileCondition } from '../reconciliation/schedule/due.ts'
 import type { Reconciler, ReconcilerOptions } from '../reconciliation/reconciler.ts'
 import type { Job } from '../runtime/jobs.ts'
 import { userFunctionsOf } from '../runtime/user-functions.ts'
+import type { AppConfig } from './app-config.ts'
 
 /** Options of `runOnce`. */
 export interface RunOnceOptions {
@@ -39,7 +39,7 @@ export interface RunOnceResult extends WorkDone {
 /** The parts that an invocation uses. */
 export interface InvocationParts {
   readonly signals: Signals
-  readonly config: ResolvedConfig
+  readonly config: AppConfig
   runOnceParts(): Promise<RunOnceParts>
   reconciler(options: ReconcilerOptions): Promise<Reconciler>
   readonly restoreCheck: RestoreCheck

@@ -30,13 +30,19 @@ export function billingFeature(parts: AttemptParts & { readonly isDev: boolean }
     jobs: () => billingJobs(parts),
     destinations: () => allDestinations(parts),
     checks: {
-      source: compareUsage,
-      orders: { kinds: billingKinds, owns: isBillingFinding, check: checkBillingOrders },
-      database: [checkCreditDebt, checkCatalogues, checkSubjects, checkUnsentUsage, checkMoney],
+      source: (setup, run) => compareUsage({ ...setup, billing }, run),
+      orders: {
+        kinds: billingKinds,
+        owns: isBillingFinding,
+        check: (deps, tx, ids) => checkBillingOrders({ ...deps, billing }, tx, ids),
+      },
+      database: [checkCreditDebt, checkCatalogues, checkSubjects, checkUnsentUsage, checkMoney].map(
+        (check) => (deps, window) => check({ ...deps, billing }, window),
+      ),
       coveredWaits: async (schema, tx) => [...coveredEvents(await readSubjectWaits(schema, tx))],
     },
     recover: (setup, run, recovered) => ({
-      storable: createCutoverFilter(setup, run),
+      storable: createCutoverFilter({ ...setup, billing }, run),
       beforeRefresh: () =>
         run.steps.attempt('listing subscriptions', () =>
           checkListedSubscriptions(setup, run, recovered),
@@ -46,7 +52,7 @@ export function billingFeature(parts: AttemptParts & { readonly isDev: boolean }
         run.steps.attempt('fetching sales', async () => {
           const { sourceId } = await accountSource(setup.db, run.source, run.source.account)
           await recoverMeters(setup.db, config, sourceId, recovered)
-          await examineLateSales(setup, run, sourceId, recovered)
+          await examineLateSales({ ...setup, billing }, run, sourceId, recovered)
           await releaseRefunded(setup, run, sourceId)
         }),
     }),

@@ -1,7 +1,7 @@
 /** The options of the buyer's routes, and their validation. */
 import * as z from 'zod'
 import type { Catalogue } from '../billing/rules/catalogue.ts'
-import { invalid, requireKnown } from '../config/config-problem.ts'
+import { invalid, requireKnown } from '../core/config-problem.ts'
 import { suggestion } from '../core/unknown-options.ts'
 
 type Awaitable<T> = T | Promise<T>
@@ -46,8 +46,7 @@ export interface Offer<B extends Buyer = Buyer> {
   readonly addOns?: Readonly<Record<string, { readonly max: number }>> | undefined
   /** The rule that the buyer can turn on. The product's checkout then saves the card. */
   readonly topUp?:
-    | { readonly credit: string; readonly below: number; readonly maxPerMonth: number }
-    | undefined
+    { readonly credit: string; readonly below: number; readonly maxPerMonth: number } | undefined
 }
 
 /** Options of `createBuyer` and `buyerRoutes`. */

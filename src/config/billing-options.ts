@@ -7,7 +7,7 @@ import {
 } from '../billing/rules/catalogue.ts'
 import type { BillingOptions, FreePlan, Hook, Hooks, Product } from '../billing/rules/options.ts'
 import type { Source } from '../providers/provider.ts'
-import { invalid, requireKnown } from './config-problem.ts'
+import { invalid, requireKnown } from '../core/config-problem.ts'
 
 /** What a catalogue can refer to. */
 interface Surroundings {

@@ -13,7 +13,7 @@ import type { Database } from '../postgres/executor.ts'
 import type { PlainHandler } from '../workflow/registry.ts'
 import type { Workflow } from '../workflow/workflow.ts'
 import { resolveCatalogue } from './billing-options.ts'
-import type { ConfiguredSource } from './sources.ts'
+import type { ConfiguredSource } from '../providers/known-source.ts'
 
 /** Billing on one provider. */
 export interface BillingProvider {

@@ -1,7 +1,7 @@
 /** The database of a configuration: the app's own pool, or one of ours that ends with us. */
 import type { Database } from '../postgres/executor.ts'
 import { createDatabase, createPool, type PoolLike } from '../postgres/connection/pool.ts'
-import { invalid } from './config-problem.ts'
+import { invalid } from '../core/config-problem.ts'
 import { environmentVariable, isInNextJs } from './environment.ts'
 import type { ResolvedConfig } from './options.ts'
 import { watchSharedPool } from '../postgres/connection/shared-pool-warning.ts'

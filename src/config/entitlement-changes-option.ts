@@ -1,6 +1,7 @@
 /** The `entitlementChanges` option. */
 import type { EntitlementsChanged } from '../core/signals.ts'
-import { invalid, requireKnown } from './config-problem.ts'
+import { invalid, requireKnown } from '../core/config-problem.ts'
+import type { AppConfig } from '../app/app-config.ts'
 
 /** A notice that a subject's entitlements have changed. */
 export type EntitlementChange = EntitlementsChanged
@@ -14,12 +15,6 @@ export type EntitlementListener = (change: EntitlementChange) => unknown
  */
 export type EntitlementChangesOption = { readonly to: string } | EntitlementListener
 
-/** The option's destination. */
-export interface ResolvedEntitlementChanges {
-  /** Null: no operation is recorded. */
-  readonly to: string | null
-}
-
 /**
  * Checks the option.
  *
@@ -28,7 +23,7 @@ export interface ResolvedEntitlementChanges {
 export function resolveEntitlementChanges(
   option: EntitlementChangesOption | undefined,
   destinations: Iterable<string>,
-): ResolvedEntitlementChanges {
+): AppConfig['entitlementChanges'] {
   if (option === undefined || typeof option === 'function') return { to: null }
   if (typeof option !== 'object' || option === null || typeof option.to !== 'string')
     throw invalid("entitlementChanges must be { to: 'destination' } or a function")

@@ -1,7 +1,7 @@
 /** How providers are asked: the option `gather`, checked and resolved once. */
 import type { GatherSettings } from '../workflow/gathering.ts'
-import type { ConfiguredSource } from './options.ts'
-import { invalid, requireKnown } from './config-problem.ts'
+import type { ConfiguredSource } from '../providers/known-source.ts'
+import { invalid, requireKnown } from '../core/config-problem.ts'
 
 /** The defaults: a few calls in a second, since the provider's limits are the app's too. */
 export const defaultGatherSettings: GatherSettings = Object.freeze({

@@ -8,7 +8,7 @@ import type { PlainHandler } from '../workflow/registry.ts'
 import type { Resolution } from '../workflow/resolution.ts'
 import type { OnCommit, TransactionClient } from '../workflow/transaction-client.ts'
 import type { GatherInput } from '../workflow/gathering.ts'
-import { invalid, requireKnown } from './config-problem.ts'
+import { invalid, requireKnown } from '../core/config-problem.ts'
 
 type Events<SourceName extends string> = EventsOf<{ readonly stripe: StripeEvents }, SourceName>
 

@@ -4,7 +4,7 @@ import type { Destination } from '../outbox/destination.ts'
 import { custom } from '../outbox/destinations/custom.ts'
 import { throwIfFailed } from '../outbox/destinations/returned-failure.ts'
 import { http } from '../outbox/destinations/http.ts'
-import { invalid, requireKnown } from './config-problem.ts'
+import { invalid, requireKnown } from '../core/config-problem.ts'
 
 /** What a webhook or function receives. It holds counts and configured names, never customer data. */
 export interface Notification {

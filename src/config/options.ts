@@ -2,15 +2,14 @@
 import type { ConsoleOptions, ResolvedConsoleOptions } from './console-options.ts'
 import type { Limits } from '../core/limits.ts'
 import type { Combine } from '../ledger/register.ts'
-import type { FindingPolicy } from '../ledger/findings.ts'
 import type { GatherSettings } from '../workflow/gathering.ts'
 import type { LogTarget } from '../observe/log-target.ts'
 import type { Destination } from '../outbox/destination.ts'
 import type { PoolLike } from '../postgres/connection/pool.ts'
 import type { Source } from '../providers/provider.ts'
-import type { ReconcileSettings } from './reconcile-settings.ts'
+import type { ReconcileSettings } from '../reconciliation/settings.ts'
 import type { Environment } from '../workflow/event.ts'
-import type { PlainHandler, Registry } from '../workflow/registry.ts'
+import type { PlainHandler } from '../workflow/registry.ts'
 import type { Workflow } from '../workflow/workflow.ts'
 import type {
   BillingOptions,
@@ -19,16 +18,13 @@ import type {
   Products,
 } from '../billing/rules/options.ts'
 import type { ResolvedBilling } from './billing.ts'
-import type {
-  EntitlementChangesOption,
-  ResolvedEntitlementChanges,
-} from './entitlement-changes-option.ts'
-import type { ConfiguredSource } from './sources.ts'
+import type { EntitlementChangesOption } from './entitlement-changes-option.ts'
 import type { OrdersOptions } from '../orders/rules/options/options.ts'
 import type { ResolvedOrders } from './orders.ts'
-import type { EscalateOption, ReconcileConfig } from './reconcile-options.ts'
-import type { TransactionClient } from '../workflow/transaction-client.ts'
+import type { EscalateOption } from './reconcile-options.ts'
 import type { NotificationOptions, ResolvedNotifications } from './notification-options.ts'
+import type { AppEntitlements } from '../repair/shadow/shadow-config.ts'
+import type { AppConfig } from '../app/app-config.ts'
 
 /** The options of `createHookledger`. */
 export interface HookledgerOptions<
@@ -102,27 +98,6 @@ export interface FenceOptions {
   readonly file?: string | undefined
 }
 
-/** One entitlement that the app itself gives. */
-export interface AppEntitlement {
-  readonly subject: string
-  readonly entitlement: string
-  /** Compared where it is given. */
-  readonly quantity?: number | bigint | string | null | undefined
-  /** Compared where it is given; null: without an end. */
-  readonly validUntil?: Date | null | undefined
-}
-
-/**
- * Answers what the app's own handlers give these subjects, for the workflows in shadow and nothing else. `db`
- * is read-only.
- *
- * @example async ({ db, subjects }) => (await db.query('select subject, plan as entitlement from app.plans where subject = any ($1)', [subjects])).rows
- */
-export type AppEntitlements = (input: {
-  readonly db: TransactionClient
-  readonly subjects: readonly string[]
-}) => Promise<readonly AppEntitlement[]>
-
 /** The owners and due dates of findings. */
 export interface FindingOptions {
   /** Default `operations`. */
@@ -136,32 +111,13 @@ export interface FindingOptions {
   readonly escalate?: EscalateOption | undefined
 }
 
-export type { ConfiguredSource }
-
 /** The options with every default filled in. */
-export interface ResolvedConfig extends ReconcileConfig {
+export interface ResolvedConfig extends AppConfig {
   readonly database: PoolLike | string | undefined
   readonly schemaName: string
-  readonly environment: Environment
-  readonly sources: ReadonlyMap<string, ConfiguredSource>
   readonly billing: ResolvedBilling | null
   readonly orders: ResolvedOrders | null
-  readonly workflows: readonly Workflow[]
-  readonly handlers: readonly PlainHandler[]
-  readonly prepare: HookledgerOptions['prepare']
-  readonly destinations: ReadonlyMap<string, Destination>
-  readonly registry: Registry
-  readonly limits: Limits
   readonly console: ResolvedConsoleOptions
-  readonly findings: FindingPolicy
   readonly notifications: ResolvedNotifications
-  readonly gather: GatherSettings
-  /** Null: none. */
-  readonly fenceFile: string | null
-  readonly shadow: ReadonlySet<string>
-  readonly appEntitlements: AppEntitlements | undefined
-  readonly entitlementRules: Readonly<Record<string, Combine>>
-  readonly entitlementChanges: ResolvedEntitlementChanges
   readonly traces: boolean
-  readonly acceptDurability: string | undefined
 }

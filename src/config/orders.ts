@@ -11,8 +11,9 @@ import type { Destination } from '../outbox/destination.ts'
 import { custom } from '../outbox/destinations/custom.ts'
 import type { Source } from '../providers/provider.ts'
 import type { Workflow } from '../workflow/workflow.ts'
-import { invalid, requireKnown } from './config-problem.ts'
-import { overlappingSource, sourceLookup, type ConfiguredSource } from './sources.ts'
+import { invalid, requireKnown } from '../core/config-problem.ts'
+import { overlappingSource } from './sources.ts'
+import { sourceLookup, type ConfiguredSource } from '../providers/known-source.ts'
 
 /** The resolved `orders` option. */
 export interface ResolvedOrders extends OrdersSetup {

@@ -3,10 +3,12 @@ import {
   defaultReconcileSettings,
   settingsProblem,
   type ReconcileSettings,
-} from './reconcile-settings.ts'
+  type Escalation,
+  type ReconcileConfig,
+} from '../reconciliation/settings.ts'
 import { nearest } from '../core/nearest.ts'
 import type { FindingKind } from '../workflow/finding-kinds.ts'
-import { invalid, requireKnown } from './config-problem.ts'
+import { invalid, requireKnown } from '../core/config-problem.ts'
 
 /** Who is sent an operation when a finding has been overdue for so many hours; `[0, 24]` without them. */
 export interface EscalateOption {
@@ -22,22 +24,6 @@ export interface ReconcileOptions {
   readonly escalate?: EscalateOption | undefined
 }
 
-/** Where findings that nobody ended in time are sent, with the steps in hours past the due date. */
-export interface Escalation {
-  readonly to: string
-  readonly afterHours: readonly number[]
-}
-
-/** The same with every default filled in. */
-export interface ReconcileConfig {
-  /** Null: no pass runs by itself. */
-  readonly reconcile: ReconcileSettings | null
-  /** What a pass by hand goes by, whether passes run by themselves or not. */
-  readonly reconcileByHand: ReconcileSettings
-  readonly autoRepair: readonly FindingKind[]
-  readonly escalation: Escalation | null
-}
-
 /**
  * Checks and resolves them.
  *
@@ -47,7 +33,7 @@ export function resolveReconcileOptions(
   { reconcile, autoRepair, escalate }: ReconcileOptions,
   destinations: Iterable<string>,
   isBillingOnly = false,
-): ReconcileConfig {
+): Pick<ReconcileConfig, 'reconcile' | 'reconcileByHand' | 'autoRepair' | 'escalation'> {
   const given = reconcile === false ? {} : (reconcile ?? {})
   for (const key of Object.keys(given))
     requireKnown('option of reconcile', key, Object.keys(defaultReconcileSettings))

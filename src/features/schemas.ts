@@ -2,5 +2,9 @@
 import type { FeatureSchema } from '../app/feature.ts'
 import { billingSchema } from '../billing/schema/schema.ts'
 import { ordersSchema } from '../orders/schema/schema.ts'
+import type { ResolvedConfig } from '../config/options.ts'
 
-export const featureSchemas: readonly FeatureSchema[] = [billingSchema, ordersSchema]
+export const featureSchemas: readonly FeatureSchema<ResolvedConfig>[] = [
+  billingSchema,
+  ordersSchema,
+]

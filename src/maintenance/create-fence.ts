@@ -1,10 +1,10 @@
 /** Tells the fence what a configuration can recover after the database loses commits. */
-import type { ResolvedConfig } from '../config/options.ts'
 import { Fence, type FenceParts } from './fence.ts'
+import type { StartConfig } from './start-config.ts'
 
 /** The fence of one configuration. */
 export function fenceOf(
-  { sources, destinations, findings, reconcile, fenceFile }: ResolvedConfig,
+  { sources, destinations, findings, reconcile, fenceFile }: StartConfig,
   parts: Pick<FenceParts, 'db' | 'signals' | 'installationId'>,
 ): Fence {
   return new Fence({

@@ -8,7 +8,7 @@ import type { Signals } from '../core/signals.ts'
 import type { Database } from '../postgres/executor.ts'
 import { createLoop } from '../runtime/loop.ts'
 import type { Fence } from './fence.ts'
-import { version } from '../config/version.ts'
+import { version } from '../core/version.ts'
 import { describeDatabaseError } from '../postgres/sqlstate.ts'
 
 const beatMs = 5000

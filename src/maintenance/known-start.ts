@@ -1,6 +1,5 @@
 /** Lets a new instance start with one statement, if the database has checked and registered its configuration lately. */
-import type { ResolvedConfig } from '../config/options.ts'
-import { version as release } from '../config/version.ts'
+import { version as release } from '../core/version.ts'
 import { fingerprint } from '../core/fingerprint.ts'
 import { configurationName } from '../ledger/register.ts'
 import { promiseOf, windowMsOf } from '../outbox/promise.ts'
@@ -10,9 +9,10 @@ import { newestMigration, type Installation } from '../postgres/schema/migrate.t
 import { judgeServer, settingsQuery } from '../postgres/schema/server-checks.ts'
 import { sqlstateOf } from '../postgres/sqlstate.ts'
 import { entitles } from '../workflow/workflow.ts'
+import type { StartConfig } from './start-config.ts'
 
 /** A hash of all that registering checks or writes beyond the configuration's version. */
-function contentsOf({ workflows, entitlementRules, destinations }: ResolvedConfig): string {
+function contentsOf({ workflows, entitlementRules, destinations }: StartConfig): string {
   return fingerprint([
     release,
     workflows.map((each) => [
@@ -35,7 +35,7 @@ function stampSql(s: string): string {
 export async function stampStart(
   s: string,
   tx: Executor,
-  config: ResolvedConfig,
+  config: StartConfig,
   version: string,
 ): Promise<void> {
   await tx.query({
@@ -52,7 +52,7 @@ export async function stampStart(
  */
 export async function readKnownStart(
   db: Database,
-  config: ResolvedConfig,
+  config: StartConfig,
   version: string,
 ): Promise<{ readonly installed: Installation; readonly warnings: string[] } | undefined> {
   const s = db.schema

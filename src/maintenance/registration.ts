@@ -22,14 +22,14 @@ import type { Installation } from '../postgres/schema/migrate.ts'
 import type { SchemaGuards } from '../postgres/schema/schema-checks.ts'
 import { checkWorkflow } from '../workflow/check-workflow.ts'
 import type { Workflow } from '../workflow/workflow.ts'
-import { requireApis } from '../config/sources.ts'
-import type { ResolvedConfig } from '../config/options.ts'
+import { requireApis } from '../providers/known-source.ts'
 import { refuseOldSdk } from '../providers/stripe/sdk.ts'
 import { retryOnLocks } from '../postgres/lock-retry.ts'
 import { sqlstateOf } from '../postgres/sqlstate.ts'
 import type { Job } from '../runtime/jobs.ts'
 import { readKnownStart, stampStart } from './known-start.ts'
 import { reviveVersions, versionsJob, type Running } from './rollbacks.ts'
+import type { StartConfig } from './start-config.ts'
 
 /** What a feature adds to a start. */
 export interface FeatureStart {
@@ -41,7 +41,7 @@ export interface FeatureStart {
 
 /** What registering needs; the database and what `migrate` fixed are asked for when they are needed. */
 export interface RegistrationParts {
-  readonly config: ResolvedConfig
+  readonly config: StartConfig
   readonly signals: Signals
   readonly database: () => Database
   readonly features: () => Promise<readonly { readonly start?: FeatureStart }[]>
@@ -208,7 +208,7 @@ export class Registration {
  *
  * @throws HookledgerError naming the source or destination that cannot be used
  */
-export function requireUsable({ sources, destinations }: ResolvedConfig): void {
+export function requireUsable({ sources, destinations }: StartConfig): void {
   for (const { source } of sources.values()) if (source.problem !== undefined) throw source.problem
   for (const [name, { problem }] of destinations)
     if (problem !== undefined)
@@ -216,7 +216,7 @@ export function requireUsable({ sources, destinations }: ResolvedConfig): void {
 }
 
 /** The version of a configuration beside that of its workflows: what it knows of sources and handlers. */
-export function versionOf({ workflows, sources, handlers }: ResolvedConfig): ConfigurationVersion {
+export function versionOf({ workflows, sources, handlers }: StartConfig): ConfigurationVersion {
   const words = [...sources].map(
     ([name, { source, account }]) => `${name} ${source.provider} ${account}`,
   )
@@ -224,7 +224,7 @@ export function versionOf({ workflows, sources, handlers }: ResolvedConfig): Con
 }
 
 /** A payment that is replayed at once would be fulfilled before its refund is known, so it waits for the next scheduled run. */
-function caughtUpTypes({ registry, sources, reconcile }: ResolvedConfig): string[] {
+function caughtUpTypes({ registry, sources, reconcile }: StartConfig): string[] {
   const orders = [...registry.workflows.values()].find(
     ({ builtIn }) => builtIn?.feature === 'orders',
   )
@@ -234,6 +234,6 @@ function caughtUpTypes({ registry, sources, reconcile }: ResolvedConfig): string
 }
 
 /** What a process with this configuration runs. */
-export function runningOf(db: Database, config: ResolvedConfig): Running {
+export function runningOf(db: Database, config: StartConfig): Running {
   return { db, registry: config.registry, configuration: versionOf(config) }
 }

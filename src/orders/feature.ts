@@ -25,6 +25,7 @@ export function ordersFeature(
     },
     jobs: () => [requestsJob({ db: parts.database(), orders, sources: parts.config.sources })],
     destinations: () => requestDestinations(parts.database(), orders),
+    checksWithoutApi: (source) => orders.sources.has(source),
     checks: {
       async first(setup, run) {
         try {
@@ -32,28 +33,30 @@ export function ordersFeature(
         } finally {
           // The scan stops without the catch-up, and a broken `rows` must delay only the orders.
           if (orders.options.creates)
-            await (await load(import('./checks/missed-sales.ts'))).catchUpSales(setup, run)
+            await (
+              await load(import('./checks/missed-sales.ts'))
+            ).catchUpSales({ ...setup, orders }, run)
         }
       },
       async last(setup, run) {
         if (orders.options.accounts)
           await (
             await load(import('./checks/foreign-payments.ts'))
-          ).checkForeignPayments(setup, run)
-        await (await load(import('./checks/check-rows.ts'))).checkAppRows(setup, run)
+          ).checkForeignPayments({ ...setup, orders }, run)
+        await (await load(import('./checks/check-rows.ts'))).checkAppRows({ ...setup, orders }, run)
       },
     },
     recover: (setup, run, recovered) => ({
       async storable(list, missing) {
         if (!orders.options.creates) return missing
         const { doubtListedSales } = await load(import('./checks/missed-sales.ts'))
-        return doubtListedSales(setup, run, list, missing, recovered)
+        return doubtListedSales({ ...setup, orders }, run, list, missing, recovered)
       },
       async afterLists() {
         if (!orders.options.creates) return
         const { findEarlySales } = await load(import('./checks/early-sales.ts'))
         await run.steps.attempt('sales before the first migration', () =>
-          findEarlySales(setup, run, recovered, createsFromMs(orders)),
+          findEarlySales({ ...setup, orders }, run, recovered, createsFromMs(orders)),
         )
       },
       notLost: (missing) =>
@@ -64,6 +67,6 @@ export function ordersFeature(
           run.source.source.payments?.optionalTypes,
         ),
     }),
-    repair: async () => (await load(import('./repairs/repairs.ts'))).orderRepairs,
+    repair: async () => (await load(import('./repairs/repairs.ts'))).orderRepairs(orders),
   }
 }

@@ -1,6 +1,18 @@
-/** Configured sources as the engine sees them. `config/sources.ts` builds these. */
+/** Configured sources, and the one rule for which of them a stored event belongs to. */
+import { HookledgerError } from '../core/errors.ts'
+import { lookedForTypes, type Registry } from '../workflow/registry.ts'
+import { readUnadmitted } from '../workflow/unadmitted.ts'
+import { isBilling, isBuiltIn } from '../workflow/workflow.ts'
 import type { Environment, SourceIdentity } from '../workflow/event.ts'
 import type { Source } from './provider.ts'
+
+/** A configured source with everything decided. */
+export interface ConfiguredSource {
+  readonly name: string
+  readonly source: Source
+  readonly account: string
+  readonly environment: Environment
+}
 
 /** A configured source, as far as the versions of its events are concerned. */
 export interface VersionedSource {
@@ -31,4 +43,88 @@ export interface KnownSource {
   readonly unusable?: Source['unusable']
   /** The key of the request that caused an event, where the provider says so. Never throws. */
   readonly requestKey?: ((body: Readonly<Record<string, unknown>>) => string | null) | undefined
+}
+
+/** What each source expects of its events. */
+export function versionedSources(
+  sources: ReadonlyMap<string, ConfiguredSource>,
+  registry: Registry,
+): ReadonlyMap<string, VersionedSource> {
+  return new Map(
+    [...sources].map(([name, { source, account, environment }]) => {
+      const { isThin = () => false } = source
+      const otherVersion: VersionedSource['otherVersion'] = (body, type) => {
+        const readers = registry.candidates(name, type)
+        const isBillingOnly =
+          readers?.plain === null && readers.workflows.every(({ workflow }) => isBuiltIn(workflow))
+        return source.otherVersion?.(body, isBillingOnly) ?? null
+      }
+      const text = `${source.provider}:${account}:${environment}`
+      return [name, { text, environment, otherVersion, isThin }]
+    }),
+  )
+}
+
+/**
+ * Finds the configured source of a stored event: the one whose account it is, else one of the same
+ * provider and environment that admits the account (Connect), else the only one of that provider,
+ * which does not allow it.
+ */
+export function sourceLookup(sources: ReadonlyMap<string, ConfiguredSource>): SourceLookup {
+  const all = [...sources.values()]
+  return {
+    identify({ provider, account, environment }) {
+      const candidates = all.filter((each) => each.source.provider === provider)
+      const unadmitted = readUnadmitted(account)
+      const own = candidates.find((each) => each.account === account)
+      const admitting = candidates.find((each) => !unadmitted && each.source.allowsAccount(account))
+      const found = unadmitted
+        ? candidates.find((each) => each.name === unadmitted.source)
+        : (own ?? admitting ?? candidates[0])
+      return {
+        identity: Object.freeze({
+          name: found?.name ?? null,
+          provider,
+          account,
+          environment: environment as Environment,
+        }),
+        accountAllowed: own !== undefined || admitting !== undefined,
+        requestKey: found?.source.requestKey,
+        unusable: found?.source.unusable,
+      }
+    },
+  }
+}
+
+/**
+ * Start refuses a workflow that looks at Stripe without a key. The `fetch` of other sources may need no API.
+ *
+ * @throws HookledgerError HKL_GATHER_NO_API, one line that names workflow and source
+ */
+export function requireApis(
+  registry: Registry,
+  sources: ReadonlyMap<string, ConfiguredSource>,
+): void {
+  for (const workflow of registry.workflows.values()) {
+    const types = lookedForTypes(new Map([[workflow.name, workflow]]))
+    if (types.length === 0) continue
+    for (const name of workflow.sources) {
+      const configured = sources.get(name)
+      const { calls, problem } = configured?.source ?? {}
+      if (isBilling(workflow) && calls === undefined)
+        throw (
+          problem ??
+          new HookledgerError(
+            'HKL_GATHER_NO_API',
+            `billing needs the API of source "${name}": set its apiKey`,
+          )
+        )
+      if (configured?.source.provider !== 'stripe' || configured.source.calls !== undefined)
+        continue
+      throw new HookledgerError(
+        'HKL_GATHER_NO_API',
+        `workflow "${workflow.name}" fetches from the source "${name}", which has no API key: set its apiKey to a secret or restricted key`,
+      )
+    }
+  }
 }

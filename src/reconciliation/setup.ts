@@ -2,8 +2,7 @@
  * Builds what reconciliation needs from one configuration. No stage imports this file: each declares
  * the part that it uses, and `run.ts` passes it in.
  */
-import type { ConfiguredSource, ResolvedConfig } from '../config/options.ts'
-import { sourceLookup } from '../config/sources.ts'
+import { sourceLookup, type ConfiguredSource } from '../providers/known-source.ts'
 import type { Signals } from '../core/signals.ts'
 import { contentOf } from '../engine/shared/stored-events.ts'
 import { Ledger } from '../ledger/ledger.ts'
@@ -23,9 +22,12 @@ import type { ScanDeps } from './scan/scan.ts'
 import type { ScheduleDeps } from './schedule/schedule.ts'
 import type { SourceRun } from './schedule/source-run.ts'
 import { noRecords } from '../workflow/records.ts'
+import type { ReconcileConfig } from './settings.ts'
 
 /** What a feature adds to reconciliation. */
 export interface ReconcileFeature {
+  /** Whether its checks must run for this source even if no source has an API. */
+  readonly checksWithoutApi?: (source: string) => boolean
   readonly checks?: FeatureChecks & {
     /** Runs before any source is read. */
     first?(setup: ReconcileSetup, run: SourceRun): Promise<void>
@@ -47,7 +49,7 @@ export interface ReconcileParts {
   readonly features: readonly ReconcileFeature[]
   readonly db: Database
   readonly installed: Installation
-  readonly config: ResolvedConfig
+  readonly config: ReconcileConfig
   readonly signals: Signals
   /** Decides ready events in this process while a run waits. Default: the workers do. */
   readonly decide?: (() => Promise<unknown>) | undefined
@@ -63,7 +65,6 @@ export type ReconcileSetup = ScheduleDeps &
   CompareDeps &
   CheckDeps &
   EscalationDeps &
-  Pick<ResolvedConfig, 'orders'> &
   Pick<ReconcileParts, 'autoRepair' | 'checkRestore' | 'features'>
 
 export function createSetup(parts: ReconcileParts): ReconcileSetup {
@@ -84,9 +85,7 @@ export function createSetup(parts: ReconcileParts): ReconcileSetup {
     checkRestore: parts.checkRestore,
     features,
     featureChecks: features.flatMap(({ checks }) => checks ?? []),
-    apiSources: reconciledSources(config),
-    orders: config.orders,
-    billing: config.billing,
+    apiSources: reconciledSources(sources, features),
     workflows: config.workflows,
     settings: config.reconcileByHand,
     lockTimeoutMs: limits.lockTimeoutMs,
@@ -101,10 +100,14 @@ export function createSetup(parts: ReconcileParts): ReconcileSetup {
 }
 
 /** The app's rows are compared with the ledger even if no source has an API. */
-function reconciledSources({ sources, orders }: ResolvedConfig): ApiSource[] {
-  const withApi = [...sources.values()].filter(hasApiAccess)
-  const paying = [...sources.values()].find(
-    ({ name, source }) => orders?.sources.has(name) && source.problem === undefined,
+function reconciledSources(
+  sources: readonly ConfiguredSource[],
+  features: readonly ReconcileFeature[],
+): ApiSource[] {
+  const withApi = sources.filter(hasApiAccess)
+  const paying = sources.find(
+    ({ name, source }) =>
+      source.problem === undefined && features.some((each) => each.checksWithoutApi?.(name)),
   )
   if (withApi.length > 0 || paying === undefined) return withApi
   return [{ ...paying, source: { ...paying.source, records: noRecords } }]

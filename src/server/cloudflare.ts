@@ -4,7 +4,7 @@
  */
 import { AsyncLocalStorage } from 'node:async_hooks'
 import type { DefaultFreePlan, FreePlan, Products } from '../billing/rules/options.ts'
-import { invalid } from '../config/config-problem.ts'
+import { invalid } from '../core/config-problem.ts'
 import type { HookledgerOptions } from '../config/options.ts'
 import { processEnvironment } from '../config/environment.ts'
 import { warnUnknown } from '../core/unknown-options.ts'

@@ -4,7 +4,7 @@
  */
 import { hash, timingSafeEqual } from 'node:crypto'
 import type { Buyer, BuyerHandler, BuyerOptions } from '../buyer/index.ts'
-import { invalid } from '../config/config-problem.ts'
+import { invalid } from '../core/config-problem.ts'
 import { warnUnknown } from '../core/unknown-options.ts'
 import { partsOf, type Hookledger } from '../hookledger.ts'
 import { processWide } from '../runtime/process-wide.ts'

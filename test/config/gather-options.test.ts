@@ -1,6 +1,6 @@
 import { createHookledger, stripe } from 'hookledger'
 import { describe, expect, it } from 'vitest'
-import { requireApis } from '../../src/config/sources.ts'
+import { requireApis } from '../../src/providers/known-source.ts'
 import { defaultGatherSettings, resolveGatherOptions } from '../../src/config/gather-options.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import { AskedProvider } from '../support/asked-provider.ts'

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { custom, stripe, type HookledgerOptions } from 'hookledger'
 import type { ResolvedConfig } from '../../src/config/options.ts'
 import { resolveOptions } from '../../src/config/resolve-options.ts'
-import { defaultReconcileSettings } from '../../src/config/reconcile-settings.ts'
+import { defaultReconcileSettings } from '../../src/reconciliation/settings.ts'
 
 function resolve(more: Partial<HookledgerOptions>): ResolvedConfig {
   return resolveOptions({

@@ -6,7 +6,7 @@ import { defaultGatherSettings } from '../../src/config/gather-options.ts'
 import { resolveOptions } from '../../src/config/resolve-options.ts'
 import { defaultContract } from '../../src/outbox/destination.ts'
 import { stripe } from '../../src/providers/stripe/stripe.ts'
-import { defaultReconcileSettings } from '../../src/config/reconcile-settings.ts'
+import { defaultReconcileSettings } from '../../src/reconciliation/settings.ts'
 import { membersOf } from './interfaces.ts'
 import { page, root, section, tableRows } from './pages.ts'
 
@@ -28,7 +28,7 @@ describe('docs/reference/configuration.md', () => {
     ['Fence', 'src/config/options.ts', 'FenceOptions'],
     ['Console', 'src/config/console-options.ts', 'ConsoleOptions'],
     ['oidc', 'src/server/console/oidc.ts', 'OidcOptions'],
-    ['Reconciliation', 'src/config/reconcile-settings.ts', 'ReconcileSettings'],
+    ['Reconciliation', 'src/reconciliation/settings.ts', 'ReconcileSettings'],
     ['Sources', 'src/providers/source-options.ts', 'SourceOptions'],
     ['stripe', 'src/providers/stripe/stripe.ts', 'StripeOptions'],
     ['standardWebhooks', 'src/providers/standard-webhooks.ts', 'StandardWebhooksOptions'],

@@ -1,6 +1,6 @@
 /** Counts Stripe reads under the default schedule. Time passes by moving stored timestamps back. */
 import { expect, it } from 'vitest'
-import { defaultReconcileSettings } from '../../src/config/reconcile-settings.ts'
+import { defaultReconcileSettings } from '../../src/reconciliation/settings.ts'
 import { useStripeScene } from '../support/stripe-scene.ts'
 
 const open = useStripeScene()

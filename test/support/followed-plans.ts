@@ -6,7 +6,7 @@ import { stripe } from 'hookledger'
 import type { Reconciler } from '../../src/reconciliation/reconciler.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import type { RunOptions, RunReport } from '../../src/reconciliation/report.ts'
-import type { ReconcileSettings } from '../../src/config/reconcile-settings.ts'
+import type { ReconcileSettings } from '../../src/reconciliation/settings.ts'
 import {
   contradict,
   defer,

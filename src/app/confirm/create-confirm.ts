@@ -9,7 +9,8 @@ import type { WorkContext } from '../../engine/batch.ts'
 import { checkAction, suggestion } from '../../core/unknown-options.ts'
 import { keyText } from '../../workflow/checked-text.ts'
 import type { RecordReference, Records } from '../../workflow/records.ts'
-import type { ConfiguredSource, ResolvedConfig } from '../../config/options.ts'
+import type { ConfiguredSource } from '../../providers/known-source.ts'
+import type { AppConfig } from '../app-config.ts'
 
 /** The argument of `hookledger.confirm`. */
 export interface ConfirmRequest {
@@ -32,7 +33,7 @@ export interface ConfirmRequest {
 
 /** What confirming needs of the composition root. */
 export interface ConfirmParts {
-  readonly config: ResolvedConfig
+  readonly config: AppConfig
   readonly signals: Signals
   contexts(): Promise<{ readonly work: WorkContext }>
   workOff(keys: readonly bigint[]): Promise<void>
@@ -75,7 +76,7 @@ async function run(parts: ConfirmParts, question: ConfirmQuestion): Promise<Conf
 }
 
 /** @throws HookledgerError HKL_CONFIRM_INVALID naming what is wrong, HKL_RECONCILE_NO_RECORDS */
-function questionOf(config: ResolvedConfig, request: ConfirmRequest): ConfirmQuestion {
+function questionOf(config: AppConfig, request: ConfirmRequest): ConfirmQuestion {
   const { source: name, reference, order, subject, timeoutMs = defaultTimeoutMs } = request
   const { source, account, environment } = sourceNamed(config, name)
   const { records } = source
@@ -122,7 +123,7 @@ function checkKind(source: string, records: Records, reference: RecordReference)
   )
 }
 
-function sourceNamed({ sources }: ResolvedConfig, name: string): ConfiguredSource {
+function sourceNamed({ sources }: AppConfig, name: string): ConfiguredSource {
   const found = sources.get(name)
   if (found !== undefined) return found
   const hint = suggestion(String(name), sources.keys())

@@ -1,6 +1,5 @@
 /** Links customers to subjects and merges subjects. */
-import { requireKnown } from '../../config/config-problem.ts'
-import type { ResolvedConfig } from '../../config/options.ts'
+import { requireKnown } from '../../core/config-problem.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import { checkAction } from '../../core/unknown-options.ts'
 import { writeLink } from '../../ledger/link-customer.ts'
@@ -14,6 +13,7 @@ import {
   type MergeAnswer,
   type SubjectMerge,
 } from '../../workflow/subject-acts.ts'
+import type { AppConfig } from '../app-config.ts'
 
 /**
  * Links a provider's customer with a subject, in the transaction that `tx` is in; what waits for it is ready
@@ -23,7 +23,7 @@ import {
  * linked, HKL_CONFIG_UNKNOWN_NAME for a source that is not configured
  */
 export async function linkCustomer(
-  { db, config }: { readonly db: Database; readonly config: ResolvedConfig },
+  { db, config }: { readonly db: Database; readonly config: AppConfig },
   tx: Executor,
   request: CustomerLink,
 ): Promise<LinkAnswer> {

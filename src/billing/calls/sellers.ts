@@ -2,8 +2,9 @@
 import type { BillingAdapter } from '../rules/adapter.ts'
 import { checkedName } from '../rules/credits/input.ts'
 import type { ResolvedBilling } from '../../config/billing.ts'
-import { invalid, requireKnown } from '../../config/config-problem.ts'
-import type { ConfiguredSource, ResolvedConfig } from '../../config/options.ts'
+import { invalid, requireKnown } from '../../core/config-problem.ts'
+import type { ResolvedConfig } from '../../config/options.ts'
+import type { ConfiguredSource } from '../../providers/known-source.ts'
 import { HookledgerError, RetryAfter } from '../../core/errors.ts'
 import type { Tracing } from '../../core/tracing.ts'
 import type { Database } from '../../postgres/executor.ts'
@@ -14,6 +15,7 @@ import type { Records } from '../../workflow/records.ts'
 
 /** What billing needs of the composition root. */
 export interface BillingParts extends ConfirmParts {
+  readonly config: ResolvedConfig
   database(): Database
   installation(): Promise<Installation>
   readonly tracing: Tracing | null

@@ -4,8 +4,8 @@ import { memoSql } from '../rules/subscription/memo.ts'
 import type { Executor } from '../../postgres/executor.ts'
 import { finding, type FindingKind } from '../rules/finding-kinds.ts'
 import { discrepancy, type Discrepancy } from '../../reconciliation/findings/discrepancy.ts'
-import type { CheckDeps } from '../../reconciliation/checks/check.ts'
 import { isBilling } from '../../workflow/workflow.ts'
+import type { BillingCheckDeps } from '../with-billing.ts'
 
 /** The kinds of finding that these checks open. */
 export const billingKinds: readonly string[] = ['paid_twice', 'refunded_but_running']
@@ -30,7 +30,7 @@ const planRules = [
 
 /** Checks those of the orders that are billing's. */
 export async function checkBillingOrders(
-  { db, registry, billing }: CheckDeps,
+  { db, registry, billing }: BillingCheckDeps,
   tx: Executor,
   ids: readonly string[],
 ): Promise<Discrepancy[]> {

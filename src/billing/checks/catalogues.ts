@@ -1,11 +1,8 @@
 /** Reports two catalogues that keep deciding events on one schema, as when a preview uses production's database. */
 import { finding } from '../rules/finding-kinds.ts'
 import { discrepancy } from '../../reconciliation/findings/discrepancy.ts'
-import {
-  resolveOthers,
-  type CheckDeps,
-  type CheckResult,
-} from '../../reconciliation/checks/check.ts'
+import { resolveOthers, type CheckResult } from '../../reconciliation/checks/check.ts'
+import type { BillingCheckDeps } from '../with-billing.ts'
 
 /** A rolling deploy switches back and forth for some minutes, which counts as one turn. */
 const turnMinutes = 15
@@ -28,7 +25,7 @@ function switchesSql(s: string): string {
     where version <> previous group by 1, 2`
 }
 
-export async function checkCatalogues(deps: CheckDeps): Promise<CheckResult> {
+export async function checkCatalogues(deps: BillingCheckDeps): Promise<CheckResult> {
   const { db, billing } = deps
   if (billing === null) return {}
   const pairs = await db.query<{ one: string; other: string; minutes: number[] }>({

@@ -11,14 +11,14 @@ import {
   type Discrepancy,
   type Resolution,
 } from '../../reconciliation/findings/discrepancy.ts'
-import type { CheckDeps } from '../../reconciliation/checks/check.ts'
 import { sum } from './money/lines.ts'
 import { describe, type Change, type Unbilled } from './money/prorations.ts'
 import { newestMemoFirst } from './money/read.ts'
+import type { BillingCheckDeps } from '../with-billing.ts'
 
 /** Asks the provider about each suspect. One that it cannot answer for is left to a later run. */
 export async function lostProrations(
-  deps: CheckDeps,
+  deps: BillingCheckDeps,
   signal: AbortSignal,
   suspects: Iterable<Unbilled>,
 ): Promise<Discrepancy[]> {
@@ -43,7 +43,7 @@ export async function lostProrations(
 }
 
 async function judge(
-  deps: CheckDeps,
+  deps: BillingCheckDeps,
   actions: BillingActions,
   api: unknown,
   suspect: Unbilled,
@@ -128,7 +128,7 @@ function onStoppedRenewal({ changes }: Unbilled, bills: readonly CurrentBill[]):
 
 /** True if the provider's history has expired, and a run saw the end in time. That run knew better. */
 async function wasJudged(
-  { db, settings }: CheckDeps,
+  { db, settings }: BillingCheckDeps,
   orderId: string,
   expiryMs: number,
 ): Promise<boolean> {

@@ -9,10 +9,10 @@ import type { MadeEvent } from '../../workflow/records.ts'
 import type { RecordList } from '../../reconciliation/scan/page.ts'
 import type { RecoveryFilter } from '../../reconciliation/recover/recovered-events.ts'
 import type { SourceRun } from '../../reconciliation/schedule/source-run.ts'
-import type { ReconcileSetup } from '../../reconciliation/setup.ts'
+import type { BillingCheckSetup } from '../with-billing.ts'
 
 export function createCutoverFilter(
-  { db, preview, billing: configured }: ReconcileSetup,
+  { db, preview, billing: configured }: BillingCheckSetup,
   { source, options }: SourceRun,
 ): RecoveryFilter {
   const billing = configured?.providers.find(({ sources }) => sources.includes(source.name))

@@ -4,14 +4,14 @@ import type { Command } from '../rules/routing.ts'
 import type { RecoveredEvents } from '../../reconciliation/recover/recovered-events.ts'
 import { skipMalformed } from '../../reconciliation/recover/refresh-stale.ts'
 import type { SourceRun } from '../../reconciliation/schedule/source-run.ts'
-import type { ReconcileSetup } from '../../reconciliation/setup.ts'
+import type { BillingCheckSetup } from '../with-billing.ts'
 
 const maxPerRun = 100
 const command: Command = { action: 'history', run: '' }
 
 /** Inserts each sale's opening event again, as a command that fetches its history and opens a finding if something is missing. */
 export async function examineLateSales(
-  { db, billing }: ReconcileSetup,
+  { db, billing }: BillingCheckSetup,
   { source, client }: SourceRun,
   sourceId: number,
   recovered: RecoveredEvents,

@@ -1,7 +1,8 @@
 /** Fetches a sale that an earlier release opened without its refunds and disputes, so that a repair can record them. */
 import { findOpening, identityOf } from '../rules/openings.ts'
 import type { Command } from '../rules/routing.ts'
-import type { ConfiguredSource, ResolvedConfig } from '../../config/options.ts'
+import type { ResolvedConfig } from '../../config/options.ts'
+import type { ConfiguredSource } from '../../providers/known-source.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import type { MadeEvent } from '../../workflow/records.ts'
 import type { FindingRow } from '../../repair/findings/finding.ts'

@@ -1,7 +1,7 @@
 /** `hookledger export`: streams CSV to stdout. */
 import { once, EventEmitter } from 'node:events'
 import type { CommandDef } from 'citty'
-import { requireKnown } from '../../config/config-problem.ts'
+import { requireKnown } from '../../core/config-problem.ts'
 import { exportCsv, exportNames, type ExportName } from '../../operator/ledger/export.ts'
 import { requireSubject } from '../../operator/customers/find-customer.ts'
 import { command, usageError } from '../command.ts'

@@ -1,6 +1,6 @@
 /** `hookledger notify test`: calls each notification channel directly and reports its response. */
 import type { CommandDef } from 'citty'
-import { invalid } from '../../config/config-problem.ts'
+import { invalid } from '../../core/config-problem.ts'
 import type { Notification } from '../../config/notification-options.ts'
 import { callChannel } from '../../diagnosis/messengers.ts'
 import { command, commandGroup } from '../command.ts'

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { decoderFor } from '../../import/text-file.ts'
-import { requireKnown } from '../../config/config-problem.ts'
+import { requireKnown } from '../../core/config-problem.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import { fingerprint } from '../../core/fingerprint.ts'
 import type { SignedRequest, Source } from '../../providers/provider.ts'

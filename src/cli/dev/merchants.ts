@@ -1,6 +1,6 @@
 /** Gives each merchant of a `perAccount(stripe)` source an account in the simulated Stripe of `dev`. */
 import type { ResolvedConfig } from '../../config/options.ts'
-import type { ConfiguredSource } from '../../config/sources.ts'
+import type { ConfiguredSource } from '../../providers/known-source.ts'
 import type { StripeDouble } from '../../dev/testing/stripe/double/stripe-double.ts'
 import type { StripeVerbs } from '../../dev/testing/stripe/double/verbs.ts'
 import type { Redirect } from '../../dev/testing/stripe/double/webhook-sender.ts'

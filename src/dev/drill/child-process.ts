@@ -3,7 +3,7 @@
  * no proof of anything: that it is gone is what counts.
  */
 import { fork, type ChildProcess } from 'node:child_process'
-import { invalid } from '../../config/config-problem.ts'
+import { invalid } from '../../core/config-problem.ts'
 import type { FaultAction } from '../testing/fault-plan.ts'
 import type {
   AppActs,

@@ -2,7 +2,7 @@
  * One role of the product in a process of its own, that a drill may kill at any step. It does what the server and the
  * worker process do, with the same parts, over and over: each case has a product of its own on a database of its own.
  */
-import { invalid } from '../../config/config-problem.ts'
+import { invalid } from '../../core/config-problem.ts'
 import { createHookledger, partsOf, type Hookledger } from '../../hookledger.ts'
 import { createHookledgerServer, type HookledgerServer } from '../../server/server.ts'
 import { installFaultPlan, parseFaultPlan, type InstalledFaults } from '../testing/fault-plan.ts'

@@ -7,7 +7,7 @@ import type { Hookledger } from '../../hookledger.ts'
 import type { Destination } from '../../outbox/destination.ts'
 import type { TransactionClient } from '../../workflow/transaction-client.ts'
 import { isRecord } from '../../core/json-values.ts'
-import { invalid } from '../../config/config-problem.ts'
+import { invalid } from '../../core/config-problem.ts'
 
 /** What a configuration exports as `drill`. All of it may be left out. */
 export interface DrillConfig {
@@ -28,8 +28,7 @@ export interface DrillConfig {
     | undefined
   /** The app's destinations, made for the drill's own urls; else each is one POST of the body to its url. */
   readonly destinations?:
-    | ((urls: Readonly<Record<string, string>>) => Readonly<Record<string, Destination>>)
-    | undefined
+    ((urls: Readonly<Record<string, string>>) => Readonly<Record<string, Destination>>) | undefined
 }
 
 const known = ['setup', 'ingest', 'destinations', 'subject', 'order', 'events'] as const

@@ -25,7 +25,7 @@ import { startDestinationDouble } from './world/destination-double.ts'
 import { startProviderDouble } from './world/provider-double.ts'
 import type { ScratchOptions } from './world/scratch-database.ts'
 import { openScratch } from './world/scratch.ts'
-import { invalid } from '../../config/config-problem.ts'
+import { invalid } from '../../core/config-problem.ts'
 
 /** What is drilled, and how. */
 export interface DrillOptions

@@ -1,5 +1,5 @@
 /** Histories for plain handlers. Each has one event, because a handler has no guarantee about the order of events. */
-import { invalid } from '../../config/config-problem.ts'
+import { invalid } from '../../core/config-problem.ts'
 import type { ResolvedConfig } from '../../config/options.ts'
 import type { Source } from '../../providers/provider.ts'
 import { factsOfBody } from '../../workflow/body-event.ts'

@@ -1,5 +1,5 @@
 /** Runs `drill.order` for one case, and prepares the payments of its row or its sale. */
-import { invalid } from '../../config/config-problem.ts'
+import { invalid } from '../../core/config-problem.ts'
 import { tagKey } from '../../orders/rules/options/options.ts'
 import type { TransactionClient } from '../../workflow/transaction-client.ts'
 import { readRow } from './oracle/own-order.ts'

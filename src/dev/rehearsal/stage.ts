@@ -217,12 +217,15 @@ export class Stage {
       config,
       signals,
     })
-    const { found = [] } = await checkMoney(setup, {
-      from: new Date(0),
-      to: new Date(Date.now() + 60_000),
-      signal: new AbortController().signal,
-      verifySuspects: async (orders) => new Set(orders),
-    })
+    const { found = [] } = await checkMoney(
+      { ...setup, billing: config.billing },
+      {
+        from: new Date(0),
+        to: new Date(Date.now() + 60_000),
+        signal: new AbortController().signal,
+        verifySuspects: async (orders) => new Set(orders),
+      },
+    )
     await setup.findings.write({ found, resolved: [] })
     const open = await db.query<{ kind: string }>({
       text: `select distinct kind from ${db.schema}findings where state = 'open'`,

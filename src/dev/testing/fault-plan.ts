@@ -5,7 +5,7 @@
  */
 import type { Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { invalid } from '../../config/config-problem.ts'
+import { invalid } from '../../core/config-problem.ts'
 import { installFailpoints, type Step } from '../../core/failpoints.ts'
 import { watchOutgoingSockets } from './outgoing-sockets.ts'
 

@@ -2,7 +2,7 @@
  * The provider of a run in memory: whatever a test says that it would answer. What is not said stops the
  * test with the line to add, and is never taken for an object that is gone.
  */
-import { invalid } from '../../config/config-problem.ts'
+import { invalid } from '../../core/config-problem.ts'
 import { anyEvent } from '../../workflow/any-event.ts'
 import type { InboxEvent } from '../../workflow/event.ts'
 import type { Name } from '../../workflow/order.ts'

@@ -2,7 +2,7 @@
  * Workflows in memory: the engine that runs over PostgreSQL, without it. A test that passes here says
  * what the workflow decides; that it is decided once, whatever dies, is said by the database's tests.
  */
-import { invalid } from '../../config/config-problem.ts'
+import { invalid } from '../../core/config-problem.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import { suggestion, warnUnknown } from '../../core/unknown-options.ts'
 import { freezeJson } from '../../workflow/any-event.ts'

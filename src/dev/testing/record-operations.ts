@@ -1,5 +1,5 @@
 /** Keeps a test from calling the app's real destinations. */
-import { invalid } from '../../config/config-problem.ts'
+import { invalid } from '../../core/config-problem.ts'
 import { partsOf, type Hookledger } from '../../hookledger.ts'
 import type { Destination } from '../../outbox/destination.ts'
 import { custom } from '../../outbox/destinations/custom.ts'

@@ -2,7 +2,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { json } from 'node:stream/consumers'
 import type { SellerSimulator } from '../../billing/rules/simulator.ts'
-import { invalid } from '../../config/config-problem.ts'
+import { invalid } from '../../core/config-problem.ts'
 import type { SignedRequest, Source } from '../../providers/provider.ts'
 import { Rejection } from '../../providers/seller/simulated-account.ts'
 import type { MockSeller } from './conformance-shop.ts'

@@ -21,9 +21,9 @@ import {
 } from './adopt-line.ts'
 import type { Workflow } from '../../workflow/workflow.ts'
 import { AdoptRun, batchLines, type AdoptControl, type AdoptReport } from './adopt-run.ts'
-import type { ResolvedConfig } from '../../config/options.ts'
 import type { Money } from '../../core/money.ts'
 import { fileRecords } from './file-records.ts'
+import type { AppConfig } from '../../app/app-config.ts'
 
 /** What a file says, and what speaks against it. */
 export interface AdoptCheck {
@@ -50,10 +50,10 @@ export class Adoption {
   readonly #db: Database
   readonly #known: AdoptKnown
   readonly #file: string
-  readonly #policy: ResolvedConfig['findings']
+  readonly #policy: AppConfig['findings']
   readonly #workflows = new Set<Workflow>()
 
-  constructor(db: Database, config: ResolvedConfig, file: string) {
+  constructor(db: Database, config: AppConfig, file: string) {
     this.#db = db
     this.#file = file
     this.#policy = config.findings

@@ -13,7 +13,7 @@ import type { TakeBack, TakeBackTerms } from '../../billing/calls/take-back-cred
 import { grantWarnings } from '../../app/subjects/suggestions.ts'
 import { subscriptionsOf } from '../../billing/rules/overview.ts'
 import { standings } from '../../billing/rules/subscription/decide.ts'
-import { requireKnown } from '../../config/config-problem.ts'
+import { requireKnown } from '../../core/config-problem.ts'
 import type { ActReason } from '../../core/recorded-text.ts'
 import { digits, flag, text, type View } from '../shared/columns.ts'
 import { by, idText, orderParams, reasonText } from '../shared/inputs.ts'

@@ -1,7 +1,7 @@
 /** Pause, resume and resend. Each commits together with its audit record. */
 import { isActionDestination } from '../../billing/calls/action-destinations.ts'
 import { randomUUID } from 'node:crypto'
-import { requireKnown } from '../../config/config-problem.ts'
+import { requireKnown } from '../../core/config-problem.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import type { ActReason } from '../../core/recorded-text.ts'
 import { recordAction } from '../../ledger/operator-actions.ts'

@@ -1,7 +1,7 @@
 /** `hookledger.orders`: the tag for a new payment, the confirmation on the success page, and an order's details. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { appExecutor, type AppTransaction } from '../../adapters/app-transaction.ts'
-import { invalid } from '../../config/config-problem.ts'
+import { invalid } from '../../core/config-problem.ts'
 import type { ResolvedOrders } from '../../config/orders.ts'
 import { HookledgerError, RetryAfter } from '../../core/errors.ts'
 import { checkAction, warnUnknown } from '../../core/unknown-options.ts'

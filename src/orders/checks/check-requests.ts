@@ -5,12 +5,12 @@ import type { Database } from '../../postgres/executor.ts'
 import { readOnlySetup } from '../../postgres/keyed-plans.ts'
 import { discrepancy, type Discrepancy } from '../../reconciliation/findings/discrepancy.ts'
 import type { SourceRun } from '../../reconciliation/schedule/source-run.ts'
-import type { ReconcileSetup } from '../../reconciliation/setup.ts'
 import { finding } from '../rules/finding-kinds.ts'
 import { inspectNow } from '../rules/rows/compare-with-ledger.ts'
 import { openFailures } from '../rules/requests/failures.ts'
 import { isTemporary, noHistory, readHistories } from '../rules/requests/history.ts'
 import { lostOperations, requestSumsSql } from './request-sums.ts'
+import type { OrdersCheckSetup } from '../with-orders.ts'
 
 interface Sum extends Readonly<Record<'order_id' | 'key' | 'amount' | 'currency', string>> {
   readonly kind: 'request_failed' | 'refund_excess'
@@ -36,7 +36,7 @@ export function uncheckedSql(s: string): string {
  * Checks the orders beyond the highest id that it has reached, so the first run reads all requests, and one that runs
  * out of time is continued. Afterwards, an order is checked whenever its row is.
  */
-export async function checkOldRequests(deps: ReconcileSetup, run: SourceRun): Promise<void> {
+export async function checkOldRequests(deps: OrdersCheckSetup, run: SourceRun): Promise<void> {
   const { db } = deps
   const s = db.schema
   for (;;) {
@@ -53,11 +53,11 @@ export async function checkOldRequests(deps: ReconcileSetup, run: SourceRun): Pr
 }
 
 export async function checkRequests(
-  { db, orders, findings }: ReconcileSetup,
+  { db, orders, findings }: OrdersCheckSetup,
   run: SourceRun,
   ids: readonly string[],
 ): Promise<void> {
-  if (orders === null || ids.length === 0) return
+  if (ids.length === 0) return
   run.signal.throwIfAborted()
   const s = db.schema
   const { sums, known } = await db.transaction(

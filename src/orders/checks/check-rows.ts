@@ -19,24 +19,23 @@ import { inSlices } from '../../reconciliation/in-slices.ts'
 import { readOnlySetup } from '../../postgres/keyed-plans.ts'
 import { readByTime } from '../../reconciliation/read-by-time.ts'
 import type { SourceRun } from '../../reconciliation/schedule/source-run.ts'
-import type { ReconcileSetup } from '../../reconciliation/setup.ts'
 import { checkOldRequests, checkRequests, uncheckedSql } from './check-requests.ts'
 import { WaitingOrders } from './waiting-orders.ts'
+import type { OrdersCheckSetup } from '../with-orders.ts'
 
 const batchSize = 500
 /** A decision's time is that of its transaction's start, so it can become visible this much later. */
 const overlapMs = 120_000
 
 interface RowCheck {
-  readonly deps: ReconcileSetup
+  readonly deps: OrdersCheckSetup
   readonly run: SourceRun
   readonly rows: AppRows
   readonly waiting: WaitingOrders
   readonly visited: Set<string>
 }
 
-export async function checkAppRows(deps: ReconcileSetup, run: SourceRun): Promise<void> {
-  if (deps.orders === null) return
+export async function checkAppRows(deps: OrdersCheckSetup, run: SourceRun): Promise<void> {
   const waiting = new WaitingOrders(deps, run)
   const check: RowCheck = { deps, run, rows: deps.orders.rows, waiting, visited: new Set() }
   await visit(check, await waiting.load())

@@ -5,21 +5,21 @@
 import type { RecoveredEvents } from '../../reconciliation/recover/recovered-events.ts'
 import { accountSource } from '../../reconciliation/provider/sources.ts'
 import type { SourceRun } from '../../reconciliation/schedule/source-run.ts'
-import type { ReconcileSetup } from '../../reconciliation/setup.ts'
 import { savePosition } from './check-rows.ts'
+import type { OrdersCheckSetup } from '../with-orders.ts'
 
 /** The position is saved after each slice, so that runs with a time budget finish in the end. */
 const sliceMs = 86_400_000
 
 export async function findEarlySales(
-  { db, registry, orders }: ReconcileSetup,
+  { db, registry, orders }: OrdersCheckSetup,
   run: SourceRun,
   recovered: RecoveredEvents,
   createsFromMs: number,
 ): Promise<void> {
   const { name, account, source } = run.source
   const list = source.records.kinds.find(({ holds }) => holds === 'events')
-  if (list === undefined || orders?.sources.get(name)?.payments.saleOf === undefined) return
+  if (list === undefined || orders.sources.get(name)?.payments.saleOf === undefined) return
   // A source of `perAccount` has no account of its own to list.
   if (orders.sources.get(name)?.hasMerchants) return
   const position = `early-sales:${name}`

@@ -5,13 +5,13 @@ import { openFindings, type OpenFinding } from '../../reconciliation/findings/re
 import { readOnlySetup } from '../../postgres/keyed-plans.ts'
 import { RecoveredEvents } from '../../reconciliation/recover/recovered-events.ts'
 import type { SourceRun } from '../../reconciliation/schedule/source-run.ts'
-import type { ReconcileSetup } from '../../reconciliation/setup.ts'
 import { KeyRefused, RecordsError } from '../../workflow/records.ts'
 import { authorizations } from '../rules/facts/attempts.ts'
 import { commandEvent } from '../rules/route/read-report.ts'
 import { OrderFacts } from '../rules/facts/order-facts.ts'
 import { fetchPayment } from '../rules/options/payment-records.ts'
 import { payingAccounts } from './paying-accounts.ts'
+import type { OrdersCheckSetup } from '../with-orders.ts'
 
 const fetchesPerRun = 200
 const fetchMs = 10_000
@@ -24,9 +24,8 @@ interface Foreign {
 }
 
 /** A refunded payment's finding is closed by the comparison with the provider. */
-export async function checkForeignPayments(deps: ReconcileSetup, run: SourceRun): Promise<void> {
+export async function checkForeignPayments(deps: OrdersCheckSetup, run: SourceRun): Promise<void> {
   const { db, orders, settings } = deps
-  if (orders === null) return
   const payable: Foreign[] = []
   for await (const page of openFindings(db, ['foreign_account'])) {
     const open = await closeRecorded(deps, run, page.flatMap(foreignOf))
@@ -85,7 +84,7 @@ function foreignOf({ id, sourceId, evidence: { order, payment } }: OpenFinding):
 
 /** Returns the others. */
 async function closeRecorded(
-  { db, findings }: ReconcileSetup,
+  { db, findings }: OrdersCheckSetup,
   run: SourceRun,
   foreign: readonly Foreign[],
 ): Promise<Foreign[]> {

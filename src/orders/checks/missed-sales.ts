@@ -10,7 +10,6 @@ import { readByTime } from '../../reconciliation/read-by-time.ts'
 import { RecoveredEvents } from '../../reconciliation/recover/recovered-events.ts'
 import type { RecordList } from '../../reconciliation/scan/page.ts'
 import type { SourceRun } from '../../reconciliation/schedule/source-run.ts'
-import type { ReconcileSetup } from '../../reconciliation/setup.ts'
 import type { MadeEvent } from '../../workflow/records.ts'
 import { commandEvent } from '../rules/route/read-report.ts'
 import { OrderFacts } from '../rules/facts/order-facts.ts'
@@ -20,6 +19,7 @@ import { announcedEvent, announcedType } from '../rules/sales/events.ts'
 import { createsFromMs } from '../rules/options/setup.ts'
 import { savePosition } from './check-rows.ts'
 import { payingAccounts } from './paying-accounts.ts'
+import type { OrdersCheckSetup } from '../with-orders.ts'
 
 /** A decision's time is that of its transaction's start, so it can become visible this much later. */
 const overlapMs = 300_000
@@ -43,9 +43,8 @@ interface Missed {
 }
 
 /** Run it before the scan, so that a sale is held before another of its events is recovered and fulfills it. */
-export async function catchUpSales(deps: ReconcileSetup, run: SourceRun): Promise<void> {
+export async function catchUpSales(deps: OrdersCheckSetup, run: SourceRun): Promise<void> {
   const { db, orders, settings } = deps
-  if (orders === null) return
   const fromMs = createsFromMs(orders)
   // An earlier `createsFrom` or new `accounts` cover more sales, so the search starts again.
   const name = `sales:${fromMs}${orders.options.accounts ? ':accounts' : ''}`
@@ -89,7 +88,7 @@ export async function catchUpSales(deps: ReconcileSetup, run: SourceRun): Promis
  * sale. Its stored event cannot hold it once the provider has dropped that event, or while its fetch fails.
  */
 export async function doubtListedSales(
-  { db, registry: { followUps } }: ReconcileSetup,
+  { db, registry: { followUps } }: OrdersCheckSetup,
   run: SourceRun,
   { sourceId, account }: RecordList,
   events: readonly MadeEvent[],
@@ -114,7 +113,10 @@ export async function doubtListedSales(
 }
 
 /** A free sale has no payment whose record would close its finding. */
-async function closeAcceptedSales({ db, findings }: ReconcileSetup, run: SourceRun): Promise<void> {
+async function closeAcceptedSales(
+  { db, findings }: OrdersCheckSetup,
+  run: SourceRun,
+): Promise<void> {
   for await (const page of openFindings(db, ['foreign_account', 'renewal_declined'])) {
     const open = page.flatMap(({ id, sourceId, evidence: { sale } }) =>
       typeof sale === 'string' ? [{ id, sourceId, sale }] : [],

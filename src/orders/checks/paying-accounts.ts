@@ -1,7 +1,7 @@
 /** How to fetch the payments of each stored source. */
 import { sourceIds } from '../../reconciliation/provider/sources.ts'
-import type { ReconcileSetup } from '../../reconciliation/setup.ts'
 import type { Payments } from '../rules/options/payments.ts'
+import type { OrdersCheckSetup } from '../with-orders.ts'
 
 export interface PayingAccount {
   readonly payments: Payments
@@ -10,16 +10,16 @@ export interface PayingAccount {
 }
 
 /** By source id. The sources' own accounts come first. */
-export async function payingAccounts(setup: ReconcileSetup): Promise<Map<number, PayingAccount>> {
+export async function payingAccounts(setup: OrdersCheckSetup): Promise<Map<number, PayingAccount>> {
   const { db, sources, orders } = setup
   const accounts = new Map<number, PayingAccount>()
   for (const source of sources) {
-    const payments = orders?.sources.get(source.name)?.payments
+    const payments = orders.sources.get(source.name)?.payments
     if (payments === undefined) continue
     for (const id of (await sourceIds(db, source, [source.account])).values())
       accounts.set(id, { payments })
   }
-  if (orders?.options.accounts !== true) return accounts
+  if (orders.options.accounts !== true) return accounts
   const stored = await db.query<{ id: number; provider: string; account: string }>({
     text: `select source_id as id, provider, provider_account as account from ${db.schema}sources where environment = $1`,
     values: [sources[0]?.environment ?? null],

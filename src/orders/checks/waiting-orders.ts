@@ -18,15 +18,15 @@ import { RecordsError } from '../../workflow/records.ts'
 import { createThrottle } from '../../reconciliation/provider/client.ts'
 import { RecoveredEvents } from '../../reconciliation/recover/recovered-events.ts'
 import type { SourceRun } from '../../reconciliation/schedule/source-run.ts'
-import type { ReconcileSetup } from '../../reconciliation/setup.ts'
 import { payingAccounts, type PayingAccount } from './paying-accounts.ts'
 import { timesNotLost } from './planned-moves.ts'
+import type { OrdersCheckSetup } from '../with-orders.ts'
 
 const fetchesPerRun = 200
 const fetchMs = 20_000
 
 export class WaitingOrders {
-  readonly #deps: ReconcileSetup
+  readonly #deps: OrdersCheckSetup
   readonly #run: SourceRun
   readonly #recovered: RecoveredEvents
   /** By source id. */
@@ -34,7 +34,7 @@ export class WaitingOrders {
   readonly #listed = new Set<string>()
   readonly #underWay = new Map<string, readonly PaymentKey[]>()
 
-  constructor(deps: ReconcileSetup, run: SourceRun) {
+  constructor(deps: OrdersCheckSetup, run: SourceRun) {
     this.#deps = deps
     this.#run = run
     this.#recovered = new RecoveredEvents(deps, run)
@@ -82,7 +82,7 @@ export class WaitingOrders {
         ({ source }) => this.#accounts.get(source)?.payments.fetch !== undefined,
       )
       if (fetchable.length > 0) this.#underWay.set(id, fetchable)
-      const { autoCapture, acceptPaidRows } = orders?.options ?? {}
+      const { autoCapture, acceptPaidRows } = orders.options
       const isAccepted = acceptPaidRows && row && isPaidAndCovered(facts, row)
       const notLost = await timesNotLost(db, id, facts)
       const isDue = notLost.length > 0 || isOutdated(facts, row) || isAccepted

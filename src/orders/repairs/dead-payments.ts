@@ -8,8 +8,7 @@ import type { RepairContext } from '../../repair/findings/ports.ts'
  * Replays them if the payment has been recorded since, or if a newer refund or dispute waits for it. In the second
  * case only one is replayed, because a copy that overtook the refund could fulfill the order.
  */
-export async function replayDeadPayments({ db, orders }: RepairContext): Promise<void> {
-  if (orders === null) return
+export async function replayDeadPayments({ db }: RepairContext): Promise<void> {
   const s = db.schema
   const rows = await db.query<{ key: string }>({
     text: `with dead as materialized (

@@ -6,7 +6,7 @@ import type { ProviderPayment } from '../rules/options/payments.ts'
 import { fetchPayment } from '../rules/options/payment-records.ts'
 import { namedOrder } from '../rules/route/find-order.ts'
 import { paymentsNamed, type FindingRow, type SourceRow } from '../../repair/findings/finding.ts'
-import type { RepairContext } from '../../repair/findings/ports.ts'
+import type { OrdersRepairContext } from '../with-orders.ts'
 
 export interface OrderPayment {
   readonly id: string
@@ -20,12 +20,11 @@ export interface OrderPayment {
 
 /** The newest comes first. Null if the finding is not about one of the app's orders. */
 export async function fetchOrderPayments(
-  context: RepairContext,
+  context: OrdersRepairContext,
   finding: FindingRow,
 ): Promise<OrderPayment[] | null> {
   const { db, ledger, orders, callMs } = context
   const { orderId } = finding
-  if (orders === null) return null
   await orders.rows.shape(db)
   if (orderId === null) return null
   const order = (await db.transaction((tx) => ledger.readOrders(tx, [orderId]))).get(orderId)

@@ -26,6 +26,7 @@ import { planRetry } from './order-retry.ts'
 import { repairSales } from '../rules/sales/for-fulfill.ts'
 import { rowOf } from '../rules/sales/row.ts'
 import type { Sale } from '../rules/options/sale.ts'
+import type { OrdersRepairContext } from '../with-orders.ts'
 
 interface Input extends DraftInput {
   readonly context: RepairContext
@@ -69,11 +70,11 @@ export async function chooseOrderRepair(input: Input): Promise<Chosen> {
 
 /** Call it after the hook has run. @throws HookledgerError HKL_REPAIR_IMPOSSIBLE, which rolls the repair back */
 export async function requireRestored(
-  { db, orders }: RepairContext,
+  { db, orders }: OrdersRepairContext,
   tx: Executor,
   { kind, orderId }: FindingRow,
 ): Promise<void> {
-  if (orders === null || orderId === null || kind !== 'row_differs') return
+  if (orderId === null || kind !== 'row_differs') return
   const [after] = await inspectOrders(db, tx, orders.rows, [orderId])
   if (after?.difference)
     throw impossible(

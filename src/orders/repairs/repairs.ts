@@ -11,12 +11,13 @@ import { replayDeadPayments } from './dead-payments.ts'
 import { fetchOrderPayments } from './fetch-payments.ts'
 import { chooseOrderRepair, requireRestored } from './order-draft.ts'
 import { fetchRepairSale } from './fetch-sale.ts'
+import type { ResolvedOrders } from '../../config/orders.ts'
 
-export const orderRepairs: FeatureRepairs = {
+export const orderRepairs = (orders: ResolvedOrders): FeatureRepairs => ({
   async ask(context, finding) {
-    const { orders, installationId } = context
-    const payments = await fetchOrderPayments(context, finding)
-    if (orders === null || payments === null) return null
+    const { installationId } = context
+    const payments = await fetchOrderPayments({ ...context, orders }, finding)
+    if (payments === null) return null
     const sale = await fetchRepairSale(context, orders, finding.orderId ?? '', payments)
     return {
       asked: payments.flatMap(({ id, source: { account }, fetched }) =>
@@ -35,19 +36,19 @@ export const orderRepairs: FeatureRepairs = {
     }
   },
   async afterWrite(context, tx, finding, choice) {
-    if (choice === 'restore') await requireRestored(context, tx, finding)
+    if (choice === 'restore') await requireRestored({ ...context, orders }, tx, finding)
   },
   beforeVerifying: replayDeadPayments,
-  async hasRefundEnded({ db, orders }, { kind, orderId }) {
-    if (orders === null || orderId === null) return false
+  async hasRefundEnded({ db }, { kind, orderId }) {
+    if (orderId === null) return false
     const [inspected] = await inspectNow(db, orders.rows, [orderId])
     if (kind === 'request_failed' && inspected !== undefined)
       return !requestsOf(inspected.facts).some((each) => isPending(each) && each.retries)
     const captures = inspected?.facts.captures ?? []
     return stillHolds(kind, inspected) === true && captures.every(({ leaving }) => leaving === 0n)
   },
-  async isSettled({ db, orders }, { kind, orderId }) {
-    if (orders === null || orderId === null) return null
+  async isSettled({ db }, { kind, orderId }) {
+    if (orderId === null) return null
     // The decision that ends the last failure closes this finding.
     if (kind === 'request_failed') return false
     const [inspected] = await inspectNow(db, orders.rows, [orderId])
@@ -59,4 +60,4 @@ export const orderRepairs: FeatureRepairs = {
       )
     return holds === null ? null : !holds
   },
-}
+})

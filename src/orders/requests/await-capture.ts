@@ -14,8 +14,10 @@ import { requestDestinations } from './destinations.ts'
 import { isPending, requestsOf } from '../rules/requests/facts.ts'
 import { followRequests } from './follow.ts'
 import { capturable } from '../rules/requests/plan.ts'
+import type { ResolvedConfig } from '../../config/options.ts'
 
 export interface CaptureParts extends ConfirmParts {
+  readonly config: ResolvedConfig
   readonly tracing: Tracing | null
   database(): Database
   installation(): Promise<{ readonly id: string }>

@@ -1,5 +1,5 @@
 /** Sends requests. Each source has a destination per kind, because providers remember their keys for different times. */
-import { invalid } from '../../config/config-problem.ts'
+import { invalid } from '../../core/config-problem.ts'
 import type { ResolvedOrders } from '../../config/orders.ts'
 import { PermanentError } from '../../core/errors.ts'
 import { money } from '../../core/money.ts'

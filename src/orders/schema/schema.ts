@@ -1,7 +1,8 @@
 import type { FeatureSchema } from '../../app/feature.ts'
 import { appOrderChecks } from './audit.ts'
+import type { ResolvedConfig } from '../../config/options.ts'
 
-export const ordersSchema: FeatureSchema = {
+export const ordersSchema: FeatureSchema<ResolvedConfig> = {
   configuredAudit: ({ orders }) => appOrderChecks(orders),
   gauges: {
     orders_waiting: {

@@ -1,6 +1,5 @@
 /** What a check receives and returns. */
-import type { ResolvedBilling } from '../../config/billing.ts'
-import type { ReconcileSettings } from '../../config/reconcile-settings.ts'
+import type { ReconcileSettings } from '../settings.ts'
 import type { Ledger } from '../../ledger/ledger.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
 import type { Registry } from '../../workflow/registry.ts'
@@ -21,7 +20,6 @@ export interface CheckDeps {
   readonly lockTimeoutMs: number
   /** How long a finding of each class may stay open. */
   readonly dueMs: Readonly<Record<'lag' | 'contradiction', number>>
-  readonly billing: ResolvedBilling | null
   readonly featureChecks: readonly FeatureChecks[]
 }
 

@@ -2,7 +2,7 @@
  * Recovers from the provider's list of events. Each is inserted under its own id, so a webhook that
  * arrives later is a duplicate.
  */
-import type { ReconcileSettings } from '../../config/reconcile-settings.ts'
+import type { ReconcileSettings } from '../settings.ts'
 import { knownEvents } from '../../inbox/inject.ts'
 import type { Database } from '../../postgres/executor.ts'
 import type { MadeEvent } from '../../workflow/records.ts'

@@ -2,7 +2,7 @@
  * Stage 3: inserts what the inbox lacks, and waits until workers have decided it. This stage never
  * changes an order itself, so a recovered event has the same guarantees as a webhook.
  */
-import type { ReconcileSettings } from '../../config/reconcile-settings.ts'
+import type { ReconcileSettings } from '../settings.ts'
 import type { CompareDeps } from '../compare/judge-records.ts'
 import { accountSource } from '../provider/sources.ts'
 import type { Steps } from '../provider/steps.ts'

@@ -3,7 +3,7 @@
  * therefore queues a fetch of the mirrored objects that have gone longest without one. The event's id
  * follows the object's last response, so concurrent runs queue the same fetch once.
  */
-import type { ReconcileSettings } from '../../config/reconcile-settings.ts'
+import type { ReconcileSettings } from '../settings.ts'
 import type { InjectedEvent } from '../../inbox/inject.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
 import { keyedPlans } from '../../postgres/keyed-plans.ts'

@@ -2,7 +2,7 @@
  * A run's position in one list, and how it shares the list's checkpoint with concurrent runs. The rules
  * differ for events, objects and an operator's range.
  */
-import type { ReconcileSettings } from '../../config/reconcile-settings.ts'
+import type { ReconcileSettings } from '../settings.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
 import type { RunOptions } from '../report.ts'
 import { retryTransient } from '../retry-transient.ts'

@@ -2,7 +2,7 @@
  * Selects the accounts of a platform that a run reads. Each costs a request, and Stripe allows only 500 reads
  * per transaction. So a large platform's run reads the accounts that are selling, and a share of the others.
  */
-import type { ReconcileSettings } from '../../config/reconcile-settings.ts'
+import type { ReconcileSettings } from '../settings.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { openFindings } from '../findings/read.ts'
 import type { ProviderClient } from '../provider/client.ts'

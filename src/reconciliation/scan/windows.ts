@@ -2,7 +2,7 @@
  * Plans the period that a run reads, and cuts it into slices. Providers list some records late, so a
  * window overlaps the previous one and ends a lag before now.
  */
-import type { ReconcileSettings } from '../../config/reconcile-settings.ts'
+import type { ReconcileSettings } from '../settings.ts'
 
 /** A span of time at the provider, `[from, to)`. */
 export interface Window {

@@ -1,12 +1,12 @@
 /** The little of reconciliation that an invocation loads when no run is due. */
-import type { ResolvedConfig } from '../../config/options.ts'
 import { literal } from '../../postgres/literal.ts'
 import { runDueCondition } from './run-records.ts'
+import type { ReconcileConfig } from '../settings.ts'
 
 /** SQL for whether a scheduled run is due. With `resumes`, so is one that ran out of time. */
 export function reconcileCondition(
   s: string,
-  { reconcile, sources }: ResolvedConfig,
+  { reconcile, sources }: ReconcileConfig,
   resumes?: 'resumes',
 ): string {
   const conditions = [...sources.values()].flatMap(({ name, source }) => {

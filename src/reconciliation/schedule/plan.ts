@@ -1,5 +1,5 @@
 /** What a run over one source still has to read and compare, given what its earlier invocations did. */
-import type { ReconcileSettings } from '../../config/reconcile-settings.ts'
+import type { ReconcileSettings } from '../settings.ts'
 import type { Database } from '../../postgres/executor.ts'
 import type { SeenRecords } from '../compare/seen-records.ts'
 import type { ApiSource } from '../provider/sources.ts'

@@ -1,5 +1,5 @@
 /** The state of one run over one source: its row and heartbeat, its API client, and what it has counted. */
-import type { ReconcileSettings } from '../../config/reconcile-settings.ts'
+import type { ReconcileSettings } from '../settings.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { describeDatabaseError, sqlstateOf } from '../../postgres/sqlstate.ts'
 import { SeenRecords } from '../compare/seen-records.ts'

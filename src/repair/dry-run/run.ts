@@ -5,13 +5,18 @@ import { createOutboxPort } from '../../outbox/outbox-port.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { installation } from '../../postgres/schema/migrate.ts'
 import { contentOf } from '../../engine/shared/stored-events.ts'
-import type { ResolvedConfig } from '../../config/options.ts'
-import { sourceLookup } from '../../config/sources.ts'
+import { sourceLookup } from '../../providers/known-source.ts'
+import type { ReconcileConfig } from '../../reconciliation/settings.ts'
+
+interface DryRunConfig extends ReconcileConfig {
+  /** Decisions read the app's rows, so their columns must be known first. */
+  readonly orders: { readonly rows: { shape(db: Database): Promise<unknown> } } | null
+}
 
 /** Decides history again under this configuration, and tells what would differ. */
 export async function runConfiguredDryRun(
   db: Database,
-  config: ResolvedConfig,
+  config: DryRunConfig,
   since: Date,
   control: DryRunControl,
 ): Promise<DryRunReport> {

@@ -17,11 +17,10 @@ import { DecideAgain } from '../../workflow/built-in.ts'
 import { grantWorkflow } from '../../workflow/grant-workflow.ts'
 import type { OrderLedger } from '../../workflow/order.ts'
 import type { Outcome } from '../../workflow/outcome.ts'
-import type { ResolvedConfig } from '../../config/options.ts'
 import { emitOutcomes } from '../../engine/write/outcome-signals.ts'
 import { createRepairFold } from './repair-fold.ts'
 import { fetchRecord } from './ask.ts'
-import { sourceLookup } from '../../config/sources.ts'
+import { sourceLookup } from '../../providers/known-source.ts'
 import type { FetchRecord } from '../../reconciliation/compare/judge.ts'
 import {
   createSetup,
@@ -31,6 +30,7 @@ import {
 } from '../../reconciliation/setup.ts'
 import { isFindingResolved } from '../../reconciliation/verify-finding.ts'
 import { userFunctionsOf } from '../../runtime/user-functions.ts'
+import type { ReconcileConfig } from '../../reconciliation/settings.ts'
 
 export { differences } from '../../workflow/difference.ts'
 export type { ChoiceOffer, RepairPlan } from './plan.ts'
@@ -39,7 +39,7 @@ export type { GivenPlan, RepairReport, Repairs } from './repairs.ts'
 /** What repairs are made of. */
 export interface RepairParts {
   readonly db: Database
-  readonly config: ResolvedConfig
+  readonly config: ReconcileConfig & { readonly prepare: (() => unknown) | undefined }
   readonly signals: Signals
   readonly kinds: KindTable
   readonly checkRestore: RepairContext['checkRestore']
@@ -67,7 +67,6 @@ export async function repairsOf(parts: RepairParts): Promise<Repairs> {
     environment,
     workflows: new Map([...registry.workflows, [grantWorkflow.name, grantWorkflow]]),
     features: await Promise.all(features.flatMap(({ repair }) => repair?.() ?? [])),
-    orders: config.orders,
     destinations: config.destinations,
     ledger,
     fold: createRepairFold({
@@ -93,7 +92,7 @@ export async function repairsOf(parts: RepairParts): Promise<Repairs> {
   return createRepairs(context)
 }
 
-function sourceOf({ sources }: ResolvedConfig): RepairContext['source'] {
+function sourceOf({ sources }: ReconcileConfig): RepairContext['source'] {
   const lookup = sourceLookup(sources)
   return (row): AskedSource | null => {
     const { identity, accountAllowed } = lookup.identify(row)

@@ -1,5 +1,4 @@
 /** Dependencies and shared types of repairs. */
-import type { ResolvedOrders } from '../../config/orders.ts'
 import type { Ledger } from '../../ledger/ledger.ts'
 import type { UserFunctions } from '../../runtime/user-functions.ts'
 import type { AddOperation } from '../../outbox/add.ts'
@@ -156,7 +155,6 @@ export interface RepairContext {
   readonly workflows: ReadonlyMap<string, Workflow>
   readonly features: readonly FeatureRepairs[]
   readonly kinds: KindTable
-  readonly orders: ResolvedOrders | null
   readonly ledger: Ledger
   readonly destinations: Destinations
   /** The configured source of a row; null where none is configured. */

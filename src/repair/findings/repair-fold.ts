@@ -22,8 +22,7 @@ import { createRegistry, type Registry } from '../../workflow/registry.ts'
 import type { Claim, Resolved } from '../../workflow/resolve-event.ts'
 import type { Workflow } from '../../workflow/workflow.ts'
 import { customersFor } from '../../engine/decide/customer-links.ts'
-import type { ConfiguredSource } from '../../config/options.ts'
-import { sourceLookup } from '../../config/sources.ts'
+import { sourceLookup, type ConfiguredSource } from '../../providers/known-source.ts'
 
 /** What folding needs. */
 export interface RepairFoldParts extends Omit<DecideContext, 'registry'> {

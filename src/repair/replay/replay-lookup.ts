@@ -1,7 +1,7 @@
 /** Finds the events that a replay asks for, by id or by what they have in common. Read-only. */
 import { HookledgerError } from '../../core/errors.ts'
 import type { Database, Value } from '../../postgres/executor.ts'
-import { requireKnown } from '../../config/config-problem.ts'
+import { requireKnown } from '../../core/config-problem.ts'
 
 /** Every way in which the source `n` is printed or typed. */
 const sourceNames = `array[n.provider, n.provider_account, n.provider || ':' || n.provider_account,

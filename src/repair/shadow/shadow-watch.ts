@@ -5,9 +5,9 @@
 import type { Signals } from '../../core/signals.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { describeDatabaseError } from '../../postgres/sqlstate.ts'
-import type { ResolvedConfig } from '../../config/options.ts'
 import type { Job } from '../../runtime/jobs.ts'
 import { load } from '../../runtime/load.ts'
+import type { ShadowConfig } from './shadow-config.ts'
 
 /** Minutes between two comparisons, whoever makes them. */
 const everyMinutes = 10
@@ -15,7 +15,7 @@ const everyMinutes = 10
 /** Compares where the last comparison is long enough ago; resolves whether it did. */
 export async function watchShadow(
   db: Database,
-  config: ResolvedConfig,
+  config: ShadowConfig,
   signals: Signals,
   until: number = Infinity,
 ): Promise<boolean> {
@@ -38,7 +38,7 @@ export async function watchShadow(
 }
 
 /** Undefined if there is nothing to compare. */
-export function shadowJob(db: Database, config: ResolvedConfig, signals: Signals): Job | undefined {
+export function shadowJob(db: Database, config: ShadowConfig, signals: Signals): Job | undefined {
   if (config.shadow.size === 0 || config.appEntitlements === undefined) return undefined
   // The other half of an invocation's time is for reconciliation, which follows.
   const turn = (until: number): Promise<boolean> =>

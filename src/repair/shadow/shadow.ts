@@ -17,8 +17,8 @@ import type { Database } from '../../postgres/executor.ts'
 import { isLockConflict } from '../../postgres/lock-retry.ts'
 import { retry } from '../../runtime/retry.ts'
 import { shadowDifferences, type ShadowAnswer } from '../../workflow/shadow-difference.ts'
-import type { AppEntitlement, AppEntitlements, ResolvedConfig } from '../../config/options.ts'
-import { invalid } from '../../config/config-problem.ts'
+import type { AppEntitlement, AppEntitlements, ShadowConfig } from './shadow-config.ts'
+import { invalid } from '../../core/config-problem.ts'
 
 /** What a comparison came to. */
 export interface ShadowComparison {
@@ -36,7 +36,7 @@ const atOnce = 500
  */
 export async function compareShadow(
   db: Database,
-  config: ResolvedConfig,
+  config: ShadowConfig,
   onProgress: (subjects: number) => void = () => {},
 ): Promise<ShadowComparison> {
   const workflows = await openShadows(db)
@@ -132,7 +132,7 @@ export interface ShadowEndReport {
  */
 export async function endShadow(
   db: Database,
-  config: ResolvedConfig,
+  config: ShadowConfig,
   name: string,
   by: { readonly reason: string; readonly actor: string },
   control: {

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { createHookledger, type Hookledger } from 'hookledger'
 import { Adoption } from '../../../src/import/adopt/adopt.ts'
-import type { AppEntitlements } from '../../../src/config/options.ts'
+import type { AppEntitlements } from '../../../src/repair/shadow/shadow-config.ts'
 import { compareShadow, endShadow } from '../../../src/repair/shadow/shadow.ts'
 import { watchShadow } from '../../../src/repair/shadow/shadow-watch.ts'
 import { partsOf } from '../../../src/hookledger.ts'

@@ -7,7 +7,7 @@ import { currentPlan, mergedSubjectsSql, subscriptionsOf } from '../../rules/ove
 import type { BillingOverview } from '../../rules/overview.ts'
 import { billingOrderId, type OrderKind } from '../../rules/routing.ts'
 import { readTag } from '../../rules/subject.ts'
-import { requireKnown } from '../../../config/config-problem.ts'
+import { requireKnown } from '../../../core/config-problem.ts'
 import { HookledgerError } from '../../../core/errors.ts'
 import { presentSubjects } from '../../../ledger/merge-subjects.ts'
 import type { Database } from '../../../postgres/executor.ts'

@@ -10,7 +10,7 @@ import {
   type Named,
 } from '../../rules/commands/items.ts'
 import { memoSql, recalled, type Memo } from '../../rules/subscription/memo.ts'
-import { requireKnown } from '../../../config/config-problem.ts'
+import { requireKnown } from '../../../core/config-problem.ts'
 import { HookledgerError } from '../../../core/errors.ts'
 import { actionsOf, invalid, refuseUnsupported, unsupported } from '../action-operations.ts'
 import { addOnsOf, companionsOf, idsOf, meteredQuantity, newItem } from '../add-ons.ts'

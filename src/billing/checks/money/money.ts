@@ -14,7 +14,7 @@ import { openFindings, type OpenFinding } from '../../../reconciliation/findings
 import { IdSet } from '../../../reconciliation/id-set.ts'
 import { inSlices } from '../../../reconciliation/in-slices.ts'
 import { readOnlySetup } from '../../../postgres/keyed-plans.ts'
-import type { CheckDeps, CheckResult, CheckWindow } from '../../../reconciliation/checks/check.ts'
+import type { CheckResult, CheckWindow } from '../../../reconciliation/checks/check.ts'
 import { lostProrations, settledForfeits } from '../forfeits.ts'
 import {
   batchSize,
@@ -43,6 +43,7 @@ import { returnDifferences } from './stated-returns.ts'
 import { saleDifferences } from './stated-sale.ts'
 import { subscriptionDifferences } from './stated-subscription.ts'
 import type { Difference } from './stated.ts'
+import type { BillingCheckDeps } from '../../with-billing.ts'
 
 const fixes: Readonly<Record<Mismatch['kind'], string>> = {
   access_unpaid:
@@ -83,7 +84,10 @@ interface Run {
   readonly reported: ReadonlyMap<string, readonly OpenFinding[]>
 }
 
-export async function checkMoney(deps: CheckDeps, window: CheckWindow): Promise<CheckResult> {
+export async function checkMoney(
+  deps: BillingCheckDeps,
+  window: CheckWindow,
+): Promise<CheckResult> {
   const { db, findings } = deps
   const terms = deps.billing?.catalogue
   if (terms === undefined) return {}

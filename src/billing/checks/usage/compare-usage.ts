@@ -9,11 +9,11 @@ import { formatMoney } from '../../../core/money.ts'
 import { priority } from '../../../core/priority.ts'
 import type { Database } from '../../../postgres/executor.ts'
 import { finding } from '../../rules/finding-kinds.ts'
-import type { CheckDeps } from '../../../reconciliation/checks/check.ts'
 import { discrepancy } from '../../../reconciliation/findings/discrepancy.ts'
 import type { SourceRun } from '../../../reconciliation/schedule/source-run.ts'
 import { sum, type Units } from './billed-units.ts'
 import { withInvoices, type Comparison, type DuePeriod, type Result } from './with-invoices.ts'
+import type { BillingCheckDeps } from '../../with-billing.ts'
 
 const minute = 60_000
 const hour = 60 * minute
@@ -23,7 +23,7 @@ const periodsPerRun = 1000
 const isOver = ({ now, end }: DuePeriod): boolean => now >= end + hour
 
 /** A failure makes the run incomplete, and the period is compared again later. */
-export async function compareUsage(deps: CheckDeps, run: SourceRun): Promise<void> {
+export async function compareUsage(deps: BillingCheckDeps, run: SourceRun): Promise<void> {
   const { db, billing } = deps
   const { name, account, source } = run.source
   const { calls, billing: { usage } = {} } = source
@@ -140,7 +140,7 @@ async function withSummary({ api, usage, meter, period, batches }: Comparison): 
 
 /** The finding is written first, so that a crash repeats the comparison instead of losing it. */
 async function record(
-  { db, findings }: CheckDeps,
+  { db, findings }: BillingCheckDeps,
   period: DuePeriod,
   { dueAt, figures, shortage }: Result,
 ): Promise<{ readonly opened: number; readonly closed: number }> {

@@ -6,15 +6,16 @@ import {
   type UsageTrouble,
 } from '../../rules/usage/troubles.ts'
 import { finding, type FindingKind } from '../../rules/finding-kinds.ts'
-import type { CheckDeps, CheckResult } from '../../../reconciliation/checks/check.ts'
+import type { CheckResult } from '../../../reconciliation/checks/check.ts'
 import {
   discrepancy,
   type Discrepancy,
   type Resolution,
 } from '../../../reconciliation/findings/discrepancy.ts'
+import type { BillingCheckDeps } from '../../with-billing.ts'
 
 /** Opens `usage_late` and `usage_withheld`, also for a meter that the catalogue no longer has. */
-export async function checkUnsentUsage({ db, billing }: CheckDeps): Promise<CheckResult> {
+export async function checkUnsentUsage({ db, billing }: BillingCheckDeps): Promise<CheckResult> {
   if (billing === null) return {}
   const late = await lateUsage(db.schema, db)
   const withheld = await withheldUsage(db.schema, db)
@@ -36,7 +37,7 @@ function discrepancies(kind: FindingKind, troubles: readonly UsageTrouble[]): Di
  * An action's lost units can still be billed: the buyer pays the open invoice, or returns to the old product on Polar.
  * Nothing proves that for "this period's usage", which the app sends itself.
  */
-function billedAfterAll(db: CheckDeps['db']): Promise<Resolution[]> {
+function billedAfterAll(db: BillingCheckDeps['db']): Promise<Resolution[]> {
   const s = db.schema
   return db.query<Resolution>({
     text: `select f.finding_id::text as id, 'the provider has billed the usage after all' as because from ${s}findings f

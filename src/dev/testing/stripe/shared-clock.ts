@@ -1,6 +1,6 @@
 /** One clock for the simulated Stripe and for billing. The database keeps it, so it survives a restart. */
 import { clockOffsetSql } from '../../../billing/rules/clock.ts'
-import { invalid } from '../../../config/config-problem.ts'
+import { invalid } from '../../../core/config-problem.ts'
 import { HookledgerError } from '../../../core/errors.ts'
 import type { Database } from '../../../postgres/executor.ts'
 import { timeline } from './double/timeline.ts'

@@ -1,7 +1,7 @@
 /** A simulated Stripe for an app's tests. Each action resolves once Hookledger has processed its events. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type Stripe from 'stripe'
-import { invalid } from '../../../config/config-problem.ts'
+import { invalid } from '../../../core/config-problem.ts'
 import { warnUnknown } from '../../../core/unknown-options.ts'
 import { partsOf, type Hookledger } from '../../../hookledger.ts'
 import { runningOf } from '../../../maintenance/registration.ts'

@@ -1,4 +1,25 @@
 /** How passes over a provider's records run: every option, its default and what it must be. */
+import type { StartConfig } from '../maintenance/start-config.ts'
+import type { FindingKind } from '../workflow/finding-kinds.ts'
+
+/** Where findings that nobody ended in time are sent, with the steps in hours past the due date. */
+export interface Escalation {
+  readonly to: string
+  readonly afterHours: readonly number[]
+}
+
+/** What reconciliation and repairs need of a configuration. */
+export interface ReconcileConfig extends Pick<
+  StartConfig,
+  'environment' | 'sources' | 'workflows' | 'registry' | 'destinations' | 'limits' | 'findings'
+> {
+  /** Null: no pass runs by itself. */
+  readonly reconcile: ReconcileSettings | null
+  /** What a pass by hand goes by, whether passes run by themselves or not. */
+  readonly reconcileByHand: ReconcileSettings
+  readonly autoRepair: readonly FindingKind[]
+  readonly escalation: Escalation | null
+}
 
 /** The options of reconciliation with every default filled in. Times are in milliseconds. */
 export interface ReconcileSettings {

@@ -1,6 +1,6 @@
 /** What is wrong with a configuration, in one line that names the culprit and the nearest known name. */
-import { HookledgerError } from '../core/errors.ts'
-import { suggestion } from '../core/unknown-options.ts'
+import { HookledgerError } from './errors.ts'
+import { suggestion } from './unknown-options.ts'
 
 /** @throws HookledgerError HKL_CONFIG_UNKNOWN_NAME unless it is one of these */
 export function requireKnown(what: string, value: string, names: Iterable<string>): void {

@@ -1,0 +1,12 @@
+/** What the generic code needs of a configuration. `config` adds the features' options to it. */
+import type { StartConfig } from '../maintenance/start-config.ts'
+import type { ReconcileConfig } from '../reconciliation/settings.ts'
+import type { ShadowConfig } from '../repair/shadow/shadow-config.ts'
+import type { GatherSettings } from '../workflow/gathering.ts'
+
+export interface AppConfig extends Omit<StartConfig, 'reconcile'>, ReconcileConfig, ShadowConfig {
+  readonly prepare: (() => unknown) | undefined
+  readonly gather: GatherSettings
+  /** `to` is the destination that is told of changes. With null, no operation is recorded. */
+  readonly entitlementChanges: { readonly to: string | null }
+}

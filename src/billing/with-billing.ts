@@ -1,0 +1,7 @@
+/** What billing's checks work with. `feature.ts` adds the option, which is null without a catalogue. */
+import type { ResolvedBilling } from '../config/billing.ts'
+import type { CheckDeps } from '../reconciliation/checks/check.ts'
+import type { ReconcileSetup } from '../reconciliation/setup.ts'
+
+export type BillingCheckDeps = CheckDeps & { readonly billing: ResolvedBilling | null }
+export type BillingCheckSetup = ReconcileSetup & BillingCheckDeps

@@ -1,0 +1,30 @@
+/** What shadow mode needs of a configuration. */
+import type { Registry } from '../../workflow/registry.ts'
+import type { TransactionClient } from '../../workflow/transaction-client.ts'
+
+export interface ShadowConfig {
+  readonly registry: Registry
+  readonly shadow: ReadonlySet<string>
+  readonly appEntitlements: AppEntitlements | undefined
+}
+
+/** One entitlement that the app itself gives. */
+export interface AppEntitlement {
+  readonly subject: string
+  readonly entitlement: string
+  /** Compared where it is given. */
+  readonly quantity?: number | bigint | string | null | undefined
+  /** Compared where it is given; null: without an end. */
+  readonly validUntil?: Date | null | undefined
+}
+
+/**
+ * Answers what the app's own handlers give these subjects, for the workflows in shadow and nothing else. `db`
+ * is read-only.
+ *
+ * @example async ({ db, subjects }) => (await db.query('select subject, plan as entitlement from app.plans where subject = any ($1)', [subjects])).rows
+ */
+export type AppEntitlements = (input: {
+  readonly db: TransactionClient
+  readonly subjects: readonly string[]
+}) => Promise<readonly AppEntitlement[]>
