@@ -3,9 +3,9 @@
  * leave retries, reconciliation windows and the age of findings in real time.
  */
 import pg from 'pg'
-import { keyedPlans } from '../../src/postgres/keyed-plans.ts'
 import { migrate } from '../../src/postgres/schema/migrate.ts'
 import { createDatabase } from '../../src/postgres/connection/pool.ts'
+import { reusePlans } from '../support/reuse-plans.ts'
 
 export interface World {
   readonly pool: pg.Pool
@@ -23,25 +23,6 @@ const shifted = (name: string, volatility: string): string => `
   create function pg_catalog.${name}() returns timestamptz language plpgsql ${volatility} as $$ begin
     return real_${name}() + pg_sequence_last_value('public.ahead_ms') * interval '1 millisecond';
   end $$;`
-
-/**
- * Prepares every query that recurs, because planning costs more than running it on one buyer's rows.
- * It leaves `client.query` alone: if that is replaced, Hookledger no longer sends statements together.
- */
-function reusePlans(): void {
-  const names = new Map<string, string>()
-  const { submit } = pg.Query.prototype
-  pg.Query.prototype.submit = function (this: pg.Query & Partial<pg.QueryConfig>, connection) {
-    const text = this.text?.replace(`${keyedPlans}; select (`, 'select (') ?? ''
-    const name = names.get(text)
-    if (name && !this.name) Object.assign(this, { text, name })
-    else if (!names.has(text)) {
-      const isOne = /^\s*(?:select|with|insert|update|delete)\b[^;]*$/.test(text)
-      if (isOne) names.set(text, `life_${names.size}`)
-    }
-    return submit.call(this, connection)
-  }
-}
 
 /** It changes `Date`, `pg` and the time functions of this empty database, so use them for nothing else. */
 export async function openWorld(url: string): Promise<World> {

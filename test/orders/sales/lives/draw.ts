@@ -31,15 +31,26 @@ const dimensions = {
   ),
 }
 
+const mishaps = ['move', 'rollback', 'rollback', 'restore', 'restore']
+
+/**
+ * Every tenth life is large: it sells in most ways and can have every mishap, so that few lives have all pairs.
+ * The others sell in a few ways and have at most one mishap, which takes a third of the time.
+ */
 export function draw(seed) {
   const random = createRandom(seed).next
+  const isLarge = seed % 10 === 0
+  const mishap = mishaps[Math.floor(random() * mishaps.length)]
   const life = {}
   for (const [name, [given, applies]] of Object.entries(dimensions)) {
     const values = typeof given === 'function' ? given(life) : given
     const value = values[Math.floor(random() * values.length)]
-    if (applies?.(life) ?? true) life[name] = value
+    const isSpared = !isLarge && mishaps.includes(name) && name !== mishap
+    if (applies?.(life) ?? true) life[name] = !isSpared && value
   }
-  for (const name of Object.keys(kinds)) if (random() < 0.6) life[`sells ${name}`] = true
+  const [names, share] = [Object.keys(kinds), isLarge ? 0.6 : 0.1]
+  for (const [at, name] of names.entries())
+    if (random() < share || at === seed % names.length) life[`sells ${name}`] = true
   // Billing keeps the payment of a declined checkout, so the invoice that it is attached to is held.
   // In the older version, the simulated intent then names that invoice, and takings report the checkout.
   if (life.billing || life.version === older) delete life['sells attached']
@@ -72,7 +83,7 @@ function pairsOf(seed) {
 }
 
 /** So many seeds have each pair that the conditions allow. */
-const candidates = Array.from({ length: 1000 }, (_, at) => pairsOf(at + 1))
+const candidates = Array.from({ length: 1000 }, (_, at) => pairsOf(at * 10))
 
 function uncovered(seeds) {
   const open = new Uint8Array(width * width)
@@ -96,6 +107,6 @@ export function coveringSeeds() {
     const best = gains.indexOf(Math.max(...gains))
     if (gains[best] === 0) return seeds
     for (const pair of candidates[best]) open[pair] = 0
-    seeds.push(best + 1)
+    seeds.push(best * 10)
   }
 }

@@ -10,8 +10,9 @@ import { signStripe } from '../../../../src/dev/testing/sign.ts'
 import { serveStripeDouble } from '../../../../src/dev/testing/stripe/double/serve.ts'
 import { simulatedQuestions } from '../../../../src/dev/testing/stripe/questions/answers.ts'
 import { partsOf } from '../../../../src/hookledger.ts'
-import { createBench } from '../../../support/hookledger-database.ts'
+import { benchOver, createHookledgerDatabase } from '../../../support/hookledger-database.ts'
 import { emptyTables } from '../../../support/probe.ts'
+import { reusePlans } from '../../../support/reuse-plans.ts'
 import { Shop, signingSecret } from '../scene.ts'
 import { orders, tables } from '../shop.ts'
 import { clockSql, days, minutes, takeOverClock } from './clock.ts'
@@ -44,8 +45,12 @@ const workLeft = `select (select string_agg(event_type, ',') from inbox_ready r 
 /** The lives of a file share one database, whose connections keep their plans. */
 export function useDrawnShops() {
   let bench
+  beforeAll(reusePlans)
   beforeAll(async () => {
-    bench = await createBench({ sources: {} })
+    const database = await createHookledgerDatabase()
+    const options = '-c search_path=hookledger,public -c plan_cache_mode=force_generic_plan'
+    const pool = database.pool({ max: 8, idleTimeoutMillis: 0, options })
+    bench = benchOver(database, pool, { sources: {} })
     await bench.pool.query(`${clockSql} ${tables}; alter table shop.carts add account text;
       alter table shop.delivered add items integer, add amiss bigint, add renews boolean`)
   })
