@@ -12,8 +12,9 @@ import { features, programOf, type Feature, type Script, type Step } from './old
 export type OpenClient = (connectionString: string, wrap) => Client | Promise<Client>
 interface Client {
   readonly root: unknown
-  readonly nestsInCallback?: boolean
   query(on, text: string): Promise<unknown>
+  /** Reads with the shared client. */
+  rows(text: string): Promise<unknown>
   transaction(work: (tx) => Promise<unknown>): Promise<unknown>
   /** Default: savepoints in raw SQL. */
   nested?(tx, work: (tx) => Promise<unknown>): Promise<unknown>
@@ -30,13 +31,29 @@ const tables = (app: string, other: string, password: string) => `
   alter table accounts enable row level security;
   create policy own on accounts using (id = current_setting('app.tenant', true));
   create policy staff on accounts using (current_setting('app.staff', true) = 'on');
+  create table public.notes (id int, seen text, author text default current_user);
+  create view public.whoami as select current_user::text as name;
+  create table public.signed (id int, author text);
+  create function public.sign() returns trigger language plpgsql as 'begin new.author = user; return new; end';
+  create trigger sign before insert on signed for each row execute function sign();
+  create table public.switches (id int);
+  create function public.switch() returns trigger language plpgsql as $$ begin
+    perform set_config('app.tenant', 't', true); set local bytea_output = escape; return new; end $$;
+  create trigger switch before insert on switches for each row execute function switch();
+  create function public.enter_tokyo() returns void language plpgsql as $$ begin
+    execute format('set local %s = %L', 'timezone', 'Asia/Tokyo'); end $$;
+  create function public.try_count() returns void language plpgsql as $$ begin
+    update public.counters set n = n + 1 where id = 'wait'; exception when others then null; end $$;
+  create table public.drafts (id int, n int);
   grant usage on schema clinic to ${other};
   grant all on all tables in schema public, clinic to ${other}`
 const empty = `delete from public.marks; delete from clinic.marks; delete from accounts; delete from counters;
+  delete from notes; delete from signed; delete from drafts; insert into drafts select n, 0 from generate_series(1, 400) n;
   insert into public.marks values (0, ''); insert into accounts values ('a', 0), ('b', 0), ('c', 0);
   insert into counters values ('wait', 0), ('mutex', 0)`
 const contents = `select concat('public ', m) as row from public.marks m union all select concat('clinic ', m) from clinic.marks m
-  union all select a::text from accounts a union all select c::text from counters c order by 1`
+  union all select a::text from accounts a union all select c::text from counters c
+  union all select n::text from notes n union all select s::text from signed s union all select d::text from drafts d where n > 0 order by 1`
 
 const ignore = () => {}
 const planned = new Error('planned')
@@ -72,10 +89,16 @@ class Player {
       if (step.fails) throw planned
     }
     switch (step.op) {
+      case 'db':
+        return on === client.root
+          ? client.transaction((tx) => client.query(tx, step.text))
+          : on.query(step.text)
       case 'sql':
         return client.query(on, step.text).catch(step.isCaught ? ignore : undefined)
       case 'beside':
         return client.query(client.root, step.text)
+      case 'look':
+        return this.#look(step)
       case 'together':
         return Promise.all(step.steps.map((each) => this.#step(each, on)))
       case 'transaction':
@@ -87,10 +110,19 @@ class Player {
           ? body(appTransaction.getStore())
           : client.transaction(body)
       case 'wait':
-        return this.#waitForRow(step)
+        return this.#waitForRow(step, `update counters set n = n + 1 where id = 'wait'`)
+      case 'caught wait':
+        return this.#waitForRow(step, 'select 1 from public.try_count()')
       case 'mutex':
         return this.#addUnderMutex(step)
     }
+  }
+
+  /** The shared client reads a row, and notes whether it has seen a write. */
+  async #look({ id, row }) {
+    const query = (text) => this.#client.query(this.#client.root, text)
+    const result = await this.#client.rows(`select n from public.drafts where id = ${row}`)
+    await query(`insert into public.notes values (${id}, '${JSON.stringify(result)}', '')`)
   }
 
   async #inSavepoint(tx, body) {
@@ -107,23 +139,19 @@ class Player {
   }
 
   /** A request holds a row for longer than the engine waits. */
-  async #waitForRow(step: Step) {
+  async #waitForRow(step: Step, text: string) {
     let isOver = false
     if (!this.#requests.has(step)) {
       const request = await this.#admin.connect()
       await request.query(`begin; select from counters where id = 'wait' for update`)
       const met = until(async () => isOver || this.#isWaiting('transactionid'), Boolean)
-      const ended = met.then(() => sleep(isOver ? 0 : 120)).then(() => request.query('commit'))
+      const ended = met.then(() => sleep(isOver ? 0 : 150)).then(() => request.query('commit'))
       this.#requests.set(
         step,
         ended.finally(() => request.release()),
       )
     }
-    await this.#client
-      .transaction((tx) =>
-        this.#client.query(tx, `update counters set n = n + 1 where id = 'wait'`),
-      )
-      .catch(ignore)
+    await this.#client.transaction((tx) => this.#client.query(tx, text)).catch(ignore)
     isOver = true
   }
 
@@ -166,14 +194,14 @@ export async function compare(open: OpenClient, run: Run) {
   await admin.query(tables(app, role, decodeURIComponent(url.password)))
   url.searchParams.set('options', '-c search_path=public')
   // Without policies both have one role, so that each fault can be found alone.
-  if (uses.includes('policies')) url.username = app
+  if (uses.includes('policies') || uses.includes('current user')) url.username = app
   const [joined, ordinary] = [await open(url.href, joinable), await open(url.href, (each) => each)]
-  let play: (index: number) => Promise<void>
+  let play: (index: number, db) => Promise<void>
   const instance = createHookledger({
     environment: 'test',
     database: database.pool({ options: '-c search_path=public' }),
     sources: { probe: stripe({ environment: 'test', signingSecrets: [probeSecret] }) },
-    handlers: [handle('probe', 'script', ({ event }) => play(event['index'] as number))],
+    handlers: [handle('probe', 'script', ({ event, db }) => play(event['index'] as number, db))],
     limits: {
       lockTimeoutMs: 60,
       firstRetryMs: 1,
@@ -209,14 +237,11 @@ export async function compare(open: OpenClient, run: Run) {
   try {
     const first = 1000 * Number(process.env['HOOKLEDGER_ROUND'] ?? 1)
     for (let seed = first; seed < first + seeds && result.differences.length === 0; seed++) {
-      const scripts = programOf(seed, {
-        uses,
-        role,
-        nestsInCallback: joined.nestsInCallback === true,
-      })
+      const scripts = programOf(seed, { uses, role })
       await admin.query(empty)
       const inside = new Player(joined, admin)
-      play = (index) => inside.play(scripts[index]?.steps ?? [])
+      play = (index, db) =>
+        inside.play(scripts[index]?.steps ?? [], scripts[index]?.isOnDb ? db : undefined)
       const states = await inHandlers(scripts)
       const actual = await inside.rows()
 
@@ -256,7 +281,9 @@ export async function expectSameRows(open: OpenClient, run: Partial<Run> = {}) {
 export function poolClients(load): Record<string, OpenClient> {
   const over = (make) => (connectionString, wrap) => {
     const pool = new pg.Pool({ connectionString })
-    return { close: () => pool.end(), ...make(wrap(pool)) }
+    const wrapped = wrap(pool)
+    const rows = async (text) => (await wrapped.query(text)).rows
+    return { close: () => pool.end(), rows, ...make(wrapped) }
   }
   const nested = (tx, work) => tx.transaction(work)
   return {
@@ -314,7 +341,7 @@ export function ormClients(load): Record<string, OpenClient> {
       const root = wrap(new (load('@prisma/client').PrismaClient)({ adapter, transactionOptions }))
       return {
         root,
-        nestsInCallback: true,
+        rows: async (text) => await root.$queryRawUnsafe(text),
         query: async (on, text) => await on.$executeRawUnsafe(text),
         transaction: (work) => root.$transaction(work),
         close: () => root.$disconnect(),
@@ -325,7 +352,7 @@ export function ormClients(load): Record<string, OpenClient> {
       const root = await wrap(source).initialize()
       return {
         root,
-        nestsInCallback: true,
+        rows: (text) => root.query(text),
         query: (on, text) => on.query(text),
         transaction: (work) => root.transaction(work),
         nested: (tx, work) => tx.transaction(work),

@@ -76,16 +76,25 @@ export function describeJoinablePrisma(scene, load) {
       const state = await applyOnce(scene, async () => {
         let begun
         const beside = new Promise((resolve) => (begun = resolve)).then(() => add(prisma, 3))
-        const undone = prisma.$transaction(async () => {
+        const undone = prisma.$transaction(async (tx) => {
           begun()
-          await add(prisma, 1)
-          await prisma.$transaction([add(prisma, 2), add(prisma, 4)])
+          await add(tx, 1)
           await fail()
         })
         await Promise.all([expect(undone).rejects.toThrow('planned'), beside])
+        await prisma.$transaction(async () => {
+          await add(prisma, 5)
+          await prisma.$transaction([add(prisma, 2), add(prisma, 4)])
+        })
         await expect(add(prisma, 3)).rejects.toMatchObject({ code: 'P2002' })
       })
-      expect([state, await teams()]).toEqual([processed, [3]])
+      expect([state, await teams()]).toEqual([processed, [2, 3, 4, 5]])
+    })
+
+    it("refuses to undo a write of the shared client in a transaction's callback", async () => {
+      const prisma = joinable(create())
+      const run = () => prisma.$transaction(() => add(prisma, 1).then(fail)).catch(ignore)
+      expect([await applyOnce(scene, run), await teams()]).toEqual([dead('ran beside it'), []])
     })
 
     it('refuses Serializable', async () => {
@@ -139,10 +148,10 @@ export function describeJoinableTypeOrm(scene, load) {
     })
     const teams = source.getRepository('teams')
     await applyOnce(scene, async ({ db }) => {
-      const undone = () =>
-        teams
-          .save({ id: 2 })
-          .then(() => teams.insert({ id: 3 }))
+      const undone = (tx) =>
+        tx
+          .save('teams', { id: 2 })
+          .then(() => tx.insert('teams', { id: 3 }))
           .then(fail)
       await Promise.all([teams.save({ id: 1 }), source.transaction(undone).catch(ignore)])
       await load('hookledger/typeorm')

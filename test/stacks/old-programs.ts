@@ -9,6 +9,10 @@ export const features = [
   'advisory locks',
   'roles',
   'beside',
+  'caught timeouts',
+  'current user',
+  'hidden settings',
+  'uncommitted rows',
 ] as const
 export type Feature = (typeof features)[number]
 
@@ -18,23 +22,26 @@ export type Step =
   | { op: 'beside'; text: string }
   | { op: 'transaction' | 'nested' | 'transactional'; steps: Step[]; fails: boolean }
   | { op: 'together'; steps: Step[] }
-  | { op: 'wait' | 'mutex' }
+  /** The shared client reads a row of `drafts`, in a transaction's callback. */
+  | { op: 'look'; id: number; row: number }
+  /** In a handler it runs on `db`, and outside in a transaction. */
+  | { op: 'db'; text: string }
+  | { op: 'wait' | 'caught wait' | 'mutex' }
 
 export interface Script {
   readonly steps: Step[]
-  /** It writes beside a transaction that may roll back, which no savepoint can imitate. */
+  readonly isOnDb?: boolean
+  /** It writes beside a transaction that may roll back, or uses its rows, which no savepoint can imitate. */
   mayBeRefused: boolean
 }
 
 interface Options {
   readonly uses: readonly Feature[]
   readonly role: string
-  /** In a transaction's callback, the shared client belongs to that transaction. This difference is documented. */
-  readonly nestsInCallback: boolean
 }
 
 /** The scripts of three events. Their rows do not depend on the order in which they run. */
-export function programOf(seed: number, { uses, role, nestsInCallback }: Options): Script[] {
+export function programOf(seed: number, { uses, role }: Options): Script[] {
   const random = seededRandom(seed)
   const pick = <T>(choices: readonly T[]): T => choices[Math.floor(random() * choices.length)] as T
   const some = (make: () => Step[]) => Array.from({ length: pick([1, 2, 3]) }, make).flat()
@@ -42,7 +49,7 @@ export function programOf(seed: number, { uses, role, nestsInCallback }: Options
   const sql = (text: string, isCaught = false): Step => ({ op: 'sql', text, isCaught })
   let count = 0
   const mark = () =>
-    `insert into marks values (${++count}, concat_ws(' ', nullif(current_setting('app.tenant', true), ''), to_char('2026-01-01Z'::timestamptz, 'HH24')))`
+    `insert into marks values (${++count}, concat_ws(' ', nullif(current_setting('app.tenant', true), ''), to_char('2026-01-01Z'::timestamptz, 'HH24'), '\\x41'::bytea))`
   const credit = () => sql(`update public.accounts set credits = credits + ${++count * 1000 + 1}`)
   const duplicate = `insert into public.marks values (0, '')`
   const local = ([name, value]: string[]) =>
@@ -57,28 +64,52 @@ export function programOf(seed: number, { uses, role, nestsInCallback }: Options
     ...using('policies', ['app.tenant', 'a'], ['app.tenant', 'b'], ['app.staff', 'on']),
     ...using('roles', ['role', role]),
   ]
+  const hidden = using(
+    'hidden settings',
+    'insert into public.switches values (1)',
+    'select 1 from public.enter_tokyo()',
+  )
+  const signed = using(
+    'current user',
+    () => sql(`insert into public.notes (id) values (${++count})`),
+    () => sql(`insert into public.notes select ${++count}, name, '' from public.whoami`),
+    () => sql(`insert into public.signed values (${++count})`),
+  )
   const once = [
+    ...using('caught timeouts', 'caught wait' as const),
     ...using('lock waits', 'wait' as const),
     ...using('advisory locks', 'mutex' as const),
   ]
 
   function scriptOf(): Script {
+    if (hidden.length > 0 && random() < 0.15)
+      return { steps: [{ op: 'db', text: pick(hidden) }], isOnDb: true, mayBeRefused: false }
     const script: Script = { steps: [], mayBeRefused: false }
-    const inside = (mayFail: boolean, isSafe: boolean, depth: number): Step[] =>
+    /** A transaction changes a row, and the shared client uses that row or another. */
+    function draft(): Step {
+      const [own, other] = [++count, ++count]
+      const add = (row: number) => `update public.drafts set n = n + 1 where id = ${row}`
+      const isSame = random() < 0.3
+      script.mayBeRefused ||= isSame
+      const beside = pick<Step>([
+        { op: 'look', id: own, row: isSame ? own : other },
+        { op: 'beside', text: isSame ? `${add(own)} and n = 1` : add(other) },
+      ])
+      return { op: 'transaction', steps: [sql(add(own)), beside], fails: false }
+    }
+    const inside = (mayFail: boolean, depth: number): Step[] =>
       pick<() => Step[]>([
         () => [sql(mark())],
         ...settings.map((each) => () => [local(each), sql(mark())]),
         ...using('policies', () => [credit()]),
         ...(mayFail ? [() => [sql(duplicate, random() < 0.5)]] : []),
-        ...using('beside', 1, 2).flatMap(() =>
-          nestsInCallback && !isSafe ? [] : () => [{ op: 'beside' as const, text: mark() }],
-        ),
-        ...(depth < 2 ? [() => [block('nested', isSafe, depth + 1)]] : []),
+        ...hidden.map((text) => () => [sql(text), sql(mark())]),
+        ...using('beside', 1, 2).map(() => () => [{ op: 'beside' as const, text: mark() }]),
+        ...(depth < 2 ? [() => [block('nested', depth + 1)]] : []),
       ])()
-    function block(op: 'transaction' | 'nested', isOuterSafe = true, depth = 0): Step {
+    function block(op: 'transaction' | 'nested', depth = 0): Step {
       const mayFail = random() < 0.5
-      const isSafe = isOuterSafe && (op === 'nested' || !mayFail)
-      const steps = some(() => inside(mayFail, isSafe, depth))
+      const steps = some(() => inside(mayFail, depth))
       script.mayBeRefused ||= mayFail && JSON.stringify(steps).includes('beside')
       return { op, steps, fails: mayFail && random() < 0.6 }
     }
@@ -99,7 +130,12 @@ export function programOf(seed: number, { uses, role, nestsInCallback }: Options
         ...using('context', () => [
           { op: 'transactional' as const, steps: [sql(mark())], fails: false },
         ]),
-        () => once.splice(Math.floor(random() * once.length), 1).map((op) => ({ op })),
+        ...hidden.map((text) => () => [sql(text), sql(mark())]),
+        ...signed.map((make) => () => [make()]),
+        ...using('uncommitted rows', 1, 2).map(() => () => [draft()]),
+        ...[1, 2].map(
+          () => () => once.splice(Math.floor(random() * once.length), 1).map((op) => ({ op })),
+        ),
       ])()
     // The request of a mutex would also write in a script that is refused.
     script.steps.push(...some(outside).filter(({ op }) => op !== 'mutex' || !script.mayBeRefused))

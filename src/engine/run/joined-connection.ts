@@ -6,6 +6,7 @@ import { guardedClient } from '../../postgres/connection/guarded-client.ts'
 import { connectUnwatched } from '../../postgres/connection/shared-pool-warning.ts'
 import type { Result, Statement } from '../../postgres/executor.ts'
 import { currentScope, sessionKey, type CallScope } from '../../runtime/call-scope.ts'
+import { within } from '../../runtime/timeout.ts'
 import type { UserFunctions } from '../../runtime/user-functions.ts'
 import type {
   Pool,
@@ -13,27 +14,29 @@ import type {
   QueryConfig,
   TransactionClient,
 } from '../../workflow/transaction-client.ts'
+import { Overlap } from './beside.ts'
 import { JoinedPool } from './joined-pool.ts'
-import { boundaryOf, refused } from './nested-transactions.ts'
+import { besideRefusal, boundaryOf, refused } from './nested-transactions.ts'
 import { setStatement, type Session } from './sessions.ts'
 import type { UserSession } from './user-executor.ts'
+
+/** How long a statement waits for a transaction that is open beside it, in milliseconds. */
+const besideMs = 1000
 
 /** A function's scope, or that of a nested transaction in it. At most one transaction is open directly in each. */
 export class Level implements CallScope {
   readonly version = 1
   readonly call: UserSession
   readonly pools: Pick<UserFunctions, 'checkedPools' | 'database'>
-  /** The connections whose transactions enclose this level. */
-  readonly #owners: readonly object[]
   readonly #parent: Level | undefined
   #child: Level | undefined
   #lastTurn: Promise<void> | undefined
+  #ended: Promise<void> | undefined
 
-  constructor(call: UserSession, pools: Level['pools'], parent?: Level, owner?: object) {
+  constructor(call: UserSession, pools: Level['pools'], parent?: Level) {
     this.call = call
     this.pools = pools
     this.#parent = parent
-    this.#owners = parent && owner ? [owner, ...parent.#owners] : []
   }
 
   connect(pool: Pool, waits = false): TransactionClient {
@@ -52,23 +55,26 @@ export class Level implements CallScope {
     return this.#current().#child ?? this
   }
 
-  get owners(): readonly object[] {
-    return this.#current().#owners
+  /** Resolves when the transaction that is open in this level has ended. */
+  get freed(): Promise<void> | undefined {
+    const level = this.#current()
+    return level.#child && level.#child.#ended
   }
 
   /** Waits until no transaction is open in this level. The function does not end before the turn has. */
-  async takeTurn(owner: object): Promise<Turn> {
+  async takeTurn(): Promise<Turn> {
     const level = this.#current()
     const previous = level.#lastTurn
     let pass = (): void => {}
-    level.#lastTurn = new Promise((resolve) => (pass = resolve))
-    this.call.waitFor(level.#lastTurn)
+    const ended = (level.#lastTurn = new Promise((resolve) => (pass = resolve)))
+    this.call.waitFor(ended)
     await Promise.race([previous, this.call.outcome])
     if (level !== this.#current()) {
       pass()
-      return this.takeTurn(owner)
+      return this.takeTurn()
     }
-    level.#child = new Level(this.call, this.pools, level, owner)
+    level.#child = new Level(this.call, this.pools, level)
+    level.#child.#ended = ended
     const end = (): void => {
       level.#child = undefined
       pass()
@@ -156,17 +162,30 @@ class JoinedConnection {
     // Outside a transaction PostgreSQL only warns, and code that rolls back twice relies on that.
     if (boundary === 'end' && !this.#hasBegun) return { rows: [], rowCount: 0, fields: [] }
     this.#checkIsolation(statement.text, boundary)
-    if (boundary === 'begin' || this.#waits) this.#turn ??= await this.#level.takeTurn(this.session)
+    if (boundary === 'begin' || this.#waits) this.#turn ??= await this.#level.takeTurn()
     // Transactions that were begun inside this one end first.
-    const innerTurn =
-      boundary === 'end' ? await this.#turn?.inner.takeTurn(this.session) : undefined
+    const innerTurn = boundary === 'end' ? await this.#turn?.inner.takeTurn() : undefined
     try {
-      const result = await this.#call.send(statement, this.session, this.#level.owners)
+      const result = await this.#send(statement)
       if (boundary !== null) this.#hasBegun = boundary === 'begin'
       return result
     } finally {
       if (!this.#call.hasTransaction(this.session)) this.#endTurn()
       innerTurn?.end()
+    }
+  }
+
+  /** The transaction in the way may be awaiting this statement, and would then never end. */
+  async #send(statement: Statement): Promise<Result<object>> {
+    for (let isLast = false; ;) {
+      try {
+        return await this.#call.send(statement, this.session, this.#pool)
+      } catch (error) {
+        if (!(error instanceof Overlap)) throw error
+        if (isLast) throw this.#call.fail(besideRefusal())
+        const freed = this.#turn ? undefined : this.#level.freed
+        isLast = freed === undefined || !(await within(besideMs, freed))
+      }
     }
   }
 

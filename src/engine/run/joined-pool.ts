@@ -1,15 +1,18 @@
 /** How the connections of a joinable client differ from Hookledger's, on which its statements run. */
 import { HookledgerError } from '../../core/errors.ts'
+import type { Code } from '../../postgres/app-code.ts'
 import type { Statement } from '../../postgres/executor.ts'
 import { withoutScope } from '../../runtime/call-scope.ts'
 import type { Pool } from '../../workflow/transaction-client.ts'
-import { codeOf, wordsOf } from './user-sql.ts'
+import { asksForRole, reachOf } from './reach.ts'
+import { withoutLeadingComments } from './user-sql.ts'
 
 type Read = <R extends object>(statement: Statement) => Promise<R[]>
 
 interface Description {
   readonly place: string
   readonly role: string
+  readonly login: string
   readonly isolation: string
   /** As JSON text, because the app's pool may have parsers of its own. */
   readonly settings: string
@@ -17,9 +20,6 @@ interface Description {
 
 /** A policy that a migration adds takes effect after at most this many milliseconds. */
 const policiesMs = 1000
-
-/** It is valid in PostgreSQL too. A setting such as `app.current_user` does not match. */
-const asksForRole = /(?<![\w.'"])current_(?:user|role)(?!\w)/i
 
 /** What is known about one pool. */
 export class JoinedPool {
@@ -30,14 +30,17 @@ export class JoinedPool {
   /** Its transactions are REPEATABLE READ or SERIALIZABLE unless they state a level. */
   readonly hasHigherIsolation: boolean
   readonly #role: string
+  readonly #hasOtherLogin: boolean
   #maySetRole = false
-  /** The tables whose rows depend on the role, and the views, functions and tables that lead to them. */
-  #guarded: ReadonlySet<string> = new Set()
+  /** The tables whose rows depend on the role, and those on which only the pool's role has some right. */
+  #guarded: readonly string[] = []
+  #lacking: readonly string[] = []
   #readAt = -Infinity
 
   private constructor(theirs: Description, ours: Description) {
     this.#role = theirs.role
     this.hasOtherRole = theirs.role !== ours.role
+    this.#hasOtherLogin = theirs.login !== ours.login
     this.hasHigherIsolation = !theirs.isolation.startsWith('read ')
     const own = JSON.parse(ours.settings) as Record<string, string>
     for (const [name, value] of Object.entries(JSON.parse(theirs.settings) as typeof own)) {
@@ -72,15 +75,12 @@ export class JoinedPool {
 
   async readPolicies(read: Read): Promise<void> {
     const values = [this.#role, asksForRole.source]
-    const [row] = await read<{ tables: string; may_set: string }>({ text: policies, values })
-    const guarded = new Set(JSON.parse(row?.tables ?? '[]') as string[])
-    const rows = guarded.size === 0 ? [] : await read<Record<'name' | 'body', string>>(dependents)
-    const users = rows.map(({ name, body }) => ({ name, words: wordsOf(body) }))
-    for (let size = 0; size < guarded.size;) {
-      size = guarded.size
-      for (const { name, words } of users) if (words.some((w) => guarded.has(w))) guarded.add(name)
-    }
-    this.#guarded = guarded
+    const [row] = await read<Record<'tables' | 'lacking' | 'may_set', string>>({
+      text: policies,
+      values,
+    })
+    this.#guarded = JSON.parse(row?.tables ?? '[]') as string[]
+    this.#lacking = JSON.parse(row?.lacking ?? '[]') as string[]
     this.#maySetRole = row?.may_set === 'true'
     this.#readAt = performance.now()
   }
@@ -88,18 +88,26 @@ export class JoinedPool {
   /**
    * The pool's role, if the statement's result could depend on it. `chosen` is a role that the app has set.
    *
-   * @throws HookledgerError HKL_CLIENT_UNSUPPORTED if Hookledger may not switch to it
+   * @throws HookledgerError HKL_CLIENT_UNSUPPORTED if Hookledger may not switch to it, or it depends on the login
    */
-  roleFor(text: string, chosen: string | null | undefined): string | undefined {
+  roleFor(code: Code, text: string, chosen: string | null | undefined): string | undefined {
+    if (!this.hasOtherRole && !this.#hasOtherLogin) return undefined
+    if (/^(?:re)?set\b/i.test(withoutLeadingComments(text))) return undefined
+    const { login, role, asCaller, assembles, catches } = reachOf(code, text)
+    if (login !== undefined && this.#hasOtherLogin)
+      throw new HookledgerError(
+        'HKL_CLIENT_UNSUPPORTED',
+        `this joinable client has another login than Hookledger, and ${login} depends on session_user: use current_user there, or give both the same login`,
+      )
     if (!this.hasOtherRole || (chosen ?? 'none') !== 'none') return undefined
-    const code = codeOf(text)
-    const name =
-      wordsOf(code).find((word) => this.#guarded.has(word)) ?? asksForRole.exec(code)?.[0]
-    if (name === undefined || /^\s*set\b/i.test(code)) return undefined
+    // An exception handler would hide that Hookledger's role lacks a right.
+    const tables = catches ? [...this.#guarded, ...this.#lacking] : this.#guarded
+    const name = role ?? tables.find((each) => asCaller.has(each)) ?? (tables[0] && assembles)
+    if (name === undefined) return undefined
     if (this.#maySetRole) return this.#role
     throw new HookledgerError(
       'HKL_CLIENT_UNSUPPORTED',
-      `this joinable client has the role ${this.#role}, for which a statement on ${name} can give another result than for Hookledger's role, as under row-level security: grant ${this.#role} to Hookledger's role, which then runs such statements as ${this.#role}`,
+      `this joinable client has the role ${this.#role}, for which ${name} can give another result than for Hookledger's role, as with row-level security or current_user: grant ${this.#role} to Hookledger's role, which then runs such statements as ${this.#role}`,
     )
   }
 }
@@ -118,7 +126,7 @@ function setupOf(pool: Setup | string = ''): string {
 }
 
 /** PostgreSQL lists no custom settings, so their names come from `setupOf` and ALTER ROLE. A wrong name is harmless. */
-const description = `select current_user::text as role, current_setting('default_transaction_isolation') as isolation,
+const description = `select current_user::text as role, session_user::text as login, current_setting('default_transaction_isolation') as isolation,
   format('the database %s with the schemas %s, on a server that started at %s UTC',
     current_database(), current_schemas(false), to_json(pg_postmaster_start_time() at time zone 'UTC')) as place,
   (select json_object_agg(name, coalesce(current_setting(name, true), ''))::text from (
@@ -133,6 +141,9 @@ const description = `select current_user::text as role, current_setting('default
  */
 const policies = `select pg_has_role(session_user, $1::name,
     case when current_setting('server_version_num')::int < 160000 then 'member' else 'set' end)::text as may_set,
+  (select coalesce(json_agg(distinct lower(relname)), '[]')::text from pg_class c, unnest('{select,insert,update,delete}'::text[]) command
+    where relkind in ('r', 'p', 'v') and c.oid >= 16384 and has_table_privilege($1::name, c.oid, command)
+      and not (has_table_privilege(c.oid, command) and has_schema_privilege(relnamespace, 'usage'))) as lacking,
   (select coalesce(json_agg(distinct name), '[]')::text from (
     select lower(c.relname) as name
     from pg_class c cross join unnest('{r,a,w,d}'::"char"[]) command
@@ -149,17 +160,3 @@ const policies = `select pg_has_role(session_user, $1::name,
     group by c.oid, c.relname, command
     having count(distinct case when r.rolsuper or r.rolbypassrls or p.is_open
       or (pg_has_role(r.oid, c.relowner, 'usage') and not c.relforcerowsecurity) then 'all' else p.list end) > 1) t) as tables`
-
-/** The objects that run SQL as their caller, each with text that names what it uses. */
-const dependents: Statement = {
-  text: `select lower(proname) as name, coalesce(pg_get_function_sqlbody(f.oid), prosrc) as body
-    from pg_proc f join pg_language l on l.oid = prolang
-    where f.oid >= 16384 and not prosecdef and lanname not in ('c', 'internal')
-      and not exists (select from pg_proc o where o.pronamespace = f.pronamespace and o.proname = 'open_batch')
-    union all select lower(relname), pg_get_viewdef(oid) from pg_class
-    where relkind = 'v' and reloptions::text ~ 'security_invoker=(t|on|y|1)'
-    union all select lower(c.relname), f.proname from pg_trigger t
-    join pg_class c on c.oid = t.tgrelid join pg_proc f on f.oid = t.tgfoid where not t.tgisinternal and not f.prosecdef
-    union all select lower(c.relname), concat_ws(' ', pg_get_expr(polqual, c.oid), pg_get_expr(polwithcheck, c.oid))
-    from pg_policy join pg_class c on c.oid = polrelid where row_security_active(c.oid)`,
-}

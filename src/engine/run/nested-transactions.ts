@@ -91,15 +91,16 @@ export function isInTransaction(open: Savepoints, owner: Owner): boolean {
   return open.some((each) => each.name === null && each.owner === owner)
 }
 
-/**
- * Marks others' transactions, except those in whose callbacks the writer works. Their savepoints are marked too.
- * A savepoint without a BEGIN is no transaction: it is set to undo whatever follows it.
- */
-export function noteWrite(open: Savepoints, writer: Owner, enclosing: readonly Owner[] = []): void {
-  for (const each of open) {
-    const isOwn = each.owner === writer || (each.name === null && enclosing.includes(each.owner))
-    each.hasOtherWrite ||= !isOwn && isInTransaction(open, each.owner)
-  }
+/** Marks others' transactions and their savepoints. One without a BEGIN is set to undo whatever follows it. */
+export function noteWrite(open: Savepoints, writer: Owner): void {
+  for (const each of open)
+    each.hasOtherWrite ||= each.owner !== writer && isInTransaction(open, each.owner)
+}
+
+export function besideRefusal(): HookledgerError {
+  return refused(
+    'a statement could see the writes or need the locks of a nested transaction, and ran beside it, so use its tx for that statement, or await the transaction first',
+  )
 }
 
 export function refused(fix: string): HookledgerError {

@@ -5,8 +5,10 @@ import {
   type Result,
   type Statement,
 } from '../../postgres/executor.ts'
+import { isMarkedAsBusy } from '../../postgres/busy-lock.ts'
 import { keyedNodes, setConfig } from '../../postgres/keyed-plans.ts'
 import { sqlstateOf } from '../../postgres/sqlstate.ts'
+import { runUncaught } from './caught-timeouts.ts'
 
 /** The executors of one step. They differ in planner settings and refuse SQL after the step. */
 export interface Step {
@@ -54,7 +56,7 @@ export class Savepoints {
     const timeoutMs = Math.min(this.#lockTimeoutMs, this.#holdsLocks ? yieldAfterMs : Infinity)
     // Names are unique: if a savepoint was never set, rolling back must not reach an earlier one.
     const name = `hookledger_step_${this.#count + 1}`
-    const state = { open: true, started: false, conflict: false }
+    const state = { open: true, started: false, conflict: false, mayLiftTimeout: false }
     const executor = (isUser: boolean): Executor =>
       executorFrom(async <R extends object>(statement: Statement) => {
         if (!state.open) throw new Error('a statement was sent after its event had ended')
@@ -74,9 +76,19 @@ export class Savepoints {
           throw error
         }
       })
+    const { execute } = executor(true)
+    const user = executorFrom(<R extends object>(statement: Statement) => {
+      if (statement.catchesTimeout !== true) return execute<R>(statement)
+      state.mayLiftTimeout = true
+      return runUncaught<R>(execute, statement, timeoutMs).catch((error: unknown) => {
+        state.conflict ||= isMarkedAsBusy(error)
+        throw error
+      })
+    })
     try {
-      await work({ engine: executor(false), user: executor(true) })
+      await work({ engine: executor(false), user })
       state.open = false
+      if (state.mayLiftTimeout) this.#settings = undefined
       this.#holdsLocks ||= state.started
       return null
     } catch (error) {

@@ -4,7 +4,7 @@
  */
 import type { Result, Statement } from '../../postgres/executor.ts'
 import { refused } from './nested-transactions.ts'
-import { codeOf } from './user-sql.ts'
+import { codeOf, withoutComments } from './user-sql.ts'
 
 /** What a statement does to its session. Names are in lower case. */
 export interface SessionChanges {
@@ -93,7 +93,7 @@ function rewriteCall(
     const [which, , scope] = args.map((each) => constantOf(each, values))
     if (which === undefined || scope === undefined)
       throw refused('give set_config its name and is_local as literals or parameters')
-    const isLocal = /^(?:t|y|on|1)/i.test(scope)
+    const isLocal = isTrue(scope)
     changes.settings.set(restorable(which.toLowerCase()), isLocal)
     // A later call is edited already, and only one inside the value could have moved this argument.
     if (new RegExp(calls).test(code.slice(...(ranges[1] ?? []))))
@@ -114,6 +114,32 @@ function rewriteCall(
   edit(index, name.length, other)
   if (!code.toLowerCase().includes(other)) changes.renamed.set(other, name)
 }
+
+/** SET at the start of a statement, or of a string that may be executed. */
+const setInCode =
+  /(?:^|[;']|\$\w*\$|\b(?:begin|then|else|loop)\b)\s*(?:re)?set\s+(?:(local)\s+|session\s+)?([\w."%']+)/gi
+
+/** The settings that a function's source changes, and whether each change is local. What it computes is undefined. */
+export function settingsIn(
+  body: string,
+): [name: string | undefined, isLocal: boolean | undefined][] {
+  const text = withoutComments(body)
+  const found: ReturnType<typeof settingsIn> = []
+  for (const [, local, given = ''] of text.matchAll(setInCode)) {
+    const word = given.replaceAll(/["']/g, '').toLowerCase()
+    const isComputed = /^$|^all$|%/.test(word)
+    found.push([isComputed ? undefined : (aliases.get(word) ?? word), local !== undefined])
+  }
+  for (const { 0: opening, index } of text.matchAll(/\bset_config"?\s*\(/gi)) {
+    const call = text.slice(index + opening.length)
+    const ranges = argumentRanges(codeOf(call), 0)
+    const [name, , scope] = ranges.map((range) => constantOf(call.slice(...range)))
+    found.push([name?.toLowerCase(), scope === undefined ? undefined : isTrue(scope)])
+  }
+  return found
+}
+
+const isTrue = (text: string): boolean => /^(?:t|y|on|1)/i.test(text)
 
 /** A column without an alias is named after its function, so it gets the name that the app expects. */
 export function withOwnNames(result: Result<object>, { renamed }: SessionChanges): Result<object> {
@@ -147,8 +173,10 @@ function argumentRanges(code: string, from: number): [number, number][] {
   return ranges
 }
 
-function constantOf(argument: string, values: readonly unknown[]): string | undefined {
+function constantOf(argument: string, values?: readonly unknown[]): string | undefined {
   const [, parameter, quoted, word] =
     /^\s*(?:\$(\d+)|'([^']*)'|(true|false))\s*(?:::\s*\w+\s*)?$/i.exec(argument) ?? []
-  return parameter === undefined ? (quoted ?? word) : String(values[Number(parameter) - 1])
+  return parameter === undefined
+    ? (quoted ?? word)
+    : values && String(values[Number(parameter) - 1])
 }

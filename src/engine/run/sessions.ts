@@ -3,15 +3,18 @@
  * only its own settings. So they are kept here, and the session is switched in the round trip of the statement
  * that needs them. A function that changes no setting sends nothing more.
  */
+import type { Code } from '../../postgres/app-code.ts'
+import { isMarkedAsBusy } from '../../postgres/busy-lock.ts'
 import type { Result, Row, Statement } from '../../postgres/executor.ts'
 import { sqlstateOf } from '../../postgres/sqlstate.ts'
 import type { JoinedPool } from './joined-pool.ts'
 import { refused } from './nested-transactions.ts'
+import { hazardsOf } from './reach.ts'
 import { withOwnNames, type SessionChanges } from './session-statements.ts'
 import { mayCallOwnFunction } from './user-sql.ts'
 
 /** Settings by name. They are replaced and never changed, so that a savepoint can keep them. */
-type Values = Readonly<Record<string, string | null>>
+export type Values = Readonly<Record<string, string | null>>
 
 /** What one connection would have on the server. */
 export class Session {
@@ -27,6 +30,8 @@ export class Session {
 
 /** An SQL function can change these unseen, so they are read around each statement that may call one. */
 const watched = ['role', 'search_path', 'timezone', 'session_replication_role']
+
+const noSettings = new Map<string, boolean | undefined>()
 
 /** The sessions of one function. */
 export class Sessions {
@@ -53,10 +58,14 @@ export class Sessions {
     this.#idle.set(pool, [...(this.#idle.get(pool) ?? []), session])
   }
 
+  settingsOf(session: Session): Values {
+    return { ...this.db.lasting, ...this.db.local, ...session.lasting, ...session.local }
+  }
+
   /** Runs a statement through `execute` with its session's settings, and records what it changes. */
   async run(
     statement: Statement,
-    { session, changes, isInTransaction }: Sending,
+    { session, changes, isInTransaction, code }: Sending,
     execute: (statement: Statement) => Promise<Result<object>>,
   ): Promise<Result<object>> {
     if (changes?.reset !== undefined) return reset(session, changes.reset)
@@ -65,27 +74,35 @@ export class Sessions {
         `an SQL function has changed ${session.unclear} outside a transaction, so call it in one, or use SET`,
       )
     this.#checkLocks(session, changes)
-    const own = { ...this.db.lasting, ...this.db.local, ...session.lasting, ...session.local }
-    const role = session.pool?.roleFor(statement.text, own['role'])
+    const own = this.settingsOf(session)
+    const role = session.pool?.roleFor(code, statement.text, own['role'])
     Object.assign(this.#original, { ...session.pool?.replaced, ...this.#original })
     const before = this.switchTo({ ...session.pool?.settings, ...own, ...(role && { role }) })
     const isWatched = mayCallOwnFunction(statement.text)
-    if (changes === undefined && !isWatched && before.length === 0) return execute(statement)
+    const { settings: unseen = noSettings, catches = false } = hazardsOf(code, statement.text) ?? {}
+    const named = [...(changes?.settings.keys() ?? []), ...unseen.keys()]
+    const names = [...new Set([...named, ...(isWatched ? watched : [])])]
+    if (changes === undefined && names.length + before.length === 0 && !catches)
+      return execute(statement)
 
-    const names = [...new Set([...(changes?.settings.keys() ?? []), ...(isWatched ? watched : [])])]
     const { around, ...result } = await execute({
       ...statement,
       text: changes?.text ?? statement.text,
       before,
-      changesSettings: role !== undefined || (changes?.settings.size ?? 0) > 0,
+      changesSettings: role !== undefined || named.length > 0,
+      // A timeout that the app has set is its own to catch.
+      catchesTimeout: catches && !('lock_timeout' in this.#applied),
       ...(names.length > 0 && { between: { text: read, values: [names], repeated: true } }),
     })
     for (const [index, name] of names.entries()) {
       const [old = null, value = null] = (around ?? []).map((rows) => valueOf(rows[index]))
-      const isLocal = changes?.settings.get(name)
-      if (isLocal === undefined && value === old) continue
+      const isRewritten = changes?.settings.has(name) === true
+      const isLocal = (isRewritten ? changes.settings : unseen).get(name)
+      // Code may also have made a local value lasting, without changing it.
+      if (!isRewritten && isLocal !== true && (value !== old || name in this.#applied))
+        this.#setUnseen.add(name)
+      if (!isRewritten && value === old) continue
       if (!(name in this.#original)) this.#original[name] = old
-      if (isLocal === undefined) this.#setUnseen.add(name)
       this.#applied = { ...this.#applied, [name]: value }
       if (isInTransaction && isLocal !== false) session.local = { ...session.local, [name]: value }
       else if (isLocal === false || session === this.db) {
@@ -145,6 +162,7 @@ export class Sessions {
 
   /** Whether an error comes from Hookledger's limits, locks or role, so that the app would not have met it. */
   isEngineError(error: unknown, session: Session, text: string): boolean {
+    if (isMarkedAsBusy(error)) return true
     const state = sqlstateOf(error)
     const { routine = 'ProcessInterrupts', where } = Object(error) as Record<string, string>
     // A real COMMIT would have closed an earlier transaction's cursor, and dropped its temporary table.
@@ -177,6 +195,7 @@ interface Sending {
   readonly session: Session
   readonly changes: SessionChanges | undefined
   readonly isInTransaction: boolean
+  readonly code: Code
 }
 
 type Change = readonly [name: string, value: string | null, isLocal: boolean]

@@ -1,12 +1,15 @@
 /** The `db` of a user function. It runs statements in the engine's transaction, but cannot end it. */
 import { HookledgerError, isPermanent } from '../../core/errors.ts'
+import { noCode, type Code } from '../../postgres/app-code.ts'
 import type { Executor, Result, Statement } from '../../postgres/executor.ts'
 import { guardedClient, onTransactionEnd } from '../../postgres/connection/guarded-client.ts'
 import { sqlstateOf } from '../../postgres/sqlstate.ts'
 import { withoutScope } from '../../runtime/call-scope.ts'
-import type { EndListener, OnCommit } from '../../workflow/transaction-client.ts'
+import type { EndListener, OnCommit, Pool } from '../../workflow/transaction-client.ts'
 import type { TransactionClient, TransactionOutcome } from '../../workflow/transaction-client.ts'
+import { isRead, isSameResult, OpenWrites, Overlap, tryOnOwn } from './beside.ts'
 import {
+  besideRefusal,
   boundaryOf,
   isInTransaction,
   noteWrite,
@@ -14,6 +17,7 @@ import {
   translateControl,
 } from './nested-transactions.ts'
 import type { Owner, Savepoints } from './nested-transactions.ts'
+import { reachOf } from './reach.ts'
 import { sessionChangesOf } from './session-statements.ts'
 import { Sessions, type Session } from './sessions.ts'
 import { control, mayWrite, withoutLeadingComments } from './user-sql.ts'
@@ -34,6 +38,8 @@ export class UserSession {
   isOpen = true
   isCommitted = false
   readonly #tx: Executor
+  readonly #code: Code
+  readonly #writes: OpenWrites
   readonly #listeners: EndListener[]
   /** For each listener, how many of the function's own savepoints enclose it. */
   readonly #marks: { depth: number; isUndone: boolean }[] = []
@@ -48,7 +54,9 @@ export class UserSession {
   /** The work of joinable clients, which may not have reached the queue. */
   readonly #pending: Promise<unknown>[] = []
 
-  constructor(name: string, tx: Executor, listeners: EndListener[] = []) {
+  constructor(name: string, tx: Executor, listeners: EndListener[] = [], code: Code = noCode) {
+    this.#code = code
+    this.#writes = new OpenWrites(code)
     this.name = name
     this.#tx = tx
     this.#listeners = listeners
@@ -158,28 +166,41 @@ export class UserSession {
     return isFromPrisma ? (this.#lastError ?? error) : error
   }
 
-  /** `enclosing` are the owners in whose transactions' callbacks the sender works. */
-  send(statement: Statement, owner: Sender, enclosing?: readonly Owner[]): Promise<Result<object>> {
+  /** @throws Overlap for a statement on `pool` that must wait for another's transaction */
+  send(statement: Statement, owner: Sender, pool?: Pool): Promise<Result<object>> {
     return this.#enqueue(async () => {
-      let isGuarded = false
-      try {
-        const text = withoutLeadingComments(statement.text)
-        if (control.test(text)) return await this.#control(text, owner)
-        if (this.#savepoints.length > 0 && mayWrite(text))
-          noteWrite(this.#savepoints, owner, enclosing)
-        const isInTransaction = this.hasTransaction(owner)
-        isGuarded = owner !== 'db' && /^insert\b/i.test(text) && !isInTransaction
-        const changes = sessionChangesOf(text, statement.values)
-        const sending = { session: this.#sessionOf(owner), changes, isInTransaction }
-        return await this.sessions.run(statement, sending, (each) =>
-          isGuarded ? this.#insert(each) : this.#tx.execute(each),
-        )
-      } catch (error) {
-        if (isGuarded && sqlstateOf(error) === '23505') this.#lastError = error
-        else this.#noteError(error, owner, statement.text)
-        throw error
-      }
+      const text = withoutLeadingComments(statement.text)
+      const isBeside = pool !== undefined && !this.hasFailed && this.#writes.isOpenBeside(owner)
+      const reach = isBeside && !control.test(text) ? reachOf(this.#code, text) : undefined
+      if (!pool || !reach || !this.#writes.needsTrial(owner, text, reach))
+        return this.#send(statement, text, owner)
+      const own = await tryOnOwn(pool, this.sessions.settingsOf(this.#sessionOf(owner)), statement)
+      this.#requireOpen()
+      const result = await this.#send(statement, text, owner)
+      if (isSameResult(own, result, reach)) return result
+      throw isRead(reach) ? new Overlap() : this.fail(besideRefusal())
     })
+  }
+
+  async #send(statement: Statement, text: string, owner: Sender): Promise<Result<object>> {
+    let isGuarded = false
+    try {
+      if (control.test(text)) return await this.#control(text, owner)
+      if (this.#savepoints.length > 0 && mayWrite(text)) noteWrite(this.#savepoints, owner)
+      const isInTransaction = this.hasTransaction(owner)
+      const code = this.#code
+      this.#writes.note(owner, text, owner !== 'db' && isInTransaction)
+      isGuarded = owner !== 'db' && /^insert\b/i.test(text) && !isInTransaction
+      const changes = sessionChangesOf(text, statement.values)
+      const sending = { session: this.#sessionOf(owner), changes, isInTransaction, code }
+      return await this.sessions.run(statement, sending, (each) =>
+        isGuarded ? this.#insert(each) : this.#tx.execute(each),
+      )
+    } catch (error) {
+      if (isGuarded && sqlstateOf(error) === '23505') this.#lastError = error
+      else this.#noteError(error, owner, statement.text)
+      throw error
+    }
   }
 
   #sessionOf(owner: Sender): Session {
@@ -256,6 +277,7 @@ export class UserSession {
       await this.#tx.execute({ text, extended: true })
     }
     this.#savepoints = open
+    if (!this.hasTransaction(owner)) this.#writes.end(owner)
     this.sessions.controlled(this.#sessionOf(owner), command, open.length, undoesAbove)
     for (const mark of this.#marks) {
       mark.isUndone ||= mark.depth > undoesAbove

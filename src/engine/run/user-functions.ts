@@ -3,6 +3,7 @@ import { HookledgerError } from '../../core/errors.ts'
 import type { Limits } from '../../core/limits.ts'
 import type { Ledger } from '../../ledger/ledger.ts'
 import type { AddOperation } from '../../outbox/add.ts'
+import { appCodeOf } from '../../postgres/app-code.ts'
 import type { Executor } from '../../postgres/executor.ts'
 import { inScope } from '../../runtime/call-scope.ts'
 import { inOwnContext } from '../../runtime/own-context.ts'
@@ -14,6 +15,7 @@ import type { Registry } from '../../workflow/registry.ts'
 import type { EndListener } from '../../workflow/transaction-client.ts'
 import { EventFailure } from '../batch-failure.ts'
 import type { Plain } from '../shared/batch-data.ts'
+import { isAwaited } from './caught-timeouts.ts'
 import { Level } from './joined-connection.ts'
 import { UserSession } from './user-executor.ts'
 
@@ -46,7 +48,7 @@ export async function callFunction<T>(
   run: (db: UserSession) => Promise<T>,
 ): Promise<T> {
   const { watchdogMs } = ctx.limits
-  const db = new UserSession(name, tx, listeners)
+  const db = new UserSession(name, tx, listeners, appCodeOf(ctx.functions))
   const runToEnd = async (): Promise<T> => {
     const level = new Level(db, ctx.functions)
     const result = await inOwnContext(() => inScope(level, () => run(db)))
@@ -72,7 +74,7 @@ const overdue = Symbol('overdue')
 /** PostgreSQL sees no deadlock when a function awaits a second connection that waits for the first. */
 async function overdueError(tx: Executor, db: UserSession, withinMs: number): Promise<Error> {
   const message = `its function did not return within ${withinMs} ms`
-  const text = `select from pg_locks where not granted and pg_backend_pid() = any (pg_blocking_pids(pid)) limit 1`
+  const text = `select where ${isAwaited}`
   const waiting = await tx.query({ text }).catch(() => [])
   const advice = db.hasJoinedTransaction
     ? ', while a nested transaction was open: a second one waits for the first, so inside a transaction use its tx'

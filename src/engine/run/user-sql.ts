@@ -20,7 +20,7 @@ export function mayWrite(text: string): boolean {
 const builtIn =
   /\binto\s+[\w".]+(?:\s+as\s+\w+)?\s*\(|\b(?:values|conflict|set|returning|nextval|gen_random_uuid|txid_current|hashtextextended|format_type|varchar|numeric|(?:jsonb?|array|to|pg)_\w+)\s*\(/gi
 
-/** Whether a statement may run a function or procedure of the app. Triggers are not seen. */
+/** Whether a statement may run a function or procedure of the app. `reach.ts` knows more, but not what is written in C. */
 export function mayCallOwnFunction(text: string): boolean {
   return /^\s*do\b|[\w"]\s*\(/i.test(text.replace(builtIn, ',').replace(harmless, ','))
 }
@@ -35,6 +35,10 @@ export function codeOf(text: string): string {
     if (part.startsWith('"')) return part
     return isBlock && part.startsWith('$') ? ` ${codeOf(part.slice(1))}` : ' '.repeat(part.length)
   })
+}
+
+export function withoutComments(text: string): string {
+  return text.replace(quoted, (part) => (/^[-/]/.test(part) ? ' ' : part))
 }
 
 /** The names and keywords in a text, in lower case and without quotes. */

@@ -10,6 +10,7 @@ import { fetchOrderSale } from '../../orders/repairs/fetch-sale.ts'
 import { OrderFacts } from '../../orders/rules/facts/order-facts.ts'
 import type { OrderDetails, OrderResendContext } from '../../orders/rules/options/options.ts'
 import { saleToFetch } from '../../orders/rules/sales/for-fulfill.ts'
+import { readAppCode } from '../../postgres/app-code.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
 import { describeDatabaseError } from '../../postgres/sqlstate.ts'
 import type { EndListener } from '../../workflow/transaction-client.ts'
@@ -70,6 +71,7 @@ async function resend(
     await tx.query({ text, values: [id] })
     const order = await requireResendable(orders, tx, id)
     const answers: string[] = []
+    await readAppCode(ctx.functions, tx)
     await callFunction({ ctx, tx, listeners }, 0n, 'orders.resend', async (db) => {
       const add: OrderResendContext['outbox']['add'] = async (operation) => {
         const again = { ...operation, key: `${operation.key}:again:${key}`, order: id }

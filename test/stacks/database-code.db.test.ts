@@ -1,0 +1,329 @@
+/** The app's functions, triggers, views and defaults in a handler, and statements beside an open transaction. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { joinable } from 'hookledger'
+import pg from 'pg'
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
+import { probe, until, workOff } from '../support/probe.ts'
+import { applyOnce, processed, useScene } from './conformance.ts'
+
+const scene = useScene()
+const options = '-c search_path=hookledger,public'
+const [app, worker] = ['app', 'worker'].map((name) => `${name}_${process.pid}_${Date.now()}`)
+const pools: pg.Pool[] = []
+let pool
+function poolOf(username, max = 10) {
+  const url = Object.assign(new URL(scene.bench.database.url), username && { username })
+  pools.push(new pg.Pool({ connectionString: url.href, options, max }))
+  return pools.at(-1) as pg.Pool
+}
+const plpgsql = (head, body, more = '') =>
+  `create function public.${head} language plpgsql ${more} as $$ begin ${body} end $$;`
+const triggered = (table, on, body, more = '') => `create table public.${table} (id int, who text);
+  ${plpgsql(`${table}_trigger() returns trigger`, `${body}; return coalesce(new, old);`, more)}
+  create trigger t before ${on} on ${table} for each row execute function ${table}_trigger();`
+const add = 'update public.stock set n = n + 1 where id = 1;'
+
+beforeAll(async () => {
+  pool = joinable(poolOf(''))
+  const password = decodeURIComponent(new URL(scene.bench.database.url).password)
+  await scene.bench.pool.query(`set local search_path = public;
+    create role ${app} login password '${password}'; create role ${worker} login password '${password}';
+    create table stock (id int primary key, n int not null default 0);
+    ${plpgsql('swallow() returns void', `${add} exception when others then null;`)}
+    ${plpgsql('rename() returns void', `${add} exception when others then raise 'failed';`)}
+    ${plpgsql('slow() returns void', `${add} perform pg_sleep(0.1); exception when others then null;`)}
+    ${plpgsql('slow_failure() returns void', `perform swallow(), pg_sleep(0.1); raise 'own';`)}
+    ${triggered('sales', 'insert', 'perform swallow()')}
+    ${triggered('dated', 'insert', `set datestyle = 'German'`)}
+    ${triggered('local', 'insert', `perform set_config('app.tenant', 'a', true)`)}
+    ${triggered('child', 'delete', 'set local bytea_output = escape')}
+    create table parent (id int primary key);
+    alter table child add foreign key (id) references parent on delete cascade;
+    ${plpgsql('computed(text, text) returns void', 'perform set_config($1, $2, true);')}
+    create table stamped (id int, who text default current_user);
+    create domain author as text default current_user; create table typed (id int, who author);
+    create view me as select current_user::text as who; create view through as select * from stamped;
+    ${triggered('signed', 'insert', 'new.who = current_user')}
+    ${triggered('owned', 'insert', 'new.who = current_user', 'security definer')}
+    ${triggered('logged', 'insert', 'new.who = session_user')}
+    create table secret (id int); alter table secret enable row level security;
+    create policy staff on secret to ${worker} using (true); create view everything as select * from secret;
+    ${plpgsql('count_of(name text, out n int)', `execute format('select count(*) from %I', name) into n;`)}
+    grant all on all tables in schema public to ${app}, ${worker};
+    create table private (id int); grant all on private to ${app};
+    ${plpgsql('try_private() returns void', 'insert into private values (1); exception when others then null;')}
+    grant usage on schema hookledger to ${app}, ${worker};
+    grant all on all tables in schema hookledger to ${worker};
+    grant all on all sequences in schema hookledger to ${worker};
+    grant all on all functions in schema hookledger to ${worker}`)
+})
+beforeEach(() => scene.bench.pool.query('delete from stock; insert into stock values (1), (2)'))
+afterAll(() => Promise.all(pools.map((each) => each.end())))
+
+const ignore = () => {}
+const dead = (text) => ({ state: 'dead', last_error: expect.stringContaining(text) })
+const stock = () => scene.column('select n from stock order by id')
+
+async function transaction(work) {
+  const client = await pool.connect()
+  try {
+    await client.query('begin')
+    await work(client)
+    await client.query('commit')
+  } catch (error) {
+    await client.query('rollback')
+    throw error
+  } finally {
+    client.release()
+  }
+}
+
+/** Processes one event with an instance of its own. */
+function applyOn(database, apply, limits = {}) {
+  const hookledger = scene.bench.another({ limits: { firstRetryMs: 600_000, ...limits } }, database)
+  return applyOnce({ ...scene, bench: { ...scene.bench, work: () => workOff(hookledger) } }, apply)
+}
+
+describe('an exception handler', () => {
+  const limits = { lockTimeoutMs: 40 }
+  const waiting = `select from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'
+    and clock_timestamp() - query_start > interval '150 ms'`
+  const longWait = () =>
+    until(
+      () => scene.bench.rows(waiting),
+      (rows) => rows.length > 0,
+    )
+  async function holdStock() {
+    const request = await scene.bench.pool.connect()
+    onTestFinished(() => request.release(true))
+    await request.query('begin; select from stock where id = 1 for update')
+    return request
+  }
+
+  it.each([
+    'select swallow()',
+    'select rename()',
+    'insert into sales values (1)',
+    `do $$ begin ${add} exception when lock_not_available then null; end $$`,
+  ])('waits for the lock in %s', async (text) => {
+    const request = await holdStock()
+    const run = () => transaction((tx) => tx.query(text)).catch(ignore)
+    const [state] = await Promise.all([
+      applyOn(poolOf(''), run, limits),
+      longWait().then(() => request.query('commit')),
+    ])
+    expect([state, await stock()]).toEqual([processed, [1, 0]])
+  })
+
+  it('runs a slow function once on db, and keeps the timeout afterwards', async () => {
+    let rows
+    const run = async ({ db }) => {
+      await db.query('select slow()')
+      rows = (await db.query('show lock_timeout')).rows
+    }
+    expect(await applyOn(poolOf(''), run, limits)).toEqual(processed)
+    expect([await stock(), rows]).toEqual([[1, 0], [{ lock_timeout: '40ms' }]])
+  })
+
+  it("leaves the error of a slow function to the app's transaction", async () => {
+    const errors: string[] = []
+    const note = (error) => void errors.push(error.code)
+    const work = async (tx) => {
+      await tx.query('update stock set n = 5 where id = 2')
+      await tx.query('select slow_failure()').catch(note)
+      await tx.query('select').catch(note)
+    }
+    expect(await applyOn(poolOf(''), () => transaction(work), limits)).toEqual(processed)
+    expect([await stock(), errors]).toEqual([
+      [0, 0],
+      ['P0001', '25P02'],
+    ])
+  })
+
+  it('hides no deadlock with an earlier statement of the function', async () => {
+    const request = await holdStock()
+    const run = async () => {
+      await pool.query('update stock set n = n + 1 where id = 2')
+      await pool.query('select swallow()')
+    }
+    await Promise.all([
+      applyOn(poolOf(''), run, limits),
+      longWait().then(() => request.query('select from stock where id = 2 for update; commit')),
+    ])
+    await scene.bench.work()
+    expect(await stock()).toEqual([1, 1])
+  })
+
+  it('costs a quick statement no round trip', async () => {
+    const only = poolOf('', 1)
+    let [trips, counted] = [0, 0]
+    only.on('connect', ({ connection }) => connection.on('readyForQuery', () => trips++))
+    await applyOn(only, async ({ db }) => {
+      await db.query('select')
+      const before = trips
+      for (const text of ['select swallow()', 'insert into local values (1)']) await db.query(text)
+      counted = trips - before
+    })
+    expect(counted).toBe(2)
+  })
+})
+
+describe('a setting that code in the database makes', () => {
+  const show = `select current_user::text || current_setting('datestyle') || current_setting('bytea_output')
+    || coalesce(current_setting('app.tenant', true), '') as seen`
+
+  it.each([
+    'insert into dated values (1)',
+    'insert into local values (1)',
+    'delete from parent',
+    `select computed('bytea_output', 'escape')`,
+    `do $$ begin set local bytea_output = 'escape'; end $$`,
+  ])('of %s reaches no other event, nor the connection', async (text) => {
+    const only = poolOf('', 1)
+    await only.query('insert into parent values (1); insert into child values (1)')
+    onTestFinished(() => only.query('truncate parent, child').then(ignore))
+    const [usual] = (await only.query(show)).rows
+    const seen: unknown[] = []
+    scene.hooks.apply = async ({ db, order }) => {
+      if (order.id === '1') await db.query(text)
+      else seen.push((await db.query(show)).rows[0])
+    }
+    await scene.bench.deliver(...['1', '2'].map((order) => probe('pay', { order })))
+    await workOff(scene.bench.another({ limits: { workBatchMs: 60_000 } }, only))
+    expect([...seen, ...(await only.query(show)).rows]).toEqual([usual, usual])
+    expect(await scene.column('select state from webhook_inbox')).toEqual([
+      'processed',
+      'processed',
+    ])
+  })
+
+  it('lasts as long as it would on its own connection', async () => {
+    const seen: unknown[] = []
+    const look = async (on, name) =>
+      seen.push((await on.query('select current_setting($1) as it', [name])).rows[0].it)
+    await applyOnce(scene, async ({ db }) => {
+      await pool.query('insert into local values (1)')
+      await look(pool, 'app.tenant')
+      await transaction((tx) =>
+        tx.query('insert into local values (1)').then(() => look(tx, 'app.tenant')),
+      )
+      await look(pool, 'app.tenant')
+      await transaction((tx) => tx.query('insert into dated values (1)'))
+      await look(pool, 'datestyle')
+      await look(db, 'datestyle')
+    })
+    expect(seen).toEqual(['', 'a', '', 'German, DMY', expect.stringContaining('ISO')])
+  })
+
+  it('is found after a migration, by an instance that is running', async () => {
+    await applyOnce(scene, ({ db }) => db.query('select'))
+    await scene.bench.pool.query(triggered('later', 'insert', `set local app.later = 'on'`))
+    await Promise.all([scene.bench.reset(), sleep(1000)])
+    let rows
+    await applyOnce(scene, async () => {
+      await pool.query('insert into later values (1)')
+      rows = (await pool.query('show app.later')).rows
+    })
+    expect(rows).toEqual([{ 'app.later': '' }])
+  })
+})
+
+describe('another role', () => {
+  const asking = [
+    'select who from me',
+    'insert into stamped (id) values (1) returning who',
+    'insert into stamped (id, who) values (1, default) returning who',
+    'insert into through (id) values (1) returning who',
+    'insert into typed (id) values (1) returning who',
+    'insert into signed values (1) returning who',
+  ]
+
+  it.each(asking)("gives %s the client's role", async (text) => {
+    const own = joinable(poolOf(app))
+    let rows
+    await applyOnce(scene, async () => void (rows = (await own.query(text)).rows))
+    expect(rows).toEqual([{ who: app }])
+  })
+
+  it.each([...asking, `select count_of('sec' || 'ret')`, 'select try_private()'])(
+    'refuses %s without the grant',
+    async (text) => {
+      const own = joinable(poolOf(app))
+      const state = await applyOn(poolOf(worker), () => own.query(text).catch(ignore))
+      expect(state).toEqual(dead(`grant ${app} to`))
+    },
+  )
+
+  it('refuses a trigger that asks for the login', async () => {
+    const own = joinable(poolOf(app))
+    const state = await applyOnce(scene, () => own.query('insert into logged values (1)'))
+    expect(state).toEqual(dead('logged_trigger depends on session_user'))
+  })
+
+  it('runs without the grant what gives both roles the same result', async () => {
+    const own = joinable(poolOf(app))
+    const state = await applyOn(poolOf(worker), async () => {
+      await own.query(`insert into stamped (id, who) values (1, 'ada')`)
+      await own.query('update stamped set id = 2')
+      await own.query('select from signed, logged, everything')
+      await own.query('delete from signed')
+      await own.query('insert into owned values (1)')
+      await own.query('select swallow()')
+    })
+    expect(state).toEqual(processed)
+  })
+})
+
+describe('a statement beside an open transaction', () => {
+  const set = (on, id, n) => on.query(`update stock set n = ${n} where id = ${id}`)
+  const read = async (id) => (await pool.query('select n from stock where id = $1', [id])).rows[0].n
+  const inside = (work) => () => transaction((tx) => set(tx, 1, 5).then(work)).catch(ignore)
+
+  it('reads and writes other rows of its table', async () => {
+    const state = await applyOnce(
+      scene,
+      inside(async () => set(pool, 2, (await read(2)) + 7)),
+    )
+    expect([state, await stock()]).toEqual([processed, [5, 7]])
+  })
+
+  it.each([
+    ['a read of its row', inside(() => read(1))],
+    [
+      'a write that matches only its row',
+      inside(() => pool.query('delete from stock where n = 5')),
+    ],
+    ['a copy of its rows', inside(() => pool.query('insert into teams select sum(n) from stock'))],
+    [
+      'a read of a row that it has changed back',
+      () => set(pool, 1, 1).then(() => transaction((tx) => set(tx, 1, 0).then(() => read(1)))),
+    ],
+  ])('refuses %s that the transaction awaits', async (_, run) => {
+    expect([await applyOnce(scene, run), await stock()]).toEqual([dead('ran beside it'), [0, 0]])
+  })
+
+  it('reads nothing that is then rolled back', async () => {
+    let seen
+    const state = await applyOnce(scene, async () => {
+      await inside(async () => {
+        seen = read(1)
+        await sleep(50)
+        throw new Error('planned')
+      })()
+      await seen
+    })
+    expect([state, await seen]).toEqual([processed, 0])
+  })
+
+  it('waits for its row lock, and so loses no update', async () => {
+    const state = await applyOnce(scene, () =>
+      transaction(async (tx) => {
+        const { rows } = await tx.query('select n from stock where id = 1 for update')
+        void set(pool, 1, 'n + 1')
+        await sleep(50)
+        await set(tx, 1, rows[0].n + 100)
+      }),
+    )
+    expect([state, await stock()]).toEqual([processed, [101, 0]])
+  })
+})
