@@ -16,8 +16,8 @@ import type { Database, Executor, TransactionOptions } from '../../postgres/exec
 import { keyedSettings } from '../../postgres/keyed-plans.ts'
 import { hasBilling, type Registry } from '../../workflow/registry.ts'
 import type { ClaimedBatch, Selection } from '../shared/batch-data.ts'
+import { BodyBudget } from '../shared/body-budget.ts'
 import type { EventReading } from '../shared/stored-events.ts'
-import { BodyBudget } from './body-budget.ts'
 import { claimedColumns, lockedEvent, readClaimed, type LockedEvent } from './read-claimed.ts'
 import { randomUUID } from 'node:crypto'
 
@@ -82,7 +82,7 @@ async function claimOnce<T>(
     const { open, unread } = await readClaimed(db, tx, locked, ctx.reading, budget)
     const unfinished = new Set([...open.map(({ row }) => row.key), ...unread])
     const finished = rows.filter(({ key }) => !unfinished.has(key))
-    return work(tx, { selection, rows, open, unread, finished })
+    return work(tx, { selection, rows, open, unread, finished, budget })
   }
   try {
     return await db.transaction(readAndWork, {

@@ -4,9 +4,9 @@ import type { Database, Executor, Row } from '../../postgres/executor.ts'
 import type { KnownSource, SourceLookup } from '../../providers/known-source.ts'
 import type { EventContent } from '../../workflow/event.ts'
 import type { ClaimedBatch, ClaimedEvent, ClaimedRow } from '../shared/batch-data.ts'
+import { readBytes, type BodyBudget } from '../shared/body-budget.ts'
 import { eventOf, identifyRow } from '../shared/stored-events.ts'
 import type { EventReading, SourceColumns, StoredEvent } from '../shared/stored-events.ts'
-import { readBytes, type BodyBudget } from './body-budget.ts'
 
 /** A row of `open_batch`. The event's columns are null if its record no longer exists. */
 interface EventRow extends StoredEvent {

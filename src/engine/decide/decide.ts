@@ -62,7 +62,7 @@ export async function decideBatch(
   const events = [...byEvent.keys()]
   const isLone = claimed.rows.length === 1 && !events.some((event) => hasGather(event, registry))
   const isOptimistic = isLone && openNew && !checkPayers && broken === undefined
-  const loader = new OrderLoader(ctx, tx, openNew)
+  const loader = new OrderLoader(ctx, tx, openNew, claimed.budget)
 
   // Find each event's order, and set aside the events that cannot run in this batch.
   const [{ resolved, names, bound }] = await routeEvents(ctx, tx, [events], {
@@ -97,8 +97,9 @@ export async function decideBatch(
   const { outcomes, retried, fetching } = sortResults(present, loaded, folded, claimedOf, limits)
   const settled = await withWaits(ctx, tx, outcomes, bound, claimedOf)
   await reach('W2')
+  const open = claimed.open.filter(({ row }) => !loaded.unread.includes(row.key))
   return {
-    claimed,
+    claimed: { ...claimed, open, unread: [...loaded.unread, ...claimed.unread] },
     settled: settled.map((each) =>
       withCompanion(withGathered(each, loaded.claims), companions.get(each.outcome.event)),
     ),

@@ -9,6 +9,7 @@ import type { FoldFailure } from '../../workflow/fold.ts'
 import { gatheredEvent, type Answered, type ClaimInputs } from '../../workflow/gathering.ts'
 import { lookedObject } from '../../workflow/looked-object.ts'
 import { looks, type Claim } from '../../workflow/resolve-event.ts'
+import { readResponseBytes, type BodyBudget } from '../shared/body-budget.ts'
 import {
   maxRefetches,
   sameTarget,
@@ -25,6 +26,8 @@ export interface ClaimsWithEvidence {
   readonly failures: readonly FoldFailure[]
   /** By the event's key: those that mirror or gather. */
   readonly fetches: ReadonlyMap<bigint, FetchState>
+  /** The first event whose response did not fit into the budget, and all after it, so that none overtakes it. */
+  readonly unread: readonly bigint[]
 }
 
 /** What a claim's event needs to fetch. It passes on the errors of the workflow's `object`. */
@@ -49,6 +52,7 @@ export async function readEvidence(
   claims: readonly Claim[],
   reading: Pick<EventReading, 'parse'>,
   evidenceMs: number,
+  budget?: BodyBudget,
 ): Promise<ClaimsWithEvidence> {
   const failures: FoldFailure[] = []
   const wanted = new Map<Claim, FetchTarget>()
@@ -65,13 +69,22 @@ export async function readEvidence(
   const fetches = new Map<bigint, FetchState>()
   const failed = new Set(failures.map((each) => each.claim))
   const given: Claim[] = []
+  const unread: bigint[] = []
   for (const claim of claims) {
     const at = wanted.get(claim)
+    const state = at && states.get(targetKey(at))
+    const isNew = state?.body != null && !seen.has(state.evidence_id)
+    const fits = (): boolean =>
+      state?.is_withheld !== true &&
+      (!isNew || budget?.takeResponse(state.body as Uint8Array) !== false)
+    if (!failed.has(claim) && (unread.length > 0 || !fits())) {
+      unread.push(claim.event.key)
+      continue
+    }
     if (at === undefined) {
       if (!failed.has(claim)) given.push(claim)
       continue
     }
-    const state = states.get(targetKey(at))
     const fetch = { ...at, ...numbersOf(state, claim.event.key) }
     fetches.set(claim.event.key, fetch)
     const row = state?.number == null ? undefined : (state as EvidenceRow)
@@ -86,7 +99,7 @@ export async function readEvidence(
       failures.push({ claim, error })
     } else given.push({ ...claim, inputs: inputsOf(claim, fetch, row, content.value) })
   }
-  return { claims: given, failures, fetches }
+  return { claims: given, failures, fetches, unread }
 }
 
 function isUsable(
@@ -137,6 +150,8 @@ interface StateRow extends TargetRow, Omit<EvidenceRow, 'number'> {
   /** By event key. */
   asked: Record<string, [wanted: string, tries: number]> | null
   number: string | null
+  /** The responses before it have used up what a batch reads. */
+  is_withheld: boolean | null
 }
 
 function numbersOf(row: StateRow | undefined, key: bigint): Omit<FetchState, keyof FetchTarget> {
@@ -156,15 +171,19 @@ function numbersOf(row: StateRow | undefined, key: bigint): Omit<FetchState, key
  * event changes what the event has asked for.
  */
 function targetsStatement(schema: string): string {
+  const isWithheld = `sum(octet_length(e.body)) over earlier - octet_length(e.body) >= ${readResponseBytes}`
   return `with locked as materialized (
-      select l.order_id, l.source_id, l.kind, l.object_id, l.sent, l.answered, l.applied, l.evidence_id as newest, k.events
-      from unnest($1::text[], $2::integer[], $3::text[], $4::text[], $5::text[]) as k(order_id, source_id, kind, object_id, events)
+      select l.order_id, l.source_id, l.kind, l.object_id, l.sent, l.answered, l.applied, l.evidence_id as newest, k.events, k.place
+      from unnest($1::text[], $2::integer[], $3::text[], $4::text[], $5::text[]) with ordinality as k(order_id, source_id, kind, object_id, events, place)
       join ${schema}looked_at l on ${sameTarget('l', 'k')}
       order by l.order_id, l.source_id, l.kind, l.object_id for update of l)
-    select l.*, g.asked, e.* from locked l
+    select l.*, g.asked, e.evidence_id, e.number, e.order_version, e.is_found, e.is_fresh, e.fetched_at, e.body_sha256,
+      ${isWithheld} as is_withheld, case when (${isWithheld}) is not true then e.body end as body
+    from locked l
     cross join lateral (select jsonb_object_agg(event_key, jsonb_build_array(wanted::text, tries)) as asked
       from ${schema}inbox_gathers where event_key = any (l.events::bigint[])) g
-    left join lateral (select * from ${schema}newest_answers(array[l.newest], $6::bigint) where g.asked is not null offset 0) e on true`
+    left join lateral (select * from ${schema}newest_answers(array[l.newest], $6::bigint) where g.asked is not null offset 0) e on true
+    window earlier as (order by l.place)`
 }
 
 async function lockTargets(

@@ -8,6 +8,7 @@ import { settleAll } from '../../workflow/plan-batch.ts'
 import { looks, type Claim, type Resolved } from '../../workflow/resolve-event.ts'
 import { BatchOutdated } from '../batch-failure.ts'
 import type { UnopenedEvent } from '../shared/batch-data.ts'
+import type { BodyBudget } from '../shared/body-budget.ts'
 import type { FetchState } from '../shared/fetch-targets.ts'
 import type { EventReading } from '../shared/stored-events.ts'
 import { withCustomers } from './customer-links.ts'
@@ -35,9 +36,11 @@ export class OrderLoader {
   readonly #ctx: LoadContext
   readonly #tx: Executor
   readonly #openNew: boolean
+  readonly #budget: BodyBudget
   #early: { readonly guess: Claim; readonly loading: Promise<Loaded> } | undefined
 
-  constructor(ctx: LoadContext, tx: Executor, openNew: boolean) {
+  constructor(ctx: LoadContext, tx: Executor, openNew: boolean, budget: BodyBudget) {
+    this.#budget = budget
     this.#ctx = ctx
     this.#tx = tx
     this.#openNew = openNew
@@ -82,13 +85,14 @@ export class OrderLoader {
     const { db, reading, limits } = this.#ctx
     const [locked, read] = await Promise.all([
       this.#lock(claims),
-      readEvidence(db, this.#tx, claims, reading, limits.evidenceMs),
+      readEvidence(db, this.#tx, claims, reading, limits.evidenceMs, this.#budget),
     ])
     await reach('G6')
     const keys = new Set(locked.ready.map(({ event }) => event.key))
     const ready = read.claims.filter(({ event }) => keys.has(event.key))
     return {
       ...locked,
+      unread: read.unread.filter((key) => keys.has(key)),
       failures: read.failures.filter(({ claim }) => keys.has(claim.event.key)),
       fetches: new Map([...read.fetches].filter(([key]) => keys.has(key))),
       claims: await withCustomers(db, this.#tx, ready, 'batch'),
@@ -123,8 +127,8 @@ export class OrderLoader {
   async #inputs(claims: readonly Claim[]): Promise<ClaimsWithEvidence> {
     const { db, reading, limits } = this.#ctx
     const inputs = claims.some(looks)
-      ? await readEvidence(db, this.#tx, claims, reading, limits.evidenceMs)
-      : { claims, failures: [], fetches: new Map<bigint, FetchState>() }
+      ? await readEvidence(db, this.#tx, claims, reading, limits.evidenceMs, this.#budget)
+      : { claims, failures: [], fetches: new Map<bigint, FetchState>(), unread: [] }
     if (inputs.fetches.size > 0) await reach('G6')
     return { ...inputs, claims: await withCustomers(db, this.#tx, inputs.claims, 'batch') }
   }

@@ -7,6 +7,7 @@ import { toJson } from '../../core/json.ts'
 import { inOwnContext } from '../../runtime/own-context.ts'
 import { areAllAnswered, wasShared } from '../../runtime/provider-requests.ts'
 import type { FetchFailure, ProviderApi } from '../../workflow/provider-api.ts'
+import { FetchBudget } from '../shared/body-budget.ts'
 import type { FetchOutcome, GatherContext, LeasedFetch } from './context.ts'
 import { RecordsError } from '../../workflow/records.ts'
 
@@ -16,6 +17,7 @@ const graceMs = 250
 /** The running requests of one gatherer. */
 export class RequestsUnderWay {
   readonly aborts: Set<() => void> = new Set()
+  readonly budget: FetchBudget = new FetchBudget()
   stopped = false
 
   /** Aborts them, and lets no other begin. */
@@ -26,7 +28,15 @@ export class RequestsUnderWay {
 }
 
 /** Never rejects. */
-export async function makeRequest(
+export function makeRequest(
+  ctx: GatherContext,
+  fetch: LeasedFetch,
+  underWay: RequestsUnderWay,
+): Promise<FetchOutcome> {
+  return underWay.budget.hold(fetch.body, () => requestNow(ctx, fetch, underWay))
+}
+
+async function requestNow(
   ctx: GatherContext,
   fetch: LeasedFetch,
   underWay: RequestsUnderWay,
@@ -103,7 +113,8 @@ async function run(
   api: ProviderApi | undefined,
   signal: AbortSignal,
 ): Promise<unknown> {
-  const { handler, source, kind, objectId, event, order } = fetch
+  const { handler, source, kind, objectId, order } = fetch
+  const event = fetch.event()
   const input = {
     source: source.name,
     account: source.account,

@@ -51,8 +51,10 @@ export interface LeasedFetch extends FetchTarget {
   /** The order's version before the request, or null without an order. */
   readonly orderVersion: string | null
   readonly order: Order | null
-  /** For `gather`, and for billing's background fetches. Null if the event's body has expired. */
-  readonly event: AnyEvent | null
+  /** Its event's body, for `gather` and billing's background fetches. Null if it has expired. */
+  readonly body: Uint8Array | null
+  /** Parses that body, which can take twenty times its size. Null if there is none, or it is unreadable. */
+  event(): AnyEvent | null
   /** Whether it probes an open circuit breaker of its source or account. */
   readonly probes: { readonly source: boolean; readonly account: boolean }
   /** The earliest time at which its lease can have begun, by `performance.now()`. */

@@ -14,7 +14,7 @@ import { emitSettled } from './signals.ts'
 import { leaseFetches } from './lease.ts'
 import { Outcomes } from './outcomes.ts'
 import { reportOverdue } from './overdue.ts'
-import { settleFetches } from './settle.ts'
+import { oneOfEach, settleFetches } from './settle.ts'
 import type { Poller } from '../../postgres/poller.ts'
 import type { Job } from '../../runtime/jobs.ts'
 import { createLoop, type Loop, type Watch } from '../../runtime/loop.ts'
@@ -131,7 +131,9 @@ class Rounds {
         // A result that cannot be written now stays here, and `drain` tries again.
         for (const finished of await request(ctx, leased, this.#requests))
           this.#outcomes.add(finished)
-        return (await this.#settle(true)) > 0
+        let readied = await this.#settle(true)
+        while (!this.#outcomes.isEmpty) readied += await this.#settle(true)
+        return readied > 0
       }
       if (waitMs === null || waitMs > soonMs) break
       // Instances that wait for the same budget must not all return at once.
@@ -153,7 +155,7 @@ class Rounds {
     await this.#settle()
     if (!stopping) await this.#sweep()
     const free = this.#ctx.settings.concurrency - this.#underWay
-    const most = stopping ? 0 : free > 0 ? free : free + urgentSlots
+    const most = stopping || this.#outcomes.isFull ? 0 : free > 0 ? free : free + urgentSlots
     if (most <= 0) return this.#outcomes.isEmpty ? maxIdleMs : 0
     const first = firstPriority(this.#leases)
     const classes =
@@ -245,7 +247,11 @@ async function gatherNow(
         continue
       }
       const finished = await request(ctx, leased, requests)
-      emitSettled(ctx.signals, await settleFetches(ctx, finished))
+      for (let rest = finished; rest.length > 0;) {
+        const [now, later] = oneOfEach(rest, Infinity)
+        rest = later
+        emitSettled(ctx.signals, await settleFetches(ctx, now))
+      }
       if (!(await isWaiting(ctx, keys))) return true
       // Retries are left to the background gatherer.
       if (finished.some(({ outcome }) => outcome.kind === 'failed')) return false

@@ -113,7 +113,8 @@ function leasedOf(
     requestedAt: new Date(row.requested_at).toISOString(),
     orderVersion: row.order_version,
     order: orderOf(row),
-    event: requestingEvent(ctx, row, source),
+    body: row.body,
+    event: () => requestingEvent(ctx, row, source),
     probes: { source: row.probes_source, account: row.probes_account },
     leasedAt,
   }
@@ -124,7 +125,7 @@ function requestingEvent(
   { reading }: GatherContext,
   row: TakenRow,
   source: DueAccount['identity'],
-): LeasedFetch['event'] {
+): ReturnType<LeasedFetch['event']> {
   const content = row.body === null ? undefined : reading.parse(row.body, row.via)
   if (content?.readable !== true) return null
   const stored = { ...row, event_type: row.stored_type }

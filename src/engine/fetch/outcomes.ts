@@ -4,7 +4,7 @@
  */
 import { classify, describeDatabaseError } from '../../postgres/sqlstate.ts'
 import type { FinishedFetch, GatherContext } from './context.ts'
-import { oneOfEach, settleFetches, type SettleReport } from './settle.ts'
+import { bytesAtOnce, bytesOf, oneOfEach, settleFetches, type SettleReport } from './settle.ts'
 
 /** The most results that one transaction writes. */
 const mostAtOnce = 50
@@ -25,6 +25,11 @@ export class Outcomes {
 
   get isEmpty(): boolean {
     return this.#waiting.length === 0
+  }
+
+  /** More responses wait than one transaction writes, so no further request should begin. */
+  get isFull(): boolean {
+    return this.#waiting.reduce((sum, each) => sum + bytesOf(each), 0) >= bytesAtOnce
   }
 
   add(finished: FinishedFetch): void {

@@ -76,6 +76,12 @@ function lockIfHealthy(s: string, finished: readonly FinishedFetch[]): string {
   )
 }
 
+/** The responses that one transaction writes may exceed this many bytes by one response. Encoding copies them. */
+export const bytesAtOnce: number = 4 * 2 ** 20
+
+export const bytesOf = ({ outcome }: FinishedFetch): number =>
+  outcome.kind === 'answered' ? outcome.body.length : 0
+
 /** Takes at most `most` results for one transaction, each for another target. */
 export function oneOfEach(
   finished: readonly FinishedFetch[],
@@ -84,10 +90,12 @@ export function oneOfEach(
   const seen = new Set<string>()
   const now: FinishedFetch[] = []
   const rest: FinishedFetch[] = []
+  let bytes = 0
   for (const each of finished) {
     const key = targetKey(each.fetch)
-    if (now.length < most && !seen.has(key)) now.push(each)
+    if (now.length < most && bytes < bytesAtOnce && !seen.has(key)) now.push(each)
     else rest.push(each)
+    bytes += bytesOf(each)
     seen.add(key)
   }
   return [now, rest]

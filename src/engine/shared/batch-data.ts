@@ -8,6 +8,7 @@ import type { Customer, OrderLedger, SourceName } from '../../workflow/order.ts'
 import type { Outcome } from '../../workflow/outcome.ts'
 import type { BoundNames } from '../../workflow/plan-batch.ts'
 import type { Claim, Companion, Resolved } from '../../workflow/resolve-event.ts'
+import type { BodyBudget } from './body-budget.ts'
 import type { FetchState } from './fetch-targets.ts'
 
 /** A claimed ready row. */
@@ -90,10 +91,11 @@ export interface ClaimedBatch {
   readonly rows: readonly ClaimedRow[]
   /** The events without a final decision. */
   readonly open: readonly ClaimedEvent[]
-  /** The events whose bodies did not fit into the batch's memory. A later batch takes them. */
+  /** The events whose bodies or responses did not fit into the batch's memory. A later batch takes them. */
   readonly unread: readonly bigint[]
   /** The other rows, which only have to be removed. */
   readonly finished: readonly ClaimedRow[]
+  readonly budget: BodyBudget
 }
 
 /** What a batch has decided, before any function has run or any decision is written. */

@@ -1,6 +1,6 @@
 import { handle } from 'hookledger'
 import { expect, it, onTestFinished } from 'vitest'
-import { BodyBudget } from '../../../src/engine/claim/body-budget.ts'
+import { BodyBudget } from '../../../src/engine/shared/body-budget.ts'
 import { createProbe, probe } from '../../support/probe.ts'
 
 it('ends a batch by the memory of its bodies, and keeps the order of the rest', async () => {
