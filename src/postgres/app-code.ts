@@ -27,6 +27,8 @@ export interface Code {
   readonly pieces: readonly CodePiece[]
   /** The names of the settings that any role may change. */
   readonly settings: readonly string[]
+  /** The default level of Hookledger's pool, which may be the app's too, is above READ COMMITTED. */
+  readonly hasHigherIsolation?: boolean
 }
 
 /** An SQL expression that gives text, the value of its one parameter, and the function that takes its result. */
@@ -76,9 +78,11 @@ const versions = ['proc', 'trigger', 'rewrite', 'attrdef', 'policy', 'constraint
   .join('')
 
 function codeSql(parameter: string): string {
+  const isolation = `current_setting('default_transaction_isolation')`
   return `(select case when mark = ${parameter}::text then '' else json_build_object('mark', mark,
-      'settings', array(select lower(name) from pg_settings where context = 'user'), 'pieces', (${pieces}))::text end
-    from (select concat_ws(' ', count(*), sum(xmin::text::bigint), current_user, pg_postmaster_start_time()) as mark
+      'settings', array(select lower(name) from pg_settings where context = 'user'), 'pieces', (${pieces}),
+      'hasHigherIsolation', ${isolation} not like 'read %')::text end
+    from (select concat_ws(' ', count(*), sum(xmin::text::bigint), current_user, ${isolation}, pg_postmaster_start_time()) as mark
       from (${versions} select xmin from pg_class where oid >= 16384 and relpersistence <> 't') v) m)`
 }
 

@@ -181,6 +181,12 @@ describe('settings', () => {
     expect(await scene.column('select id from teams order by id')).toEqual([1, 2])
   })
 
+  it("refuses that level also if the pool is Hookledger's own", async () => {
+    const strict = joinable(poolOf('', '-c default_transaction_isolation=serializable'))
+    const state = await applyOn(strict, () => transaction(strict, (tx) => tx.query('select')))
+    expect(state).toEqual(dead('default_transaction_isolation'))
+  })
+
   it('restores a setting of an extension that the function loads', async () => {
     const own = joinable(poolOf('', '-c auto_explain.log_min_duration=9000'))
     expect(await applyOn(poolOf(''), () => own.query(`load 'auto_explain'`))).toEqual(processed)

@@ -191,8 +191,8 @@ class JoinedConnection {
 
   /** Prisma and TypeORM state the level after BEGIN, so the statement that follows is the one refused. */
   #checkIsolation(text: string, boundary: 'begin' | 'end' | null): void {
-    if (boundary !== null)
-      this.#isTooIsolated = boundary === 'begin' && this.session.pool?.hasHigherIsolation === true
+    const { hasHigherIsolation = false } = this.session.pool ?? this.#call.code
+    if (boundary !== null) this.#isTooIsolated = boundary === 'begin' && hasHigherIsolation
     if (!this.#isTooIsolated) return
     if (/\bisolation\s+level\s+read\s+committed\b/i.test(text)) this.#isTooIsolated = false
     else if (boundary === null)

@@ -33,12 +33,12 @@ export class UserSession {
     (listener) => this.onEnd(listener),
   )
   readonly name: string
+  readonly code: Code
   readonly outcome: Promise<TransactionOutcome>
   readonly sessions: Sessions = new Sessions()
   isOpen = true
   isCommitted = false
   readonly #tx: Executor
-  readonly #code: Code
   readonly #writes: OpenWrites
   readonly #listeners: EndListener[]
   /** For each listener, how many of the function's own savepoints enclose it. */
@@ -55,7 +55,7 @@ export class UserSession {
   readonly #pending: Promise<unknown>[] = []
 
   constructor(name: string, tx: Executor, listeners: EndListener[] = [], code: Code = noCode) {
-    this.#code = code
+    this.code = code
     this.#writes = new OpenWrites(code)
     this.name = name
     this.#tx = tx
@@ -171,7 +171,7 @@ export class UserSession {
     return this.#enqueue(async () => {
       const text = withoutLeadingComments(statement.text)
       const isBeside = pool !== undefined && !this.hasFailed && this.#writes.isOpenBeside(owner)
-      const reach = isBeside && !control.test(text) ? reachOf(this.#code, text) : undefined
+      const reach = isBeside && !control.test(text) ? reachOf(this.code, text) : undefined
       if (!pool || !reach || !this.#writes.needsTrial(owner, text, reach))
         return this.#send(statement, text, owner)
       const own = await tryOnOwn(pool, this.sessions.settingsOf(this.#sessionOf(owner)), statement)
@@ -188,7 +188,7 @@ export class UserSession {
       if (control.test(text)) return await this.#control(text, owner)
       if (this.#savepoints.length > 0 && mayWrite(text)) noteWrite(this.#savepoints, owner)
       const isInTransaction = this.hasTransaction(owner)
-      const code = this.#code
+      const code = this.code
       this.#writes.note(owner, text, owner !== 'db' && isInTransaction)
       isGuarded = owner !== 'db' && /^insert\b/i.test(text) && !isInTransaction
       const changes = sessionChangesOf(text, statement.values)
