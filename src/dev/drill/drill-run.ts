@@ -11,7 +11,7 @@ import { readEnd } from './oracle/ends.ts'
 import { planned as plan, type PlannedCase } from './plan.ts'
 import type { PlayedHistory } from './played-history.ts'
 import { References } from './references.ts'
-import { runCase, type CaseResult, type CaseWorld } from './run-case.ts'
+import { quietMs, runCase, type CaseResult, type CaseWorld } from './run-case.ts'
 
 /** Who is told what is under way, and asked whether there is time for more. */
 export interface RunTold {
@@ -33,6 +33,7 @@ export class DrillRun {
   #longestMs = usualMs
   /** The end of a run without any event, as JSON. */
   #untouched: string | undefined
+  #hasTimedOutTwice = false
 
   constructor(told: RunTold, pool: ChildPool, shared: CaseWorld | null) {
     this.#told = told
@@ -40,9 +41,22 @@ export class DrillRun {
     this.#shared = shared
     this.#references = new References(
       async (played, drillCase) =>
-        shared === null ? null : (await runCase(shared, played, drillCase)).end,
+        shared === null ? null : (await this.#run(shared, played, drillCase)).end,
       pool,
     )
+  }
+
+  /** A busy machine can make a case time out, so that counts only if it happens again. */
+  async #run(...played: Parameters<typeof runCase>): Promise<CaseResult> {
+    const isTimeout = ({ tookMs, violations }: CaseResult): boolean =>
+      tookMs >= quietMs &&
+      violations.length > 0 &&
+      violations.every(({ fault }) => fault === 'stuck')
+    const first = await runCase(...played)
+    if (this.#hasTimedOutTwice || !isTimeout(first)) return first
+    const second = await runCase(...played)
+    this.#hasTimedOutTwice = isTimeout(second)
+    return second
   }
 
   /** Waits until a process has loaded the app. */
@@ -98,7 +112,7 @@ export class DrillRun {
         await scratch.ask((db) => readEnd(db, config.schemaName, scratch.productTables)),
       )
     }
-    const result = await runCase(this.#shared, played, planned.drillCase)
+    const result = await this.#run(this.#shared, played, planned.drillCase)
     const { end, sends = false } = result
     const violations = [...result.violations]
     if (sample && !sends && JSON.stringify(end) === this.#untouched) {
@@ -132,9 +146,9 @@ export class DrillRun {
     if (drillCase.kind === 'app') return runAppCase(shared, played, drillCase)
     // An order whose refund arrives first may never be fulfilled, so no other run ends like it.
     if (played.history.ownOrder && drillCase.kind === 'refund')
-      return runCase(shared, played, drillCase)
+      return this.#run(shared, played, drillCase)
     const end = await this.#references.firstEnd(played, drillCase)
-    const result = await runCase(shared, played, drillCase)
+    const result = await this.#run(shared, played, drillCase)
     this.#longestMs = Math.max(Math.min(this.#longestMs, 1500), Math.min(result.tookMs * 2, 6000))
     if (result.end === null || end === null) return result
     if (compareEnds(drillCase.kind, { end, volatile: new Set() }, result.end).length === 0)

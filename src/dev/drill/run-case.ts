@@ -63,7 +63,7 @@ export interface CaseResult {
 }
 
 /** How long a case may take until nothing is left to do, in milliseconds. */
-const quietMs = 20_000
+export const quietMs = 20_000
 /** How long the worker is off in the case of that name, in milliseconds. */
 const offMs = 300
 

@@ -1,4 +1,5 @@
 /** A shop on a provider without a simulator. `SHOP` selects how it is built, and `SHOP_FAULT` what is wrong with it. */
+import { existsSync, statSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import {
   createHookledger,
@@ -20,7 +21,7 @@ const unreachable = (): never => {
 }
 
 const pool = new pg.Pool({ connectionString }).on('error', () => {})
-const { QUEUE_PORT, HOOKLEDGER_DRILL } = process.env
+const { QUEUE_PORT, STALL_FILE, HOOKLEDGER_DRILL } = process.env
 
 /** Like the client of a job queue, it never stops trying. */
 function connectToQueue(): void {
@@ -31,6 +32,11 @@ if (QUEUE_PORT && HOOKLEDGER_DRILL) connectToQueue()
 async function addStock(db: TransactionClient, count: number): Promise<void> {
   const text = 'update stock set count = count + $1'
   if (fault === 'hangs') return new Promise(() => {})
+  if (STALL_FILE !== undefined) {
+    // The file's age tells every process for how long the stall has lasted.
+    if (!existsSync(STALL_FILE)) writeFileSync(STALL_FILE, '')
+    if (Date.now() - statSync(STALL_FILE).mtimeMs < 24_000) return new Promise(() => {})
+  }
   if (fault === 'own pool') return void (await pool.query('update stock set count = 5'))
   if (QUEUE_PORT) return void (await joinable(pool).query(text, [count]))
   if (fault !== 'own connection') return void (await db.query(text, [count]))

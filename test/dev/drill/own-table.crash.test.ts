@@ -1,5 +1,8 @@
 import { once } from 'node:events'
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { createServer } from 'node:net'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import type { DrillReport } from '../../../src/dev/drill/drill-report.ts'
 import { runDrillCommand } from './spawned-drill.ts'
@@ -59,6 +62,17 @@ test('a prepare that throws is a problem of the set-up, and no broken guarantee'
   const ran = await runDrillCommand(args, { SHOP: 'handlers', SHOP_FAULT: 'no start' })
   expect(ran.stderr).toMatch(/prepare failed: .*no queue at all/)
   expect(ran.stdout).not.toContain('BROKEN')
+})
+
+test('a case that times out once is played again', async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'hookledger-stall-'))
+  onTestFinished(() => rmSync(folder, { recursive: true }))
+  const args = ['--config', 'test/dev/drill/own-table.config.ts', '--json', '--case']
+  const { stdout } = await runDrillCommand(
+    [...args, 'kill/W6.throw/handlers-razorpay/payment-captured/0'],
+    { SHOP: 'handlers', STALL_FILE: join(folder, 'since') },
+  )
+  expect([JSON.parse(stdout).faults, readdirSync(folder)]).toEqual([[], ['since']])
 })
 
 // The write through the pool leaves the same rows however often it runs.
