@@ -89,6 +89,9 @@ function codeSql(parameter: string): string {
 const isApps = (namespace: string): string =>
   `${namespace} <> all (array(select pronamespace from pg_proc where proname = 'open_batch'))`
 
+const nameOf = (id: string): string =>
+  `(select lower(relname) from pg_class where oid = ${id} and ${isApps('relnamespace')})`
+
 /** Each expression that PostgreSQL evaluates for a table or view, with the commands that cause it. */
 const expressions = `select 'pg_trigger'::regclass as class, oid, tgrelid as rel, tgqual::text as tree, null::smallint as number,
     array(select verb from (values ('insert ', 4), ('update ', 16), ('delete ', 40)) v(verb, bits) where tgtype::int & bits > 0) as verbs
@@ -99,7 +102,8 @@ const expressions = `select 'pg_trigger'::regclass as class, oid, tgrelid as rel
   where typdefaultbin is not null
   union all select 'pg_constraint'::regclass, oid, conrelid, conbin::text, null, '{"insert ","update "}' from pg_constraint where contype = 'c'
   union all select 'pg_rewrite'::regclass, oid, ev_class, concat(ev_qual, ev_action), null,
-    array[('{"","update ","insert ","delete "}'::text[])[ev_type::text::int]] from pg_rewrite where oid >= 16384
+    array[('{"","update ","insert ","delete "}'::text[])[ev_type::text::int]] from pg_rewrite
+  where oid >= 16384 and ${nameOf('ev_class')} is not null
   union all select 'pg_policy'::regclass, oid, polrelid, '', null, '{""}' from pg_policy where row_security_active(polrelid)`
 
 /**
@@ -110,15 +114,13 @@ const expressions = `select 'pg_trigger'::regclass as class, oid, tgrelid as rel
 const uses = (tree: string, classId: string, id: string, own: string): string => `concat_ws(' ',
   case when ${tree} ~ 'SQLVALUEFUNCTION :op (9|10|11) |:funcid (745|192[67]|2709|2710) ' then 'current_user' end,
   case when ${tree} ~ 'SQLVALUEFUNCTION :op 12 |:funcid 746 ' then 'session_user' end,
-  (select string_agg(distinct case refclassid
+  (select replace(string_agg(distinct case refclassid
     when 'pg_proc'::regclass then (select quote_ident(proname) || '()' from pg_proc where oid = refobjid)
-    when 'pg_class'::regclass then (select case when ${tree} ~ ':commandType [2-5]' then 'merge into ' else '' end || quote_ident(relname)
-      from pg_class where oid = refobjid and relkind <> 'S') end, ' ')
+    when 'pg_class'::regclass then (select chr(1) || quote_ident(relname) from pg_class where oid = refobjid and relkind <> 'S') end, ' '),
+    chr(1), case when ${tree} ~ ':commandType [2-5]' then 'merge into ' else '' end)
    from pg_depend where classid = ${classId} and objid = ${id} and refobjid <> ${own}))`
 
-const nameOf = (id: string): string =>
-  `(select lower(relname) from pg_class where oid = ${id} and ${isApps('relnamespace')})`
-
+/** Without `offset 0`, the last condition would be applied first, and examine Hookledger's own objects too. */
 const pieces = `select coalesce(json_agg(p), '[]') from (select distinct * from (
   select 'call ' || lower(proname) as "on", case when prosecdef then 'owner' else 'caller' end as rights,
     concat(prosrc, ${uses('prosqlbody::text', `'pg_proc'::regclass`, 'f.oid', '0')}) as body, null as field, false as forwards
@@ -141,4 +143,4 @@ const pieces = `select coalesce(json_agg(p), '[]') from (select distinct * from 
   from pg_constraint, lateral (values
     ('delete ', 'owner', confdeltype, case confdeltype when 'c' then 'delete from ' else 'update ' end),
     ('update ', 'rare', confupdtype, 'update ')) k(verb, rights, action, effect)
-  where contype = 'f' and action in ('c', 'n', 'd')) p where "on" is not null and body <> '') p`
+  where contype = 'f' and action in ('c', 'n', 'd') offset 0) p where "on" is not null and body <> '') p`

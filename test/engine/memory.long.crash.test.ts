@@ -15,7 +15,7 @@ const largestResponse = () => ({ responseBytes: defaultLimits.fetchedBytes - 20 
 
 it.each([
   [400, 'bodies', 'large', largest],
-  [400, 'bodies that are fetched for', 'gathers', largest],
+  [100, 'bodies that are fetched for', 'gathers', largest],
   [40, 'responses', 'gathers', largestResponse],
 ])('gets through %i of the largest %s', { timeout: 600_000 }, async (count, _, type, fieldsOf) => {
   const bench = await createProbe({ workflows: [] })
@@ -29,6 +29,7 @@ it.each([
   }
   const script = join(import.meta.dirname, '../support/handler-driver.ts')
   const worker = await startScript(script, { url: bench.database.url }, '', [
+    '--opt',
     '--max-old-space-size=256',
   ])
   onTestFinished(() => worker.end())

@@ -303,7 +303,7 @@ describe('a statement beside an open transaction', () => {
   })
 
   it('reads nothing that is then rolled back', async () => {
-    let seen
+    let seen = Promise.resolve(-1)
     const state = await applyOnce(scene, async () => {
       await inside(async () => {
         seen = read(1)

@@ -110,10 +110,8 @@ export async function tryOnOwn(
     await real.query(
       setStatement(settings.map(([name, value]) => [name, value, true])) as QueryConfig,
     )
-    return (await real.query({
-      ...statement,
-      queryMode: 'extended',
-    } as QueryConfig)) as Result<object>
+    const config: Statement = Object.assign({ queryMode: 'extended' }, statement)
+    return (await real.query(config as QueryConfig)) as Result<object>
   } catch {
     throw new Overlap()
   } finally {

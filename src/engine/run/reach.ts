@@ -30,7 +30,7 @@ export interface Reach {
 /** It is valid in PostgreSQL too. A setting such as `app.current_user` does not match. */
 export const asksForRole: RegExp = /(?<![\w.'"])current_(?:user|role)(?!\w)/i
 const testsRole =
-  /(?<![\w.'"$:]|\bas\s+)user(?![\w$.])|\b(?:pg_has_role|has_\w+_privilege)\s*\([^,()]*,[^,()]*\)/i
+  /(?<![\w.'"$:]|\bas\s{1,20})user(?![\w$.])|\b(?:pg_has_role|has_\w+_privilege)\s*\([^,()]*,[^,()]*\)/i
 const asksForLogin = /(?<![\w.'"])session_user(?!\w)/i
 /** The last two are those of PL/v8 and PL/Python. */
 const catchesTimeout =
@@ -46,7 +46,7 @@ const inserts = new RegExp(
   'giu',
 )
 const targets = new RegExp(
-  String.raw`\b(merge(?=\s+into)|delete(?=\s+from)|(?<!\b(?:for|do|key)\s+)update)\s+(?:(?:into|from|only)\s+)*${name}`,
+  String.raw`\b(merge(?=\s+into)|delete(?=\s+from)|(?<!\b(?:for|do|key)\s{1,20})update)\s+(?:(?:into|from|only)\s+)*${name}`,
   'giu',
 )
 const unquoted = (given = ''): string => given.replaceAll('"', '').trim().toLowerCase()
@@ -89,7 +89,7 @@ class Index {
   constructor(code: Code) {
     this.#code = code
     for (const piece of code.pieces)
-      this.#pieces.get(piece.on)?.push(piece) ?? this.#pieces.set(piece.on, [piece])
+      this.#pieces.set(piece.on, [...(this.#pieces.get(piece.on) ?? []), piece])
     this.hasHazards = code.pieces.some(
       ({ body }) => catchesTimeout.test(body) || settingsIn(body).length > 0,
     )
