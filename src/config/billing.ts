@@ -34,6 +34,7 @@ export interface ResolvedBilling {
 /** The options that billing extends. */
 interface Extended {
   readonly billing?: BillingOptions | undefined
+  readonly orders?: { readonly creates?: unknown; readonly fetchSale?: unknown } | undefined
   readonly workflows?: readonly Workflow[] | undefined
   readonly shadow?: readonly string[] | undefined
   readonly handlers?: readonly PlainHandler[] | undefined
@@ -50,7 +51,8 @@ export function withBilling<Options extends Extended>(
   const { billing: options, workflows = [], handlers = [], destinations = {} } = given
   if (options === undefined) return { options: given, billing: null }
   const catalogue = resolveCatalogue(options, { sources, destinations: Object.keys(destinations) })
-  const version = versionOf(catalogue)
+  const isBesideSales = Boolean(given.orders?.creates || given.orders?.fetchSale)
+  const common = { catalogue, version: versionOf(catalogue), schema, isBesideSales }
   const selling = [...sources.values()].filter(({ name }) => catalogue.byId.has(name))
   const adapters = new Map(selling.map(({ source }) => [source.provider, source.billing]))
   const providers = [...adapters].flatMap(([provider, adapter]) => {
@@ -59,7 +61,7 @@ export function withBilling<Options extends Extended>(
     const accounts = new Map(own.map(({ name, account }) => [name, account]))
     const isAlone = !workflows.some((each) => each.sources.some((name) => accounts.has(name)))
     const isShadow = given.shadow?.includes(workflowName(provider, 'sale')) === true
-    const setup = { isShadow, catalogue, provider, adapter, accounts, isAlone, version, schema }
+    const setup = { ...common, isShadow, provider, adapter, accounts, isAlone }
     return {
       provider,
       adapter,

@@ -21,6 +21,8 @@ export interface BillingSetup {
   readonly accounts: ReadonlyMap<string, string>
   /** True if none of the app's workflows reads these sources. */
   readonly isAlone: boolean
+  /** True if `orders` fetches sales, and may then need a payment of a sale that is not billing's. */
+  readonly isBesideSales: boolean
   /** True if sales are recorded in shadow mode, while the app still fulfills them. */
   readonly isShadow: boolean
   /** A hash of the catalogue. */

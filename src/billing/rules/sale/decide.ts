@@ -55,7 +55,7 @@ interface Assessment {
 
 /** Refunds and disputes wait for the sale, and a sale with something to grant waits for its subject. */
 export function decideSale(
-  { catalogue, isAlone, isShadow }: BillingSetup,
+  { catalogue, isAlone, isBesideSales, isShadow }: BillingSetup,
   input: SaleInput,
 ): Decision {
   const { event, order, facts, context } = input
@@ -76,10 +76,12 @@ export function decideSale(
     (facts.sale && newRecord(facts.sale, input, isShadow || command?.action === 'import'))
   if (record === undefined) return withoutSale(input)
   const isNew = recorded === undefined
+  // A foreign checkout's payment can be attached to an invoice that `orders` takes, and a payment has one order.
+  const bindsAny = (isForeign: boolean): boolean => isAlone && !(isForeign && isBesideSales)
   if (facts.sale === undefined || !(isNew || command?.action === 'sync' || command?.keepsMonths)) {
     const subject = order.subject ?? undefined
-    const binds = isAlone || subject !== undefined || record.items.length > 0
     const isForeign = order.state === 'foreign'
+    const binds = bindsAny(isForeign) || subject !== undefined || record.items.length > 0
     return apply(catalogue, input, record, { subject, isForeign, binds, grants: false, isNew })
   }
 
@@ -104,7 +106,7 @@ export function decideSale(
     return withExtras(wait, { learn: context?.freeNames ?? input.names })
   }
   const isForeign = ownership === 'foreign'
-  const binds = isAlone || isOurs
+  const binds = bindsAny(isForeign) || isOurs
   return apply(catalogue, input, record, { subject, isForeign, binds, grants: !isForeign, isNew })
 }
 

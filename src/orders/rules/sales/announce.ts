@@ -96,11 +96,13 @@ export function announcementHandler(setup: OrdersSetup): AnyHandler {
   }
 }
 
-/** An order that a bare payment has created lacks the checkout that names this payment, so that is still fetched. */
+/**
+ * A checkout is still fetched if only its payment has led to the order. That payment may have been seen without it,
+ * or attached to an invoice, and `creates` has then not been asked about the checkout.
+ */
 function hasSale({ event, order, effects }: DecideInput): boolean {
-  const { object, payment } = bodyOf(event)
-  const isBare = order.id === payment && effects.some(({ type }) => type === 'sale')
-  return effects.length > 0 && !(isBare && object !== payment)
+  const { object, payment = object } = bodyOf(event)
+  return effects.length > 0 && (object === payment || object === order.id)
 }
 
 /** How long Stripe keeps an event. A younger one that is missing points to the wrong key. */

@@ -51,9 +51,6 @@ export function draw(seed) {
   const [names, share] = [Object.keys(kinds), isLarge ? 0.6 : 0.1]
   for (const [at, name] of names.entries())
     if (random() < share || at === seed % names.length) life[`sells ${name}`] = true
-  // Billing keeps the payment of a declined checkout, so the invoice that it is attached to is held.
-  // In the older version, the simulated intent then names that invoice, and takings report the checkout.
-  if (life.billing || life.version === older) delete life['sells attached']
   return life
 }
 
