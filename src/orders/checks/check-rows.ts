@@ -20,6 +20,8 @@ import { readOnlySetup } from '../../postgres/keyed-plans.ts'
 import { readByTime } from '../../reconciliation/read-by-time.ts'
 import type { SourceRun } from '../../reconciliation/schedule/source-run.ts'
 import { checkOldRequests, checkRequests, uncheckedSql } from './check-requests.ts'
+import { MarkedRows } from './marked-rows.ts'
+import { savePosition } from './positions.ts'
 import { WaitingOrders } from './waiting-orders.ts'
 import type { OrdersCheckSetup } from '../with-orders.ts'
 
@@ -32,13 +34,16 @@ interface RowCheck {
   readonly run: SourceRun
   readonly rows: AppRows
   readonly waiting: WaitingOrders
+  readonly marked: MarkedRows | undefined
   readonly visited: Set<string>
 }
 
 export async function checkAppRows(deps: OrdersCheckSetup, run: SourceRun): Promise<void> {
   const waiting = new WaitingOrders(deps, run)
-  const check: RowCheck = { deps, run, rows: deps.orders.rows, waiting, visited: new Set() }
-  await visit(check, await waiting.load())
+  const { rows, options } = deps.orders
+  const marked = options.acceptPaidRows ? new MarkedRows(deps.db, run) : undefined
+  const check: RowCheck = { deps, run, rows, waiting, marked, visited: new Set() }
+  await visit(check, [...new Set([...(await waiting.load()), ...((await marked?.load()) ?? [])])])
   const start = await readPositions(deps.db)
   await visitDecided(check, start.decided)
   await visitInRotation(check, start.rotated)
@@ -49,11 +54,12 @@ export async function checkAppRows(deps: OrdersCheckSetup, run: SourceRun): Prom
 }
 
 async function visit(check: RowCheck, ids: readonly string[]): Promise<void> {
-  const { deps, run, waiting, visited } = check
+  const { deps, run, waiting, marked, visited } = check
   const fresh = ids.filter((id) => !visited.has(id))
   for (const batch of inSlices(fresh, batchSize)) {
     const inspected = await inspectAndTrack(check, batch)
-    const found = inspected.flatMap(({ id, order, difference: reason, uncaptured }) => {
+    const judged = (await marked?.excuse(inspected)) ?? inspected
+    const found = judged.flatMap(({ id, order, difference: reason, uncaptured }) => {
       const [about, payments] = [`order:${id}`, uncaptured.join(', ')]
       const drafts = [
         ...(reason === null ? [] : [finding('row_differs', about, { order: id, reason })]),
@@ -138,11 +144,4 @@ async function readPositions(db: Database): Promise<Positions> {
     `coalesce((select after_order from ${db.schema}check_rotations where name = '${name}'), '')`
   const text = `select ${at('app-orders')} as decided, ${at('app-rows')} as rotated, exists (${uncheckedSql(db.schema)}) as has_requests`
   return (await db.query<Positions>({ text }))[0] as Positions
-}
-
-export async function savePosition(db: Database, name: string, position: string): Promise<void> {
-  await db.query({
-    text: `insert into ${db.schema}check_rotations values ($1, $2) on conflict (name) do update set after_order = excluded.after_order`,
-    values: [name, position],
-  })
 }

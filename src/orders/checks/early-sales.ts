@@ -5,8 +5,8 @@
 import type { RecoveredEvents } from '../../reconciliation/recover/recovered-events.ts'
 import { accountSource } from '../../reconciliation/provider/sources.ts'
 import type { SourceRun } from '../../reconciliation/schedule/source-run.ts'
-import { savePosition } from './check-rows.ts'
 import type { OrdersCheckSetup } from '../with-orders.ts'
+import { savePosition } from './positions.ts'
 
 /** The position is saved after each slice, so that runs with a time budget finish in the end. */
 const sliceMs = 86_400_000

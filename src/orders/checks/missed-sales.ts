@@ -17,9 +17,9 @@ import { ordersWorkflowName } from '../rules/options/options.ts'
 import { followedTypes } from '../rules/sales/announce.ts'
 import { announcedEvent, announcedType } from '../rules/sales/events.ts'
 import { createsFromMs } from '../rules/options/setup.ts'
-import { savePosition } from './check-rows.ts'
 import { payingAccounts } from './paying-accounts.ts'
 import type { OrdersCheckSetup } from '../with-orders.ts'
+import { readPosition, savePosition } from './positions.ts'
 
 /** A decision's time is that of its transaction's start, so it can become visible this much later. */
 const overlapMs = 300_000
@@ -100,11 +100,9 @@ export async function doubtListedSales(
   // The page is not stored, so the next run reads it again.
   if (!caughtUp.has(run.signal))
     throw new Error('no sale was recovered, because an earlier check of this run failed')
-  const [last] = await db.query<{ ms: string }>({
-    text: `select after_order as ms from ${db.schema}check_rotations where name = '${lastMissed}'`,
-  })
+  const lastMs = Number(await readPosition(db, lastMissed))
   const isLate = ({ eventType, occurredAt }: MadeEvent): boolean =>
-    eventType === announcedType && Number(occurredAt) <= Number(last?.ms) + saleSpanMs
+    eventType === announcedType && Number(occurredAt) <= lastMs + saleSpanMs
   const marked = (one: MadeEvent): MadeEvent => ({ ...one, body: { ...one.body, isLate: true } })
   // These are stored first, so that the recovered events' own announcements are duplicates.
   const late = following.filter(isLate).map((event) => ({ sourceId, event: marked(event) }))

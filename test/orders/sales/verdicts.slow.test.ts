@@ -295,3 +295,50 @@ it('has a request wait for a sale whose creates fails only if it is that order',
   const details = await Promise.all(ids.map((id) => shop.hookledger.orders.get(id)))
   expect(details.map(({ requests }) => requests[0].status)).toEqual(['done', 'pending'])
 })
+
+describe.each([undefined, '2025-02-24.acacia'])('in API version %s', (apiVersion) => {
+  const billing = { products: { pro: { ids: { stripe: 'pro' } } }, sharedAccount: true }
+  it.each([
+    ['checkout', {}],
+    ['checkout', tag],
+    ['invoice', {}],
+    ['invoice', tag],
+  ])(
+    "a declined checkout's payment pays an invoice beside billing (first the %s, %j)",
+    async (first, metadata) => {
+      const shop = await open({ rows: withoutCreates.rows }, { apiVersion, billing })
+      await shop.rows(`insert into shop.carts (id) values ('7')`)
+      const { id, payment_intent: paymentIntent } = shop.buy({ metadata: { declined: 'yes' } })
+      const ofCheckout = shop.events.splice(0)
+      if (first === 'checkout') await shop.deliver(ofCheckout)
+      shop.stripe.attachPayment(shop.invoice({ metadata }), paymentIntent)
+      await shop.deliver()
+      await shop.deliver(ofCheckout).then(() => shop.reconcile())
+      expect(await shop.summary()).toBe('paid delivered')
+      expect(await shop.column(`select id = '${id}', outcome from takings order by 1`)).toEqual([
+        'false served',
+        'false served',
+        'true declined',
+      ])
+      shop.stripe.refund({ paymentIntent })
+      await shop.deliver()
+      expect(await shop.summary()).toBe('refunded delivered')
+    },
+  )
+})
+
+it('lets a row that the return page has marked wait for its payment, but not for long', async () => {
+  const shop = await open({ ...withoutCreates, acceptPaidRows: true })
+  await shop.rows(`insert into shop.carts (id, state) values ('7', 'paid'), ('8', 'paid')`)
+  await shop.reconcile().then(() => shop.reconcile())
+  pay(shop, { metadata: tag })
+  await shop.deliver()
+  expect(await shop.rows('select from findings')).toEqual([])
+  await shop.rows(
+    `update check_rotations set after_order = regexp_replace(after_order, '\\d{13}', '0', 'g') where name = 'marked-rows'`,
+  )
+  await shop.reconcile().then(() => shop.reconcile())
+  expect(await shop.column('select kind, order_id, state from findings')).toEqual([
+    'row_differs 8 open',
+  ])
+})

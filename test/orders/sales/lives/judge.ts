@@ -101,14 +101,7 @@ export async function judge({ shop, drawn, sales }) {
     if (staysWithBilling) continue
     if (!right.includes(seen))
       differs(`${seen}, instead of ${right.join(' or ')} ${own.map(({ about }) => about).join()}`)
-    // A row that the return page has marked differs until its payment arrives.
-    else if (
-      sale.period === 'ordinary' &&
-      !sale.fate &&
-      !sale.isMarked &&
-      open.size === 0 &&
-      own.length > 0
-    )
+    else if (sale.period === 'ordinary' && !sale.fate && open.size === 0 && own.length > 0)
       differs(
         `a false finding has closed again: ${own.map(({ kind, about }) => `${kind} ${about}`).join()}`,
       )

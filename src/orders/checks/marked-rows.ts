@@ -1,0 +1,50 @@
+/**
+ * Under `acceptPaidRows`, the app's return page can mark a row as paid before its payment's webhook arrives. The row
+ * does not say when that was, so the time at which a run first saw it is kept, and its finding waits for the payment.
+ */
+import type { Database } from '../../postgres/executor.ts'
+import { authorizations } from '../rules/facts/attempts.ts'
+import type { InspectedOrder } from '../rules/rows/compare-with-ledger.ts'
+import { readPosition, savePosition } from './positions.ts'
+
+/** Beyond the lag of the lists, a recovered payment may have to wait for the other objects of its sale. */
+const graceMs = 600_000
+const position = 'marked-rows'
+
+export class MarkedRows {
+  readonly #db: Database
+  readonly #nowMs: number
+  readonly #dueMs: number
+  #seenMs = new Map<string, number>()
+
+  constructor(db: Database, run: Readonly<Record<'now' | 'settledBefore', Date>>) {
+    this.#db = db
+    this.#nowMs = run.now.getTime()
+    this.#dueMs = run.settledBefore.getTime() - graceMs
+  }
+
+  /** Returns the rows that were still waiting after the last run. */
+  async load(): Promise<string[]> {
+    const stored = (await readPosition(this.#db, position)) ?? '[]'
+    this.#seenMs = new Map(JSON.parse(stored) as [string, number][])
+    return [...this.#seenMs.keys()]
+  }
+
+  /** Removes the difference of each row that may still get its payment. Runs that overlap can only prolong a wait. */
+  async excuse(inspected: readonly InspectedOrder[]): Promise<InspectedOrder[]> {
+    const before = JSON.stringify([...this.#seenMs])
+    const excused = inspected.map((each) => {
+      const { id, row, facts, difference } = each
+      const seenMs = this.#seenMs.get(id) ?? this.#nowMs
+      const isAhead = difference !== null && row?.state === 'paid' && facts.fulfillment === undefined
+      // The warning that an authorization expires must not wait.
+      const waits = isAhead && authorizations(facts).length === 0 && seenMs > this.#dueMs
+      if (waits) this.#seenMs.set(id, seenMs)
+      else this.#seenMs.delete(id)
+      return waits ? { ...each, difference: null } : each
+    })
+    const after = JSON.stringify([...this.#seenMs])
+    if (after !== before) await savePosition(this.#db, position, after)
+    return excused
+  }
+}
