@@ -121,6 +121,22 @@ it('replays nothing after an ordinary deploy', async () => {
   expect(handled).toBe(0)
 })
 
+it.each([
+  ['the same options', [withoutCreates], []],
+  ['a corrected query', [{ ...withoutCreates, rows: 'select * from shop.carts where true' }], []],
+  ['no orders', [{}, unrelated], ['beyond_reach']],
+])('judges 40 days of a release with %s that stores no position', async (_, other, expected) => {
+  const shop = await open(withoutCreates)
+  onTestFinished(() => shop.rows(`update installation set created_at = now() - interval '1 hour'`))
+  await shop.reconcile()
+  await shop.deploy(...other)
+  await shop.pool.query(`update installation set created_at = now() - interval '50 days';
+    update catch_ups set listed_at = now() - interval '40 days', replayed_at = now() - interval '40 days'`)
+  await shop.deploy(withoutCreates)
+  await shop.reconcile()
+  expect(await shop.column('select distinct kind from findings')).toEqual(expected)
+})
+
 it('holds a sale between createsFrom and the first migration, and ignores an earlier one', async () => {
   const shop = await open({ createsFrom: new Date(Date.now() - 3 * days) })
   for (shop.agoMs of [4 * days, 2 * days]) shop.buy()

@@ -125,6 +125,9 @@ export class CatchUp {
  * corrected release. A version that returns within 30 days keeps its own position, since the one in between may have
  * handled the same types with fewer options, such as `accounts`. The first version starts at its registration,
  * and a new or renamed source where the others are.
+ *
+ * Releases before 0.8.0 store no position, so an old one alone does not show that anything was passed over. The
+ * checkpoints return only if a configuration has run that had none of the versions from which this one continues.
  */
 function rewindSql(s: string): string {
   const list = `c.source_id || ' ' || c.kind`
@@ -135,11 +138,17 @@ function rewindSql(s: string): string {
     last as materialized (select * from known union all (
       select version, first_registered_at, first_registered_at, '{}' from ${s}workflow_versions
       where workflow = $2 and event_types @> $4::text[] and not exists (select from known) order by 2 limit 1)),
+    away as materialized (
+      select from ${s}workflow_versions v, last where v.workflow = '${configurationName}'
+        -- A running configuration updates seen_at every five minutes.
+        and greatest(v.seen_at, v.last_registered_at) > last.replayed_at - interval '6 minutes'
+        and not v.event_types && array(select workflow || '@' || w.version from ${s}workflow_versions w where workflow = $2
+          and (w.version in ($3, last.version) or w.event_types @> $4::text[] and last.replayed_at < now() - interval '30 days'))),
     rewound as (
       update ${s}reconciliation_checkpoints c set version = c.version + 1,
         through = least(through, listed_at, (checkpoints ->> (${list}))::timestamptz),
         window_from = null, window_to = null, slice_from = null, slice_to = null, cursor = null
-      from last where c.source_id = any ($5::integer[]) and greatest(through, window_to) > listed_at
+      from last where c.source_id = any ($5::integer[]) and greatest(through, window_to) > listed_at and exists (select from away)
       returning source_id, kind, through),
     saved as (
       insert into ${s}catch_ups as u (source, workflow, version, event_types, listed_at, replayed_at, checkpoints)
@@ -148,10 +157,5 @@ function rewindSql(s: string): string {
       from ${s}reconciliation_checkpoints c left join rewound r using (source_id, kind) where c.source_id = any ($5::integer[])
       on conflict (source, workflow, version) do update set listed_at = greatest(u.listed_at, excluded.listed_at),
         replayed_at = excluded.replayed_at, checkpoints = excluded.checkpoints)
-    select to_json(replayed_at) #>> '{}' as "replayedAt", exists (
-      select from ${s}workflow_versions v where v.workflow = '${configurationName}'
-        and not v.event_types && array[$2 || '@' || $3, $2 || '@' || last.version]
-        -- A running configuration updates seen_at every five minutes.
-        and greatest(v.seen_at, v.last_registered_at) > last.replayed_at - interval '6 minutes') as "wasAway"
-    from last`
+    select to_json(replayed_at) #>> '{}' as "replayedAt", exists (select from away) as "wasAway" from last`
 }
