@@ -4,6 +4,7 @@ import { applyErasure } from '../../../src/app/erase.ts'
 import { indexCustomers } from '../../../src/maintenance/customer-index.ts'
 import { continueErasures } from '../../../src/maintenance/erasures.ts'
 import { useSalesShop } from '../../orders/sales/scene.ts'
+import { withoutCreates } from '../../orders/sales/shop.ts'
 
 const open = useSalesShop()
 const [email, street] = ['ada@example.com', '12 Marker Street']
@@ -60,6 +61,24 @@ it.each(['paid', 'user:42', 'friend@example.com'])(
     expect(await erase(shop, subject)).toMatchObject({ orders: 0 })
   },
 )
+
+it.each([
+  ['Stripe, with PayPal', { payment_method_details: { paypal: { payer_email: email } } }, 1],
+  ['Stripe, in a dispute', { evidence: { customer_email_address: email } }, 1],
+  ['PayPal', { payee: { email_address: 'shop@example.com' }, payer: { email_address: email } }, 1],
+  ['PayPal, as the seller', { payee: { merchant_id: 'M1', email_address: email } }, 0],
+  ['Mollie', { billingAddress: { email } }, 1],
+  ['Mollie, with a bank transfer', { details: { billingEmail: email } }, 1],
+  ['Mollie, with PayPal', { details: { consumerAccount: email } }, 1],
+])('knows the field of the buyer on %s', async (_, fields, orders) => {
+  const shop = await open(withoutCreates)
+  await shop.rows(`insert into shop.carts (id) values ('7')`)
+  const metadata = { hookledger_order: 'shop:7' }
+  shop.stripe.payPaymentIntent(shop.stripe.createPaymentIntent({ amount: 4900, metadata }).id)
+  const paid = shop.events.find(({ type }) => type === 'payment_intent.succeeded')
+  await shop.deliver([{ ...paid, data: { object: { ...paid.data.object, ...fields } } }])
+  expect(await erase(shop, email)).toMatchObject({ orders, remaining: [] })
+})
 
 it.each(['A\0da', 'Ada \ud83d', '\ude00 \ud83d\ude00 \\u0000'])(
   'reads the sale of the buyer %j',
