@@ -1,6 +1,6 @@
 /** `hookledger rescan`: repeats the first start's pass over the app's rows. */
 import type { CommandDef } from 'citty'
-import { rescanRows } from '../../orders/rules/rows/rescan.ts'
+import { rescanRows } from '../../orders/repairs/rescan.ts'
 import { command, usageError } from '../command.ts'
 import { plural } from '../format/table.ts'
 import { withDatabase } from '../project.ts'

@@ -28,7 +28,7 @@ import {
   isExternal,
   isHoldOutdated,
   isPaidAndCovered,
-  isShippedAndCaptured,
+  isShipped,
   moneyKinds,
   problemsOf,
   refusalOf,
@@ -105,7 +105,7 @@ export function decideOrder(input: OrderInput, report: Report, setup: OrdersSetu
   if (!hasNews && !wasPaused && !isReviewed) return nothingNew(facts, report, sourceId)
   if (isHoldOutdated(facts, row))
     facts.append('hold', { reason: holdOn(facts, row), rowHash: row.hash })
-  if (row !== undefined && isShippedAndCaptured(facts, row)) addFulfillment(facts, row)
+  if (row && isShipped(facts, row) && isPaidAndCovered(facts, row)) addFulfillment(facts, row)
   if (isAccepted) addFulfillment(facts, row, true)
   if (context.wasBlocked && row?.state === 'paid' && facts.fulfillment === undefined)
     facts.append('hold', { reason: blockedReason, rowHash: row.hash })

@@ -96,11 +96,6 @@ export function balanceOf(facts: OrderFacts, row: AppRow | undefined): bigint {
   return largest([total - sum(parts) - largest([settled, sum(own.map(({ kept }) => kept))])])
 }
 
-/** Whether the app has shipped on an authorization, and the captures now make up the total. */
-export function isShippedAndCaptured(facts: OrderFacts, row: AppRow): boolean {
-  return isShipped(facts, row) && isPaidAndCovered(facts, row)
-}
-
 /** Whether the app has marked the row as paid itself, and the captures make up its total. */
 export function isPaidAndCovered(facts: OrderFacts, row: AppRow): boolean {
   if (flawOf(row) !== null || row.state !== 'paid' || facts.fulfillment || isExternal(facts, row))
@@ -240,10 +235,7 @@ export function dueOf(facts: OrderFacts, row: AppRow | undefined): bigint {
   return largest([totalOf(row) ?? 0n, last === undefined ? 0n : recordedTotal(last, row)])
 }
 
-function recordedTotal(
-  { total }: { readonly total: string | null },
-  row: AppRow | undefined,
-): bigint {
+function recordedTotal({ total }: { total: string | null }, row: AppRow | undefined): bigint {
   return BigInt(total ?? totalOf(row) ?? 0n)
 }
 

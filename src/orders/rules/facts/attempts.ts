@@ -170,16 +170,11 @@ function unended(facts: OrderFacts): Attempt[] {
 
 /** An authorization can only be raised, so its largest report is its newest. */
 function authorizationsAmong(attempts: readonly Attempt[]): Authorization[] {
-  return groups(attempts.filter(({ authorized }) => authorized !== undefined)).map((reports) =>
-    reports
-      .map(({ source, payment, authorized = '0', currency = 'XXX' }) => ({
-        source,
-        payment,
-        amount: BigInt(authorized),
-        currency,
-      }))
-      .reduce((most, each) => (each.amount > most.amount ? each : most)),
-  )
+  return groups(attempts.filter(({ authorized }) => authorized !== undefined)).map((reports) => {
+    const [{ source, payment, currency = 'XXX' }] = reports
+    const amount = largest(reports.map(({ authorized = '0' }) => BigInt(authorized)))
+    return { source, payment, amount, currency }
+  })
 }
 
 /** The reports of each payment. */

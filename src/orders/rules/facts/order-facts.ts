@@ -82,7 +82,14 @@ export class OrderFacts {
     return this.last('change')
   }
 
-  /** The newest of the facts that `append` added. */
+  /** The data of the facts that `append` added, oldest first. */
+  inOrder<Type extends keyof FactData>(type: Type, about?: PaymentKey): FactData[Type][] {
+    return this.all(type, about)
+      .sort((a, b) => a.reference.localeCompare(b.reference, 'en', { numeric: true }))
+      .map(({ data }) => data)
+  }
+
+  /** The newest of them. */
   last<Type extends keyof FactData>(type: Type): FactData[Type] | undefined {
     const facts = this.all(type)
     return facts.find(({ reference }) => reference === numbered(facts.length))?.data

@@ -49,10 +49,7 @@ export function isRelease(facts: OrderFacts, key: PaymentKey, refund: string): b
 
 /** The part of a payment that its provider cannot return, by the newest report. */
 export function unrefundableOf(facts: OrderFacts, key: PaymentKey): bigint {
-  const reports = facts
-    .all('unrefundable', key)
-    .sort((a, b) => a.reference.localeCompare(b.reference, 'en', { numeric: true }))
-  return BigInt(reports.at(-1)?.data.amount ?? 0)
+  return BigInt(facts.inOrder('unrefundable', key).at(-1)?.amount ?? 0)
 }
 
 /** Returns true if the refund is only the uncaptured rest of an authorization. A payment has at most one. */

@@ -19,27 +19,28 @@ import {
 } from './operations.ts'
 import { insertRequest } from './store.ts'
 
+/** A fact that a decision has added, and the transaction that writes it. */
+interface Added<Type extends keyof RequestFacts> {
+  readonly tx: Executor
+  readonly order: string
+  readonly data: RequestFacts[Type]
+  readonly ledger: OrderLedger | undefined
+}
+
 export function requestEffects(setup: OrdersSetup): Record<keyof RequestFacts, EffectOptions> {
-  const effect = <Data>(
-    write: (
-      setup: OrdersSetup,
-      tx: Executor,
-      order: string,
-      data: Data,
-      ledger: OrderLedger | undefined,
-    ) => Promise<unknown>,
-  ): EffectOptions => ({
-    apply: async (input) => {
+  const effect = (write: (setup: OrdersSetup, added: never) => Promise<void>): EffectOptions => ({
+    apply(input) {
       const { db, order, effect: fact, ledger } = input as BuiltInApplyInput
-      await write(setup, appExecutor(db), order.id, fact.data as Data, ledger)
+      return write(setup, {
+        tx: appExecutor(db),
+        order: order.id,
+        data: fact.data,
+        ledger,
+      } as never)
     },
   })
   return {
-    request: effect<RequestFacts['request']>(
-      async ({ schema }, tx, order, asked) =>
-        ['auto', 'repair'].includes(asked.origin) &&
-        insertRequest(schema, tx, order, { ...asked, key: asked.name }),
-    ),
+    request: effect(store),
     requestPlan: effect(send),
     requestReceipt: {},
     requestOverdue: {},
@@ -47,18 +48,17 @@ export function requestEffects(setup: OrdersSetup): Record<keyof RequestFacts, E
   }
 }
 
-async function send(
-  setup: OrdersSetup,
-  tx: Executor,
-  order: string,
-  plan: RequestFacts['requestPlan'],
-  ledger: OrderLedger | undefined,
-): Promise<void> {
+/** The other requests were stored before a decision saw them. */
+async function store(setup: OrdersSetup, { tx, order, data }: Added<'request'>): Promise<void> {
+  if (data.origin === 'auto' || data.origin === 'repair')
+    await insertRequest(setup.schema, tx, order, { ...data, key: data.name })
+}
+
+async function send(setup: OrdersSetup, added: Added<'requestPlan'>): Promise<void> {
+  const { tx, order, data: plan } = added
   if (plan.isFound) return
-  const firstKey = firstKeyOf(requestsOf(OrderFacts.of(ledger)), plan.name)
   const operations: (string | null)[] = []
-  for (const target of plan.targets)
-    operations.push(await sendTo(setup, tx, order, { ...plan, firstKey }, target))
+  for (const target of plan.targets) operations.push(await sendTo(setup, added, target))
   await tx.query({
     text: `update ${setup.schema}order_requests set operations = $3::uuid[], due_at = now(), looks = 0
       where order_id = $1 and key = $2`,
@@ -69,14 +69,7 @@ async function send(
 /** Returns the operation's id, or null if the payment's source cannot make the request. */
 async function sendTo(
   { schema: s, sources, nameOf }: OrdersSetup,
-  tx: Executor,
-  order: string,
-  {
-    name: key,
-    kind,
-    rowHash,
-    firstKey,
-  }: RequestFacts['requestPlan'] & { readonly firstKey: string },
+  { tx, order, data: { name: key, kind, rowHash }, ledger }: Added<'requestPlan'>,
   { source, ...target }: Target,
 ): Promise<string | null> {
   const [found] = await tx.query<StoredSource & { installation: string }>({
@@ -91,6 +84,7 @@ async function sendTo(
   const destination = requestDestination(name, kind)
   const windowMs = windowMsOf(requestContract(kind, call))
   const ownId = requestOperationId(found.installation, destination, { ...target, order, key })
+  const firstKey = firstKeyOf(requestsOf(OrderFacts.of(ledger)), key)
   const operationId =
     kind === 'refund' && firstKey !== key
       ? retryOperationId(found.installation, { order, firstKey }, ownId)
@@ -116,17 +110,13 @@ async function sendTo(
   return operationId
 }
 
-async function close(
-  { schema: s }: OrdersSetup,
-  tx: Executor,
-  order: string,
-  { name: key, discards }: RequestFacts['requestEnd'],
-): Promise<void> {
-  const isDiscarded = await discardDead(s, tx, discards)
+async function close({ schema: s }: OrdersSetup, added: Added<'requestEnd'>): Promise<void> {
+  const { tx, order, data } = added
+  const isDiscarded = await discardDead(s, tx, data.discards)
   // An operator has retried the operation since the decision read it. The error has the order decided again.
   if (!isDiscarded) await tx.query({ text: `select from ${s}require_same_row(false)` })
   await tx.query({
     text: `update ${s}order_requests set due_at = null where order_id = $1 and key = $2`,
-    values: [order, key],
+    values: [order, data.name],
   })
 }

@@ -93,24 +93,19 @@ export interface Request extends Asked {
 
 /** The part of `OrderFacts` that this file reads. `OrderFacts` imports it, so it cannot be named. */
 interface Facts {
-  all(type: keyof RequestFacts): readonly { readonly reference: string; readonly data: unknown }[]
+  inOrder<Type extends keyof RequestFacts>(type: Type): RequestFacts[Type][]
 }
 
 /** Oldest first. */
 export function requestsOf(facts: Facts): Request[] {
-  const inOrder = <Type extends keyof RequestFacts>(type: Type): RequestFacts[Type][] =>
-    facts
-      .all(type)
-      .toSorted((a, b) => a.reference.localeCompare(b.reference, 'en', { numeric: true }))
-      .map(({ data }) => data as RequestFacts[Type])
   const newest = <Type extends keyof RequestFacts>(type: Type): Map<string, RequestFacts[Type]> =>
-    new Map(inOrder(type).map((each) => [each.name, each]))
-  const asked = inOrder('request')
+    new Map(facts.inOrder(type).map((each) => [each.name, each]))
+  const asked = facts.inOrder('request')
   if (asked.length === 0) return []
   const plans = newest('requestPlan')
   const receipts = newest('requestReceipt')
   const ends = newest('requestEnd')
-  const ended = inOrder('requestEnd').map(({ name }) => name)
+  const ended = facts.inOrder('requestEnd').map(({ name }) => name)
   return asked.map(({ name: key, ...each }) => ({
     ...each,
     key,

@@ -34,12 +34,6 @@ export function requestJsonSql(s: string): string {
       left join lateral (select * from ${s}outbox_operations where operation_id = n.id offset 0) o on true order by n.place))`
 }
 
-/** SQL for the open requests of the orders in the text array `ids`, oldest first, as JSON text. */
-export function openRequestsSql(s: string, ids: string): string {
-  return `to_json(array(select ${requestJsonSql(s)} from ${s}order_requests r
-    where r.order_id = any (${ids}) and r.due_at is not null order by r.sequence))::text`
-}
-
 /** Adds the requests that are not among the facts yet. */
 export function addAsked(facts: OrderFacts, stored: readonly Asked[], receivedMs: number): void {
   const known = new Set(facts.all('request').map(({ data }) => data.name))

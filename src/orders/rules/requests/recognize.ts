@@ -36,13 +36,9 @@ export function isOfLostRetry(
   facts: OrderFacts,
   request: Request,
   ids: RefundIds,
-  {
-    payment,
-    id,
-    status,
-    operationId,
-  }: Pick<ProviderRefund, 'id' | 'status' | 'operationId'> & { readonly payment: string },
+  refund: Pick<ProviderRefund, 'id' | 'status' | 'operationId'> & { readonly payment: string },
 ): boolean {
+  const { payment, id, status, operationId } = refund
   const tries = triesOf(requestsOf(facts), request)
   return (
     operationId !== undefined &&

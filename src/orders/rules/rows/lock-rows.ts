@@ -9,7 +9,7 @@ import {
 } from '../../../workflow/built-in.ts'
 import type { AnyEvent } from '../../../workflow/workflow.ts'
 import { noHistory, readHistories, type RequestHistory } from '../requests/history.ts'
-import { openRequestsSql, type OpenRequest } from '../requests/open.ts'
+import { requestJsonSql, type OpenRequest } from '../requests/open.ts'
 import { hasReturns, type Report } from '../route/read-report.ts'
 import type { HoldNote } from '../hooks/hold.ts'
 import { capturedName } from '../route/find-order.ts'
@@ -59,12 +59,9 @@ export function rowLookup(
       readSurroundings(sql, inputs, reportOf),
       selected.read(),
     ])
-    const awaited = JSON.parse(read?.awaited ?? '[]') as number[]
-    const requests = JSON.parse(read?.requests ?? '[]') as OpenRequest[]
-    const asking = JSON.parse(read?.asking ?? '[]') as string[]
+    const { nowMs, startedMs, awaited, requests, asking, lostPeriods } = read
     const keys = inputs.map(({ key }) => key)
     const histories = asking.length > 0 ? await readHistories(sql, setup, asking, keys) : undefined
-    const lostPeriods = JSON.parse(read?.lost ?? '[]') as [number, number][]
     const returned = inputs.map(({ event, orderId }) => {
       const { payment } = reportOf(event)
       return payment && hasReturns(payment) ? orderId : null
@@ -80,14 +77,14 @@ export function rowLookup(
       const { paidAt } = (event.synthetic && reportOf(event).payment) || {}
       const sinceMs = Math.min(event.receivedAt.getTime(), paidAt?.getTime() ?? Infinity)
       // After a rollback or an outage, a payment and its later refund can arrive in one batch.
-      const isOld = Number(read?.now_ms) - sinceMs > 3_600_000
+      const isOld = nowMs - sinceMs > 3_600_000
       return {
         row: locked.has(orderId) ? found.get(orderId) : undefined,
         requests: requests.filter(({ order }) => order === orderId),
         history: histories?.get(orderId) ?? noHistory,
         sourceId,
-        startedMs: Number(read?.started_ms ?? read?.now_ms),
-        ageMs: isBatch ? Number(read?.now_ms) - sinceMs : Infinity,
+        startedMs,
+        ageMs: isBatch ? nowMs - sinceMs : Infinity,
         isAwaited:
           isBatch && (awaited.includes(index) || (isOld && returned.lastIndexOf(orderId) > index)),
         isFollowed: isBatch && ids.lastIndexOf(orderId) > index,
@@ -109,14 +106,12 @@ export function rowLookup(
   }
 }
 
-interface Surroundings {
-  readonly now_ms: string
-  readonly started_ms: string | null
-  readonly awaited: string
-  readonly requests: string
+interface Surroundings extends Pick<RowContext, 'startedMs' | 'requests' | 'lostPeriods'> {
+  readonly nowMs: number
+  /** The indexes of the inputs for whose payment other events wait. */
+  readonly awaited: readonly number[]
   /** The orders that have ever had a request. */
-  readonly asking: string
-  readonly lost: string | null
+  readonly asking: readonly string[]
 }
 
 /**
@@ -127,24 +122,25 @@ async function readSurroundings(
   sql: BuiltInSql,
   inputs: readonly LookupInput<AnyEvent>[],
   reportOf: (event: AnyEvent) => Report,
-): Promise<Surroundings | undefined> {
+): Promise<Surroundings> {
   const s = sql.schema
   const times = inputs.flatMap(({ event }) =>
     [event.receivedAt, event.occurredAt, reportOf(event).payment?.paidAt].flatMap(
       (at) => at?.getTime() ?? [],
     ),
   )
-  const [read] = await sql.query<Surroundings>({
-    text: `select (extract(epoch from now()) * 1000)::text as now_ms,
-      (select (extract(epoch from recorded_at) * 1000)::text from ${s}earlier_paid_rows where bucket = -1) as started_ms,
-      to_json(array(select k.place - 1 from unnest($1::integer[], $2::text[]) with ordinality as k(source_id, name, place)
+  const [read] = await sql.query<{ found: string }>({
+    text: `select json_build_object('nowMs', extract(epoch from now()) * 1000,
+      'startedMs', extract(epoch from coalesce((select recorded_at from ${s}earlier_paid_rows where bucket = -1), now())) * 1000,
+      'awaited', array(select k.place - 1 from unnest($1::integer[], $2::text[]) with ordinality as k(source_id, name, place)
         where exists (select from ${s}inbox_waits w
-          where w.kind = '${capturedName}' and w.source_id = k.source_id and w.name = k.name offset 0)))::text as awaited,
-      ${openRequestsSql(s, '$4::text[]')} as requests,
-      to_json(array(select distinct order_id from ${s}order_requests where order_id = any ($4::text[])))::text as asking,
-      (select json_agg(array[coalesce(extract(epoch from known_until) - 1, 0) * 1000, extract(epoch from noticed_at) * 1000])::text
+          where w.kind = '${capturedName}' and w.source_id = k.source_id and w.name = k.name offset 0)),
+      'requests', array(select ${requestJsonSql(s)} from ${s}order_requests r
+        where r.order_id = any ($4::text[]) and r.due_at is not null order by r.sequence),
+      'asking', array(select distinct order_id from ${s}order_requests where order_id = any ($4::text[])),
+      'lostPeriods', array(select json_build_array(coalesce(extract(epoch from known_until) - 1, 0) * 1000, extract(epoch from noticed_at) * 1000)
         from ${s}incarnations where lost is not null and extract(epoch from noticed_at) * 1000 >= $3::bigint
-          and (lost or exists (select from ${s}findings where kind = 'database_went_back' and state in ('open', 'repairing')))) as lost`,
+          and (lost or exists (select from ${s}findings where kind = 'database_went_back' and state in ('open', 'repairing')))))::text as found`,
     values: [
       inputs.map(({ sourceId }) => sourceId),
       inputs.map(({ event }) => reportOf(event).payment?.id ?? null),
@@ -153,5 +149,5 @@ async function readSurroundings(
     ],
     repeated: true,
   })
-  return read
+  return JSON.parse(String(read?.found)) as Surroundings
 }

@@ -13,15 +13,12 @@ export interface FetchedSale extends ProviderSale {
   readonly sale: Sale
 }
 
+type Wanted = { source: string; account?: string | undefined; id: string; priority?: Priority }
+
 /** Null if the provider does not know the id. `account` is undefined for the source's own. @throws RecordsError */
 export async function fetchSale(
   { sources }: OrdersSetup,
-  {
-    source,
-    account,
-    id,
-    priority,
-  }: { source: string; account?: string | undefined; id: string; priority?: Priority },
+  { source, account, id, priority }: Wanted,
   signal: AbortSignal,
 ): Promise<FetchedSale | Unpaid | null> {
   const payments = sources.get(source)?.payments
@@ -40,7 +37,7 @@ export async function fetchSale(
 /** Null if the provider does not know the event. */
 export async function fetchReturns(
   { sources }: OrdersSetup,
-  { source, account, id: event }: Parameters<typeof fetchSale>[1],
+  { source, account, id: event }: Wanted,
   signal: AbortSignal,
 ): Promise<SaleParts | null> {
   try {

@@ -1,8 +1,8 @@
 /** Adds rows to those that were paid before the first start, as when `rows` had overlooked one of the app's statuses. */
-import { recordAction } from '../../../ledger/operator-actions.ts'
-import type { Database, Executor } from '../../../postgres/executor.ts'
-import { bucketMask, idHashSql, type AppRows } from './app-rows.ts'
-import { inWholePass, recordEarlierRows, wholePassMs } from './first-start.ts'
+import { recordAction } from '../../ledger/operator-actions.ts'
+import type { Database, Executor } from '../../postgres/executor.ts'
+import { bucketMask, idHashSql, type AppRows } from '../rules/rows/app-rows.ts'
+import { inWholePass, recordEarlierRows, wholePassMs } from '../rules/rows/first-start.ts'
 
 interface Rescanned {
   readonly rows: number
