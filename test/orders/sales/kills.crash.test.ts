@@ -1,9 +1,11 @@
-/** Random sales, whose worker is killed at each of its steps. `HOOKLEDGER_ROUND` selects the seed. */
+/** Kills the worker of random sales, a catch-up and takings at each of their steps. `HOOKLEDGER_ROUND` selects the seed. */
 import { fileURLToPath } from 'node:url'
+import { handle } from 'hookledger'
 import { expect, it, onTestFinished } from 'vitest'
 import { startScript } from '../../support/failpoint-process.ts'
 import { intentsOf, Life } from './lives/life.ts'
 import { useSalesShop } from './scene.ts'
+import { shopConfig, withoutCreates } from './shop.ts'
 
 const open = useSalesShop()
 const worker = fileURLToPath(new URL('worker.ts', import.meta.url))
@@ -62,4 +64,94 @@ it('fulfills each sale once if a worker is killed at any of its steps', async ()
   expect(orders.sort()).toEqual(life.sales.map((sale) => `${sale.id} paid 1 ${kept(sale)}`).sort())
   expect(await shop.column(`select kind from findings where state = 'open'`)).toEqual([])
   await shop.expectAudited()
+}, 280_000)
+
+const reconciler = fileURLToPath(new URL('reconciler.ts', import.meta.url))
+
+async function killReconciler({ url, access }, own, fatal, more) {
+  const victim = await startScript(reconciler, { url, access, own, fatal, more })
+  onTestFinished(() => victim.end())
+  expect((await victim.exited).signal, `${fatal} ${victim.lines}`).toBe('SIGKILL')
+}
+
+it('catches up on a rollback although it is killed at each step', async () => {
+  const own = { rows: withoutCreates.rows }
+  const shop = await open(own)
+  const days = 86_400_000
+  const pay = (row) => {
+    const metadata = { hookledger_order: `shop:${row}` }
+    const { id } = shop.stripe.createPaymentIntent({ amount: 4900, metadata })
+    return shop.stripe.payPaymentIntent(id).id
+  }
+  await shop.rows(`insert into shop.carts (id) values ('1'), ('2'), ('3'), ('4')`)
+  shop.agoMs = 11 * days
+  const first = pay(1)
+  await shop.deliver().then(() => shop.reconcile())
+  onTestFinished(() => shop.rows(`update installation set created_at = now() - interval '1 hour'`))
+  await shop.pool.query(`update installation set created_at = now() - interval '50 days';
+    update reconciliation_checkpoints set through = through - interval '10 days';
+    update catch_ups set listed_at = listed_at - interval '10 days', replayed_at = replayed_at - interval '10 days'`)
+  const reconcile = { ...shopConfig(shop.access).reconcile, events: 'handled' }
+  const handlers = [handle('stripe', 'checkout.session.completed', () => {})]
+  await shop.deploy({}, { orders: undefined, handlers, reconcile })
+  shop.agoMs = 9 * days
+  shop.stripe.refund({ paymentIntent: first })
+  const [, withdrawn, taken] = [pay(2), pay(3), shop.buy().id]
+  await shop.deliver()
+  // The webhooks of these three are lost.
+  shop.agoMs = 8 * days
+  shop.stripe.refund({ paymentIntent: withdrawn })
+  const [, invoice] = [pay(4), shop.stripe.payInvoice(shop.invoice()).id]
+  await shop.reconcile()
+  await shop.deploy(own)
+
+  const steps = [
+    "'missed-sale', max",
+    'insert into \\S*catch_ups',
+    'as key from requeued',
+    'update \\S*reconciliation_checkpoints(?! c )',
+    'catch_ups set replayed_at',
+  ]
+  for (const step of steps) {
+    await killReconciler(shop, own, step, 0)
+    // A worker goes on deciding between two runs of reconciliation.
+    await shop.rows('update fetches set leased_until = now() where leased_until is not null')
+    await shop.work()
+  }
+  await shop.reconcile()
+  const orders = `select order_id, state, (select count(*) from shop.delivered where id = order_id) from orders order by 1`
+  expect(await shop.column(orders)).toEqual([
+    '1 refunded 1',
+    '2 paid 1',
+    '3 refunded 0',
+    '4 paid 1',
+    `${taken} held 0`,
+    `${invoice} paid 1`,
+  ])
+  await shop.expectAudited()
+}, 280_000)
+
+it('reads every line of takings although it is killed within and between their pages', async () => {
+  const shop = await open({ creates: () => false })
+  shop.agoMs = 60_000
+  const metadata = { hookledger_order: 'another:1' }
+  for (let count = 0; count < 230; count++)
+    shop.stripe.payPaymentIntent(shop.stripe.createPaymentIntent({ amount: 700, metadata }).id)
+  const lines = []
+  for (const [fatal, more] of [
+    ['insert into \\S*takings_lines', 0],
+    ['insert into \\S*takings_positions', 1],
+    ['insert into \\S*takings_positions', 0],
+    ['insert into \\S*takings_positions', 1],
+  ]) {
+    await killReconciler(shop, {}, fatal, more)
+    lines.push(...(await shop.column('select count(*) from takings')))
+    expect((await shop.hookledger.takings()).complete).toBe(false)
+  }
+  expect(lines).toEqual(['0', '100', '100', '200'])
+  await shop.reconcile()
+  expect(await shop.hookledger.takings()).toMatchObject({
+    complete: true,
+    counts: { payment: { other_app: 230 } },
+  })
 }, 280_000)
