@@ -36,7 +36,8 @@ export class MarkedRows {
     const excused = inspected.map((each) => {
       const { id, row, facts, difference } = each
       const seenMs = this.#seenMs.get(id) ?? this.#nowMs
-      const isAhead = difference !== null && row?.state === 'paid' && facts.fulfillment === undefined
+      const isAhead =
+        difference !== null && row?.state === 'paid' && facts.fulfillment === undefined
       // The warning that an authorization expires must not wait.
       const waits = isAhead && authorizations(facts).length === 0 && seenMs > this.#dueMs
       if (waits) this.#seenMs.set(id, seenMs)

@@ -130,6 +130,35 @@ describe('beside billing', () => {
     ])
   })
 
+  it('a checkout that awaits its debit for days opens no finding', async () => {
+    const shop = await open({}, { billing: { ...billing, sharedAccount: true } })
+    const { id } = shop.buy({}, { outcome: 'unpaid' })
+    await shop.deliver()
+    await shop.rows(
+      `update orders set opened_at = now() - interval '3 days', updated_at = now() - interval '3 days'`,
+    )
+    await shop.reconcile()
+    shop.stripe.asyncPaymentSucceeded(id)
+    await shop.deliver()
+    expect([await shop.summary(), await shop.rows('select from findings')]).toEqual([
+      'paid delivered',
+      [],
+    ])
+  })
+
+  it('a declined sale becomes an ordinary order once creates is corrected', async () => {
+    const more = { billing: { ...billing, sharedAccount: true } }
+    const shop = await open({ creates: () => false }, more)
+    const [kept, returned] = [shop.buy(), shop.buy()]
+    await shop.deliver()
+    shop.stripe.refund({ paymentIntent: returned.payment_intent })
+    await shop.deliver().then(() => shop.reconcile())
+    await shop.deploy({}, more)
+    for (const { id } of [kept, returned]) await confirm(shop, id)
+    await shop.reconcile()
+    expect(await shop.summary()).toBe('paid refunded delivered')
+  })
+
   it('a sale that billing took and that was refunded makes no order', async () => {
     const shop = await open({}, { billing, orders: undefined })
     shop.stripe.refund({ paymentIntent: shop.buy().payment_intent })
