@@ -15,8 +15,6 @@ import type {
   Products,
 } from './billing/rules/options.ts'
 import { createOrders, type Orders } from './orders/calls/orders-api.ts'
-import { endGiven, giveAway } from './app/subjects/doors.ts'
-import { linkCustomer, mergeSubjects } from './app/subjects/subjects.ts'
 import { onEntitlementsChanged } from './engine/upkeep/entitlement-changes.ts'
 import type { EntitlementListener } from './config/entitlement-changes-option.ts'
 import type { EraseRequest } from './app/erase.ts'
@@ -32,7 +30,6 @@ import { createRequestReceiver, type ReceiveOptions } from './inbox/receive-requ
 import type { IngestOutcome, IngestRequest } from './inbox/receiver.ts'
 import { currentEntitlements, type CurrentEntitlement } from './ledger/current-entitlements.ts'
 import type { GrantEnding } from './ledger/grant.ts'
-import { openOrder } from './ledger/open-order.ts'
 import { logSignals } from './observe/log.ts'
 import { appExecutor, type AppTransaction } from './adapters/app-transaction.ts'
 import { processWide } from './runtime/process-wide.ts'
@@ -48,8 +45,14 @@ import type { Opening as OpenOrder, OpeningAnswer as OpenOrderResult } from './w
 import type { AppOperation } from './workflow/outbox-port.ts'
 import { defineUntypedWorkflow, type DefineWorkflow } from './workflow/define-workflow.ts'
 import type { Takings, TakingsPeriod } from './takings/counts.ts'
-import { load } from './runtime/load.ts'
+import { lazily } from './runtime/load.ts'
 import type { SaleOrdersOptions } from './orders/rules/options/options.ts'
+
+const { endGiven, giveAway } = lazily(() => import('./app/subjects/doors.ts'))
+const { linkCustomer, mergeSubjects } = lazily(() => import('./app/subjects/subjects.ts'))
+const { openOrder } = lazily(() => import('./ledger/open-order.ts'))
+const { eraseSubject } = lazily(() => import('./app/erase.ts'))
+const { countTakings } = lazily(() => import('./takings/counts.ts'))
 
 /**
  * Defines a workflow whose events are typed by their provider where the source is named after it.
@@ -259,7 +262,7 @@ function assemble(options: HookledgerOptions): Hookledger {
       linkCustomer({ db: parts.database(), config: parts.config }, appExecutor(tx), link),
     mergeSubjects: (tx: AppTransaction, merge: SubjectMerge) =>
       mergeSubjects(parts.database(), appExecutor(tx), merge),
-    erase: (request: EraseRequest) => erase(parts, request),
+    erase: async (request: EraseRequest) => eraseSubject(parts.database(), request),
     confirm,
     orders: createOrders(parts),
     billing: lazyBilling(parts, confirm),
@@ -267,7 +270,7 @@ function assemble(options: HookledgerOptions): Hookledger {
     onEntitlementsChanged: (listener: EntitlementListener) => listening(parts, listener),
     runOnce: (budget: RunOnceOptions) => runOnce(parts, budget),
     reconcile: (request: ReconcileRequest = {}) => reconcile(parts, request),
-    takings: (period?: TakingsPeriod) => takings(parts, period),
+    takings: async (period?: TakingsPeriod) => countTakings(parts.database(), parts.config, period),
     start: async (starting: { readonly loops?: number } = {}) => {
       warnUnknown('start()', starting, ['loops'])
       if (worker !== undefined) return
@@ -336,19 +339,6 @@ function outboxOf(parts: HookledgerParts): Outbox {
   })
 }
 
-async function takings(parts: HookledgerParts, period?: TakingsPeriod): Promise<Takings> {
-  const { countTakings } = await load(import('./takings/counts.ts'))
-  return countTakings(parts.database(), parts.config, period)
-}
-
-async function erase(
-  parts: HookledgerParts,
-  request: EraseRequest,
-): ReturnType<Hookledger['erase']> {
-  const { eraseSubject } = await load(import('./app/erase.ts'))
-  return eraseSubject(parts.database(), request)
-}
-
 function listening(parts: HookledgerParts, listener: EntitlementListener): () => void {
   const { signals } = parts
   return onEntitlementsChanged({ db: () => parts.database(), signals }, listener)
@@ -373,13 +363,7 @@ async function open(
   const executor = appExecutor(tx)
   const { id: installationId } = await parts.installation(executor)
   await parts.registration.knowStates(executor, workflow)
-  return openOrder(
-    {
-      db,
-      installationId,
-      policy: findings,
-      actor: 'app',
-    },
+  return openOrder({ db, installationId, policy: findings, actor: 'app' },
     executor,
     workflow,
     order,

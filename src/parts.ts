@@ -5,13 +5,11 @@ import { createSignals, type Signals } from './core/signals.ts'
 import type { Tracing } from './core/tracing.ts'
 import type { GatherContext } from './engine/fetch/context.ts'
 import type { Gatherer } from './engine/fetch/fetch.ts'
-import { runBatch } from './engine/recover-batch.ts'
 import { Receiver } from './inbox/receiver.ts'
-import type { WorkContext } from './engine/batch.ts'
 import type { Registered } from './ledger/register.ts'
 import { openTelemetry } from './observe/traces.ts'
 import { operationAdder } from './outbox/add.ts'
-import { createDispatcher, type Dispatcher } from './outbox/dispatcher.ts'
+import type { Dispatcher } from './outbox/dispatcher.ts'
 import type { Database, Executor } from './postgres/executor.ts'
 import type { Repairs } from './repair/findings/repairs.ts'
 import { installation, type Installation } from './postgres/schema/migrate.ts'
@@ -23,22 +21,19 @@ import { requireFenceFile } from './maintenance/fence-file.ts'
 import type { Fence } from './maintenance/fence.ts'
 import { RestoreCheck } from './maintenance/restore-check.ts'
 import { fenceOf } from './maintenance/create-fence.ts'
-import { emitReport } from './engine/write/outcome-signals.ts'
 import { lookedForTypes } from './workflow/registry.ts'
 import { userFunctionsOf } from './runtime/user-functions.ts'
-import { hearingUntilStopped } from './runtime/hearing.ts'
 import { createHeartbeat, type Heartbeat } from './maintenance/heartbeat.ts'
 import type { HookledgerOptions, ResolvedConfig } from './config/options.ts'
 import { resolveOptions } from './config/resolve-options.ts'
-import { tellEntitlementChanges } from './engine/upkeep/entitlement-changes.ts'
-import { outboxActs, type OutboxActs, type OutboxParts } from './outbox/outbox.ts'
+import type { OutboxActs, OutboxParts } from './outbox/outbox.ts'
 import { Registration, requireUsable } from './maintenance/registration.ts'
 import type { Reconciler, ReconcilerOptions } from './reconciliation/reconciler.ts'
-import { decideGathering, type RunOnceParts } from './engine/run-once.ts'
+import { decideGathering, type RunOnceParts, workOff } from './engine/run-once.ts'
 import { backgroundJobs } from './app/background-jobs.ts'
 import { inboxSources } from './config/sources.ts'
 import { runUpkeep, upkeepOnArrival } from './maintenance/upkeep.ts'
-import { createWorker, type Worker, type WorkerOptions } from './engine/worker.ts'
+import type { Worker, WorkerOptions } from './engine/worker.ts'
 import { HandOver } from './postgres/connection/hand-over.ts'
 import { Poller } from './postgres/poller.ts'
 import { SupportWork } from './maintenance/support-work.ts'
@@ -50,6 +45,7 @@ import { coveredWaitsOf } from './reconciliation/checks/check.ts'
 import type { Job } from './runtime/jobs.ts'
 import type { Destinations } from './outbox/outbox-port.ts'
 import { load } from './runtime/load.ts'
+import { lazyDispatcher } from './outbox/lazy-dispatcher.ts'
 
 /** How long a pass decides at a time what it waits for, in milliseconds. */
 const decideMs = 1000
@@ -252,29 +248,9 @@ export class HookledgerParts {
   async worker(options: WorkerOptions = {}): Promise<Worker> {
     const contexts = await this.contexts()
     const jobs = await this.#jobs(contexts, 'worker')
-    const worker = createWorker(
-      { ...contexts, jobs, poller: this.#poller(), handOver: this.#handOver },
-      options,
-    )
-    const wake = (): void => worker.wake()
-    return hearingUntilStopped(
-      worker,
-      this.signals.on('inbox.events.stored', ({ isClaimed }) => isClaimed ?? wake()),
-      this.signals.on('outbox.events.woken', wake),
-      this.signals.on('gather.answers.stored', wake),
-      this.signals.on('reconcile.events.injected', wake),
-    )
-  }
-
-  /** Notes what ended by the clock and tells of changed entitlements; resolves with how many were told. */
-  tellChanges(addOperation: WorkContext['addOperation']): Promise<number> {
-    const { to } = this.config.entitlementChanges
-    return tellEntitlementChanges({
-      db: this.database(),
-      to,
-      signals: this.signals,
-      addOperation,
-    })
+    const { workRole } = await load(import('./app/roles.ts'))
+    const parts = { ...contexts, jobs, poller: this.#poller(), handOver: this.#handOver }
+    return workRole(parts, options, this.signals)
   }
 
   #poller(): Poller {
@@ -299,13 +275,8 @@ export class HookledgerParts {
   /** The dispatch role of this process: nothing is sent before it is started. */
   async dispatcher(): Promise<Dispatcher> {
     await this.registration.ensure()
-    const dispatcher = createDispatcher(await this.outboxParts(), this.#poller())
-    return hearingUntilStopped(
-      dispatcher,
-      this.signals.on('outbox.operations.recorded', ({ destinations }) =>
-        dispatcher.wake(destinations),
-      ),
-    )
+    const { dispatchRole } = await load(import('./app/roles.ts'))
+    return dispatchRole(await this.outboxParts(), this.#poller())
   }
 
   /** Whether the gather role has anything to do: some workflow mirrors or gathers. */
@@ -321,12 +292,8 @@ export class HookledgerParts {
   /** The gather role of this process: no provider is asked before it is started. */
   async gatherer(): Promise<Gatherer> {
     await this.registration.ensure()
-    const { createGatherer } = await load(import('./engine/fetch/fetch.ts'))
-    const gatherer = createGatherer(await this.gatherContext(), this.#poller())
-    return hearingUntilStopped(
-      gatherer,
-      this.signals.on('gather.answers.wanted', () => gatherer.wake()),
-    )
+    const { gatherRole } = await load(import('./app/roles.ts'))
+    return gatherRole(await this.gatherContext(), this.#poller())
   }
 
   /** One that is not started: it does what it is asked to. Null where no workflow asks. */
@@ -380,6 +347,7 @@ export class HookledgerParts {
 
   /** What a person decides about operations. */
   async outboxActs(): Promise<OutboxActs> {
+    const { outboxActs } = await load(import('./outbox/outbox.ts'))
     return outboxActs(await this.outboxParts())
   }
 
@@ -397,7 +365,7 @@ export class HookledgerParts {
   /** What an invocation works with, on hosts without a long-lived worker. */
   async runOnceParts(): Promise<RunOnceParts> {
     const contexts = await this.watch.starting(this.contexts())
-    const dispatcher = createDispatcher(await this.outboxParts())
+    const dispatcher = lazyDispatcher(await this.outboxParts())
     return {
       work: contexts.work,
       db: this.database(),
@@ -410,11 +378,7 @@ export class HookledgerParts {
 
   /** Works off exactly these events, if they are ready. */
   async workOff(keys: readonly bigint[]): Promise<void> {
-    const { work } = await this.contexts()
-    const report = await runBatch(work, { kind: 'these', keys })
-    emitReport(this.signals, report)
-    // `confirm` stops waiting at its own timeout, which is a minute at most.
-    await work.functions.finished(60_000, { keys })
+    await workOff((await this.contexts()).work, keys)
   }
 
   /** Waits at most `callbacksMs` for `onCommit` callbacks, which may still need the pool. */

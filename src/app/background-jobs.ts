@@ -8,7 +8,6 @@ import type { WorkContexts } from './engine-contexts.ts'
 import { releaseUnasked, rescueGathers } from '../engine/fetch/stranded-events.ts'
 import { rescueWaits, sweepOnce } from '../engine/upkeep/sweep.ts'
 import { stuckEventsJob } from '../engine/upkeep/stuck-events.ts'
-import type { WorkContext } from '../engine/batch.ts'
 import { entitlementNewsCondition } from '../ledger/entitlement-ends.ts'
 import type { Registration } from '../maintenance/registration.ts'
 import type { SupportWork } from '../maintenance/support-work.ts'
@@ -16,6 +15,7 @@ import { runUpkeep } from '../maintenance/upkeep.ts'
 import { shadowJob } from '../repair/shadow/shadow-watch.ts'
 import type { Job } from '../runtime/jobs.ts'
 import type { AppConfig } from './app-config.ts'
+import { tellEntitlementChanges } from '../engine/upkeep/entitlement-changes.ts'
 
 /** What the jobs need of the composition root. */
 export interface JobParts {
@@ -23,7 +23,6 @@ export interface JobParts {
   readonly signals: Signals
   readonly registration: Registration
   readonly support: SupportWork
-  tellChanges(addOperation: WorkContext['addOperation']): Promise<number>
 }
 
 /** The jobs that this configuration needs. `added` are those of its features. */
@@ -33,7 +32,8 @@ export function backgroundJobs(
   added: readonly Job[],
 ): Job[] {
   const { config, signals } = parts
-  const { db } = work
+  const { db, addOperation } = work
+  const { to } = config.entitlementChanges
   const s = db.schema
   const jobs: (Job | false)[] = [
     {
@@ -50,7 +50,7 @@ export function backgroundJobs(
     {
       name: 'entitlements',
       condition: entitlementNewsCondition(s),
-      turn: async () => (await parts.tellChanges(work.addOperation)) > 0,
+      turn: async () => (await tellEntitlementChanges({ db, to, signals, addOperation })) > 0,
     },
     parts.support.job(db),
     {

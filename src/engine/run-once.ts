@@ -12,8 +12,8 @@ import { runBatch, runSuspect } from './recover-batch.ts'
 import type { RunReport } from './batch-report.ts'
 import { createScan } from './schedule/scan.ts'
 import type { WorkContext } from './batch.ts'
-import { heldMs } from '../outbox/candidates.ts'
-import type { Dispatcher } from '../outbox/dispatcher.ts'
+import { heldMs } from '../outbox/due.ts'
+import type { LazyDispatcher } from '../outbox/lazy-dispatcher.ts'
 import { emitReport } from './write/outcome-signals.ts'
 
 /** The result of `runOnce`. */
@@ -31,7 +31,7 @@ export interface RunOnceParts {
   readonly db: Database
   readonly signals: Signals
   readonly work: WorkContext
-  readonly dispatcher: Dispatcher
+  readonly dispatcher: LazyDispatcher
   /** Null if no workflow fetches from a provider. */
   readonly gatherer: Gatherer | null
   /** The same list that a worker runs. */
@@ -199,4 +199,11 @@ export async function decideGathering(
     more = requests > 0 && performance.now() < until
   }
   return events
+}
+
+/** Decides exactly these events, if they are ready. */
+export async function workOff(work: WorkContext, keys: readonly bigint[]): Promise<void> {
+  emitReport(work.signals, await runBatch(work, { kind: 'these', keys }))
+  // `confirm` stops waiting at its own timeout, which is a minute at most.
+  await work.functions.finished(60_000, { keys })
 }

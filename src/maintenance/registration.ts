@@ -20,7 +20,7 @@ import { requireHealthy } from '../postgres/schema/doctor.ts'
 import type { Database, Executor } from '../postgres/executor.ts'
 import type { Installation } from '../postgres/schema/migrate.ts'
 import type { SchemaGuards } from '../postgres/schema/schema-checks.ts'
-import { checkWorkflow } from '../workflow/check-workflow.ts'
+import { load } from '../runtime/load.ts'
 import type { Workflow } from '../workflow/workflow.ts'
 import { requireApis } from '../providers/known-source.ts'
 import { refuseOldSdk } from '../providers/stripe/sdk.ts'
@@ -116,6 +116,7 @@ export class Registration {
     const warnings = await this.#requireHealthy()
     const sends = new Map([...config.sources].map(([name, { source }]) => [name, source.sends]))
     const outbox = createOutboxPort((await installation()).id, config.destinations)
+    const { checkWorkflow } = await load(import('../workflow/check-workflow.ts'))
     for (const workflow of config.workflows) {
       const declared = workflow.shadowOf ?? workflow
       warnings.push(...checkWorkflow(declared, sends, outbox))

@@ -3,10 +3,10 @@
  * Every time is the database's; a dispatcher's own clock decides nothing.
  */
 import type { Executor } from '../postgres/executor.ts'
-import { literal } from '../postgres/literal.ts'
 import type { DispatchContext } from './dispatch-context.ts'
 import { traitsOf } from './dispatch-context.ts'
 import { planOf, type OperationStanding } from './next-step.ts'
+import { heldMs } from './due.ts'
 
 /** An operation that is due. */
 export interface Candidate {
@@ -125,18 +125,8 @@ export interface SortedCandidates {
   readonly postponed: readonly Postponed[]
 }
 
-/** How long one waits whose order somebody else holds at this moment, in milliseconds. */
-export const heldMs = 250
 /** The net under operations that wait for an earlier one: its end makes them due at once. */
 const blockedMs = 30_000
-
-/** SQL that is true while an untried operation of these destinations waits out `heldMs`. */
-export function skippedCondition(schema: string, names: readonly string[]): string {
-  if (names.length === 0) return 'false'
-  return `exists (select from ${schema}outbox_operations o where o.destination in (${names.map((name) => literal(name)).join(', ')})
-    and o.next_attempt_at > statement_timestamp() and o.next_attempt_at <= statement_timestamp() + interval '${heldMs} ms'
-    and o.attempts = 0 and o.while_states is not null)`
-}
 
 /** Sorts what is due; locks the orders of those that make sense only in some states of them. */
 export async function sortCandidates(

@@ -6,20 +6,15 @@ import { randomBytes } from 'node:crypto'
 import { dueConditions } from '../postgres/conditions.ts'
 import { describeDatabaseError } from '../postgres/sqlstate.ts'
 import { within } from '../runtime/timeout.ts'
-import { skippedCondition } from './candidates.ts'
 import { Lane } from './lane.ts'
 import type { OutboxParts } from './outbox.ts'
-import { dueCondition } from './round.ts'
+import { dueCondition, wakeCondition } from './due.ts'
 import { wakeOrders } from './wakes.ts'
 import type { Poller } from '../postgres/poller.ts'
 import { createLoop, type Loop } from '../runtime/loop.ts'
 
 /** The dispatch role of one process. */
 export interface Dispatcher {
-  /** SQL for whether `drain` may have work: the conditions that `start` watches. */
-  readonly condition: string
-  /** SQL for whether a new operation was just postponed, by any process, because its order was locked. */
-  readonly skippedCondition: string
   start(): void
   /** Looks for work at once: at these destinations, or at all of them. */
   wake(destinations?: readonly string[]): void
@@ -65,10 +60,7 @@ export function createDispatcher(options: OutboxParts, poller?: Poller): Dispatc
     ]),
   )
   const all = [...lanes.values()]
-  const due = [...lanes.keys()].map((name) => dueCondition({ db: options.db, name }))
   return {
-    condition: [wakeCondition(options.db.schema), ...due].join(' or '),
-    skippedCondition: skippedCondition(options.db.schema, [...lanes.keys()]),
     start() {
       for (const lane of all) lane.start()
       waker.start()
@@ -134,10 +126,6 @@ async function drainLanes(
     await Promise.allSettled(drains.values())
   }
   return (await Promise.all(drains.values())).every(Boolean)
-}
-
-function wakeCondition(schema: string): string {
-  return `exists (select from ${schema}outbox_wakes)`
 }
 
 /** Wakes the events that wait for an operation, once it has ended in any process. */

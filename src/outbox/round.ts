@@ -21,7 +21,7 @@ import { holding, settleAttempts } from './settle.ts'
 import { unparkOrders } from './unpark.ts'
 import type { RoundReport, RoundRequest } from './round-report.ts'
 import { runUsualRound } from './usual-round.ts'
-import { literal } from '../postgres/literal.ts'
+import { dueCondition } from './due.ts'
 
 /** Runs a round. After an error it has written nothing, unless only the commit's response was lost. */
 export async function runRound(ctx: DispatchContext, request: RoundRequest): Promise<RoundReport> {
@@ -134,11 +134,4 @@ export async function isAnythingDue(ctx: DispatchContext): Promise<boolean> {
     text: `${keyedPlans}; select ${dueCondition(ctx)} as due`,
   })
   return row?.due === true
-}
-
-/** SQL that is true when a destination has a due operation or an expired lease. */
-export function dueCondition({ db, name }: Pick<DispatchContext, 'db' | 'name'>): string {
-  const operations = `select from ${db.schema}outbox_operations o where o.destination = ${literal(name)}`
-  return `exists (${operations} and o.next_attempt_at is not null and o.next_attempt_at <= statement_timestamp())
-    or exists (${operations} and o.state = 'sending' and o.leased_until < statement_timestamp())`
 }

@@ -16,6 +16,7 @@ import {
 } from '../../src/dev/testing/stripe/double/stripe-double.ts'
 import { createBench, type Bench } from '../support/hookledger-database.ts'
 import { emptyTables } from '../support/probe.ts'
+import { tellEntitlementChanges } from '../../src/engine/upkeep/entitlement-changes.ts'
 
 const secret = 'whsec_billing_0123456789abcdef'
 export const day = 86_400
@@ -199,7 +200,7 @@ export class Store {
     await sweepOnce(sweep)
     const gatherer = createGatherer(await parts.gatherContext())
     await decideGathering({ work, signals: parts.signals, gatherer }, until)
-    await parts.tellChanges(work.addOperation)
+    await tellEntitlementChanges({ ...work, ...parts.config.entitlementChanges })
     const dispatcher = await parts.dispatcher()
     await dispatcher.drain(until)
     await dispatcher.stop(30_000)

@@ -4,7 +4,8 @@
  */
 import { HookledgerError } from '../../core/errors.ts'
 import type { Signals } from '../../core/signals.ts'
-import { confirmOrder, type Confirmation, type ConfirmQuestion } from './confirm.ts'
+import { load } from '../../runtime/load.ts'
+import type { Confirmation, ConfirmQuestion } from './confirm.ts'
 import type { WorkContext } from '../../engine/batch.ts'
 import { checkAction, suggestion } from '../../core/unknown-options.ts'
 import { keyText } from '../../workflow/checked-text.ts'
@@ -65,6 +66,7 @@ export function createConfirm(parts: ConfirmParts): Confirm {
 }
 
 async function run(parts: ConfirmParts, question: ConfirmQuestion): Promise<Confirmation> {
+  const { confirmOrder } = await load(import('./confirm.ts'))
   const { work } = await parts.contexts()
   const workOff = async (keys: readonly bigint[], until: number): Promise<void> => {
     await parts.workOff(keys)

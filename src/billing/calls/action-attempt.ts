@@ -1,5 +1,6 @@
 /** What an attempt at an action knows, and how it reports to the outbox and to operators. */
-import type { BillingActions, Loss, Refusal } from '../rules/actions.ts'
+import type { BillingActions, Loss } from '../rules/actions.ts'
+import type { Refusal } from '../rules/action-endings.ts'
 import { lossesAsFields } from '../rules/commands/losses.ts'
 import { findingsPart } from '../../ledger/findings.ts'
 import type { CallOutcome, LookupOutcome } from '../../outbox/destination.ts'

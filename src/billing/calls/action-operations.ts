@@ -1,13 +1,7 @@
 /** The steps that all actions share: look up the key, record an operation, dispatch it and report. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import type {
-  BillingActions,
-  Ending,
-  Loss,
-  Plan,
-  RecordName,
-  RefusalCode,
-} from '../rules/actions.ts'
+import type { BillingActions, Loss, Plan, RecordName } from '../rules/actions.ts'
+import type { Ending, RefusalCode } from '../rules/action-endings.ts'
 import { lossesField, lossesIn } from '../rules/commands/losses.ts'
 import { checkedName, checkedNote } from '../rules/credits/input.ts'
 import { joinedTransaction } from '../rules/joined-transaction.ts'

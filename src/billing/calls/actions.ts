@@ -1,6 +1,7 @@
 /** Actions ask the provider for a change. Access and credits still follow only the provider's facts. */
 import type { BillingActions, CancelFeedback, Change, Command } from '../rules/actions.ts'
-import type { Loss, Refusal, When } from '../rules/actions.ts'
+import type { Loss, When } from '../rules/actions.ts'
+import type { Refusal } from '../rules/action-endings.ts'
 import { asPlan, isSameItems, itemsOf, targetOf } from '../rules/commands/items.ts'
 import { lossesField } from '../rules/commands/losses.ts'
 import type { Executor } from '../../postgres/executor.ts'

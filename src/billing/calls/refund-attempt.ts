@@ -1,5 +1,6 @@
 /** An attempt at a refund. It first fetches the sale's refunds. */
-import type { CurrentSale, Ending, MadeRefund, RecordName } from '../rules/actions.ts'
+import type { CurrentSale, MadeRefund, RecordName } from '../rules/actions.ts'
+import type { Ending } from '../rules/action-endings.ts'
 import { afterFailure, notShown, refused, type Attempts } from './action-attempt.ts'
 
 /** The request of a refund's operation. `isFull` if it leaves nothing, so that the provider refuses a repeat. */

@@ -1,5 +1,5 @@
 /** Refunds a sale, and never more than is left of it. */
-import type { Ending } from '../rules/actions.ts'
+import type { Ending } from '../rules/action-endings.ts'
 import { checkedName } from '../rules/credits/input.ts'
 import { recordOf, standingOfSale, type SaleRecord } from '../rules/sale/record.ts'
 import { readOrders } from '../../ledger/read-orders.ts'

@@ -18,12 +18,7 @@ import {
 } from '../rules/options/options.ts'
 import { idText } from '../rules/route/find-order.ts'
 import { standingOf } from '../rules/decide/state.ts'
-import {
-  awaitCapture,
-  isCapturing,
-  retryEvent,
-  type CaptureParts,
-} from '../requests/await-capture.ts'
+import type { CaptureParts } from '../requests/await-capture.ts'
 import type { RequestKind } from '../rules/requests/facts.ts'
 import { addUnseenRequests } from '../rules/requests/open.ts'
 import { argument, storeRequest } from '../rules/requests/store.ts'
@@ -39,6 +34,7 @@ import type { ConfirmParts } from '../../app/confirm/create-confirm.ts'
 import { fetchConfirmed, isFetchFailure } from './fetch-confirmed.ts'
 import { isAnnounced, unknownIdsOf } from './unknown-ids.ts'
 import { rowOf } from '../rules/sales/row.ts'
+import { load } from '../../runtime/load.ts'
 
 /** The argument of `orders.confirm`. */
 export interface OrderConfirmRequest {
@@ -239,6 +235,7 @@ async function confirm(
     }
   }
   let facts = await decide(...events)
+  const { awaitCapture, isCapturing, retryEvent } = await load(import('../requests/await-capture.ts'))
   const retry = facts && orders.options.autoCapture === true && retryEvent(id, known, facts)
   if (retry) facts = await decide(retry)
   if (facts !== null && isCapturing(facts))

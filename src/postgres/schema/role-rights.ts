@@ -3,23 +3,13 @@
  * nobody but the owner reads a stored body, and time, transaction and role of a record are the
  * database's to write. A row lock needs the right to update something: then it is a column that decides nothing.
  */
-import { correctionFunctions } from './correction-functions.ts'
+import { creditReads, creditWrites, usageReads, usageWrites } from './billing-rights.ts'
 import { orderTables, requestFunctions, takingsTables } from './order-tables.ts'
 import { recordTables } from './record-tables.ts'
+import { execute, select, type Right } from './right.ts'
 
 /** A role that something runs as. */
 export type RuntimeRole = 'receiver' | 'worker' | 'console' | 'privacy' | 'requests'
-
-/** A right on an object of the schema. */
-export type Right = readonly [
-  right: string,
-  kind: 'table' | 'sequence' | 'function',
-  object: string,
-]
-
-const select = (...tables: string[]): Right[] => tables.map((table) => ['select', 'table', table])
-const execute = (...functions: string[]): Right[] =>
-  functions.map((name) => ['execute', 'function', name])
 
 /** Bounded by what is stored as the retention: whoever may call them cannot have less kept. */
 const upkeep = execute(
@@ -107,52 +97,6 @@ const keptBodies: readonly Right[] = [
   ...execute('is_evidence_intact(bigint)', 'events_naming(text[], integer)', 'subjects_like(text)'),
   ...execute('is_payload_intact(bigint)', 'payload_state()', 'is_request_intact(uuid)'),
 ]
-
-const creditReads: readonly Right[] = [
-  ...select(
-    'credit_accounts',
-    'credit_lots',
-    'credit_entries',
-    'credit_holds',
-    'credit_balances',
-    'credit_history',
-  ),
-  ...execute('credit_balance(text, text)', 'has_entitlement(text, text)'),
-  ...execute('subject_access(text, boolean, boolean)', 'due_allowance(text, text, jsonb)'),
-  ...execute('credit_balance_after_refunds(text, text)'),
-  ...execute('credit_events(text, text, timestamptz, bigint, integer)'),
-  ...select('top_ups', 'top_up_rules', 'card_purchases'),
-]
-
-const usageReads: readonly Right[] = [
-  ...select('usage_items', 'usage_periods', 'usage_records', 'usage_rollups', 'usage_due'),
-  ...select('usage_batches', 'usage_checks', 'usage_sends', 'usage_totals'),
-  ...execute('read_usage(text, text)'),
-]
-
-const usageWrites: readonly Right[] = [
-  ...execute('report_usage(text, text, bigint[], text[], bigint[])'),
-  ...execute('run_usage_calls(text, text[], bigint[], text[], bigint[])'),
-  ...execute('state_usage(text, text, boolean, jsonb)', 'seal_usage(jsonb, text, integer)'),
-  ['update (due_at, invoiced, is_matched)', 'table', 'usage_checks'],
-]
-
-/** No role writes the credit tables directly. */
-const creditWrites = execute(
-  'spend_credits(text, text, bigint, text)',
-  'spend_with_allowance(text, text, bigint, text, jsonb)',
-  'reserve_credits(text, text, bigint, text, bigint, jsonb)',
-  'settle_credits(text, text, bigint, text, jsonb)',
-  'run_credit_calls(text, jsonb, text[], text[], text[], bigint[], bigint[])',
-  'roll_up_credits(integer, integer)',
-  'unspend_credits(text, text, text)',
-  'grant_credits(text, text, bigint, text, text, text, timestamptz)',
-  'locked_due_allowance(text, text, jsonb)',
-  'state_sale_credits(jsonb)',
-  'lock_credit_accounts(jsonb)',
-  'advance_billing_clock(bigint)',
-  ...correctionFunctions,
-)
 
 const decisionColumns =
   'decision_id, event_key, order_id, workflow, kind, final, from_state, to_state, entitles, reason, evidence, workflow_version, actor, attempts, supersedes'

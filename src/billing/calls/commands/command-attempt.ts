@@ -2,7 +2,8 @@
  * An attempt at a change, cancellation or resumption. It fetches, tests the postcondition, applies the
  * queue's rules, reads the table and sends one missing request, until none is missing.
  */
-import type { Command, Ending, Loss, Preparation, Refusal } from '../../rules/actions.ts'
+import type { Command, Loss, Preparation } from '../../rules/actions.ts'
+import type { Ending, Refusal } from '../../rules/action-endings.ts'
 import { isSameItems, itemsOf, nextItemsOf, withPlan } from '../../rules/commands/items.ts'
 import { lossesAsFields, scheduleLoss } from '../../rules/commands/losses.ts'
 import type { CallOutcome, LookupOutcome } from '../../../outbox/destination.ts'

@@ -1,6 +1,8 @@
 /** Reads a subscription's stakes before and after a command, and reports what was lost. */
-import type { Command, CurrentBill, CurrentSubscription, Ending } from '../../rules/actions.ts'
-import type { Loss, LossKind, UnbilledChange } from '../../rules/actions.ts'
+import type { Command, CurrentBill, CurrentSubscription } from '../../rules/actions.ts'
+import type { Ending } from '../../rules/action-endings.ts'
+import type { Loss, LossKind } from '../../rules/actions.ts'
+import type { UnbilledChange } from '../../rules/action-endings.ts'
 import { clockOffsetSql } from '../../rules/clock.ts'
 import { isOver } from '../../rules/commands/conditions.ts'
 import { itemsOf } from '../../rules/commands/items.ts'

@@ -1,5 +1,6 @@
 /** How a subscription's commands are stored, and the rules among those that wait. */
-import type { Command, Plan, RefusalCode, When } from '../../rules/actions.ts'
+import type { Command, Plan, When } from '../../rules/actions.ts'
+import type { RefusalCode } from '../../rules/action-endings.ts'
 import { isSameItems, itemsOf, itemsText, mayFollow } from '../../rules/commands/items.ts'
 import { lossesField } from '../../rules/commands/losses.ts'
 import { actionOf, ruleOf } from '../../rules/commands/rules.ts'

@@ -1,7 +1,9 @@
 /** Tests a command's postcondition and reads the table, with only the requests that its cell depends on. */
 import type { BillingActions, Change, CurrentBill } from '../../rules/actions.ts'
-import type { CurrentPrice, CurrentSubscription, Ending, Plan } from '../../rules/actions.ts'
-import type { Preparation, Step, UnbilledChange } from '../../rules/actions.ts'
+import type { CurrentPrice, CurrentSubscription, Plan } from '../../rules/actions.ts'
+import type { Ending } from '../../rules/action-endings.ts'
+import type { Preparation, Step } from '../../rules/actions.ts'
+import type { UnbilledChange } from '../../rules/action-endings.ts'
 import { clockOffsetSql } from '../../rules/clock.ts'
 import * as conditions from '../../rules/commands/conditions.ts'
 import { isSameInterval, isSameItems, itemsOf, narrowed } from '../../rules/commands/items.ts'

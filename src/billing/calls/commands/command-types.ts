@@ -1,7 +1,9 @@
 /** What the steps of a command pass to each other. */
 import type { BillingActions, Change, Command, CurrentBill } from '../../rules/actions.ts'
-import type { CurrentPrice, CurrentSubscription, Ending, Loss } from '../../rules/actions.ts'
-import type { LossKind, Plan, Preparation, Refusal, UnbilledChange } from '../../rules/actions.ts'
+import type { CurrentPrice, CurrentSubscription, Loss } from '../../rules/actions.ts'
+import type { Ending } from '../../rules/action-endings.ts'
+import type { LossKind, Plan, Preparation } from '../../rules/actions.ts'
+import type { Refusal, UnbilledChange } from '../../rules/action-endings.ts'
 import type { Named } from '../../rules/commands/items.ts'
 import type { Stakes, ValuedLoss } from '../../rules/commands/losses.ts'
 import type { BillingParts } from '../sellers.ts'

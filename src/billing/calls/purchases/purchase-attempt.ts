@@ -1,5 +1,5 @@
 /** One attempt at a purchase with a saved card. It continues from what the earlier attempts left. */
-import type { Ending, RefusalCode } from '../../rules/actions.ts'
+import type { Ending, RefusalCode } from '../../rules/action-endings.ts'
 import type { Catalogue } from '../../rules/catalogue.ts'
 import { findNewerCatalogue } from '../../rules/context.ts'
 import { mergedSubjectsSql } from '../../rules/overview.ts'

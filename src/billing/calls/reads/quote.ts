@@ -1,5 +1,6 @@
 /** `billing.quote`: what a buyer must know before agreeing to a change or a cancellation. */
-import type { Change, Loss, Refusal, TaxBehavior, When } from '../../rules/actions.ts'
+import type { Change, Loss, TaxBehavior, When } from '../../rules/actions.ts'
+import type { Refusal } from '../../rules/action-endings.ts'
 import { creditsAfter, type CreditedItem } from '../../rules/account/credits-after.ts'
 import { productOf } from '../../rules/catalogue.ts'
 import { clockOffsetSql } from '../../rules/clock.ts'

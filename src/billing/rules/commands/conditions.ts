@@ -1,5 +1,6 @@
 /** The rows of the table that a subscription is in, and the money that a change would credit. Pure. */
-import type { CurrentBill, CurrentSubscription, UnbilledChange } from '../actions.ts'
+import type { CurrentBill, CurrentSubscription } from '../actions.ts'
+import type { UnbilledChange } from '../action-endings.ts'
 import type { Condition, Standing } from './table.ts'
 
 /** What the items cost for one period, by list prices. Null if a price has tiers. */

@@ -1,7 +1,8 @@
 /** What a subscription has at stake, what a command would lose of it, and what it has lost. Pure. */
 import { formatMoney, money } from '../../../core/money.ts'
 import type { BilledUsage, Command, CurrentBill, CurrentDiscount } from '../actions.ts'
-import type { CurrentSubscription, Loss, LossKind, Plan, Refusal } from '../actions.ts'
+import type { CurrentSubscription, Loss, LossKind, Plan } from '../actions.ts'
+import type { Refusal } from '../action-endings.ts'
 import type { Interval } from '../facts.ts'
 import { isSameInterval, isSameItems, itemsOf, itemsText, nextItemsOf, targetOf } from './items.ts'
 

@@ -1,5 +1,6 @@
 /** What each action does in each condition of a subscription. Pure. */
-import type { Feature, Refusal, Step } from '../actions.ts'
+import type { Feature, Step } from '../actions.ts'
+import type { Refusal } from '../action-endings.ts'
 
 /** A subscription is in exactly one of these conditions. */
 export type Standing =
