@@ -363,7 +363,8 @@ async function open(
   const executor = appExecutor(tx)
   const { id: installationId } = await parts.installation(executor)
   await parts.registration.knowStates(executor, workflow)
-  return openOrder({ db, installationId, policy: findings, actor: 'app' },
+  return openOrder(
+    { db, installationId, policy: findings, actor: 'app' },
     executor,
     workflow,
     order,

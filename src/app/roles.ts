@@ -2,7 +2,12 @@
 import type { Signals } from '../core/signals.ts'
 import type { GatherContext } from '../engine/fetch/context.ts'
 import { createGatherer, type Gatherer } from '../engine/fetch/fetch.ts'
-import { createWorker, type Worker, type WorkerOptions, type WorkerParts } from '../engine/worker.ts'
+import {
+  createWorker,
+  type Worker,
+  type WorkerOptions,
+  type WorkerParts,
+} from '../engine/worker.ts'
 import { createDispatcher, type Dispatcher } from '../outbox/dispatcher.ts'
 import type { OutboxParts } from '../outbox/outbox.ts'
 import type { Poller } from '../postgres/poller.ts'
@@ -23,7 +28,9 @@ export function dispatchRole(parts: OutboxParts, poller: Poller): Dispatcher {
   const dispatcher = createDispatcher(parts, poller)
   return hearingUntilStopped(
     dispatcher,
-    parts.signals.on('outbox.operations.recorded', ({ destinations }) => dispatcher.wake(destinations)),
+    parts.signals.on('outbox.operations.recorded', ({ destinations }) =>
+      dispatcher.wake(destinations),
+    ),
   )
 }
 

@@ -32,3 +32,8 @@ export function printableData<T>(value: T): T {
     Object.entries(value).map(([key, each]) => [printable(key), printableData(each as unknown)]),
   ) as T
 }
+
+/** The message of what the app's code threw, safe for a terminal. */
+export function printableMessage(error: unknown): string {
+  return error instanceof Error ? printable(error.message) : 'an unprintable error'
+}

@@ -23,4 +23,3 @@ export function skippedCondition(schema: string, names: readonly string[]): stri
 export function wakeCondition(schema: string): string {
   return `exists (select from ${schema}outbox_wakes)`
 }
-

@@ -235,7 +235,9 @@ async function confirm(
     }
   }
   let facts = await decide(...events)
-  const { awaitCapture, isCapturing, retryEvent } = await load(import('../requests/await-capture.ts'))
+  const { awaitCapture, isCapturing, retryEvent } = await load(
+    import('../requests/await-capture.ts'),
+  )
   const retry = facts && orders.options.autoCapture === true && retryEvent(id, known, facts)
   if (retry) facts = await decide(retry)
   if (facts !== null && isCapturing(facts))

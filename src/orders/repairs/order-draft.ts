@@ -12,7 +12,7 @@ import { snapshotOf } from '../rules/decide/state.ts'
 import type { Executor } from '../../postgres/executor.ts'
 import type { MadeEvent } from '../../workflow/records.ts'
 import { orderAsItIs, providerChange, type ProviderChange } from '../../repair/findings/change.ts'
-import { checkedChoice, noChoice } from '../../repair/findings/choices.ts'
+import { checkedChoice, ChoiceNeeded } from '../../repair/findings/choices.ts'
 import { impossible, NothingToDo, type OrderChange } from '../../repair/findings/draft.ts'
 import type { FindingRow } from '../../repair/findings/finding.ts'
 import type { ChoiceOffer } from '../../repair/findings/plan.ts'
@@ -91,9 +91,9 @@ async function choose(input: Input): Promise<Chosen> {
   const typed =
     asked.choice ?? (asked.to === undefined ? (isPlain ? choices[0]?.choice : undefined) : 'target')
   if (typed === undefined)
-    throw noChoice(`a finding of kind ${finding.kind} needs your decision`, choices)
+    throw new ChoiceNeeded(`a finding of kind ${finding.kind} needs your decision`, choices)
   if (asked.to !== undefined && (typed !== 'target' || finding.kind !== 'paid_here'))
-    throw noChoice(
+    throw new ChoiceNeeded(
       "--to cannot be used here, because the order's state follows from its payments",
       choices,
     )
@@ -102,7 +102,7 @@ async function choose(input: Input): Promise<Chosen> {
     payments.length > 0 &&
     !payments.some(({ canRefund }) => canRefund)
   )
-    throw noChoice(
+    throw new ChoiceNeeded(
       'the source cannot refund: set its API key or payments.refund, or refund at the provider',
       choices,
     )
@@ -144,7 +144,7 @@ async function fromProvider(repair: Repair): Promise<OrderChange> {
   )
   if (change !== null) return change
   const why = ["the provider's records would change nothing", ...notes].join('; ')
-  throw new NothingToDo(isRecorded, noChoice(why, repair.choices.slice(1)))
+  throw new NothingToDo(isRecorded, new ChoiceNeeded(why, repair.choices.slice(1)))
 }
 
 const moneyFacts = ['captured', 'refund', 'earlyRefund', 'pendingRefund', 'dispute']
@@ -201,7 +201,7 @@ function voidPayments({ held, payments, row, asked, choices }: Repair): OrderCha
   // Only a decision may fulfill. A hash that matches no findings makes the next reconciliation queue one.
   const state = snapshot.state === 'paid' && !snapshot.fulfilled ? 'held' : snapshot.state
   if (asked.to !== state)
-    throw noChoice(`without the payment the order is ${state}: use --to ${state}`, choices)
+    throw new ChoiceNeeded(`without the payment the order is ${state}: use --to ${state}`, choices)
   const data = { ...snapshot, state, problems: 'unknown', runsHook: row !== undefined }
   const effect = {
     type: 'change',

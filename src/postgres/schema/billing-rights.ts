@@ -62,4 +62,3 @@ export const creditWrites: readonly Right[] = execute(
   'advance_billing_clock(bigint)',
   ...correctionFunctions,
 )
-

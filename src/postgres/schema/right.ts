@@ -7,7 +7,7 @@ export type Right = readonly [
   object: string,
 ]
 
-export const select = (...tables: string[]): Right[] => tables.map((table) => ['select', 'table', table])
+export const select = (...tables: string[]): Right[] =>
+  tables.map((table) => ['select', 'table', table])
 export const execute = (...functions: string[]): Right[] =>
   functions.map((name) => ['execute', 'function', name])
-

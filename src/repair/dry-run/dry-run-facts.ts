@@ -101,6 +101,15 @@ interface FactsRead {
   readonly facts: ReadonlyMap<string, OrderFacts>
 }
 
+interface OrderRow extends Omit<NonNullable<OrderFacts['now']>, 'expected'> {
+  readonly order_id: string
+  readonly expected_amount: string | null
+  readonly currency: string | null
+  readonly before: string | null
+  readonly subject_later: boolean
+  readonly expected_later: boolean
+}
+
 async function readOrders({ db, tx, ids, window, facts }: FactsRead): Promise<void> {
   const s = db.schema
   // an opening names the state that it found, and moves nothing
@@ -112,21 +121,9 @@ async function readOrders({ db, tx, ids, window, facts }: FactsRead): Promise<vo
           and d.decided_at >= $2::timestamptz and d.evidence ->> '${figure}' is not null)
         and not exists (select 1 from ${s}ledger_decisions d where d.order_id = o.order_id and d.decided_at < $2::timestamptz
           and (d.kind = 'adopted' or d.kind = 'opened' and d.evidence ->> '${figure}' is not null))`
-  const rows = await tx.query<{
-    order_id: string
-    workflow: string
-    subject: string | null
-    expected_amount: string | null
-    currency: string | null
-    source_id: number | null
-    provider: string | null
-    provider_account: string | null
-    before: string | null
-    subject_later: boolean
-    expected_later: boolean
-  }>({
-    text: `select o.order_id, o.workflow, o.subject, o.expected_amount, o.currency, o.source_id, n.provider,
-        o.provider_account,
+  const rows = await tx.query<OrderRow>({
+    text: `select o.order_id, o.workflow, o.subject, o.expected_amount, o.currency, o.source_id as "sourceId", n.provider,
+        o.provider_account as "providerAccount",
         case when o.opened_at < $2::timestamptz then coalesce(${before(`d.kind <> 'opened'`)}, ${before(`d.kind = 'opened'`)}) end as before,
         ${openedLater('subject')} as subject_later, ${openedLater('expected')} as expected_later
       from unnest($1::text[]) as k(order_id)
@@ -134,20 +131,15 @@ async function readOrders({ db, tx, ids, window, facts }: FactsRead): Promise<vo
       left join ${s}sources n on n.source_id = o.source_id`,
     values: [ids, window.since],
   })
-  for (const row of rows) {
-    const found = facts.get(row.order_id)
+  for (const { order_id, before, subject_later, expected_later, ...order } of rows) {
+    const found = facts.get(order_id)
     if (found === undefined) continue
-    const { expected_amount: amount, currency } = row
-    found.stateBefore = row.before
-    found.openedLater = { subject: row.subject_later, expected: row.expected_later }
-    found.now = {
-      workflow: row.workflow,
-      sourceId: row.source_id,
-      provider: row.provider,
-      providerAccount: row.provider_account,
-      subject: row.subject,
-      expected: amount === null || currency === null ? null : { amount: BigInt(amount), currency },
-    }
+    const { expected_amount: amount, currency, ...rest } = order
+    const expected =
+      amount === null || currency === null ? null : { amount: BigInt(amount), currency }
+    found.stateBefore = before
+    found.openedLater = { subject: subject_later, expected: expected_later }
+    found.now = { ...rest, expected }
   }
 }
 

@@ -22,6 +22,7 @@ import {
 } from './dry-run-reads.ts'
 import type { DryRunContext, HistoryResolver } from './dry-run-resolve.ts'
 import type { BoundNames } from '../../workflow/plan-batch.ts'
+import { groupBy } from '../../core/group-by.ts'
 
 /** An event that belongs to an order under the present code only. */
 export interface MovedEvent {
@@ -80,8 +81,7 @@ export class OrderHistory {
     const { db } = this.#ctx
     const facts = await readFacts(db, this.#tx, ids, this.#window)
     const page = await readSteps(db, this.#tx, ids, this.#window, '0', stepsAtOnce)
-    const byOrder = new Map<string, HistoricStep[]>(ids.map((id) => [id, []]))
-    for (const step of page.steps) byOrder.get(step.order_id)?.push(step)
+    const byOrder = groupBy(page.steps, (step) => step.order_id)
     const items: Item[] = []
     const long: (() => Promise<void>)[] = []
     for (const [id, recorded] of facts) {

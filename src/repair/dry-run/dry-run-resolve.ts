@@ -6,7 +6,6 @@ import { foldClaims, isBeyond, routeEvents } from '../../engine/decide/route-and
 import type { DecideContext } from '../../engine/decide/route-and-fold.ts'
 import type { PaymentKey } from '../../ledger/ledger.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
-import { printable } from '../../workflow/checked-text.ts'
 import { isFinal } from '../../workflow/outcome.ts'
 import type { Claim, Resolved } from '../../workflow/resolve-event.ts'
 import { AppliedAnswers, withCustomer } from './dry-run-answers.ts'
@@ -15,6 +14,7 @@ import type { Fold } from './dry-run-order.ts'
 import { payersOf, type HistoricEvent } from './dry-run-reads.ts'
 import type { BoundNames, Payers } from '../../workflow/plan-batch.ts'
 import type { EventReading } from '../../engine/shared/stored-events.ts'
+import { printableMessage } from '../../observe/printable.ts'
 
 /** What a dry run needs of the other parts. Nothing of it writes. */
 export interface DryRunContext extends DecideContext {
@@ -65,7 +65,7 @@ export class HistoryResolver {
     return async (of, order) => {
       const { workflow } = of.candidate
       const claim = await withCustomer(this.#ctx.db, this.#tx, answers.at(of, order))
-      if ('message' in claim) return { ok: false, message: messageOf(claim.message) }
+      if ('message' in claim) return { ok: false, message: printableMessage(claim.message) }
       if (!order.stored) Object.assign(order, { workflow: workflow.name, state: workflow.initial })
       if (isBeyond(workflow, order))
         return { ok: false, message: `its workflow does not know state ${order.state}` }
@@ -82,7 +82,7 @@ export class HistoryResolver {
       const [outcome] = outcomes
       if (asks.length > 0)
         return { ok: false, message: 'it was decided without a fetch, and would now need one' }
-      if (outcome === undefined) return { ok: false, message: messageOf(failures[0]?.error) }
+      if (outcome === undefined) return { ok: false, message: printableMessage(failures[0]?.error) }
       if (isFinal(outcome.kind)) answers.decided(claim)
       return { ok: true, outcome }
     }
@@ -104,8 +104,4 @@ export class HistoryResolver {
       ),
     )
   }
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? printable(error.message) : 'an unprintable error'
 }

@@ -110,12 +110,12 @@ export function checkedChoice(
   if (exact || (about === null && fitting.length > 0)) return { name: name as ChoiceName, about }
   const because = from === undefined ? null : whyNot(name, from)
   if (because !== null && fitting.length === 0)
-    throw noChoice(`"${typed.slice(0, 80)}" cannot be chosen here: ${because}`, offered)
+    throw new ChoiceNeeded(`"${typed.slice(0, 80)}" cannot be chosen here: ${because}`, offered)
   const near = nearest(
     typed,
     offered.map(({ choice }) => choice),
   )
-  throw noChoice(
+  throw new ChoiceNeeded(
     `"${typed.slice(0, 80)}" cannot be chosen here${near === null ? '' : `, did you mean "${near}"?`}`,
     offered,
   )
@@ -166,9 +166,4 @@ export class ChoiceNeeded extends HookledgerError {
     this.why = why
     this.offers = offers
   }
-}
-
-/** The error to throw where somebody must choose. */
-export function noChoice(why: string, offered: readonly ChoiceOffer[]): ChoiceNeeded {
-  return new ChoiceNeeded(why, offered)
 }

@@ -7,7 +7,7 @@ import type { Executor } from '../../postgres/executor.ts'
 import type { OrderLedger } from '../../workflow/order.ts'
 import type { PaymentFact } from '../../workflow/records.ts'
 import { compensation, orderAsItIs, providerChange } from './change.ts'
-import { checkedChoice, choicesOf, noChoice, offersOf } from './choices.ts'
+import { checkedChoice, choicesOf, offersOf, ChoiceNeeded } from './choices.ts'
 import { impossible, NothingToDo, type OrderChange, type RepairDraft } from './draft.ts'
 import type { FindingRow } from './finding.ts'
 import { plannedDraft, type PlannedFrom } from './planned-draft.ts'
@@ -87,12 +87,15 @@ function plainName({ context, input, offers, restoring, limits }: Choosing): Cho
   const { kind } = input.finding
   const { plain, others } = choicesOf(context.kinds, input.finding)
   if (plain === null && limits !== null && others.includes('refund'))
-    throw noChoice(`a finding of kind ${kind} needs your decision: ${limits.advice}`, offers)
+    throw new ChoiceNeeded(
+      `a finding of kind ${kind} needs your decision: ${limits.advice}`,
+      offers,
+    )
   if (plain === null)
-    throw noChoice(`a finding of kind ${kind} has several possible repairs`, offers)
+    throw new ChoiceNeeded(`a finding of kind ${kind} has several possible repairs`, offers)
   if (restoring === null || restoring.doubt === null) return plain
   if (restoring.provided !== null) return 'provider'
-  throw noChoice(`${restoring.doubt}, ${restoring.unsaid}`, offers)
+  throw new ChoiceNeeded(`${restoring.doubt}, ${restoring.unsaid}`, offers)
 }
 
 /** What the decisions of an order say; null for one that does not exist yet. */
@@ -154,9 +157,13 @@ async function choose(all: Choosing, name: ChoiceName, about: string | null): Pr
     }
     case 'target': {
       const { to } = input.asked
-      if (to === undefined) throw noChoice('--to is missing: the state of the order', all.offers)
+      if (to === undefined)
+        throw new ChoiceNeeded('--to is missing: the state of the order', all.offers)
       if (all.limits?.states.includes(to) === false)
-        throw noChoice(`billing's order cannot be moved to "${to.slice(0, 80)}"`, all.offers)
+        throw new ChoiceNeeded(
+          `billing's order cannot be moved to "${to.slice(0, 80)}"`,
+          all.offers,
+        )
       const order = requireOrder(held, input.finding)
       const change = await targetChange(context, tx, order, input, to)
       return { choice: `target:${to}`, change, refund: null }
@@ -183,7 +190,7 @@ async function fromProvider(all: Choosing, name: 'provider' | 'accept'): Promise
   const { context, tx, input, offers } = all
   const { finding, answers } = input
   if (answers.source?.records == null) {
-    throw noChoice(
+    throw new ChoiceNeeded(
       finding.source === null
         ? "the finding's source is unknown"
         : `source "${finding.source.provider}:${finding.source.account}" has no API access: check that its API key and signing secret are set`,
@@ -193,7 +200,7 @@ async function fromProvider(all: Choosing, name: 'provider' | 'accept'): Promise
   const lenient = name === 'accept'
   const folded = await providerChange(context, tx, { ...input, lenient })
   if (folded.change !== null) return { choice: name, change: folded.change, refund: null }
-  const otherwise = noChoice(
+  const otherwise = new ChoiceNeeded(
     ["the provider's records would change nothing", ...folded.notes].join('; '),
     offers.filter(({ choice }) => choice !== name),
   )
@@ -221,7 +228,7 @@ function chosenAmong(
   if (about === null && first !== undefined && (what === 'refund' || possible.length === 1))
     return first
   if (about === null && possible.includes('compensation')) return 'compensation'
-  throw noChoice(
+  throw new ChoiceNeeded(
     about === null ? `${what}: which one?` : `${what}: there is no "${about.slice(0, 80)}" here`,
     offers.filter(({ choice }) => choice.startsWith(what)),
   )

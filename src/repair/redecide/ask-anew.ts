@@ -10,7 +10,7 @@ import type { InboxEvent } from '../../workflow/event.ts'
 import type { Claim } from '../../workflow/resolve-event.ts'
 import { targetOfClaim, readEvidence } from '../../engine/decide/evidence.ts'
 import { withCustomers } from '../../engine/decide/customer-links.ts'
-import type { FetchState, FetchTarget } from '../../engine/shared/fetch-targets.ts'
+import type { FetchState } from '../../engine/shared/fetch-targets.ts'
 import { EventFailure } from '../../engine/batch-failure.ts'
 import type { WorkContext } from '../../engine/batch.ts'
 
@@ -133,16 +133,13 @@ export async function forgetAsking(ctx: WorkContext, claim: Claim): Promise<void
             and g.kind = f.kind and g.object_id = f.object_id and g.waiting)`,
         values: key,
       })
-      if (at.kind === gatheredEvent) await forgetGathering(tx, s, at)
+      // A gathering is looked at until it is decided, and not longer.
+      if (at.kind === gatheredEvent)
+        await tx.query({
+          text: `delete from ${s}looked_at where order_id = $1 and source_id = $2 and kind = $3 and object_id = $4`,
+          values: key,
+        })
     },
     { setup: `set local lock_timeout = ${ctx.limits.lockTimeoutMs}` },
   )
-}
-
-/** A gathering is looked at until it is decided, and not longer. */
-async function forgetGathering(tx: Executor, s: string, at: FetchTarget): Promise<void> {
-  await tx.query({
-    text: `delete from ${s}looked_at where order_id = $1 and source_id = $2 and kind = $3 and object_id = $4`,
-    values: [at.orderId, at.sourceId, at.kind, at.objectId],
-  })
 }

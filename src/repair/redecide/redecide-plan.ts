@@ -7,7 +7,6 @@ import { foldClaims, lockClaimed } from '../../engine/decide/route-and-fold.ts'
 import { isBeyond, routeEvents } from '../../engine/decide/route-and-fold.ts'
 import { OrderHeld } from '../../ledger/lock-orders.ts'
 import type { Executor } from '../../postgres/executor.ts'
-import { printable } from '../../workflow/checked-text.ts'
 import { genericKinds } from '../../workflow/finding-kinds.ts'
 import type { InboxEvent } from '../../workflow/event.ts'
 import type { LedgerEffect, OrderLedger } from '../../workflow/order.ts'
@@ -19,6 +18,8 @@ import { askAnew, OutdatedResponse, withInputs } from './ask-anew.ts'
 import type { BoundNames } from '../../workflow/plan-batch.ts'
 import type { RedecisionTarget } from './redecide-target.ts'
 import type { WorkContext } from '../../engine/batch.ts'
+import { printableMessage } from '../../observe/printable.ts'
+import { sourceText } from '../../engine/write/ledger-parts.ts'
 
 /** What deciding anew would change; the keys are what `--json` prints, and what is stored. */
 export interface RedecisionPlan {
@@ -84,7 +85,7 @@ export async function askingClaim(
     await askAnew(ctx, tx, claim)
   } catch (error) {
     if (error instanceof PermanentError)
-      throw impossible(`the current code fails on it: ${messageOf(error)}`)
+      throw impossible(`the current code fails on it: ${printableMessage(error)}`)
     throw error
   }
   return claim
@@ -113,7 +114,7 @@ export async function decideAnew(
   }
   const inputs = await withInputs(ctx, tx, claim)
   if ('error' in inputs)
-    throw impossible(`the current code fails on it: ${messageOf(inputs.error)}`)
+    throw impossible(`the current code fails on it: ${printableMessage(inputs.error)}`)
   const { ready, fetches } = inputs
   const { outcome, after } = await fold(ctx, tx, ready, before, names, fetches)
   const concerned = await aboutEvent(ctx, tx, target)
@@ -144,7 +145,7 @@ function unclaimedText(resolved: Exclude<Resolved, Claim> | undefined): string {
     case 'plain':
       return 'a plain handler takes it under the current code, and those are not run a second time'
     case 'failed':
-      return `the current code fails on it: ${messageOf(resolved.error)}`
+      return `the current code fails on it: ${printableMessage(resolved.error)}`
     case 'ignored':
     case 'dead':
     case 'contradicted':
@@ -169,7 +170,7 @@ async function fold(
   const [outcome] = outcomes
   if (outcome !== undefined) return { outcome, after }
   if (asks.length > 0) throw new OutdatedResponse(claim.orderId, looked.get(claim.event.key))
-  throw impossible(`the current code fails on it: ${messageOf(failures[0]?.error)}`)
+  throw impossible(`the current code fails on it: ${printableMessage(failures[0]?.error)}`)
 }
 
 /** What would do something twice, wait, or do nothing that is not recorded already. */
@@ -215,11 +216,6 @@ async function aboutEvent(
   }
 }
 
-/** A source as findings have it. */
-export function sourceText({ source }: InboxEvent): string {
-  return `${source.provider}:${source.account}:${source.environment}`
-}
-
 function planOf(
   { event, source, supersedes }: RedecisionTarget,
   outcome: Outcome,
@@ -261,10 +257,6 @@ function planOf(
     findings: outcome.findings.map(({ kind }) => kind),
     closes,
   }
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? printable(error.message) : 'an unprintable error'
 }
 
 function impossible(why: string): HookledgerError {

@@ -15,17 +15,11 @@ import { answered, forgetAsking, OutdatedResponse, type GatherNow } from './ask-
 import { maxRefetches } from '../../engine/shared/fetch-targets.ts'
 import { fetchParts } from '../../engine/write/fetch-parts.ts'
 import { BatchOutdated } from '../../engine/batch-failure.ts'
-import { newNames, wakesOf } from '../../engine/write/ledger-parts.ts'
+import { newNames, wakesOf, sourceText } from '../../engine/write/ledger-parts.ts'
 import type { Settled } from '../../engine/shared/batch-data.ts'
 import { wakeParts } from '../../inbox/wake-parts.ts'
 import { storeOwnEvent } from '../../inbox/own-event.ts'
-import {
-  askingClaim,
-  decideAnew,
-  sourceText,
-  type DecidedAnew,
-  type RedecisionPlan,
-} from './redecide-plan.ts'
+import { askingClaim, decideAnew, type DecidedAnew, type RedecisionPlan } from './redecide-plan.ts'
 import {
   findLastWord,
   readEventAgain,
