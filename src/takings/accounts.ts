@@ -18,22 +18,22 @@ export async function registerSource(context: TakingsRun): Promise<boolean> {
       ownIds.push(...(await sourceIds(db, source, [source.account])).values())
   // Stripe's times are whole seconds.
   const createsFrom = orders?.creates && Math.floor(Number(orders.createsFrom) / 1000)
-  const columns = 'apps, catalogue_ids, own_ids, creates_from, orders_from, billing_from, grace'
+  const columns = 'apps, catalogue_ids, own_ids, creates_from, orders_from, billing_from, grace, access_ids, catalogue_from'
   const of = (row: string): string => columns.replace(/\w+/g, `${row}.$&`)
   const changed = await query(db, {
     text: `insert into ${s}takings_sources as t (source, ${columns})
       select $1, $2::text[], $3::text[], $4::integer[], to_timestamp($5::float8),
         case when $6 then date_trunc('second', coalesce((select recorded_at from ${s}earlier_paid_rows where bucket = -1), i.created_at)) end,
         -- In shadow mode, the app still serves billing's sales.
-        case when $8 then 'infinity' when $7 then date_trunc('second', coalesce(
-          (select min(first_registered_at) from ${s}workflow_versions where workflow = 'billing-stripe-sale'), i.created_at)) end,
-        $9::float8 * interval '1 millisecond'
-      from ${s}installation i
+        case when $8 then 'infinity' when $7 then date_trunc('second', coalesce(w.oldest, i.created_at)) end,
+        $9::float8 * interval '1 millisecond', $10::text[], coalesce(w.newest, i.created_at)
+      from ${s}installation i, (select min(first_registered_at) as oldest, max(first_registered_at) as newest
+        from ${s}workflow_versions where workflow = 'billing-stripe-sale') w
       on conflict (source) do update set (${columns}) = (${of('excluded')}) where (${of('t')}) is distinct from (${of('excluded')})
       returning 1`,
     values: [
       owner.source,
-      [...owner.orderApps, ...(billingApp === null ? [] : [`billing:${billingApp}`, 'billing:'])],
+      [...owner.orderApps, ...(billingApp === null ? [] : [`billing:${billingApp}`])],
       owner.catalogueIds,
       ownIds,
       createsFrom ?? null,
@@ -41,6 +41,7 @@ export async function registerSource(context: TakingsRun): Promise<boolean> {
       billingApp !== null,
       billingApp !== null && config.shadow.has('billing-stripe-sale'),
       config.gather.overdueMs,
+      owner.accessIds,
     ],
   })
   // A source of `perAccount` has no account of its own.

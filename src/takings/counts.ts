@@ -26,13 +26,15 @@ export interface Takings {
   /** True if the whole period was read on every source that takings cover, and there is such a source. */
   readonly complete: boolean
   readonly counts: TakingsCounts
+  /** The ISO time from which payments were read, if Hookledger took over within the period. Otherwise null. */
+  readonly since: string | null
   /** Why it is not complete. */
   readonly notes: readonly string[]
   /** The sources that sell, but that takings cannot read. Their money is not counted. */
   readonly uncovered: readonly string[]
 }
 
-/** What the last runs stored about the last 30 days. */
+/** How far the last runs have read. Its counts are those that they stored, of 30 days. */
 export interface TakingsSummary extends Takings {
   /** False if no source is covered, so that there is nothing to show. */
   readonly isOn: boolean
@@ -53,7 +55,7 @@ export async function countTakings(
   const rows = await db.transaction(
     (tx) =>
       tx.query<CountRow>({
-        text: `select kind, outcome, count(*)::integer as lines from ${db.schema}takings
+        text: `select kind, outcome, count(distinct id)::integer as lines from ${db.schema}takings
           where occurred_at >= ${fromSql} and occurred_at < coalesce($2::timestamptz, 'infinity') and source = any ($3::text[])
           group by 1, 2`,
         values: [from, to, covered],
@@ -61,28 +63,8 @@ export async function countTakings(
       }),
     { setup: `${readOnlySetup}; set local statement_timeout = ${countMs}` },
   )
-  const notes = await unreadNotes(db, config, period)
-  return { complete: notes.length === 0, counts: countsOf(rows), notes, uncovered }
-}
-
-/** Why a period was not read completely. Empty if it was. */
-export async function unreadNotes(
-  db: Database,
-  config: TakingsConfig,
-  period: TakingsPeriod,
-): Promise<string[]> {
-  if (coverageOf(config).covered.length === 0)
-    return ['takings need orders or billing, and a Stripe source with an apiKey']
-  return (await readGaps(db, config, ...checked(period))).notes
-}
-
-/** It reads a few rows per account, whatever the number of sales. */
-export async function takingsSummary(db: Database, config: TakingsConfig): Promise<TakingsSummary> {
-  const { covered, uncovered } = coverageOf(config)
-  const isOn = covered.length > 0
-  const { notes, stored, readThrough } = await readGaps(db, config, null, null)
-  const complete = isOn && notes.length === 0
-  return { isOn, complete, counts: countsOf(stored), notes, uncovered, readThrough }
+  const { complete, since, notes } = await takingsSummary(db, config, period)
+  return { complete, counts: countsOf(rows), since, notes, uncovered }
 }
 
 const fromSql = `coalesce($1::timestamptz, coalesce($2::timestamptz, now()) - interval '${periodMs / hourMs} hours')`
@@ -109,6 +91,7 @@ interface SourceState {
   readonly source: string
   readonly counts: string | null
   readonly problem: string | null
+  readonly since: string | null
   readonly read_through: string | null
   readonly has_unreadable: boolean
   readonly gap: string | null
@@ -123,29 +106,32 @@ interface Gap {
   readonly starts_late: boolean | null
 }
 
-/** A merchant needs reading only up to its latest event, and only if that is in the period. */
-async function readGaps(
+/**
+ * It reads a few rows per account, whatever the number of sales. A merchant needs reading only up to its latest event,
+ * and only if that is in the period. Without `to`, what was read but not counted yet counts as unread.
+ */
+export async function takingsSummary(
   db: Database,
   config: TakingsConfig,
-  from: string | null,
-  to: string | null,
-): Promise<{ notes: string[]; stored: CountRow[]; readThrough: string | null }> {
+  period: TakingsPeriod = {},
+): Promise<TakingsSummary> {
   const s = db.schema
-  const { covered } = coverageOf(config)
+  const [from, to] = checked(period)
+  const { covered, uncovered } = coverageOf(config)
+  const isOn = covered.length > 0
   const { everyMs, deepEveryMs, lagMs } = config.reconcileByHand
   const iso = (time: string): string =>
     `to_char(${time} at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"')`
+  const through = `case when $2::timestamptz is null and t.counted_at < p.through then t.counted_at else p.through end`
   const states =
-    covered.length === 0
+    !isOn
       ? []
       : await db.query<SourceState>({
-          text: `select n.source, t.counts::text, t.problem,
-              (select ${iso('min(p.through)')} from ${s}takings_accounts a join ${s}takings_positions p using (source_id)
-                where a.source = n.source and a.account is null and p.kind in ('payment', 'sale')) as read_through,
+          text: `select n.source, t.counts::text, t.problem, own.*,
               exists (select from ${s}findings f where f.kind = 'account_unreadable' and f.state in ('open', 'repairing')
                 and f.evidence ->> 'source' = n.source and $7) as has_unreadable,
               (select to_jsonb(g)::text from (
-                select a.account, k.kind, p.problem, ${iso('p.read_from')} as read_from, ${iso('p.through')} as through, w.starts_late
+                select a.account, k.kind, p.problem, ${iso('p.read_from')} as read_from, ${iso(through)} as through, w.starts_late
                 from ${s}takings_accounts a cross join unnest($4::text[]) with ordinality k(kind, place)
                 left join ${s}takings_positions p on (p.source_id, p.kind) = (a.source_id, k.kind)
                 cross join lateral (select
@@ -154,9 +140,13 @@ async function readGaps(
                   least(a.news_at, coalesce($2::timestamptz,
                     now() - case when k.kind in ('payment', 'sale') then $5::float8 else $6::float8 end * interval '1 millisecond')) as needed) w
                 where a.source = n.source and (a.account is null or $7 and a.news_at >= ${fromSql})
-                  and (p.through is null or w.starts_late or p.through < w.needed or p.problem is not null and $2::timestamptz is null)
+                  and (p.through is null or w.starts_late or ${through} < w.needed or p.problem is not null and $2::timestamptz is null)
                 order by p.problem is null, a.account nulls first, k.place limit 1) g) as gap
-            from unnest($3::text[]) n(source) left join ${s}takings_sources t using (source)`,
+            from unnest($3::text[]) n(source) left join ${s}takings_sources t using (source)
+            cross join lateral (select ${iso(`min(${through})`)} as read_through,
+                ${iso(`max(p.read_from) filter (where p.kind = 'payment' and p.read_from > ${fromSql})`)} as since
+              from ${s}takings_accounts a join ${s}takings_positions p using (source_id)
+              where a.source = n.source and a.account is null and p.kind in ('payment', 'sale')) own`,
           values: [
             ...[from, to, covered, lineKinds],
             // An idle shop is read every two hours, and a run may be late.
@@ -165,13 +155,19 @@ async function readGaps(
             config.orders?.options.accounts === true,
           ],
         })
+  const notes = isOn
+    ? states.flatMap((state) => {
+        const note = noteOf(state)
+        return note === undefined ? [] : `source ${state.source}: ${note}`
+      })
+    : ['takings need orders or billing, and a Stripe source with an apiKey']
+  const times = (column: 'since' | 'read_through'): string[] =>
+    states.flatMap((each) => each[column] ?? []).sort()
   return {
-    notes: states.flatMap((state) => {
-      const note = noteOf(state)
-      return note === undefined ? [] : `source ${state.source}: ${note}`
-    }),
-    stored: states.flatMap(({ counts }) => JSON.parse(counts ?? '[]') as CountRow[]),
-    readThrough: states.flatMap((each) => each.read_through ?? []).sort()[0] ?? null,
+    ...{ isOn, complete: notes.length === 0, notes, uncovered },
+    counts: countsOf(states.flatMap(({ counts }) => JSON.parse(counts ?? '[]') as CountRow[])),
+    since: times('since').at(-1) ?? null,
+    readThrough: times('read_through')[0] ?? null,
   }
 }
 

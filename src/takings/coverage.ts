@@ -13,6 +13,8 @@ export interface Ownership {
   readonly orderApps: readonly string[]
   readonly billingApp: string | null
   readonly catalogueIds: readonly string[]
+  /** Those of products that have entitlements. */
+  readonly accessIds: readonly string[]
   readonly orders: NonNullable<TakingsConfig['orders']>['options'] | undefined
 }
 
@@ -37,6 +39,9 @@ export function ownershipOf({ orders, billing }: TakingsConfig, source: string):
     orderApps: options ? [options.app, ...(options.aliases ?? [])] : [],
     billingApp: billing && listed ? billing.catalogue.app : null,
     catalogueIds: [...(listed?.keys() ?? [])],
+    accessIds: [...(listed ?? [])].flatMap(([id, { entitlements }]) =>
+      Object.values(entitlements).some((units) => units > 0) ? id : [],
+    ),
     orders: options,
   }
 }

@@ -4,7 +4,7 @@ import type { TakingsKind } from './outcomes.ts'
 import type { Reader } from './reader.ts'
 import { storeSightings } from './store.ts'
 import { Sightings } from './stripe-lines.ts'
-import { invoicePayment, parsed } from './stripe-shapes.ts'
+import { invoicePayment, parsed, price, type Invoice } from './stripe-shapes.ts'
 
 export interface LineToExamine {
   readonly source_id: number
@@ -25,18 +25,22 @@ export async function examine(context: TakingsRun, line: LineToExamine): Promise
   const seen = new Sightings(owner, account)
   let isDeposit = false
   let paidBy: string[] | null = null
-  if (kind === 'payment') isDeposit = await examinePayment(reader, seen, id)
+  const hasCatalogue = owner.billingApp !== null && account === null
+  if (kind === 'payment') isDeposit = await examinePayment(reader, seen, id, hasCatalogue)
   else if (kind === 'refund')
     seen.refund(await reader.object('/v1/refunds', id, { expand: ['charge'] }))
   else if (kind === 'dispute') seen.dispute(await reader.object('/v1/disputes', id))
   else if (id.startsWith('cs_')) {
-    const expand = owner.billingApp === null ? [] : ['line_items']
+    const expand = hasCatalogue ? ['line_items'] : []
     const { payment_intent: payment } = seen.session(await reader.object(sessions, id, { expand }))
     await examineCharges(reader, seen, payment === null ? [] : [payment])
   } else {
     paidBy = await paymentsOf(reader, id)
     seen.marks.push(...paidBy.map((each) => ({ object_id: each, invoice: id })))
-    if (line.is_explained !== true) await examineInvoice(reader, seen, id, paidBy)
+    if (line.is_explained !== true) {
+      const invoice = await examineInvoice(reader, seen, id, paidBy)
+      if (hasCatalogue) await examinePrices(reader, seen, invoice)
+    }
   }
   await transaction(db, async (tx) => {
     await storeSightings(tx, db.schema, sourceId, seen, true)
@@ -54,11 +58,12 @@ export async function examine(context: TakingsRun, line: LineToExamine): Promise
 }
 
 /** Returns true if it pays a part of an invoice that is still open. */
-async function examinePayment(reader: Reader, seen: Sightings, id: string): Promise<boolean> {
+async function examinePayment(reader: Reader, seen: Sightings, id: string, withPrices: boolean): Promise<boolean> {
   const status = seen.charge(await reader.object('/v1/charges', id, { expand: ['payment_intent'] }))
   const intent = seen.lines[0]?.payments?.[0] ?? id
   if (status !== 'paid' || intent === id) return false
-  for (const session of await reader.all(sessions, { payment_intent: intent }))
+  const expand = withPrices ? ['data.line_items'] : []
+  for (const session of await reader.all(sessions, { payment_intent: intent, expand }))
     seen.session(session)
   const filter = { 'payment[type]': 'payment_intent', 'payment[payment_intent]': intent }
   const paying = (await paidParts(reader, filter)).find(({ payment }) => payment === intent)
@@ -74,7 +79,7 @@ async function examineInvoice(
   seen: Sightings,
   id: string,
   paidBy: readonly string[],
-): Promise<void> {
+): Promise<Invoice> {
   const invoice = seen.invoice(await reader.object('/v1/invoices', id), undefined, paidBy)
   const { subscription, customer, billing_reason: reason } = invoice
   const filter = subscription
@@ -86,6 +91,15 @@ async function examineInvoice(
     for (const session of (await reader.page(sessions, filter)).data)
       if (session['invoice'] === id) seen.session(session)
   await examineCharges(reader, seen, paidBy)
+  return invoice
+}
+
+/** Since 2025-03-31, an invoice's line lacks the lookup key, by which a catalogue may list its price. */
+async function examinePrices(reader: Reader, seen: Sightings, invoice: Invoice): Promise<void> {
+  const lines = invoice.lines?.data ?? []
+  if (seen.prices(invoice.id, lines)) return
+  for (const id of new Set(lines.flatMap(({ pricing }) => pricing?.price_details?.price ?? [])))
+    seen.prices(invoice.id, [{ price: parsed(price, await reader.object('/v1/prices', id)) }])
 }
 
 async function examineCharges(

@@ -2,8 +2,8 @@
 import type { Takings } from './counts.ts'
 import { outcomes, type TakingsOutcome } from './outcomes.ts'
 
-/** The outcomes with which a buyer may have paid for nothing, although no finding says so yet. */
-const doubtful: readonly TakingsOutcome[] = ['declined', 'unclaimed', 'unexplained']
+/** The outcomes with which a buyer may have paid for nothing, although no open finding says so. */
+const doubtful: readonly TakingsOutcome[] = ['dismissed', 'too_early', 'declined', 'unclaimed', 'unexplained']
 
 /** In the order of the sentence. `#` is the number, and `one|many` follows it. */
 const phrases: Readonly<Partial<Record<TakingsOutcome, string>>> = {
@@ -25,7 +25,7 @@ export function isAllServed({ complete, counts }: Takings): boolean {
 }
 
 /** For example, "Stripe took 54 payments: 53 were served, and your code declined 1." */
-export function takingsHeadline({ complete, counts, uncovered }: Takings): string {
+export function takingsHeadline({ complete, counts, since, uncovered }: Takings): string {
   const { payment, sale } = counts
   const total = outcomes.reduce((sum, each) => sum + payment[each], 0)
   const number = `${total === 0 ? 'no' : total.toLocaleString('en-US')} ${total === 1 ? 'payment' : 'payments'}`
@@ -37,6 +37,7 @@ export function takingsHeadline({ complete, counts, uncovered }: Takings): strin
   return [
     total === 0 ? `${start}.` : `${start}: ${listed(payment, (each) => payment[each] > 0)}.`,
     ofSales && `Of its checkouts and invoices, ${ofSales}.`,
+    since && `The count begins at ${since.slice(0, 16).replace('T', ' ')} UTC.`,
     uncovered.length > 0 && restsOnEvents(uncovered),
   ]
     .filter(Boolean)

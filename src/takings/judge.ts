@@ -96,7 +96,10 @@ function storeOutcomes(
   })
 }
 
-/** Release 0.7 stored no answers, but the reason of its decision says that `creates` declined. */
+/**
+ * Release 0.7 stored no answers, but the reason of its decision says that `creates` declined. For an invoice that a
+ * checkout's payment had paid, it showed the checkout instead. So a one-off invoice's payments must be known first.
+ */
 async function copyOlderAnswers(tx: Executor, s: string, keys: readonly Key[]): Promise<boolean> {
   const { from, values } = verdictsOf(s, keys)
   const copied = await tx.query({
@@ -108,6 +111,9 @@ async function copyOlderAnswers(tx: Executor, s: string, keys: readonly Key[]): 
         where e.source_id = v.source_id and e.event_id = any (array['announced:' || n.object,
           (select 'announced:' || o.event_id from ${s}takings_objects o where (o.source_id, o.object_id) = (v.source_id, n.object))])
         offset 0) d
+      where not exists (select from ${s}takings_lines l where (l.source_id, l.id) = (v.source_id, v.id) and l.id like 'in\\_%'
+        and l.subscription is null and (l.payments is null or exists (select from ${s}takings_objects o
+          where o.source_id = l.source_id and o.object_id = any (l.payments) and o.session is not null offset 0)) offset 0)
       order by 1, 2, 3 on conflict (source_id, object_id, sale) do nothing returning 1`,
     values,
   })
@@ -122,6 +128,9 @@ export async function storeCounts(db: Database, source: string, isChanged: boole
         select l.kind, coalesce(l.outcome, 'waiting') as outcome, count(*) as lines from ${s}takings_lines l
         where l.occurred_at >= now() - interval '${periodMs / dayMs} days'
           and l.source_id = any (array(select source_id from ${s}takings_accounts where source = $1))
+          -- Two sources can read one account.
+          and (cardinality(own_ids) = 1 or not exists (select from unnest(own_ids) o(id) join ${s}takings_lines x
+            on (x.source_id, x.id) = (o.id, l.id) where o.id < l.source_id offset 0))
         group by 1, 2) c)
       where source = $1 and ($2 or counted_at is null or counted_at < now() - interval '1 hour')`,
     values: [source, isChanged],

@@ -11,14 +11,16 @@ interface List {
   readonly path: string
   readonly query?: TakingsRead['query']
   readonly read: 'charge' | 'event' | 'refund' | 'dispute'
-  readonly isHourly?: true
+  /** For a daily list, how long its objects can change. The others are read hourly. */
+  readonly changesMs?: number
 }
 
 const lists: Readonly<Record<TakingsKind, List>> = {
-  payment: { path: '/v1/charges', read: 'charge', isHourly: true },
-  sale: { path: '/v1/events', query: { types: saleEvents }, read: 'event', isHourly: true },
-  refund: { path: '/v1/refunds', query: { expand: ['data.charge'] }, read: 'refund' },
-  dispute: { path: '/v1/disputes', read: 'dispute' },
+  payment: { path: '/v1/charges', read: 'charge' },
+  sale: { path: '/v1/events', query: { types: saleEvents }, read: 'event' },
+  // A refund can fail after 30 days, and an inquiry can become a dispute after months.
+  refund: { path: '/v1/refunds', query: { expand: ['data.charge'] }, read: 'refund', changesMs: 35 * dayMs },
+  dispute: { path: '/v1/disputes', read: 'dispute', changesMs: 120 * dayMs },
 }
 
 /** Lines are pruned after this time, so older ones are not read either. */
@@ -43,8 +45,8 @@ interface Window {
   cursor: string | null
 }
 
-/** A list that fails keeps its reason in its position, and the others continue. Returns false if Stripe cannot be asked more. */
-export async function readLists(context: TakingsRun): Promise<boolean> {
+/** A list that fails keeps its reason in its position, and the others continue. */
+export async function readLists(context: TakingsRun): Promise<void> {
   const down = new Set<number>()
   for (const position of await duePositions(context)) {
     const { source_id: sourceId, account } = position
@@ -58,15 +60,15 @@ export async function readLists(context: TakingsRun): Promise<boolean> {
         error instanceof BudgetSpent ||
         (down.has(sourceId) && (account === null || down.size >= 3))
       )
-        return false
+        return
     }
   }
-  return true
 }
 
 /**
  * A merchant is read until its position has passed its latest event. The source's own account is always read, but
- * an hour later if no event has arrived since, which saves an idle shop half of the requests.
+ * an hour later if no event has arrived since, which saves an idle shop half of the requests. A list that failed or did
+ * not end comes last, so that it cannot keep the others from being read.
  */
 function duePositions({ db, run, owner, config, isThorough }: TakingsRun): Promise<Position[]> {
   const times = ['read_from', 'through', 'window_from', 'window_to']
@@ -81,7 +83,8 @@ function duePositions({ db, run, owner, config, isThorough }: TakingsRun): Promi
           then interval '1 hour' else '0' end)
         and (a.account is null or $4 and (
         $5 or p.through is null or p.through <= a.news_at + $6::float8 * interval '1 millisecond'))
-      order by a.account is not null, min(p.due_at) over (partition by a.source_id) nulls first, a.source_id, k.place`,
+      order by case when p.problem is not null then p.due_at end nulls first,
+        a.account is not null, min(p.due_at) over (partition by a.source_id) nulls first, a.source_id, k.place`,
     values: [
       owner.source,
       lineKinds,
@@ -117,11 +120,12 @@ async function readList(context: TakingsRun, position: Position): Promise<void> 
   }
   // The first run, and the first after `createsFrom` has moved back, begin here.
   const first = Math.max(position.started, now - periodMs)
-  const isDeep = how === 'deep' || lists[position.kind].isHourly === undefined
+  const { changesMs } = lists[position.kind]
+  const backMs = Math.max(changesMs ?? 0, how === 'deep' || changesMs ? deepMs : 0)
   const start =
     through === null || readFrom === null || readFrom > first
       ? Math.min(first, through ?? Infinity)
-      : Math.max(readFrom, Math.min(through - overlapMs, isDeep ? now - deepMs : Infinity))
+      : Math.max(readFrom, Math.min(through - overlapMs, now - backMs))
   await readWindow(context, position, { from: start, to: Math.max(start, end), cursor: null })
 }
 
@@ -188,7 +192,7 @@ function positionStatement(
       values: [...values, cursor],
     }
   // Runs start a little late, and a deep run reads the other lists before they are due.
-  const everyMs = lists[kind].isHourly
+  const everyMs = lists[kind].changesMs === undefined
     ? hourMs - 60_000
     : config.reconcileByHand.deepEveryMs + hourMs
   return {

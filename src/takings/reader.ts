@@ -28,19 +28,20 @@ export interface Reader {
   all(path: string, query: Query): Promise<Page['data']>
 }
 
-/** Returns a function that gives the reader of one account. */
+/** Returns a function that gives the reader of one account. Its readers share one budget. */
 export function createReaders(
   run: SourceRun,
   { callsPerSecond, callsPerPass }: Record<'callsPerSecond' | 'callsPerPass', number>,
 ): (account: string | null) => Reader {
   const { source, signal, options } = run
   const budget = options.isDue ? Math.min(callsPerPass, mostScheduledCalls) : callsPerPass
+  let calls = 0
   const throttle = createThrottle(callsPerSecond, signal)
   const spent = (what: string): BudgetSpent =>
     new BudgetSpent(`${what} ran out, and the next run continues from here`)
 
   async function request(read: Omit<TakingsRead, 'signal'>): Promise<unknown> {
-    if (run.takingsCalls >= budget) throw spent(`the budget of ${budget} requests`)
+    if (calls++ >= budget) throw spent(`the budget of ${budget} requests`)
     try {
       signal.throwIfAborted()
       await throttle()

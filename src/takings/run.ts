@@ -30,7 +30,9 @@ export async function runTakings(
   const isAll = (await registerSource(context)) || context.isThorough
   // A provider that has just failed reconciliation is not asked again.
   const fetcher = new Fetcher(context, steps.isStopped ? (steps.problems.at(-1) ?? null) : null)
-  if (!steps.isStopped && !(await readLists(context))) fetcher.isStopped = true
+  // The lists have a budget of their own, so that one that does not end cannot keep a finding from opening.
+  if (!steps.isStopped)
+    await readLists({ ...context, readerOf: createReaders(run, config.reconcileByHand) })
 
   let isChanged = await judgeLines(db, source.name, { isAll, signal })
   const judgeAfter = async (lines: readonly LineToExamine[]): Promise<void> => {
@@ -45,7 +47,7 @@ export async function runTakings(
     ),
   )
   await closeFindings(context)
-  if (fetcher.hasAny) await openFindings(context, (line) => fetcher.has(line))
+  if (unexplained.length > 0) await openFindings(context, (line) => fetcher.has(line))
   await storeCounts(db, source.name, isChanged || isAll)
   const problem =
     fetcher.problem ?? (signal.aborted ? 'the time ran out, and the next run continues' : null)
@@ -59,7 +61,7 @@ export async function runTakings(
 /** Fetches each line at most once per run. One that fails does not hide the others, unless Stripe is down. */
 class Fetcher {
   problem: string | null
-  isStopped: boolean
+  #isStopped: boolean
   #outages = 0
   readonly #context: TakingsRun
   /** Whether each fetch succeeded. */
@@ -68,11 +70,7 @@ class Fetcher {
   constructor(context: TakingsRun, problem: string | null) {
     this.#context = context
     this.problem = problem
-    this.isStopped = problem !== null
-  }
-
-  get hasAny(): boolean {
-    return this.#tried.size > 0
+    this.#isStopped = problem !== null
   }
 
   has(line: LineToExamine): boolean {
@@ -83,7 +81,7 @@ class Fetcher {
   async fetch(lines: readonly LineToExamine[]): Promise<boolean> {
     const before = this.#tried.size
     for (const line of lines) {
-      if (this.isStopped) break
+      if (this.#isStopped) break
       if (this.#tried.has(keyOf(line))) continue
       try {
         await examine(this.#context, line)
@@ -100,7 +98,7 @@ class Fetcher {
     const passes = isPassing(error)
     this.#tried.set(keyOf(line), false)
     this.problem = `${line.id} could not be fetched: ${(error as Error).message}`
-    this.isStopped =
+    this.#isStopped =
       passes && (error instanceof BudgetSpent || line.account === null || ++this.#outages >= 3)
     // Otherwise every run would ask again for what Stripe refuses.
     if (!passes)

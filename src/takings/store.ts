@@ -19,14 +19,17 @@ export async function storeSightings(
     const tag = (column: string): string =>
       `case when excluded.app is not null and ($3 or o.app is null) then excluded.${column} else o.${column} end`
     const link = (column: string): string => `coalesce(excluded.${column}, o.${column})`
-    const next = [link('session'), link('invoice'), link('event_id'), tag('app'), tag('order_ids')]
+    const next = [
+      ...['session', 'invoice', 'event_id', 'is_listed'].map(link),
+      ...['app', 'order_ids'].map(tag),
+    ]
     await tx.query({
-      text: `insert into ${s}takings_objects as o (source_id, object_id, session, invoice, event_id, app, order_ids)
+      text: `insert into ${s}takings_objects as o (source_id, object_id, session, invoice, event_id, is_listed, app, order_ids)
         select $1, g.* from jsonb_to_recordset($2::text::jsonb)
-          g(object_id text, session text, invoice text, event_id text, app text, order_ids text[])
+          g(object_id text, session text, invoice text, event_id text, is_listed boolean, app text, order_ids text[])
         order by g.object_id
-        on conflict (source_id, object_id) do update set (session, invoice, event_id, app, order_ids) = (${next.join()})
-        where (o.session, o.invoice, o.event_id, o.app, o.order_ids) is distinct from (${next.join()})`,
+        on conflict (source_id, object_id) do update set (session, invoice, event_id, is_listed, app, order_ids) = (${next.join()})
+        where (o.session, o.invoice, o.event_id, o.is_listed, o.app, o.order_ids) is distinct from (${next.join()})`,
       values: [sourceId, storable(JSON.stringify(objects)), isFetched],
     })
   }

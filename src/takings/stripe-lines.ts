@@ -12,7 +12,7 @@ export interface Line {
   readonly subscription?: string | null
   readonly amount: number
   readonly currency: string
-  readonly status: 'pending' | 'paid' | 'refunded' | 'failed' | 'open' | 'won' | 'lost'
+  readonly status: 'pending' | 'paid' | 'refunded' | 'failed' | 'open' | 'won' | 'lost' | 'appealed'
   /** In seconds. Without it, the line only updates one that exists. */
   readonly at: number | undefined
 }
@@ -23,6 +23,8 @@ export interface Mark extends Tag {
   readonly session?: string | null
   readonly invoice?: string | null
   readonly event_id?: string | undefined
+  /** It has a price from the catalogue. */
+  readonly is_listed?: true
 }
 
 export const saleEvents: readonly string[] = [
@@ -92,7 +94,7 @@ export class Sightings {
     // No money moves in an inquiry.
     if (/^(?:warning_|prevented$)/.test(dispute.status)) return
     const isAppeal = dispute.status.startsWith('appeal_')
-    this.#addReturn('dispute', dispute, isAppeal ? 'open' : disputeStatuses.get(dispute.status))
+    this.#addReturn('dispute', dispute, isAppeal ? 'appealed' : disputeStatuses.get(dispute.status))
   }
 
   /** Only an event dates a sale by its payment. */
@@ -117,10 +119,10 @@ export class Sightings {
       ...(reference && { client_reference_id: reference }),
       ...session.metadata,
     }
-    const prices = session.line_items?.data.flatMap(pricesOf)
+    this.prices(id, session.line_items?.data ?? [])
     const shown = this.#shown(payment, { id, amount, currency }, metadata)
     this.marks.push(
-      { object_id: id, invoice, ...this.#tag({ metadata, prices, payment: shown }) },
+      { object_id: id, invoice, ...this.#tag({ metadata, payment: shown }) },
       ...[payment, invoice].flatMap((each) => (each ? { object_id: each, session: id } : [])),
     )
     // The invoice of a subscription's checkout is its sale.
@@ -151,9 +153,9 @@ export class Sightings {
     const inherited = details?.metadata['hookledger']
     const metadata = { ...(inherited && { hookledger: inherited }), ...invoice.metadata }
     const shown = this.#shown(null, { id, amount, currency }, invoice.metadata)
-    const prices = invoice.lines?.data.flatMap(pricesOf)
+    this.prices(id, invoice.lines?.data ?? [])
     this.marks.push(
-      { object_id: id, ...this.#tag({ metadata, prices, payment: shown }) },
+      { object_id: id, ...this.#tag({ metadata, payment: shown }) },
       ...(payments ?? []).map((each) => ({ object_id: each, invoice: id })),
     )
     const isPaid = invoice.status === 'paid'
@@ -164,6 +166,14 @@ export class Sightings {
         at: isPaid ? (at ?? invoice.status_transitions?.paid_at ?? undefined) : undefined,
       })
     return { ...invoice, subscription }
+  }
+
+  /** Notes a sale that has a price from the catalogue, and returns whether it has. */
+  prices(sale: string, lines: readonly shapes.SaleLine[]): boolean {
+    const ids = this.#account === null ? lines.flatMap(pricesOf) : []
+    const isListed = ids.some((each) => this.#owner.catalogueIds.includes(each))
+    if (isListed) this.marks.push({ object_id: sale, is_listed: true })
+    return isListed
   }
 
   #addReturn(kind: TakingsKind, object: shapes.Return, status: Line['status'] | undefined): void {

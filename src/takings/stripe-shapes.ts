@@ -99,7 +99,9 @@ const named = maybe(z.union([id, z.object({ id }).transform((each) => each.id)])
 )
 
 export const charge: z.ZodType<Charge> = z.object({
-  ...{ id, created: time, amount, amount_captured: amount, amount_refunded: amount, currency },
+  ...{ id, created: time, amount, amount_refunded: amount, currency },
+  // Before 2025-03-31, it is null once an authorization is canceled.
+  amount_captured: maybe(amount).transform((given) => given ?? 0),
   status: z.enum(['succeeded', 'pending', 'failed']),
   ...{ captured: z.boolean(), refunded: z.boolean().default(false), metadata },
   source_transfer: z.unknown().optional(),
@@ -113,6 +115,12 @@ export const moneyBack: z.ZodType<Return> = z.object({
   charge: maybe(z.union([id, charge])),
 })
 
+export const price: z.ZodType<NonNullable<SaleLine['price']>> = z.object({
+  id,
+  lookup_key: maybe(text),
+  product: named,
+})
+
 const saleLines = maybe(
   z.object({
     data: z.array(
@@ -121,7 +129,7 @@ const saleLines = maybe(
         proration: maybe(z.boolean()),
         period: maybe(z.object({ end: time })),
         parent: maybe(z.record(text, z.unknown())),
-        price: maybe(z.object({ id, lookup_key: maybe(text), product: named })),
+        price: maybe(price),
         pricing: maybe(
           z.object({ price_details: maybe(z.object({ price: named, product: named })) }),
         ),

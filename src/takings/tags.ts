@@ -3,7 +3,7 @@ import { money } from '../core/money.ts'
 import type { Ownership } from './coverage.ts'
 
 export interface Tag {
-  /** Billing's is `billing:NAME`, and a price from the catalogue without a tag gives `billing:`. */
+  /** Billing's is `billing:NAME`. A tag that names no app gives `?`. */
   readonly app?: string
   readonly order_ids?: readonly string[]
 }
@@ -13,27 +13,26 @@ export interface Tagged {
   /** The payment to show to `idOf`, if routing would show it one. */
   readonly payment?:
     { readonly id: string; readonly amount: number; readonly currency: string } | undefined
-  readonly prices?: readonly string[] | undefined
 }
 
 export function tagOf(owner: Ownership, account: string | null, tagged: Tagged): Tag {
-  const { metadata, prices = [] } = tagged
+  const { metadata } = tagged
   const ofOrder = metadata['hookledger_order']
   if (ofOrder) {
-    const app = appIn(ofOrder)
+    const app = appIn(ofOrder) ?? '?'
     return owner.orderApps.includes(app) ? rowTag(app, ofOrder.slice(app.length + 1)) : { app }
   }
   const id = askIdOf(owner, account, tagged)
   if (id !== '') return rowTag(owner.orderApps[0] ?? '', id)
   const ofBilling = metadata['hookledger']
-  if (ofBilling !== undefined) return { app: `billing:${appIn(ofBilling)}` }
-  const isListed = account === null && prices.some((each) => owner.catalogueIds.includes(each))
-  return isListed ? { app: 'billing:' } : {}
+  if (ofBilling === undefined) return {}
+  const app = ofBilling.startsWith(`${owner.billingApp}:`) ? owner.billingApp : appIn(ofBilling)
+  return { app: app === undefined ? '?' : `billing:${app}` }
 }
 
 /** A value that has not the form `app:rest` is no name, and is not stored. */
-function appIn(tag: string): string {
-  return /^([\w.-]{1,100}):/.exec(tag)?.[1] ?? '?'
+function appIn(tag: string): string | undefined {
+  return /^([\w.-]{1,100}):/.exec(tag)?.[1]
 }
 
 /** The row's id column may be a number, a UUID or padded text, which the database writes in its own way. */

@@ -95,7 +95,7 @@ describe('takings', () => {
     expect(await shop.unexplained()).toEqual([])
     expect(await shop.outcomes(first.id)).toBe(both('served'))
     expect(await shop.outcomes(second.id)).toBe(both('dismissed'))
-    expect(isAllServed(await shop.stored())).toBe(true)
+    expect(isAllServed(await shop.stored())).toBe(false)
   })
 
   it('follow a tag to its row, and leave other sales unclaimed without creates', async () => {
@@ -130,9 +130,10 @@ describe('takings', () => {
     expect(await shop.unexplained()).toHaveLength(2)
   })
 
-  it('wait for the rest of a row, but not of an order that a sale created', async () => {
+  it('wait for the rest of a row, but not of one that is covered or that a sale created', async () => {
     const shop = await open({ rows: 'select *, true as installments from shop.carts' })
-    await shop.rows(`insert into shop.carts (id, total) values ('7', 9800)`)
+    await shop.rows(`insert into shop.carts (id, total) values ('7', 9800), ('8', 4900)`)
+    const whole = shop.buy({ metadata: { hookledger_order: 'shop:8' } })
     const [deposit, created] = [shop.buy({ metadata: { hookledger_order: 'shop:7' } }), shop.buy()]
     await shop.deliver()
     await shop.asOwner(`update orders set state = 'partly_paid';
@@ -140,6 +141,7 @@ describe('takings', () => {
     await shop.settle()
     expect(await shop.outcomes(deposit.id)).toBe(both('waiting'))
     expect(await shop.outcomes(created.id)).toBe(both('unexplained'))
+    expect(await shop.outcomes(whole.id)).toBe(both('unexplained'))
   })
 
   it('fetch a line again before they report it', async () => {
@@ -180,6 +182,7 @@ describe('takings', () => {
     await shop.deliver()
     await shop.settle()
     expect(await shop.outcomes()).toBe(both('too_early'))
+    expect(isAllServed(await shop.stored())).toBe(false)
   })
 
   it('know the sales of billing by their tag, their price or their subscription', async () => {

@@ -63,6 +63,66 @@ describe('the reading of takings', () => {
     })
   })
 
+  it.each(['fails', 'never ends'])('reports a lost sale while another list %s', async (how) => {
+    const reconcile = { callsPerSecond: 10_000, lagMs: 0, callsPerPass: 8 }
+    const shop = await open({}, { reconcile })
+    const { id } = shop.buy({ coupon: 'FREE' })
+    const charge = shop.stripe.find('charge', pay(shop).latest_charge)
+    let pages = 0
+    const page = () => ({ data: [{ ...charge, id: `ch_${pages++}`, status: 'failed' }], has_more: true })
+    const respond = how === 'fails' ? { status: 500 } : { status: 200, body: { toJSON: page } }
+    shop.stripe.fault({ match: { path: '/v1/charges' }, respond })
+    await shop.takings('scheduled')
+    await shop.settle()
+    expect((await shop.unexplained()).map(({ evidence }) => evidence.sale)).toEqual([id])
+    expect((await shop.stored()).complete).toBe(false)
+  })
+
+  it('reads an authorization that was canceled in an older API version', async () => {
+    const shop = await open()
+    const charge = shop.stripe.find('charge', pay(shop).latest_charge)
+    const data = [{ ...charge, captured: false, refunded: true, amount_captured: null }]
+    const respond = { status: 200, body: { object: 'list', data, has_more: false } }
+    shop.stripe.fault({ match: { path: '/v1/charges' }, respond })
+    await shop.takings()
+    expect(takingsHeadline(await shop.stored())).toBe('Stripe took no payments.')
+  })
+
+  it('says when it began, and does not present old counts as new', async () => {
+    const createsFrom = new Date(Date.now() - 2 * 86_400_000)
+    const shop = await open({ createsFrom })
+    await shop.takings()
+    expect(takingsHeadline(await shop.stored())).toBe(
+      `Stripe took no payments. The count begins at ${createsFrom.toISOString().slice(0, 16).replace('T', ' ')} UTC.`,
+    )
+    // Runs that fail after their lists leave this behind.
+    await shop.rows(`update takings_sources set counted_at = now() - interval '4 hours'`)
+    expect((await shop.stored()).notes).toEqual([expect.stringContaining('read only up to')])
+  })
+
+  it('counts a payment once if two sources read one account', async () => {
+    const shop = await open()
+    await shop.deploy({}, { sources: { stripe: stripe(shop.access), second: stripe(shop.access) } })
+    shop.buy()
+    await shop.deliver()
+    await shop.settle()
+    expect(await shop.unexplained()).toEqual([])
+    expect(takingsHeadline(await shop.stored())).toBe('Stripe took 1 payment: 1 was served.')
+    expect((await shop.hookledger.takings()).counts.payment.served).toBe(1)
+  })
+
+  it('sees a refund fail weeks after it succeeded', async () => {
+    const shop = await open()
+    shop.agoMs = 20 * 86_400_000
+    const { id } = pay(shop)
+    const refund = shop.stripe.refund({ paymentIntent: id })
+    await shop.settle()
+    expect(await shop.outcomes(id)).toContain('payment returned')
+    shop.stripe.failRefund(refund.id)
+    await shop.settle()
+    expect(await shop.outcomes(id)).toContain('payment unexplained')
+  })
+
   it('continues a list after its budget, and opens at most 100 findings', async () => {
     const reconcile = { callsPerSecond: 10_000, lagMs: 0 }
     const shop = await open({}, { reconcile: { ...reconcile, callsPerPass: 1 } })
@@ -70,7 +130,8 @@ describe('the reading of takings', () => {
     const lines = async () => (await shop.column('select count(*) from takings'))[0]
     await shop.takings('scheduled')
     expect([await lines(), (await shop.stored()).complete]).toEqual(['100', false])
-    await shop.takings('scheduled')
+    // The other lists get their turns first.
+    for (let runs = 0; runs < 4; runs++) await shop.takings('scheduled')
     expect(await lines()).toBe('103')
 
     await shop.deploy({}, { reconcile })

@@ -198,7 +198,7 @@ function Standing({ summary }: { summary: Summary }): ReactNode {
     <Banner tone={has('unexplained') ? 'bad' : isAllServed && !has('reported') ? 'good' : 'warn'}>
       <strong>{visibleText(headline)}</strong>{' '}
       <span className="muted">
-        This covers the last 30 days
+        This covers at most the last 30 days
         {through !== null && (
           <>
             , up to <Moment at={through} show="clock" />

@@ -8,7 +8,7 @@ import {
 } from '../../operator/takings/confirm.ts'
 import { findDeclined, listLines, type TakingsLine } from '../../operator/takings/lines.ts'
 import type { Database } from '../../postgres/executor.ts'
-import { countTakings, unreadNotes } from '../../takings/counts.ts'
+import { countTakings, takingsSummary } from '../../takings/counts.ts'
 import { lineKinds, outcomes, periodMs, type TakingsOutcome } from '../../takings/outcomes.ts'
 import { actorOf, byArgs } from '../actor.ts'
 import { commandGroup, usageError } from '../command.ts'
@@ -70,7 +70,7 @@ const listCommand: CommandDef = databaseCommand(
     out.rows(items, linesText)
     if (next !== null) out.note(`only the first ${limit}: raise --limit to see more`)
     const { since: from, until: to } = timeRange(args)
-    for (const note of await unreadNotes(db, parts.config, { from, to })) out.warn(note)
+    for (const note of (await takingsSummary(db, parts.config, { from, to })).notes) out.warn(note)
     return 0
   },
 )

@@ -174,7 +174,7 @@ const byTable: Readonly<Record<string, readonly string[]>> = {
   takings_lines: ['id', 'payments', 'subscription', 'status'],
   takings_objects: ['session', 'invoice', 'app'],
   takings_positions: ['problem'],
-  takings_sources: ['apps', 'catalogue_ids', 'counts', 'problem'],
+  takings_sources: ['apps', 'catalogue_ids', 'access_ids', 'counts', 'problem'],
   // product names and price ids
   credit_lots: ['aliases'],
   card_purchases: ['add_ons'],

@@ -222,6 +222,14 @@ const scenes: Record<string, (store: Store) => unknown> = {
     await syncBilling(store.parts, {})
     await store.reconcile()
   },
+  async 'takings, with each kind of line fetched again'(store) {
+    await store.column(`update takings_lines set status = 'pending'`)
+    const before = store.stripe.log.entries('api_call').length
+    await store.reconcile()
+    const paths = store.stripe.log.entries('api_call').slice(before)
+    for (const read of ['charges', 'refunds', 'disputes', 'invoices', 'checkout/sessions', 'prices'])
+      expect(paths.map(({ path }) => path).join()).toContain(`/v1/${read}/`)
+  },
 }
 
 /** The permissions whose names differ from the first segment of their paths. */
