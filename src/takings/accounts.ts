@@ -18,7 +18,8 @@ export async function registerSource(context: TakingsRun): Promise<boolean> {
       ownIds.push(...(await sourceIds(db, source, [source.account])).values())
   // Stripe's times are whole seconds.
   const createsFrom = orders?.creates && Math.floor(Number(orders.createsFrom) / 1000)
-  const columns = 'apps, catalogue_ids, own_ids, creates_from, orders_from, billing_from, grace, access_ids, catalogue_from'
+  const columns =
+    'apps, catalogue_ids, own_ids, creates_from, orders_from, billing_from, grace, access_ids, catalogue_from'
   const of = (row: string): string => columns.replace(/\w+/g, `${row}.$&`)
   const changed = await query(db, {
     text: `insert into ${s}takings_sources as t (source, ${columns})

@@ -123,11 +123,10 @@ export async function takingsSummary(
   const iso = (time: string): string =>
     `to_char(${time} at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"')`
   const through = `case when $2::timestamptz is null and t.counted_at < p.through then t.counted_at else p.through end`
-  const states =
-    !isOn
-      ? []
-      : await db.query<SourceState>({
-          text: `select n.source, t.counts::text, t.problem, own.*,
+  const states = !isOn
+    ? []
+    : await db.query<SourceState>({
+        text: `select n.source, t.counts::text, t.problem, own.*,
               exists (select from ${s}findings f where f.kind = 'account_unreadable' and f.state in ('open', 'repairing')
                 and f.evidence ->> 'source' = n.source and $7) as has_unreadable,
               (select to_jsonb(g)::text from (
@@ -147,14 +146,14 @@ export async function takingsSummary(
                 ${iso(`max(p.read_from) filter (where p.kind = 'payment' and p.read_from > ${fromSql})`)} as since
               from ${s}takings_accounts a join ${s}takings_positions p using (source_id)
               where a.source = n.source and a.account is null and p.kind in ('payment', 'sale')) own`,
-          values: [
-            ...[from, to, covered, lineKinds],
-            // An idle shop is read every two hours, and a run may be late.
-            3 * hourMs + 2 * everyMs + lagMs,
-            2 * Math.max(deepEveryMs, everyMs) + hourMs,
-            config.orders?.options.accounts === true,
-          ],
-        })
+        values: [
+          ...[from, to, covered, lineKinds],
+          // An idle shop is read every two hours, and a run may be late.
+          3 * hourMs + 2 * everyMs + lagMs,
+          2 * Math.max(deepEveryMs, everyMs) + hourMs,
+          config.orders?.options.accounts === true,
+        ],
+      })
   const notes = isOn
     ? states.flatMap((state) => {
         const note = noteOf(state)

@@ -3,8 +3,7 @@ import { transaction, type TakingsRun } from './context.ts'
 import type { TakingsKind } from './outcomes.ts'
 import type { Reader } from './reader.ts'
 import { storeSightings } from './store.ts'
-import { Sightings } from './stripe-lines.ts'
-import { invoicePayment, parsed, price, type Invoice } from './stripe-shapes.ts'
+import { paidPart, Sightings, type InvoiceLinks } from './stripe-lines.ts'
 
 export interface LineToExamine {
   readonly source_id: number
@@ -38,8 +37,9 @@ export async function examine(context: TakingsRun, line: LineToExamine): Promise
     paidBy = await paymentsOf(reader, id)
     seen.marks.push(...paidBy.map((each) => ({ object_id: each, invoice: id })))
     if (line.is_explained !== true) {
-      const invoice = await examineInvoice(reader, seen, id, paidBy)
-      if (hasCatalogue) await examinePrices(reader, seen, invoice)
+      const { unlisted } = await examineInvoice(reader, seen, id, paidBy)
+      for (const price of new Set(hasCatalogue ? unlisted : []))
+        seen.price(id, await reader.object('/v1/prices', price))
     }
   }
   await transaction(db, async (tx) => {
@@ -58,7 +58,12 @@ export async function examine(context: TakingsRun, line: LineToExamine): Promise
 }
 
 /** Returns true if it pays a part of an invoice that is still open. */
-async function examinePayment(reader: Reader, seen: Sightings, id: string, withPrices: boolean): Promise<boolean> {
+async function examinePayment(
+  reader: Reader,
+  seen: Sightings,
+  id: string,
+  withPrices: boolean,
+): Promise<boolean> {
   const status = seen.charge(await reader.object('/v1/charges', id, { expand: ['payment_intent'] }))
   const intent = seen.lines[0]?.payments?.[0] ?? id
   if (status !== 'paid' || intent === id) return false
@@ -70,7 +75,7 @@ async function examinePayment(reader: Reader, seen: Sightings, id: string, withP
   if (!paying?.invoice) return false
   const invoice = seen.invoice(await reader.object('/v1/invoices', paying.invoice))
   seen.marks.push({ object_id: intent, invoice: invoice.id })
-  return invoice.status === 'open'
+  return invoice.isOpen
 }
 
 /** An invoice does not name the checkout that created it, so that is searched for. */
@@ -79,11 +84,11 @@ async function examineInvoice(
   seen: Sightings,
   id: string,
   paidBy: readonly string[],
-): Promise<Invoice> {
+): Promise<InvoiceLinks> {
   const invoice = seen.invoice(await reader.object('/v1/invoices', id), undefined, paidBy)
-  const { subscription, customer, billing_reason: reason } = invoice
+  const { subscription, customer, isFirst } = invoice
   const filter = subscription
-    ? reason === 'subscription_create' && { subscription }
+    ? isFirst && { subscription }
     : paidBy[0]?.startsWith('pi_')
       ? { payment_intent: paidBy[0] }
       : customer && { customer }
@@ -92,14 +97,6 @@ async function examineInvoice(
       if (session['invoice'] === id) seen.session(session)
   await examineCharges(reader, seen, paidBy)
   return invoice
-}
-
-/** Since 2025-03-31, an invoice's line lacks the lookup key, by which a catalogue may list its price. */
-async function examinePrices(reader: Reader, seen: Sightings, invoice: Invoice): Promise<void> {
-  const lines = invoice.lines?.data ?? []
-  if (seen.prices(invoice.id, lines)) return
-  for (const id of new Set(lines.flatMap(({ pricing }) => pricing?.price_details?.price ?? [])))
-    seen.prices(invoice.id, [{ price: parsed(price, await reader.object('/v1/prices', id)) }])
 }
 
 async function examineCharges(
@@ -127,8 +124,5 @@ async function paidParts(
   reader: Reader,
   filter: Readonly<Record<string, string>>,
 ): Promise<Record<'invoice' | 'payment', string | null>[]> {
-  return (await reader.all('/v1/invoice_payments', filter))
-    .map((each) => parsed(invoicePayment, each))
-    .filter(({ status }) => status === 'paid')
-    .map(({ invoice, payment }) => ({ invoice, payment: payment.payment_intent ?? payment.charge }))
+  return (await reader.all('/v1/invoice_payments', filter)).flatMap((each) => paidPart(each) ?? [])
 }

@@ -3,7 +3,13 @@ import type { Takings } from './counts.ts'
 import { outcomes, type TakingsOutcome } from './outcomes.ts'
 
 /** The outcomes with which a buyer may have paid for nothing, although no open finding says so. */
-const doubtful: readonly TakingsOutcome[] = ['dismissed', 'too_early', 'declined', 'unclaimed', 'unexplained']
+const doubtful: readonly TakingsOutcome[] = [
+  'dismissed',
+  'too_early',
+  'declined',
+  'unclaimed',
+  'unexplained',
+]
 
 /** In the order of the sentence. `#` is the number, and `one|many` follows it. */
 const phrases: Readonly<Partial<Record<TakingsOutcome, string>>> = {

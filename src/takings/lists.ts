@@ -19,7 +19,12 @@ const lists: Readonly<Record<TakingsKind, List>> = {
   payment: { path: '/v1/charges', read: 'charge' },
   sale: { path: '/v1/events', query: { types: saleEvents }, read: 'event' },
   // A refund can fail after 30 days, and an inquiry can become a dispute after months.
-  refund: { path: '/v1/refunds', query: { expand: ['data.charge'] }, read: 'refund', changesMs: 35 * dayMs },
+  refund: {
+    path: '/v1/refunds',
+    query: { expand: ['data.charge'] },
+    read: 'refund',
+    changesMs: 35 * dayMs,
+  },
   dispute: { path: '/v1/disputes', read: 'dispute', changesMs: 120 * dayMs },
 }
 
@@ -192,9 +197,10 @@ function positionStatement(
       values: [...values, cursor],
     }
   // Runs start a little late, and a deep run reads the other lists before they are due.
-  const everyMs = lists[kind].changesMs === undefined
-    ? hourMs - 60_000
-    : config.reconcileByHand.deepEveryMs + hourMs
+  const everyMs =
+    lists[kind].changesMs === undefined
+      ? hourMs - 60_000
+      : config.reconcileByHand.deepEveryMs + hourMs
   return {
     text: `insert into ${table} as p (source_id, kind, read_from, through, due_at)
       values ($1, $2, ${start}, ${end}, ${end} + $5::float8 * interval '1 millisecond')

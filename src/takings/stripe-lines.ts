@@ -1,7 +1,8 @@
 /** Translates Stripe's objects into lines, and into what each says about its owner. */
+import * as z from 'zod'
+import { MalformedRecord } from '../workflow/records.ts'
 import type { Ownership } from './coverage.ts'
 import type { TakingsKind } from './outcomes.ts'
-import * as shapes from './stripe-shapes.ts'
 import { tagOf, type Tag, type Tagged } from './tags.ts'
 
 /** A row of `takings_lines`. */
@@ -49,6 +50,107 @@ const disputeStatuses = new Map<string, Line['status']>([
   ['lost', 'lost'],
 ])
 
+// The fields that takings read, before and after API version 2025-03-31.
+const maybe = z.nullish
+const text = z.string()
+const id = text.min(1).max(255)
+const amount = z.int()
+const time = z.int().min(0).max(1e11)
+const currency = text.regex(/^[a-z]{3,5}$/i)
+const metadata = maybe(z.record(text, text)).transform((given) => given ?? {})
+/** An id, which Stripe may have expanded to its object. */
+const named = maybe(z.union([id, z.object({ id }).transform((each) => each.id)])).transform(
+  (given) => given ?? null,
+)
+
+const chargeShape = z.object({
+  ...{ id, created: time, amount, amount_refunded: amount, currency },
+  // Before 2025-03-31, it is null once an authorization is canceled.
+  amount_captured: maybe(amount).transform((given) => given ?? 0),
+  status: z.enum(['succeeded', 'pending', 'failed']),
+  ...{ captured: z.boolean(), refunded: z.boolean().default(false), metadata },
+  source_transfer: z.unknown().optional(),
+  invoice: named,
+  payment_intent: maybe(z.union([id, z.object({ id, status: text, metadata })])),
+})
+
+const returnShape = z.object({
+  ...{ id, created: time, amount, currency, status: text },
+  payment_intent: named,
+  charge: maybe(z.union([id, chargeShape])),
+})
+
+const priceShape = z.object({
+  id,
+  lookup_key: maybe(text),
+  product: named,
+})
+
+const saleLines = maybe(
+  z.object({
+    data: z.array(
+      z.object({
+        amount: maybe(amount),
+        proration: maybe(z.boolean()),
+        period: maybe(z.object({ end: time })),
+        parent: maybe(z.record(text, z.unknown())),
+        price: maybe(priceShape),
+        pricing: maybe(
+          z.object({ price_details: maybe(z.object({ price: named, product: named })) }),
+        ),
+      }),
+    ),
+  }),
+)
+
+const sessionShape = z.object({
+  ...{ id, amount_total: maybe(amount), currency: maybe(currency), metadata },
+  mode: z.enum(['payment', 'subscription', 'setup']),
+  payment_status: z.enum(['paid', 'unpaid', 'no_payment_required']),
+  client_reference_id: maybe(text),
+  invoice_creation: maybe(z.object({ invoice_data: maybe(z.object({ metadata })) })),
+  ...{ payment_intent: named, invoice: named, subscription: named, line_items: saleLines },
+})
+
+const details = maybe(z.object({ subscription: named, metadata }))
+
+const invoiceShape = z.object({
+  ...{ id, status: text, total: amount, amount_paid: amount, currency, metadata },
+  billing_reason: maybe(text),
+  period_end: maybe(time),
+  status_transitions: maybe(z.object({ paid_at: maybe(time) })),
+  ...{ customer: named, payment_intent: named, charge: named, subscription: named },
+  subscription_details: details,
+  parent: maybe(z.object({ subscription_details: details })),
+  lines: saleLines,
+})
+
+const invoicePaymentShape = z.object({
+  invoice: named,
+  status: text,
+  payment: z.object({ payment_intent: named, charge: named }),
+})
+
+const eventShape = z.object({
+  id,
+  created: time,
+  type: text,
+  data: z.object({ object: z.unknown() }),
+})
+
+type SaleLine = NonNullable<z.infer<typeof saleLines>>['data'][number]
+
+/** What leads from an invoice to the other objects of its sale. */
+export interface InvoiceLinks {
+  readonly id: string
+  readonly isOpen: boolean
+  readonly isFirst: boolean
+  readonly subscription: string | null
+  readonly customer: string | null
+  /** Its prices, if none is known to be in the catalogue. Since 2025-03-31, a line lacks their lookup keys. */
+  readonly unlisted: readonly string[]
+}
+
 /** Collects what objects of one account say. Each method throws MalformedRecord for an object that it cannot read. */
 export class Sightings {
   readonly lines: Line[] = []
@@ -63,7 +165,7 @@ export class Sightings {
 
   /** Returns its status. With `isUpdate`, a charge from before the period that was read gets no line. */
   charge(object: unknown, isUpdate = false): Line['status'] {
-    const charge = shapes.parsed(shapes.charge, object)
+    const charge = parsed(chargeShape, object)
     const { id, currency, payment_intent: given, invoice } = charge
     const intent = typeof given === 'object' ? given : null
     const status = chargeStatus(charge, intent?.status)
@@ -81,7 +183,7 @@ export class Sightings {
   }
 
   refund(object: unknown): void {
-    const refund = shapes.parsed(shapes.moneyBack, object)
+    const refund = parsed(returnShape, object)
     const charge = typeof refund.charge === 'object' ? refund.charge : null
     if (charge) this.charge(charge, true)
     // Before 2025-03-31, Stripe reports the release of an uncaptured rest as a refund.
@@ -90,7 +192,7 @@ export class Sightings {
   }
 
   dispute(object: unknown): void {
-    const dispute = shapes.parsed(shapes.moneyBack, object)
+    const dispute = parsed(returnShape, object)
     // No money moves in an inquiry.
     if (/^(?:warning_|prevented$)/.test(dispute.status)) return
     const isAppeal = dispute.status.startsWith('appeal_')
@@ -99,7 +201,7 @@ export class Sightings {
 
   /** Only an event dates a sale by its payment. */
   event(object: unknown): void {
-    const { id, type, created, data } = shapes.parsed(shapes.event, object)
+    const { id, type, created, data } = parsed(eventShape, object)
     if (!saleEvents.includes(type)) return
     const sale =
       type === 'invoice.paid'
@@ -108,18 +210,18 @@ export class Sightings {
     this.marks.push({ object_id: sale.id, event_id: id })
   }
 
-  session(object: unknown, at?: number): shapes.Session {
-    const session = shapes.parsed(shapes.session, object)
+  session(object: unknown, at?: number): { id: string; payment_intent: string | null } {
+    const session = parsed(sessionShape, object)
     const { id, payment_intent: payment, invoice, subscription } = session
     const { amount_total: amount, currency, client_reference_id: reference } = session
     if (session.mode === 'setup') return session
-    if (amount == null || currency == null) throw shapes.malformed(object, 'amount_total')
+    if (amount == null || currency == null) throw malformed(object, 'amount_total')
     const metadata = {
       ...session.invoice_creation?.invoice_data?.metadata,
       ...(reference && { client_reference_id: reference }),
       ...session.metadata,
     }
-    this.prices(id, session.line_items?.data ?? [])
+    this.#notePrices(id, session.line_items?.data ?? [])
     const shown = this.#shown(payment, { id, amount, currency }, metadata)
     this.marks.push(
       { object_id: id, invoice, ...this.#tag({ metadata, payment: shown }) },
@@ -142,8 +244,8 @@ export class Sightings {
   }
 
   /** `paidBy` are its payments, if they were fetched. */
-  invoice(object: unknown, at?: number, paidBy?: readonly string[]): shapes.Invoice {
-    const invoice = shapes.parsed(shapes.invoice, object)
+  invoice(object: unknown, at?: number, paidBy?: readonly string[]): InvoiceLinks {
+    const invoice = parsed(invoiceShape, object)
     const { id, total: amount, currency } = invoice
     const details = invoice.parent?.subscription_details ?? invoice.subscription_details
     const subscription = details?.subscription ?? invoice.subscription
@@ -153,7 +255,8 @@ export class Sightings {
     const inherited = details?.metadata['hookledger']
     const metadata = { ...(inherited && { hookledger: inherited }), ...invoice.metadata }
     const shown = this.#shown(null, { id, amount, currency }, invoice.metadata)
-    this.prices(id, invoice.lines?.data ?? [])
+    const lines = invoice.lines?.data ?? []
+    const unlisted = this.#notePrices(id, lines) ? [] : lines
     this.marks.push(
       { object_id: id, ...this.#tag({ metadata, payment: shown }) },
       ...(payments ?? []).map((each) => ({ object_id: each, invoice: id })),
@@ -165,20 +268,32 @@ export class Sightings {
         status: isPaid ? 'paid' : 'failed',
         at: isPaid ? (at ?? invoice.status_transitions?.paid_at ?? undefined) : undefined,
       })
-    return { ...invoice, subscription }
+    return {
+      ...{ id, subscription, customer: invoice.customer, isOpen: invoice.status === 'open' },
+      isFirst: invoice.billing_reason === 'subscription_create',
+      unlisted: unlisted.flatMap(({ pricing }) => pricing?.price_details?.price ?? []),
+    }
+  }
+
+  price(sale: string, object: unknown): void {
+    this.#notePrices(sale, [{ price: parsed(priceShape, object) }])
   }
 
   /** Notes a sale that has a price from the catalogue, and returns whether it has. */
-  prices(sale: string, lines: readonly shapes.SaleLine[]): boolean {
+  #notePrices(sale: string, lines: readonly SaleLine[]): boolean {
     const ids = this.#account === null ? lines.flatMap(pricesOf) : []
     const isListed = ids.some((each) => this.#owner.catalogueIds.includes(each))
     if (isListed) this.marks.push({ object_id: sale, is_listed: true })
     return isListed
   }
 
-  #addReturn(kind: TakingsKind, object: shapes.Return, status: Line['status'] | undefined): void {
+  #addReturn(
+    kind: TakingsKind,
+    object: z.infer<typeof returnShape>,
+    status: Line['status'] | undefined,
+  ): void {
     const { id, amount, currency, charge, created: at } = object
-    if (status === undefined) throw shapes.malformed(object, 'status')
+    if (status === undefined) throw malformed(object, 'status')
     const payment = object.payment_intent ?? (typeof charge === 'string' ? charge : charge?.id)
     // The refund of a customer's cash balance has no payment.
     if (payment) this.lines.push({ id, kind, payments: [payment], amount, currency, status, at })
@@ -205,7 +320,10 @@ export class Sightings {
 }
 
 /** The charge of a released authorization still says `succeeded`, so its intent is asked if it was fetched. */
-function chargeStatus(charge: shapes.Charge, intent: string | undefined): Line['status'] {
+function chargeStatus(
+  charge: z.infer<typeof chargeShape>,
+  intent: string | undefined,
+): Line['status'] {
   const { status, captured, refunded, amount, amount_captured: taken } = charge
   if (status === 'failed' || (!captured && (refunded || intent === 'canceled'))) return 'failed'
   if (status === 'pending' || !captured || intent === 'requires_capture') return 'pending'
@@ -214,7 +332,7 @@ function chargeStatus(charge: shapes.Charge, intent: string | undefined): Line['
   return refunded || isAllBack ? 'refunded' : 'paid'
 }
 
-function pricesOf({ price, pricing }: shapes.SaleLine): string[] {
+function pricesOf({ price, pricing }: SaleLine): string[] {
   const details = pricing?.price_details
   return [price?.id, price?.lookup_key, price?.product, details?.price, details?.product].filter(
     (each) => each != null,
@@ -222,7 +340,10 @@ function pricesOf({ price, pricing }: shapes.SaleLine): string[] {
 }
 
 /** Whether a free invoice is a sale. One that only settles a change or a cancellation is not. */
-function givesSomething(invoice: shapes.Invoice, subscription: string | null): boolean {
+function givesSomething(
+  invoice: z.infer<typeof invoiceShape>,
+  subscription: string | null,
+): boolean {
   if (invoice.billing_reason === 'subscription_create') return true
   return (invoice.lines?.data ?? []).some((line) => {
     const isProration = [line, ...Object.values(line.parent ?? {})].some(
@@ -231,4 +352,27 @@ function givesSomething(invoice: shapes.Invoice, subscription: string | null): b
     const isAhead = (line.period?.end ?? 0) > (invoice.period_end ?? Infinity)
     return !isProration && (line.amount ?? 0) >= 0 && (subscription === null || isAhead)
   })
+}
+
+/** Undefined unless this payment of an invoice has succeeded. */
+export function paidPart(
+  object: unknown,
+): Record<'invoice' | 'payment', string | null> | undefined {
+  const { invoice, status, payment } = parsed(invoicePaymentShape, object)
+  return status === 'paid'
+    ? { invoice, payment: payment.payment_intent ?? payment.charge }
+    : undefined
+}
+
+/** The message names the object and its field, and never a value. @throws MalformedRecord */
+function parsed<T>(shape: z.ZodType<T>, object: unknown): T {
+  const { data, error } = shape.safeParse(object)
+  if (error === undefined) return data
+  throw malformed(object, String(error.issues[0]?.path[0] ?? 'the object'))
+}
+
+function malformed(object: unknown, field: string): MalformedRecord {
+  const given: unknown = Reflect.get(Object(object), 'id')
+  const name = typeof given === 'string' && /^\w{1,255}$/.test(given) ? given : 'an object'
+  return new MalformedRecord('object', name, `Stripe: ${field} of ${name} has an unexpected value`)
 }

@@ -35,7 +35,10 @@ describe.each(['cron', 'worker'] as const)('with a %s', (host) => {
     await site.sell(true, { metadata: { declined: 'yes' } })
     await site.keepRunning(90)
     const headline = 'Stripe took 2 payments: 1 was served, and your code declined 1.'
-    expect(await site.overview()).toMatchObject({ verdict: expect.stringContaining(headline), causes: [] })
+    expect(await site.overview()).toMatchObject({
+      verdict: expect.stringContaining(headline),
+      causes: [],
+    })
     for (const command of ['status', 'doctor'])
       expect((await site.cli(command)).stdout.split('\n')[0]).toContain(headline)
     expect(site.notifications).toEqual([])

@@ -105,7 +105,10 @@ describe('a sale of orders', () => {
     await shop.deliver()
     await shop.settle()
     expect(await shop.outcomes(id)).toBe(`dispute recorded, ${both('waiting')}`)
-    const appealed = { ...shop.stripe.closeDispute(dispute.id, 'lost'), status: 'appeal_under_review' }
+    const appealed = {
+      ...shop.stripe.closeDispute(dispute.id, 'lost'),
+      status: 'appeal_under_review',
+    }
     await shop.deliver()
     shop.stripe.fault({ match: { path: /disputes\/./ }, respond: { status: 200, body: appealed } })
     await shop.settle()
@@ -118,7 +121,8 @@ describe('a sale of orders', () => {
 
   it("is not another app's if its tag names no app", async () => {
     const shop = await open()
-    for (const metadata of [{ hookledger_order: '7' }, { hookledger: 'ada' }]) shop.buy({ metadata })
+    for (const metadata of [{ hookledger_order: '7' }, { hookledger: 'ada' }])
+      shop.buy({ metadata })
     await shop.deliver()
     await shop.settle()
     expect(await shop.column('select distinct outcome from takings')).toEqual(['unclaimed'])

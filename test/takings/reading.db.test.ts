@@ -69,7 +69,10 @@ describe('the reading of takings', () => {
     const { id } = shop.buy({ coupon: 'FREE' })
     const charge = shop.stripe.find('charge', pay(shop).latest_charge)
     let pages = 0
-    const page = () => ({ data: [{ ...charge, id: `ch_${pages++}`, status: 'failed' }], has_more: true })
+    const page = () => ({
+      data: [{ ...charge, id: `ch_${pages++}`, status: 'failed' }],
+      has_more: true,
+    })
     const respond = how === 'fails' ? { status: 500 } : { status: 200, body: { toJSON: page } }
     shop.stripe.fault({ match: { path: '/v1/charges' }, respond })
     await shop.takings('scheduled')

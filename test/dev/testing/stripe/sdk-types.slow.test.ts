@@ -225,9 +225,17 @@ const scenes: Record<string, (store: Store) => unknown> = {
   async 'takings, with each kind of line fetched again'(store) {
     await store.column(`update takings_lines set status = 'pending'`)
     const before = store.stripe.log.entries('api_call').length
-    await store.reconcile()
+    // A period without sales, because a list would correct the statuses.
+    await store.reconcile(new Date(store.clockMs + 1000))
     const paths = store.stripe.log.entries('api_call').slice(before)
-    for (const read of ['charges', 'refunds', 'disputes', 'invoices', 'checkout/sessions', 'prices'])
+    for (const read of [
+      'charges',
+      'refunds',
+      'disputes',
+      'invoices',
+      'checkout/sessions',
+      'prices',
+    ])
       expect(paths.map(({ path }) => path).join()).toContain(`/v1/${read}/`)
   },
 }
