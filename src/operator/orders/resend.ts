@@ -1,4 +1,5 @@
 /** Sends an order's email again, through the app's `orders.resend`. */
+import { hash } from 'node:crypto'
 import { z } from 'zod'
 import type { ResolvedOrders } from '../../config/orders.ts'
 import { HookledgerError } from '../../core/errors.ts'
@@ -64,24 +65,31 @@ async function resend(
 ): Promise<'added' | 'existed'> {
   const ctx = (await context.parts.contexts()).work
   await ctx.functions.prepared()
-  const listeners: EndListener[] = []
+  // The app's own key can differ in a repeated request, so it is not used. An order's id can be as long as a whole key.
+  const prefix = `again:${key}:${hash('sha256', id).slice(0, 16)}`
   const run = async (tx: Executor): Promise<'added' | 'existed'> => {
+    const listeners: EndListener[] = []
+    tx.onEnd?.((outcome) => ctx.functions.notify(0n, listeners, outcome))
     // A refund or an erasure that is under way finishes first, and is seen.
     const text = `select from ${orders.schema}orders where order_id = $1 for no key update`
     await tx.query({ text, values: [id] })
     const order = await requireResendable(orders, tx, id)
     const answers: string[] = []
+    let calls = 0
     await readAppCode(ctx.functions, tx)
     await callFunction({ ctx, tx, listeners }, 0n, 'orders.resend', async (db) => {
       const add: OrderResendContext['outbox']['add'] = async (operation) => {
-        const again = { ...operation, key: `${operation.key}:again:${key}`, order: id }
+        const again = { ...operation, key: `${prefix}:${++calls}`, order: id }
         const answer = await db.guarded((own) => ctx.addOperation(own, again, ['paid']))
         answers.push(answer)
         return answer
       }
       await orders.options.resend?.({ ...input, db: db.client, order, outbox: { add } })
     }).catch(({ cause }: Error) => {
-      if (cause instanceof HookledgerError) throw cause
+      if (cause instanceof HookledgerError)
+        throw cause.code === 'HKL_OUTBOX_CHANGED'
+          ? refused('this request has already queued an email, which the order’s page shows')
+          : cause
       throw refused(`orders.resend failed: ${describeDatabaseError(cause)}`)
     })
     if (answers.length === 0) throw refused('orders.resend added nothing to the outbox')
@@ -99,14 +107,7 @@ async function resend(
     })
     return 'added'
   }
-  const outcome = await context.db
-    .transaction(run, { setup: `set local lock_timeout = '5s'` })
-    .catch((error: unknown) => {
-      ctx.functions.notify(0n, listeners, 'rolled_back')
-      throw error
-    })
-  ctx.functions.notify(0n, listeners, 'committed')
-  return outcome
+  return context.db.transaction(run, { setup: `set local lock_timeout = '5s'` })
 }
 
 async function requireResendable(
