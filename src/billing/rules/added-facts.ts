@@ -1,9 +1,9 @@
-/** Lets a dry run compare billing's effects with those that release 0.2 recorded. */
+/** Lets a dry run compare billing's effects with those that earlier releases recorded. */
 
-/** Fields of an effect's data that release 0.2 did not record. */
+/** Fields of an effect's data that an earlier release did not record. */
 const addedFields = new Set([
   ...['amount', 'unitAmount', 'total', 'trial', 'isUsage', 'interval', 'balance'],
-  ...['perUnit', 'rates', 'lines', 'tax'],
+  ...['perUnit', 'rates', 'lines', 'tax', 'dueMs'],
 ])
 
 /**

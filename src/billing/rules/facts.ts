@@ -109,6 +109,8 @@ export interface Dispute {
   readonly payment: string
   readonly money: Money
   readonly status: 'inquiry' | 'open' | 'lost' | 'won'
+  /** The deadline for a response, in milliseconds since 1970. */
+  readonly dueMs?: number | undefined
 }
 
 /** What one event, together with the data fetched for it, establishes about a sale. */

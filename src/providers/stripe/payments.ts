@@ -19,7 +19,6 @@ import {
   amountOf,
   idIn,
   listIn,
-  objectIn,
   recordIn,
   recordsIn,
   textIn,
@@ -274,11 +273,9 @@ function returnsOf({
       const operationId = metadataIn(refund)[operationMetadata]
       return { id, amount: money, status, operationId, createdAt: dateOfSeconds(refund['created']) }
     }),
-    disputes: facts.disputes?.flatMap(({ id, status, money }) => {
-      const dispute = disputes.find((each) => each['id'] === id) ?? {}
-      // Stripe writes 0 if the bank takes no response.
-      const dueAt = dateOfSeconds(objectIn(dispute, 'evidence_details')['due_by'] || undefined)
-      return status === 'inquiry' ? [] : [{ id, status, amount: money, ...(dueAt && { dueAt }) }]
+    disputes: facts.disputes?.flatMap(({ id, status, money, dueMs }) => {
+      const due = dueMs !== undefined && { dueAt: new Date(dueMs) }
+      return status === 'inquiry' ? [] : [{ id, status, amount: money, ...due }]
     }),
   }
 }

@@ -101,11 +101,12 @@ export class SaleChanges {
   }
 
   /** Records the dispute's current status, if it has changed. */
-  addDispute({ id, payment, money, status }: Dispute): void {
+  addDispute({ id, payment, money, status, dueMs }: Dispute): void {
     const { disputes, total, currency } = this.#record
     const known = disputes.get(id)
     if (known?.status === status) return
-    const data = { id, payment, status, turn: (known?.turn ?? 0) + 1 }
+    const due = status === 'open' && dueMs !== undefined && { dueMs }
+    const data = { id, payment, status, turn: (known?.turn ?? 0) + 1, ...due }
     // A bank can dispute in the card's currency. That counts as the whole sale.
     const amount = money.currency === currency ? money.amount : total
     disputes.set(id, { ...data, amount })

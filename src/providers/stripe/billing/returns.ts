@@ -4,9 +4,10 @@ import type { Route, SaleEvents } from '../../../billing/rules/adapter.ts'
 import type { Dispute, Refund, SaleFacts } from '../../../billing/rules/facts.ts'
 import { name, names } from '../../../workflow/resolution.ts'
 import type { AnyEvent } from '../../../workflow/workflow.ts'
+import { dateOfSeconds } from '../../event-naming.ts'
 import { Vocabulary } from '../../vocabulary.ts'
 import { patienceMs, waitIfYoung } from '../origins.ts'
-import { idIn, textIn, type Json } from '../records/json-fields.ts'
+import { idIn, objectIn, textIn, type Json } from '../records/json-fields.ts'
 import { allOf, matching } from '../subscription/pages.ts'
 import { moneyIn, objectOf, required, unexpected } from './fields.ts'
 
@@ -68,7 +69,9 @@ export function returnFacts({ refunds = [], disputes = [] }: Returns): SaleFacts
       const status = statusOf(each).startsWith('appeal_')
         ? 'open'
         : words.meaning('dispute status', statusOf(each), disputeStatuses)
-      return status ? [{ ...common(each), status }] : []
+      // Stripe gives 0 if the bank allows no response.
+      const due = dateOfSeconds(objectIn(each, 'evidence_details')['due_by'] || undefined)
+      return status ? [{ ...common(each), status, ...(due && { dueMs: due.getTime() }) }] : []
     }),
     unknown: words.unknown,
   }
