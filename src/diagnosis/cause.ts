@@ -24,6 +24,8 @@ export interface FoundCause extends Cause {
   readonly explains: readonly string[]
   /** Its `code` in the overview's `todo`, which had other names first. */
   readonly todoCode: string
+  /** When the last of the things that it counts came about, or 0. A new one is announced even if the count has not grown. */
+  readonly newestAt: number
 }
 
 type Draft = Partial<Omit<FoundCause, 'since'>> &
@@ -35,6 +37,7 @@ export function cause({ since, ...draft }: Draft): FoundCause {
   return {
     ...defaults,
     brief,
+    newestAt: 0,
     ...draft,
     since: since == null ? null : new Date(since).toISOString(),
   }

@@ -49,7 +49,7 @@ export function causesOf(facts: Facts): FoundCause[] {
     ...ranked('lost commits'),
     silent,
     ...failing,
-    ...ranked('unexplained'),
+    ...ranked('unexplained').map((each) => afterFixing(each, stopped ?? silent ?? failing[0])),
     ...destinations,
     ...webhooks.filter(({ code }) => code === 'webhooks_refused'),
     ...ranked('serious'),
@@ -60,6 +60,13 @@ export function causesOf(facts: Facts): FoundCause[] {
     ...otherCauses(facts),
   ].filter((each) => each !== undefined)
   return causes.length > 0 ? causes : failedJob(facts, host)
+}
+
+/** A sale whose event is still retried is unexplained too. If the owner served it by hand, the retry would serve it again. */
+function afterFixing(money: FoundCause, earlier: FoundCause | undefined): FoundCause {
+  if (earlier === undefined) return money
+  const action = `Serve or refund nobody by hand yet. Fix the cause ${earlier.code} first, which may be all that keeps this from being recorded.`
+  return { ...money, action, brief: `Unexplained money: ${plural(money.count, 'finding')}. ${action}` }
 }
 
 /** At most one for each source, and one for each of the first merchants. */
@@ -151,7 +158,7 @@ const mostErrors = 3
 function hookCauses({ events, fetches, now }: Facts): FoundCause[] {
   const ofEvents = events
     .slice(0, mostErrors)
-    .map(({ hook, count, dead, orders, error, since, id }, at) => {
+    .map(({ hook, count, dead, orders, error, since, newestAt, id }, at) => {
       const name = hookName(hook, error)
       const affected =
         orders > 0 ? plural(orders, name === 'fulfill' ? 'sale' : 'order') : plural(count, 'event')
@@ -171,6 +178,7 @@ function hookCauses({ events, fetches, now }: Facts): FoundCause[] {
           name,
           count,
           since,
+          newestAt,
           kind: 'event',
           id,
           action:
@@ -233,18 +241,17 @@ function destinationCause({
   )
 }
 
-function disputeCause({ disputes, now }: Facts): FoundCause | undefined {
+function disputeCause({ disputes }: Facts): FoundCause | undefined {
   if (disputes === null) return undefined
-  const { dueAt, ...about } = disputes
-  const due = dueAt === null ? '' : `, ${about.count > 1 ? 'the first ' : ''}due ${moment(dueAt)}`
+  const { dueAt, isPast, ...about } = disputes
+  const due = dueAt === null ? '' : `, ${about.count > 1 ? 'the next ' : ''}due ${moment(dueAt)}`
   return cause({
     ...about,
     code: 'dispute_open',
     kind: 'order',
     text: `${are(about.count, 'dispute')} open${due}.`,
-    action:
-      about.count === 1 && (dueAt ?? now) < now
-        ? 'Wait for the verdict.'
+    action: isPast
+        ? 'The time to respond is over. Wait for the verdict.'
         : 'Respond in the provider’s dashboard.',
   })
 }
@@ -269,7 +276,7 @@ function rankOf({ kind, severity, evidence }: FindingFacts): Rank {
 }
 
 function findingCause(found: FindingFacts): FoundCause {
-  const { kind, count, overdue, since, id, order, subject } = found
+  const { kind, count, overdue, since, newestAt, id, order, subject } = found
   // The kind's label says that commits were lost, which a promotion alone does not show.
   const isUnproven = kind === 'database_went_back' && rankOf(found) !== 'lost commits'
   const label = isUnproven ? 'failover or restore' : labelOf(kind)
@@ -278,6 +285,8 @@ function findingCause(found: FindingFacts): FoundCause {
     order === null
       ? ''
       : ` ${count > 1 ? 'The first is' : 'It is'} about order ${order}${subject === null ? '' : ` (customer ${subject})`}.`
+  // Some kinds begin their sentence with their label, which the head has just said.
+  const why = (causeOf(found) ?? 'Your workflow flagged it.').replace(`${capitalized(label)}: `, 'The reason: ')
   const record = recordOf(allKinds, kind)
   const general =
     typeof record?.cause === 'string' && !record.cause.includes('{') ? ` ${record.cause}` : ''
@@ -287,9 +296,10 @@ function findingCause(found: FindingFacts): FoundCause {
     name: kind,
     count,
     since,
+    newestAt,
     kind: 'finding',
     id,
-    text: `${head} ${causeOf(found) ?? 'Your workflow flagged it.'}${whose}`,
+    text: `${head} ${why}${whose}`,
     action: adviceFor(found),
     // The evidence can name a customer.
     brief: `${head}${general} ${adviceFor({ kind, evidence: {} })}`,

@@ -31,6 +31,7 @@ export interface FindingFacts {
   readonly count: number
   readonly overdue: number
   readonly since: number
+  readonly newestAt: number
   /** This and what follows belong to the most urgent finding of the kind. */
   readonly id: string
   readonly class: string
@@ -74,6 +75,7 @@ export interface Facts {
     readonly hook: string | null
     readonly dead: number
     readonly orders: number
+    readonly newestAt: number
   })[]
   readonly fetches: readonly (Failing & {
     readonly source: string
@@ -85,6 +87,7 @@ export interface Facts {
     readonly destination: string
     readonly dead: number
     readonly unknown: number
+    readonly newestAt: number
   })[]
   readonly destinations: readonly {
     readonly name: string
@@ -96,7 +99,10 @@ export interface Facts {
   }[]
   readonly findings: readonly FindingFacts[]
   readonly sources: readonly SourceFacts[]
-  readonly disputes: (Omit<Failing, 'error'> & { readonly dueAt: number | null }) | null
+  /** `dueAt` and `id` are those of the next deadline. `isPast` says that every deadline has passed. */
+  readonly disputes:
+    | (Omit<Failing, 'error'> & { readonly newestAt: number; readonly dueAt: number | null; readonly isPast: boolean })
+    | null
   readonly repairs: { readonly count: number; readonly since: number } | null
   readonly retentionError: string | null
   readonly hasRestoreCheck: boolean
@@ -165,7 +171,8 @@ function factsSql(s: string): string {
           select event_key from ${s}inbox_ready where attempts = 0
           union all select event_key from ${s}inbox_suspects) w) w ${event('w.key')}`)} as waiting,
     ${list(`select hook, count(*), count(*) filter (where is_dead) as dead, count(distinct order_id) as orders,
-        ${ms('min(e.received_at)')} as since, ${first('error', 'event_key')} as error, ${first('e.id', 'event_key')} as id
+        ${ms('min(e.received_at)')} as since, ${ms('max(e.received_at)')} as "newestAt",
+        ${first('error', 'event_key')} as error, ${first('e.id', 'event_key')} as id
       from (select event_key, hook, order_id, regexp_replace(reason, '^failed \\d+ times, last: ', '') as error, attempts, true as is_dead
           from ${s}inbox_dead x where not exists (select from ${s}findings f
             where f.event_key = x.event_key and f.order_id is null and f.kind = 'dead_event' and f.state in ('dismissed', 'closed') offset 0)
@@ -184,7 +191,8 @@ function factsSql(s: string): string {
     ${outboxSql(s)},
     ${list(`select f.*, (select subject from ${s}orders where order_id = f."order") as subject from (
         select distinct on (kind) kind, count(*) over kinds, count(*) filter (where due_at < now()) over kinds as overdue,
-          ${ms('min(first_seen_at) over kinds')} as since, finding_id as id, class, severity, order_id as "order", evidence
+          ${ms('min(first_seen_at) over kinds')} as since, ${ms('max(first_seen_at) over kinds')} as "newestAt",
+          finding_id as id, class, severity, order_id as "order", evidence
         from ${s}findings where state in ('open', 'repairing') window kinds as (partition by kind)
         order by kind, evidence ->> 'commits' = 'lost' desc nulls last, severity = 'high' desc, due_at, finding_id) f order by since`)} as findings,
     ${list(`select c.name, c."hasRecords", ${ms('done.finished_at')} as "completedAt", ${webhookFactsSql(s)},
@@ -208,7 +216,7 @@ function outboxSql(s: string): string {
     union all select ${columns}, false from ${s}outbox_operations where state = 'sending'
     union all select ${columns}, true from ${s}outbox_operations where state in ('dead', 'uncertain') and next_attempt_at is null)`
   return `${list(`select destination, count(*), count(*) filter (where state = 'dead') as dead,
-      count(*) filter (where is_asking and state = 'uncertain') as unknown, ${ms('min(created_at)')} as since,
+      count(*) filter (where is_asking and state = 'uncertain') as unknown, ${ms('min(created_at)')} as since, ${ms('max(created_at)')} as "newestAt",
       coalesce(${first('last_error', 'is_asking desc, sequence')}, 'no error was recorded') as error,
       ${first('operation_id', 'is_asking desc, sequence')} as id
     from ${unfinished} o left join ${s}outbox_destinations d using (destination)
@@ -222,7 +230,9 @@ function outboxSql(s: string): string {
 
 /** Orders and billing record each status of a dispute as an effect. A card network decides within half a year. */
 function disputesSql(s: string): string {
-  return `select count(*), ${ms('min(recorded_at)')} as since, min(due) as "dueAt", ${first('order_id', 'due, recorded_at')} as id
+  const isPast = `(due <= ${ms('now()')}) is true`
+  return `select count(*), ${ms('min(recorded_at)')} as since, ${ms('max(recorded_at)')} as "newestAt", bool_and(${isPast}) as "isPast",
+      min(due) filter (where not ${isPast}) as "dueAt", ${first('order_id', `${isPast}, due, recorded_at`)} as id
     from (select distinct on (order_id, coalesce(data ->> 'dispute', data ->> 'id')) order_id, recorded_at, data ->> 'status' as status,
         case when jsonb_typeof(data -> 'dueMs') = 'number' then (data ->> 'dueMs')::numeric end as due
       from ${s}fulfillment_effects where effect_type = 'dispute' and recorded_at > now() - interval '180 days'

@@ -38,6 +38,7 @@ interface Announced {
   /** Whether every channel got it, and not only Slack. */
   readonly is_problem: boolean
   readonly may_repeat: boolean
+  readonly notified_ms: number
   /** Null while it lasts. */
   readonly is_over: boolean | null
 }
@@ -72,6 +73,7 @@ export async function notifyChanges(context: NotifyContext, isHost = false): Pro
     )
     const announced = await on.query<Announced>({
       text: `select code, name, total::text, is_problem, notified_at < now() - interval '15 minutes' as may_repeat,
+        (extract(epoch from notified_at) * 1000)::double precision as notified_ms,
         gone_at < now() - interval '50 seconds' as is_over from ${db.schema}announced_causes`,
     })
     return changesOf(db.schema, causes, problems, announced)
@@ -127,10 +129,11 @@ function changesOf(
   const current = [...groups].flatMap(([key, group]) => {
     const [cause] = group as [FoundCause]
     const count = group.reduce((sum, each) => sum + each.count, 0)
+    const newestAt = Math.max(...group.map((each) => each.newestAt))
     const known = announced.find((each) => keyOf(each) === key)
     const isProblem = known?.is_problem ?? !problems.some((each) => causeOf(each) === cause)
     return [
-      ...causeChange(s, { ...cause, count }, known, isProblem),
+      ...causeChange(s, { ...cause, count, newestAt }, known, isProblem),
       ...changed
         .filter((each) => causeOf(each) === cause)
         .map((each) => problemChange(s, each, cause, announced)),
@@ -174,8 +177,9 @@ function causeChange(
   known: Announced | undefined,
   isProblem: boolean,
 ): Change[] {
-  const { code, name, count, brief } = cause
-  if (known !== undefined && !(known.may_repeat && count > Number(known.total)))
+  const { code, name, count, brief, newestAt } = cause
+  const hasGrown = count > Number(known?.total) || newestAt > Number(known?.notified_ms)
+  if (known !== undefined && !(known.may_repeat && hasGrown))
     return known.is_over === null
       ? []
       : [{ writes: [onRow(`update ${s}announced_causes set gone_at = null`, known)] }]

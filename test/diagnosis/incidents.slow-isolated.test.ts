@@ -198,6 +198,31 @@ it('names a cron route that was never set up, at the next sale', async () => {
   expect(await site.causes()).toEqual([])
 })
 
+it('names the next deadline of several disputes, and announces each new one', async () => {
+  const site = await open('cron')
+  const dispute = async () => {
+    const { id, payment_intent: paymentIntent } = await site.sell()
+    const opened = site.stripe.openDispute({ paymentIntent })
+    await site.deliver()
+    await site.tick()
+    return { id, opened }
+  }
+  const [answered, won] = [await dispute(), await dispute()]
+  // A bank takes months to decide, so a dispute stays open long after its deadline.
+  await site.rows(`begin; set local session_replication_role = replica; update fulfillment_effects set data = data || '{"dueMs": 1}'
+    where order_id = '${answered.id}' and effect_type = 'dispute'; commit`)
+  await site.keepRunning(16)
+  site.stripe.closeDispute(won.opened.id, 'won')
+  await site.deliver()
+  await site.keepRunning(16)
+  expect((await site.overview()).first.text).toMatch(/1 dispute is open.+Wait for the verdict/)
+  site.notifications.length = 0
+  const { id, opened } = await dispute()
+  const due = new Date(opened.evidence_details.due_by * 1000).toISOString().slice(0, 10)
+  const { causes } = await site.expectFirst('dispute_open', RegExp(`^2 disputes are open, the next due ${due}`))
+  expect(causes).toMatchObject([{ id }])
+})
+
 it('does not take the success page for the cron route', async () => {
   const site = await open('cron')
   await site.pass(16)
@@ -230,20 +255,7 @@ it.each([
 ] as const)('stays silent for 35 days with %s', { timeout: 240_000 }, async (_, host, running) => {
   const site = await open(host)
   if (running.length === 0) await site.rows(`update invocations set gaps_ms = '{86400000}'`)
-  for (let day = 1; day <= 35; day++) {
-    await site.pass(1440 - 11, running)
-    await site.keepRunning(11)
-    await site.sell()
-    // Scanners and health checks.
-    await site.invoke(async (hookledger) => {
-      for (const method of ['GET', 'POST', 'POST'])
-        await hookledger.receive(new Request('http://shop.test/stripe', { method }), {
-          source: 'stripe',
-        })
-    })
-    await site.callCron('a guess')
-    expect([day, await site.causes(), site.notifications]).toEqual([day, [], []])
-  }
+  for (let day = 1; day <= 35; day++) await site.expectQuietDay(day, running)
   expect(await site.rows('select from shop.delivered')).toHaveLength(35)
   expect(await site.overview()).toMatchObject({ first: null, host: { kind: host } })
   expect((await site.cli('status', '--check')).code).toBe(0)

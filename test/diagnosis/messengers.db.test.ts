@@ -2,11 +2,13 @@
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { text } from 'node:stream/consumers'
-import { http } from 'hookledger'
+import { createHookledger, http } from 'hookledger'
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished, vi } from 'vitest'
 import { diagnoseCauses } from '../../src/diagnosis/diagnose.ts'
+import { notifyChanges } from '../../src/diagnosis/notify.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import { createNodeHandler } from '../../src/http/node.ts'
+import { diesAtAnswer } from '../support/dying-pool.ts'
 import { createProbe, probe, probeWorkflow, type Probe, type ProbeHooks } from '../support/probe.ts'
 
 const hooks: ProbeHooks = {}
@@ -71,6 +73,37 @@ it('tells Slack of a cause once, and a function also of the released type', asyn
   expect(slack).toEqual([expect.stringContaining('Resolved: hook fails.')])
 })
 
+const openFinding = () =>
+  bench.rows(`insert into findings (finding_id, class, kind, severity, owner, evidence, due_at)
+    values (gen_random_uuid(), 'lag', 'underpaid', 'high', 'ops', '{}', now() + interval '1 day')`)
+
+it('tells Slack of a new finding, although an earlier one was closed meanwhile', async () => {
+  await openFinding()
+  await cron()
+  await bench.rows(`update findings set state = 'closed';
+    update announced_causes set notified_at = now() - interval '16 minutes'`)
+  await openFinding()
+  for (let calls = 0; calls < 2; calls++) await cron()
+  expect(slack).toEqual(Array(2).fill(expect.stringContaining('1 finding')))
+})
+
+it('announces a cause once, wherever the process that checks it dies', async () => {
+  await cron()
+  await openFinding()
+  const committed = new Set()
+  for (let nth = 1, hasDied = true; hasDied; nth++) {
+    await bench.rows('delete from announced_causes; delete from notified_problems')
+    hasDied = await diesAtAnswer(bench.database.url, nth, async (database) => {
+      const hookledger = createHookledger({ ...partsOf(bench.hookledger).options, database })
+      await notifyChanges(partsOf(hookledger)).finally(() => hookledger.stop())
+    })
+    if (hasDied) committed.add((await bench.rows('select from notified_problems')).length)
+    await cron()
+    expect([nth, called.splice(0), slack.splice(0).length]).toEqual([nth, ['findings underpaid firing'], 1])
+  }
+  expect([...committed]).toEqual([0, 1])
+})
+
 it('requests the heartbeat URL once a minute, only from a scheduled call, and never logs it', async () => {
   await bench.hookledger.runOnce({ budgetMs: 60_000, checks: false })
   const dev = bench.another({})
@@ -99,8 +132,7 @@ it('requests it from a worker, but not while a notification is stuck', async () 
   await expect.poll(() => beats).toEqual(['GET'])
   await worker.stop()
   status = 404
-  await bench.rows(`insert into findings (finding_id, class, kind, severity, owner, evidence, due_at)
-    values (gen_random_uuid(), 'lag', 'underpaid', 'high', 'ops', '{}', now() + interval '1 day')`)
+  await openFinding()
   await minuteLater()
   await cron()
   expect(beats).toEqual(['GET'])

@@ -1,6 +1,6 @@
-/** A Checkout shop that emails each buyer. `broken` holds what an incident changes. */
-import { custom, stripe } from 'hookledger'
-import { orders, shopConfig } from '../orders/sales/shop.ts'
+/** A shop that emails each buyer. `broken` holds what an incident changes, and its `shop` selects another kind than Checkout. */
+import { custom, handle, stripe } from 'hookledger'
+import { orders, shopConfig, withoutCreates } from '../orders/sales/shop.ts'
 
 export const signingSecret = 'whsec_of_the_diagnosis_0123456789'
 const apiKey = 'sk_test_diagnosis'
@@ -9,6 +9,7 @@ export function siteOptions(apiBase, broken = {}) {
   const access = { signingSecrets: [broken.secret ?? signingSecret], apiKey, apiBase }
   const config = shopConfig(access, {
     ...(broken.creates && { creates: broken.creates }),
+    ...(broken.shop === 'rows' && withoutCreates),
     async fulfill(context) {
       await (broken.fulfill ?? orders.fulfill)(context)
       await context.outbox.add({ to: 'email', key: context.order.id, body: {} })
@@ -19,6 +20,23 @@ export function siteOptions(apiBase, broken = {}) {
     ...config,
     sources: { stripe: stripe(access) },
     destinations: { email: custom({ contract: { idempotency: 'key' }, call }) },
+    ...withoutOrders(broken),
     ...broken.options,
   }
+}
+
+function withoutOrders({ shop, fulfill = () => {}, billing }) {
+  if (shop === 'billing') {
+    const products = {
+      ebook: { ids: { stripe: 'price_ebook' }, entitlements: ['ebook'] },
+      club: { ids: { stripe: 'price_club' }, credits: { tokens: 10 } },
+    }
+    const hooks = { inTransaction: { paid: fulfill }, afterCommit: { paid: 'email' } }
+    return { orders: undefined, billing: { products, ...hooks, ...billing } }
+  }
+  const deliver = handle('stripe', 'checkout.session.completed', async (context) => {
+    await fulfill(context)
+    await context.outbox.add({ to: 'email', key: context.event.id, body: {} })
+  })
+  return shop === 'handlers' && { orders: undefined, handlers: [deliver] }
 }

@@ -54,6 +54,7 @@ class Site {
   constructor(bench, host, broken) {
     Object.assign(this, { bench, host, broken, rows: bench.rows })
     this.stripe.createPrice({ id: 'price_ebook', unitAmount: 4900 })
+    this.stripe.createPrice({ id: 'price_club', unitAmount: 900, interval: 'month' })
     this.stripe.onEvent((event) => this.events.push(event))
   }
 
@@ -113,11 +114,21 @@ class Site {
 
   /** Sells, and returns the session. The webhooks are lost if `isDelivered` is false. */
   async sell(isDelivered = true, session = {}) {
-    const { id } = this.stripe.createSession({ lines: [{ price: 'price_ebook' }], ...session })
+    const tags = await this.tags()
+    const { id } = this.stripe.createSession({ lines: [{ price: 'price_ebook' }], ...tags, ...session })
     const paid = this.stripe.completeSession(id)
     if (isDelivered) await this.deliver()
     this.events.length = 0
     return { ...paid, id }
+  }
+
+  /** What the app gives a new session. */
+  async tags() {
+    const id = String(this.stripe.all('checkout.session').length)
+    if (this.broken.shop === 'billing') return { metadata: { hookledger: `app:user:${id}` } }
+    if (this.broken.shop !== 'rows') return {}
+    await this.rows('insert into shop.carts (id) values ($1)', [id])
+    return { paymentIntentMetadata: { hookledger_order: `shop:${id}` } }
   }
 
   async deliver() {
@@ -168,7 +179,7 @@ class Site {
   }
 
   cli(...line: string[]) {
-    const config = join(import.meta.dirname, 'shop.config.ts')
+    const config = join(import.meta.dirname, `${this.broken.shop ?? 'shop'}.config.ts`)
     return run([...line, '--config', config], {
       variables: { DATABASE_URL: this.bench.database.url },
     })
@@ -194,6 +205,22 @@ class Site {
     if (this.host === 'cron')
       expect(all).not.toMatch(/start a worker|dispatcher|reconciler|no heartbeat/i)
     return { causes, all }
+  }
+
+  /** A day with one sale and some stray requests, after which nothing may be wrong. */
+  async expectQuietDay(day: number, running: readonly string[], session = {}) {
+    await this.pass(1440 - 11, running)
+    await this.keepRunning(11)
+    await this.sell(true, session)
+    // Scanners and health checks.
+    await this.invoke(async (hookledger) => {
+      for (const method of ['GET', 'POST', 'POST'])
+        await hookledger.receive(new Request('http://shop.test/stripe', { method }), {
+          source: 'stripe',
+        })
+    })
+    await this.callCron('a guess')
+    expect([day, await this.causes(), this.notifications]).toEqual([day, [], []])
   }
 
   async causes() {

@@ -1,0 +1,5 @@
+/** What the command line knows of the shop with billing. */
+import { createHookledger } from 'hookledger'
+import { siteOptions } from './site-options.ts'
+
+export default createHookledger(siteOptions(process.env['DIAGNOSIS_TEST_API_BASE'], { shop: 'billing' }))
