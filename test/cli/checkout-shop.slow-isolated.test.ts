@@ -5,6 +5,7 @@ import { simulateStripe } from 'hookledger/testing'
 import { afterAll, beforeAll, expect, it, vi } from 'vitest'
 import { configFile } from '../../src/cli/commands/init-files.ts'
 import { openCheckout } from '../../src/dev/drill/test-checkout.ts'
+import { payCheckout } from '../../src/dev/drill/world/paid-checkout.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import { createHookledgerDatabase } from '../support/hookledger-database.ts'
 import { startResendMock } from '../support/resend-mock.ts'
@@ -63,6 +64,11 @@ it('writes the same links on every run, and none without its secret or an addres
   await expect(emailOf('cs_1')).rejects.toThrow('Set DOWNLOAD_SECRET')
   vi.stubEnv('DOWNLOAD_SECRET', 'another_secret_of_the_shop')
   expect(await emailOf('cs_1')).not.toBe(first)
+})
+
+it('is drilled at its own price', async () => {
+  const catalogue = { products: {}, prices: shop.simulatedPrices }
+  expect(await payCheckout(await shop.drill.order(), 'pi_1', catalogue)).toMatchObject({ total: 1900 })
 })
 
 it('delivers each item, holds a sale that it does not know, and tells the owner', async () => {

@@ -49,7 +49,7 @@ export async function runDrill(options: DrillOptions): Promise<DrillReport> {
   const { config, seed, signal } = options
   const from = performance.now()
   const direct = (isSale: boolean): PlayedHistory[] => [
-    ...orderHistories(config, options.drill.order, isSale),
+    ...orderHistories(config, options.drill.order, isSale, options.catalogue),
     ...handlerHistories(config, options.drill.events),
   ]
   requireHistories(config, direct(false).length)

@@ -32,7 +32,7 @@ export async function runOrder(db: Asked, insert: OwnOrder['insert']): Promise<T
 /** @throws HookledgerError HKL_CONFIG_INVALID unless `drill.order` returns something that can be paid */
 export async function insertOrder(
   db: Asked,
-  { options, insert, before }: OwnOrder,
+  { options, insert, before, catalogue }: OwnOrder,
   events: readonly object[] = [],
   isStripe: boolean = false,
 ): Promise<InsertedOrder> {
@@ -42,7 +42,7 @@ export async function insertOrder(
   if (id === undefined) {
     if (!options.creates)
       throw invalid('drill.order returned a checkout without an id, which needs orders.creates')
-    const sale = await payCheckout(order, paymentsAfter(story)[0]?.id ?? '').catch(refused)
+    const sale = await payCheckout(order, paymentsAfter(story)[0]?.id ?? '', catalogue).catch(refused)
     return { ...sale, query, fill: filler({ ...sale, account }, { ...intent?.metadata }) }
   }
   const row = await readRow(db, query, id, options.accounts).catch(failed)
@@ -69,7 +69,7 @@ export async function insertOrder(
       payment_intent_data: { metadata },
     }
     // Only a fetched sale needs it, so other rows may have a total that Stripe would refuse.
-    const paid = await payCheckout(session, payment).catch(
+    const paid = await payCheckout(session, payment, catalogue).catch(
       options.fetchSale ? refused : () => undefined,
     )
     objects.push(...(paid?.objects ?? []))

@@ -6,6 +6,7 @@ import { invalid } from '../../core/config-problem.ts'
 import type { ResolvedConfig } from '../../config/options.ts'
 import type { ProviderPayment } from '../../orders/rules/options/payments.ts'
 import { slugOf } from './drill-case.ts'
+import type { DrilledCatalogue } from './catalogue-histories.ts'
 import type { DrillConfig } from './drill-config.ts'
 import { heldPayment } from './own-order.ts'
 import type { PlayedHistory } from './played-history.ts'
@@ -61,6 +62,7 @@ export function orderHistories(
   { sources, orders }: ResolvedConfig,
   insert: DrillConfig['order'],
   isSale: boolean = false,
+  catalogue?: DrilledCatalogue,
 ): PlayedHistory[] {
   if (orders === null) return []
   if (insert === undefined)
@@ -91,6 +93,7 @@ export function orderHistories(
             isSale,
             options,
             insert,
+            catalogue,
           },
           needsProbe: ['paid', 'refunded', 'dispute lost'].includes(name),
         },

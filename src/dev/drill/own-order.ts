@@ -1,5 +1,6 @@
 import { hold } from '../../orders/rules/hooks/hold.ts'
 import type { OrdersOptions } from '../../orders/rules/options/options.ts'
+import type { DrilledCatalogue } from './catalogue-histories.ts'
 import type { DrillConfig } from './drill-config.ts'
 import type { ExpectedOrder } from './oracle/own-order.ts'
 
@@ -10,6 +11,8 @@ export interface OwnOrder extends ExpectedOrder {
   readonly isSale: boolean
   readonly options: OrdersOptions
   readonly insert: NonNullable<DrillConfig['order']>
+  /** For its `simulatedPrices`. */
+  readonly catalogue: DrilledCatalogue | undefined
 }
 
 /** The payment whose order the drill holds. */

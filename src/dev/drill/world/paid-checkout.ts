@@ -1,6 +1,8 @@
 /** Stripe's objects for a payment of a drill, so that a fetch of its sale or a hook finds them. */
+import { stockCatalogue } from '../../testing/stripe/catalogue-prices.ts'
 import { sessionLines } from '../../testing/stripe/double/session-lines.ts'
 import { createStripeDouble } from '../../testing/stripe/double/stripe-double.ts'
+import type { DrilledCatalogue } from '../catalogue-histories.ts'
 import { openCheckout, type TestOrder } from '../test-checkout.ts'
 import type { Fields } from './fixed-objects.ts'
 
@@ -23,8 +25,10 @@ const kinds = [
 ] as const
 
 /** Pays the checkout, and gives its PaymentIntent the id `payment`. */
-export async function payCheckout(order: TestOrder, payment: string): Promise<PaidCheckout> {
+export async function payCheckout(order: TestOrder, payment: string, catalogue?: DrilledCatalogue): Promise<PaidCheckout> {
   const double = createStripeDouble({ signingSecret: 'whsec_unused', seed: payment })
+  // No source has this name, so only the prices that billing does not sell are created.
+  stockCatalogue(double, catalogue?.products ?? {}, '', catalogue?.prices)
   // The drill's provider serves the same objects to every account.
   const { account: _, ...own } = order
   const session = double.completeSession(await openCheckout(double, own))
