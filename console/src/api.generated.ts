@@ -2150,6 +2150,7 @@ interface Responses {
         applied: boolean
         decision_id: string
         recorded_at: string
+        paid_at: string
       }[]
       effects: {
         effect_type: string

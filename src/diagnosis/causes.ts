@@ -66,7 +66,11 @@ export function causesOf(facts: Facts): FoundCause[] {
 function afterFixing(money: FoundCause, earlier: FoundCause | undefined): FoundCause {
   if (earlier === undefined) return money
   const action = `Serve or refund nobody by hand yet. Fix the cause ${earlier.code} first, which may be all that keeps this from being recorded.`
-  return { ...money, action, brief: `Unexplained money: ${plural(money.count, 'finding')}. ${action}` }
+  return {
+    ...money,
+    action,
+    brief: `Unexplained money: ${plural(money.count, 'finding')}. ${action}`,
+  }
 }
 
 /** At most one for each source, and one for each of the first merchants. */
@@ -251,8 +255,8 @@ function disputeCause({ disputes }: Facts): FoundCause | undefined {
     kind: 'order',
     text: `${are(about.count, 'dispute')} open${due}.`,
     action: isPast
-        ? 'The time to respond is over. Wait for the verdict.'
-        : 'Respond in the provider’s dashboard.',
+      ? 'The time to respond is over. Wait for the verdict.'
+      : 'Respond in the provider’s dashboard.',
   })
 }
 
@@ -286,7 +290,10 @@ function findingCause(found: FindingFacts): FoundCause {
       ? ''
       : ` ${count > 1 ? 'The first is' : 'It is'} about order ${order}${subject === null ? '' : ` (customer ${subject})`}.`
   // Some kinds begin their sentence with their label, which the head has just said.
-  const why = (causeOf(found) ?? 'Your workflow flagged it.').replace(`${capitalized(label)}: `, 'The reason: ')
+  const why = (causeOf(found) ?? 'Your workflow flagged it.').replace(
+    `${capitalized(label)}: `,
+    'The reason: ',
+  )
   const record = recordOf(allKinds, kind)
   const general =
     typeof record?.cause === 'string' && !record.cause.includes('{') ? ` ${record.cause}` : ''

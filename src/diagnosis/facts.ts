@@ -101,7 +101,11 @@ export interface Facts {
   readonly sources: readonly SourceFacts[]
   /** `dueAt` and `id` are those of the next deadline. `isPast` says that every deadline has passed. */
   readonly disputes:
-    | (Omit<Failing, 'error'> & { readonly newestAt: number; readonly dueAt: number | null; readonly isPast: boolean })
+    | (Omit<Failing, 'error'> & {
+        readonly newestAt: number
+        readonly dueAt: number | null
+        readonly isPast: boolean
+      })
     | null
   readonly repairs: { readonly count: number; readonly since: number } | null
   readonly retentionError: string | null

@@ -68,7 +68,9 @@ it('writes the same links on every run, and none without its secret or an addres
 
 it('is drilled at its own price', async () => {
   const catalogue = { products: {}, prices: shop.simulatedPrices }
-  expect(await payCheckout(await shop.drill.order(), 'pi_1', catalogue)).toMatchObject({ total: 1900 })
+  expect(await payCheckout(await shop.drill.order(), 'pi_1', catalogue)).toMatchObject({
+    total: 1900,
+  })
 })
 
 it('delivers each item, holds a sale that it does not know, and tells the owner', async () => {

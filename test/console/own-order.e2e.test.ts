@@ -48,7 +48,12 @@ it.each([1100, 390])('speaks to the support staff of a shop at %i px', async (wi
   expect(Math.abs(edges[0]! - edges[1]!)).toBeLessThan(2)
 
   await go('/findings')
-  await page.locator('main a[href*="/findings/"]').first().click()
+  expect(await page.locator('main').innerText()).toMatch(
+    /^Problems.+Payment held: 1 finding\. The reason/s,
+  )
+  await go('/orders/1')
+  await page.getByRole('link', { name: 'Resolve the hold' }).click()
+  await page.waitForURL(/findings/)
   await page.locator('.banner-text').waitFor()
   await settled()
   await capture('finding')

@@ -2,4 +2,6 @@
 import { createHookledger } from 'hookledger'
 import { siteOptions } from './site-options.ts'
 
-export default createHookledger(siteOptions(process.env['DIAGNOSIS_TEST_API_BASE'], { shop: 'handlers' }))
+export default createHookledger(
+  siteOptions(process.env['DIAGNOSIS_TEST_API_BASE'], { shop: 'handlers' }),
+)

@@ -219,7 +219,10 @@ it('names the next deadline of several disputes, and announces each new one', as
   site.notifications.length = 0
   const { id, opened } = await dispute()
   const due = new Date(opened.evidence_details.due_by * 1000).toISOString().slice(0, 10)
-  const { causes } = await site.expectFirst('dispute_open', RegExp(`^2 disputes are open, the next due ${due}`))
+  const { causes } = await site.expectFirst(
+    'dispute_open',
+    RegExp(`^2 disputes are open, the next due ${due}`),
+  )
   expect(causes).toMatchObject([{ id }])
 })
 

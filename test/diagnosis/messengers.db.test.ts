@@ -99,7 +99,11 @@ it('announces a cause once, wherever the process that checks it dies', async () 
     })
     if (hasDied) committed.add((await bench.rows('select from notified_problems')).length)
     await cron()
-    expect([nth, called.splice(0), slack.splice(0).length]).toEqual([nth, ['findings underpaid firing'], 1])
+    expect([nth, called.splice(0), slack.splice(0).length]).toEqual([
+      nth,
+      ['findings underpaid firing'],
+      1,
+    ])
   }
   expect([...committed]).toEqual([0, 1])
 })

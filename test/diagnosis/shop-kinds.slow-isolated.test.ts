@@ -35,7 +35,9 @@ describe.each([
     for (let runs = 0; runs < 2; runs++) await site.keepRunning(90)
     const [first, ...others] = (await site.overview()).causes
     expect(first.text).toMatch(hookFails)
-    expect(others.map(({ action }) => action)).toEqual(shop === 'handlers' ? [] : [expect.stringMatching(/^Serve or refund nobody/)])
+    expect(others.map(({ action }) => action)).toEqual(
+      shop === 'handlers' ? [] : [expect.stringMatching(/^Serve or refund nobody/)],
+    )
     expect(JSON.stringify(site.notifications)).not.toContain('ada@')
 
     delete site.broken.fulfill
@@ -52,7 +54,9 @@ describe.each([
 
   it('names a revoked key', async () => {
     const site = await open(host, { shop })
-    site.stripe.fault({ respond: { status: 401, body: { error: { type: 'invalid_request_error' } } } })
+    site.stripe.fault({
+      respond: { status: 401, body: { error: { type: 'invalid_request_error' } } },
+    })
     await site.sell()
     await site.keepRunning(11)
     await site.tick()
@@ -76,7 +80,11 @@ describe.each([
     const site = await open('cron', { shop })
     const plan = { mode: 'subscription', lines: [{ price: 'price_club' }] }
     for (let day = 1; day <= 35; day++)
-      await site.expectQuietDay(day, ['invocations', 'reconciliation_runs'], shop === 'billing' && day % 10 === 0 ? plan : {})
+      await site.expectQuietDay(
+        day,
+        ['invocations', 'reconciliation_runs'],
+        shop === 'billing' && day % 10 === 0 ? plan : {},
+      )
     const emails = `select from outbox_operations where destination = 'email' and state = 'sent'`
     expect(await site.rows(emails)).toHaveLength(35)
     expect((await site.cli('status', '--check')).code).toBe(0)
@@ -84,14 +92,34 @@ describe.each([
 })
 
 it.each([
-  ['an afterCommit that throws', { afterCommit: { paid: broken } }, {}, 'destination_fails', /Fix the afterCommit hook/],
-  ['a subject that throws', { subject: ({ nothing }) => nothing.id }, { metadata: {} }, 'hook_fails', /fails for 1 event: TypeError/],
-  ['a product that is not in the catalogue', { products: { club: { ids: { stripe: 'price_club' }, entitlements: ['club'] } } }, {}, 'finding_open', /Add the price to billing.products/],
+  [
+    'an afterCommit that throws',
+    { afterCommit: { paid: broken } },
+    {},
+    'destination_fails',
+    /Fix the afterCommit hook/,
+  ],
+  [
+    'a subject that throws',
+    { subject: ({ nothing }) => nothing.id },
+    { metadata: {} },
+    'hook_fails',
+    /fails for 1 event: TypeError/,
+  ],
+  [
+    'a product that is not in the catalogue',
+    { products: { club: { ids: { stripe: 'price_club' }, entitlements: ['club'] } } },
+    {},
+    'finding_open',
+    /Add the price to billing.products/,
+  ],
 ])('names %s in billing', async (_, billing, session, code, text) => {
   const site = await open('cron', { shop: 'billing', billing })
   await site.sell(true, session)
   await site.keepRunning(6)
   await site.tick()
-  const { causes: [first] } = await site.expectFirst(code, /./)
+  const {
+    causes: [first],
+  } = await site.expectFirst(code, /./)
   expect(`${first.text} ${first.action}`).toMatch(text)
 })

@@ -25,7 +25,7 @@ export function siteOptions(apiBase, broken = {}) {
   }
 }
 
-function withoutOrders({ shop, fulfill = () => {}, billing }) {
+function withoutOrders({ shop, fulfill = async () => {}, billing }) {
   if (shop === 'billing') {
     const products = {
       ebook: { ids: { stripe: 'price_ebook' }, entitlements: ['ebook'] },

@@ -115,7 +115,11 @@ class Site {
   /** Sells, and returns the session. The webhooks are lost if `isDelivered` is false. */
   async sell(isDelivered = true, session = {}) {
     const tags = await this.tags()
-    const { id } = this.stripe.createSession({ lines: [{ price: 'price_ebook' }], ...tags, ...session })
+    const { id } = this.stripe.createSession({
+      lines: [{ price: 'price_ebook' }],
+      ...tags,
+      ...session,
+    })
     const paid = this.stripe.completeSession(id)
     if (isDelivered) await this.deliver()
     this.events.length = 0

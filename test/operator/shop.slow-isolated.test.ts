@@ -1,11 +1,16 @@
 /** What the owner of a shop does with a sale in the console, also when its payload is long gone. */
+import { randomUUID } from 'node:crypto'
+import { join } from 'node:path'
 import { parse } from 'csv-parse/sync'
-import { custom } from 'hookledger'
+import { createHookledger, custom } from 'hookledger'
 import { createConsole } from 'hookledger/console'
 import { expect, it } from 'vitest'
 import { applyErasure } from '../../src/app/erase.ts'
 import { indexCustomers } from '../../src/maintenance/customer-index.ts'
+import { currentScope } from '../../src/runtime/call-scope.ts'
+import { run } from '../cli/memory-world.ts'
 import { useSalesShop } from '../orders/sales/scene.ts'
+import { diesAtAnswer } from '../support/dying-pool.ts'
 
 const openShop = useSalesShop()
 const [email, other] = ['ada@example.com', 'new@example.com']
@@ -24,8 +29,8 @@ async function sell(orders = {}) {
     { email },
   )
   await shop.deliver()
-  const ask = (role, path, body?, csrf?) =>
-    createConsole(shop.hookledger, { authorize: () => ({ actor: 'eve', roles: [role] }) }).fetch(
+  const ask = (role, path, body?, csrf?, hookledger = shop.hookledger) =>
+    createConsole(hookledger, { authorize: () => ({ actor: 'eve', roles: [role] }) }).fetch(
       new Request(
         `http://localhost/api${path}`,
         body && {
@@ -39,14 +44,13 @@ async function sell(orders = {}) {
         },
       ),
     )
-  const resend = async (role, body) => {
-    const { csrf } = await (await ask(role, '/session')).json()
-    const response = await ask(
-      role,
-      `/orders/${id}/resend`,
-      { key: 'a', reason: 'it was lost', ...body },
-      csrf,
-    )
+  const post = async (role, body, hookledger?) => {
+    const { csrf } = await (await ask(role, '/session', undefined, undefined, hookledger)).json()
+    const asked = { key: 'a', reason: 'it was lost', ...body }
+    return ask(role, `/orders/${id}/resend`, asked, csrf, hookledger)
+  }
+  const resend = async (role, body?) => {
+    const response = await post(role, body)
     const { outcome, error } = await response.json()
     await shop.work()
     return outcome ?? `${response.status} ${error.message}`
@@ -64,7 +68,7 @@ async function sell(orders = {}) {
       reason: 'asked',
       actor: 'bob',
     })
-  return { shop, id, paymentIntent, sent, ask, resend, exported, expire, erase }
+  return { shop, id, paymentIntent, sent, ask, post, resend, exported, expire, erase }
 }
 
 it('sends the email again once per key, at any age, and keeps another address out of the audit log', async () => {
@@ -76,6 +80,59 @@ it('sends the email again once per key, at any age, and keeps another address ou
   expect(sent).toEqual([email, email, other])
   const acts = await shop.column(`select a::text from operator_acts a where act = 'orders resend'`)
   expect([acts.length, acts.join()]).toEqual([2, expect.not.stringContaining('@')])
+})
+
+it('sends one email for a repeated request, also if the app draws a new key or link each time', async () => {
+  let link = 'first'
+  const { sent, resend } = await sell({
+    resend: ({ outbox, to }) => outbox.add({ to: 'email', key: randomUUID(), body: { to, link } }),
+  })
+  expect([await resend('admin'), await resend('admin')]).toEqual(['added', 'existed'])
+  link = 'second'
+  expect(await resend('admin')).toMatch(/^409 .*has already queued an email/)
+  expect(sent).toEqual([email, email])
+})
+
+it('queues one email with one audit entry, wherever the process dies', async () => {
+  const { shop, sent, post, resend } = await sell()
+  const counts = `select (select count(*) - 1 from outbox_operations) as a, (select count(*) from operator_acts) as b`
+  const outcomes = new Set()
+  let nth = 0
+  for (let hasDied = true; hasDied;) {
+    const asked = { key: `k${++nth}` }
+    hasDied = await diesAtAnswer(shop.url, nth, async (database) => {
+      const hookledger = createHookledger({ ...shop.parts.options, database })
+      await post('admin', asked, hookledger)
+      await hookledger.stop()
+    })
+    const outcome = await resend('admin', asked)
+    if (hasDied) outcomes.add(outcome)
+    expect(await shop.column(counts)).toEqual([`${nth} ${nth}`])
+  }
+  expect([[...outcomes], sent.length]).toEqual([['added', 'existed'], nth + 1])
+})
+
+it('does not tell a joinable client of a rollback if the commit’s outcome is unknown', async () => {
+  const outcomes = []
+  const { shop, resend } = await sell({
+    async resend(input) {
+      currentScope().call.onEnd((outcome) => outcomes.push(outcome))
+      await input.db.query('insert into shop.fatal values (1)')
+      await mail(input)
+    },
+  })
+  await shop.rows(`create table shop.fatal (id integer);
+    create function shop.quit() returns trigger language plpgsql as $$ begin perform pg_terminate_backend(pg_backend_pid()); perform pg_sleep(5); return null; end $$;
+    create constraint trigger quit after insert on shop.fatal initially deferred for each row execute function shop.quit()`)
+  expect(await resend('admin')).toMatch(/^5/)
+  expect(outcomes).toEqual(['unknown'])
+})
+
+it('erases an email to another address with its buyer', async () => {
+  const { shop, resend, erase } = await sell()
+  await resend('admin', { to: other })
+  await erase()
+  expect(await shop.column(`select place from erasure_scan('{${other}}')`)).toEqual([])
 })
 
 it.each([
@@ -144,4 +201,22 @@ it('exports what a payment bought, and what went back', async () => {
     '0 4900',
     '300 0',
   ])
+})
+
+it('books a payment whose webhook is late at the time that it was paid', async () => {
+  const { shop, ask } = await sell()
+  shop.agoMs = 40 * 60_000
+  const late = shop.buy()
+  await shop.deliver()
+  const ids = async (...flags) => {
+    const variables = { DATABASE_URL: shop.url }
+    const config = join(import.meta.dirname, '../diagnosis/shop.config.ts')
+    const line = ['export', 'payments', '--config', config, '--until', '30m', ...flags]
+    const { code, stdout } = await run(line, { variables })
+    expect(code).toBe(0)
+    return parse(stdout, { columns: true, bom: true }).map((row) => row.order_id)
+  }
+  expect([await ids('--booked'), await ids()]).toEqual([[late.id], []])
+  const [payment] = (await (await ask('viewer', `/orders/${late.id}`)).json()).payments
+  expect(Date.parse(payment.recorded_at) - Date.parse(payment.paid_at)).toBeGreaterThan(39 * 60_000)
 })

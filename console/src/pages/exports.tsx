@@ -1,5 +1,6 @@
 /** CSV downloads for finance. */
 import type { ReactNode } from 'react'
+import { Link } from 'wouter'
 import { FilterBar, useFilterValues, type Filter } from '../components/filters.tsx'
 import { ExportLink } from '../components/list-view.tsx'
 import { Page } from '../components/page.tsx'
@@ -27,6 +28,11 @@ export function ExportsPage(): ReactNode {
       title="Exports"
       lead="Every row in the date range, with the customer. Times in the files are UTC."
     >
+      <p className="muted">
+        The range applies to the time of recording. For an accountant, download from{' '}
+        <Link to="/sales">Sales</Link>, which counts a payment on the day that it was paid. Fees and
+        payouts are in your provider’s dashboard, such as Stripe’s balance report.
+      </p>
       <FilterBar filters={filters} />
       <Rows
         title="Files"

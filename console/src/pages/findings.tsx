@@ -11,8 +11,11 @@ import { Moment } from '../components/moment.tsx'
 import { Page } from '../components/page.tsx'
 import { StateBadge, Tag } from '../components/state-badge.tsx'
 import { linkTo } from '../links.ts'
+import { useSession } from '../session.tsx'
+import { useGet } from '../use-api.ts'
 import { visibleText } from '../visible-text.ts'
 import { toneOf, wordsOf } from '../words.ts'
+import { Verdict } from './overview/verdict.tsx'
 
 type Finding = ItemOf<'GET /findings'>
 
@@ -65,13 +68,21 @@ const columns: readonly Column<Finding>[] = [
   },
 ]
 
+/** A wrong signing secret or a dispute opens no finding, but an owner looks for it under Problems. */
+function Causes(): ReactNode {
+  const { data } = useGet('GET /overview', {}, { refresh: 5 })
+  return data !== undefined && data.causes.length > 0 && <Verdict overview={data} />
+}
+
 /** The page. */
 export function FindingsPage(): ReactNode {
+  const { is_shop: isShop } = useSession()
   return (
     <Page
-      title="Findings"
+      title={isShop ? 'Problems' : 'Findings'}
       lead="Mismatches with the provider and work that is overdue. Each has an owner and a deadline."
     >
+      {isShop && <Causes />}
       <ListView
         route="GET /findings"
         label="Findings"

@@ -18,6 +18,7 @@ import { sentence } from '../words.ts'
 import { Operations } from './event/made.tsx'
 import { Answers, OrderActs } from './order/acts.tsx'
 import { AppRow } from './order/app-row.tsx'
+import { DisputeDeadline } from './order/dispute.tsx'
 import { OrderGraph } from './order/graph.tsx'
 import { OpenThings, Refused } from './order/open.tsx'
 import { OrderRequests } from './order/requests.tsx'
@@ -44,7 +45,7 @@ export function OrderPage({ params }: PageProps): ReactNode {
       }
       heading={sold ? visibleText(sold.products) : idLine}
       lead={sold && !own ? idLine : undefined}
-      actions={order !== null && <OrderActs order={order} own={own} />}
+      actions={order !== null && <OrderActs order={order} own={own} open={record?.open ?? []} />}
       facts={
         order !== null && (
           <>
@@ -122,12 +123,7 @@ function OrderBody({ id, record }: { id: string; record: OrderRecord }): ReactNo
           {visibleText(problem)}
         </Banner>
       ))}
-      {own?.dispute_due_at !== undefined && (
-        <Banner tone="bad">
-          <strong>A dispute is open.</strong> Respond at the provider by{' '}
-          <Moment at={own.dispute_due_at} show="both" />.
-        </Banner>
-      )}
+      <DisputeDeadline record={record} />
       {!own && <Why record={record} />}
       {open.length > 0 && <OpenThings open={open} />}
       {own && (

@@ -9,6 +9,7 @@ import { Count } from '../components/money.tsx'
 import { Page } from '../components/page.tsx'
 import { Read } from '../components/read.tsx'
 import { Rows } from '../components/rows.tsx'
+import { useSession } from '../session.tsx'
 import { useGet } from '../use-api.ts'
 import { visibleText } from '../visible-text.ts'
 import { CurrencySales } from './sales/currency.tsx'
@@ -37,6 +38,7 @@ export function SalesPage(): ReactNode {
   const query = useFilterValues(filters)
   const sales = useGet('GET /sales', { query }, { refresh: 30 })
   const standing = useGet('GET /sales/standing', {}, { refresh: 30 })
+  const { is_shop: isShop } = useSession()
   const period = sales.data && { from: sales.data.from, to: sales.data.to }
   return (
     <Page
@@ -79,22 +81,24 @@ export function SalesPage(): ReactNode {
         }
       </Read>
       <Read of={standing}>
-        {({ plans, credits }) => (
-          <div className="columns">
-            <Rows
-              title="Subscribers now"
-              columns={planColumns}
-              rows={plans}
-              keyOf={({ plan }) => plan ?? ''}
-            />
-            <Rows
-              title="Outstanding credits"
-              columns={creditColumns}
-              rows={credits}
-              keyOf={({ credit }) => credit}
-            />
-          </div>
-        )}
+        {({ plans, credits }) =>
+          (!isShop || plans.length + credits.length > 0) && (
+            <div className="columns">
+              <Rows
+                title="Subscribers now"
+                columns={planColumns}
+                rows={plans}
+                keyOf={({ plan }) => plan ?? ''}
+              />
+              <Rows
+                title="Outstanding credits"
+                columns={creditColumns}
+                rows={credits}
+                keyOf={({ credit }) => credit}
+              />
+            </div>
+          )
+        }
       </Read>
     </Page>
   )

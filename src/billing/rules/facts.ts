@@ -169,14 +169,7 @@ export interface PaymentFailure {
 
 /** The status of a subscription. `expired` ended without ever starting. */
 export type SubscriptionStatus =
-  | 'pending'
-  | 'trialing'
-  | 'active'
-  | 'past_due'
-  | 'paused'
-  | 'unpaid'
-  | 'ended'
-  | 'expired'
+  'pending' | 'trialing' | 'active' | 'past_due' | 'paused' | 'unpaid' | 'ended' | 'expired'
 
 /** The part of a subscription that determines access. */
 export interface SubscriptionTerms<I extends Item = Item> {
@@ -222,8 +215,7 @@ export interface Subscription extends SubscriptionTerms {
   readonly scheduled?: { readonly at: string; readonly items: readonly Item[] } | undefined
   /** A change that applies once its invoice is paid, with all items that it would leave. */
   readonly unpaidChange?:
-    | { readonly expiresAt?: string | undefined; readonly items: readonly Item[] }
-    | undefined
+    { readonly expiresAt?: string | undefined; readonly items: readonly Item[] } | undefined
   /** True if the event is the provider's notice that the trial ends soon. */
   readonly isTrialEnding?: boolean | undefined
   /** The lines of the first period, if the provider creates no sale for it. They grant credits once. */

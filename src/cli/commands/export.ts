@@ -10,6 +10,7 @@ import { withDatabase } from '../project.ts'
 import { timeRange } from '../time-option.ts'
 
 const incomplete = 'the export is incomplete: discard the output and run it again'
+const bookedDates: Readonly<Record<string, string>> = { payments: 'paid_', refunds: 'refunded_' }
 
 /** The command. */
 export const exportCommand: CommandDef = command(
@@ -30,6 +31,10 @@ export const exportCommand: CommandDef = command(
       description: 'End before this time (default: now)',
       valueHint: 'TIME',
     },
+    booked: {
+      type: 'boolean',
+      description: 'Apply --since and --until to paid_at or refunded_at (default: to recorded_at)',
+    },
     customer: {
       type: 'string',
       description: 'Export one customer (default: all)',
@@ -40,6 +45,8 @@ export const exportCommand: CommandDef = command(
     requireKnown('export', args.list, exportNames)
     if (out.json) throw usageError('export writes CSV only: remove --json')
     const { since, until } = timeRange(args)
+    const date = args.booked ? bookedDates[args.list] : ''
+    if (date === undefined) throw usageError('--booked is only for payments and refunds')
     const stream = world.stdout instanceof EventEmitter ? world.stdout : null
     // Other commands treat a closed pipe as success.
     const abort = (): void => {
@@ -49,7 +56,11 @@ export const exportCommand: CommandDef = command(
     return withDatabase(world, args.config, async (db) => {
       const customer =
         args.customer === undefined ? undefined : await requireSubject(db, args.customer)
-      const filter = { from: since?.toISOString(), to: until?.toISOString(), customer }
+      const filter = {
+        [`${date}from`]: since?.toISOString(),
+        [`${date}to`]: until?.toISOString(),
+        customer,
+      }
       stream?.prependOnceListener('error', abort)
       try {
         const rows = await exportCsv(db, args.list as ExportName, filter, async (text) => {

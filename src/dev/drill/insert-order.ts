@@ -42,7 +42,9 @@ export async function insertOrder(
   if (id === undefined) {
     if (!options.creates)
       throw invalid('drill.order returned a checkout without an id, which needs orders.creates')
-    const sale = await payCheckout(order, paymentsAfter(story)[0]?.id ?? '', catalogue).catch(refused)
+    const sale = await payCheckout(order, paymentsAfter(story)[0]?.id ?? '', catalogue).catch(
+      refused,
+    )
     return { ...sale, query, fill: filler({ ...sale, account }, { ...intent?.metadata }) }
   }
   const row = await readRow(db, query, id, options.accounts).catch(failed)

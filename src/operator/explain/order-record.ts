@@ -10,6 +10,7 @@ import {
   type FindingView,
 } from '../findings/findings.ts'
 import { repairsAbout, repairView, runsAt, runView } from '../findings/reconciliation.ts'
+import { paidAtSql } from '../ledger/products.ts'
 import {
   actView,
   decisionView,
@@ -98,8 +99,8 @@ export async function readRecord(
     decisions,
     payments: await ofOrder(
       paymentView,
-      `select payment_id, amount, currency, applied, decision_id, recorded_at
-      from ${db.schema}ledger_payments where order_id = $1 order by recorded_at, payment_id`,
+      `select payment_id, amount, currency, applied, decision_id, recorded_at, ${paidAtSql(db.schema)} as paid_at
+      from ${db.schema}ledger_payments p where order_id = $1 order by recorded_at, payment_id`,
     ),
     effects: await ofOrder(
       effectView,

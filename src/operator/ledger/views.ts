@@ -64,6 +64,8 @@ export const paymentView = z.strictObject({
   applied: flag,
   decision_id: text,
   recorded_at: time,
+  /** The provider's date, or `recorded_at` without one. */
+  paid_at: time,
 })
 
 /** A reversal is an effect of its own. */

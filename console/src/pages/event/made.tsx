@@ -1,6 +1,7 @@
 /** What an event made happen: effects, which happen once, and calls to the outside. */
 import type { ReactNode } from 'react'
 import type { Column } from '../../components/data-table.tsx'
+import { Moment } from '../../components/moment.tsx'
 import { Money } from '../../components/money.tsx'
 import { Rows } from '../../components/rows.tsx'
 import { OperationState } from '../../components/operation-state.tsx'
@@ -56,6 +57,7 @@ const operationColumns: readonly Column<Operation>[] = [
     cell: ({ next }) => <span className="wraps">{visibleText(next.text)}</span>,
   },
   { head: 'Attempts', align: 'end', cell: ({ attempts }) => attempts },
+  { head: 'Added', align: 'end', cell: ({ created_at: at }) => <Moment at={at} /> },
 ]
 
 /** The calls that they asked for. */

@@ -1,10 +1,12 @@
 /** What can be done with an order itself: end what was given away, and look at what its provider answered. */
 import type { ReactNode } from 'react'
+import { Link } from 'wouter'
 import { Acts } from '../../components/acts.tsx'
 import { ConfirmDialog } from '../../components/confirm-dialog.tsx'
 import { Moment } from '../../components/moment.tsx'
 import { Rows } from '../../components/rows.tsx'
 import { RevealDialog } from '../../components/reveal-dialog.tsx'
+import { linkTo } from '../../links.ts'
 import { useMay } from '../../session.tsx'
 import { useAct } from '../../use-api.ts'
 import { visibleText } from '../../visible-text.ts'
@@ -16,27 +18,38 @@ import { ResendDialog } from './resend.tsx'
 export function OrderActs({
   order,
   own,
+  open,
 }: {
   order: NonNullable<OrderRecord['order']>
   own: OrderRecord['app_order']
+  open: OrderRecord['open']
 }): ReactNode {
   const id = order.order_id
   if (!useMay('operate')) return null
+  // A refund is the last resort for a held sale, so it must not be the only button.
+  const hold = order.state === 'held' && open.find(({ about }) => about?.kind === 'finding')?.about
   return (
-    <Acts
-      of={[
-        own?.can_resend === true && {
-          name: 'Send again',
-          open: (close) => <ResendDialog id={id} close={close} />,
-        },
-        ...(own ? refundActs(id, own) : []),
-        order.workflow === 'grant' &&
-          order.entitles && {
-            name: 'End the grant',
-            open: (close) => <EndDialog id={id} close={close} />,
+    <>
+      {hold && (
+        <Link className="button primary" to={linkTo('finding', { finding_id: hold.id })}>
+          Resolve the hold
+        </Link>
+      )}
+      <Acts
+        of={[
+          own?.can_resend === true && {
+            name: 'Send again',
+            open: (close) => <ResendDialog id={id} close={close} />,
           },
-      ]}
-    />
+          ...(own ? refundActs(id, own) : []),
+          order.workflow === 'grant' &&
+            order.entitles && {
+              name: 'End the grant',
+              open: (close) => <EndDialog id={id} close={close} />,
+            },
+        ]}
+      />
+    </>
   )
 }
 

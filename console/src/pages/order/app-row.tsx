@@ -51,7 +51,10 @@ export function AppRow({
               ? undefined
               : paid.map((each) => (
                   <div key={each.payment_id}>
-                    <Money {...each} />, <Moment at={each.recorded_at} />
+                    <Money {...each} />
+                    <div>
+                      <Moment at={each.paid_at} show="clock" />
+                    </div>
                   </div>
                 )),
           ],

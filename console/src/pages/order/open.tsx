@@ -24,9 +24,7 @@ export function OpenThings({ open }: { open: OrderRecord['open'] }): ReactNode {
               {to === null ? (
                 <span>{visibleText(text)}</span>
               ) : (
-                <Link to={to} className="row-link">
-                  {visibleText(text)}
-                </Link>
+                <Link to={to}>{visibleText(text)}</Link>
               )}
               {at !== null && (
                 <span className="muted">

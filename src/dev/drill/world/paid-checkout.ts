@@ -25,7 +25,11 @@ const kinds = [
 ] as const
 
 /** Pays the checkout, and gives its PaymentIntent the id `payment`. */
-export async function payCheckout(order: TestOrder, payment: string, catalogue?: DrilledCatalogue): Promise<PaidCheckout> {
+export async function payCheckout(
+  order: TestOrder,
+  payment: string,
+  catalogue?: DrilledCatalogue,
+): Promise<PaidCheckout> {
   const double = createStripeDouble({ signingSecret: 'whsec_unused', seed: payment })
   // No source has this name, so only the prices that billing does not sell are created.
   stockCatalogue(double, catalogue?.products ?? {}, '', catalogue?.prices)
