@@ -331,7 +331,9 @@ test('the requests of usage match the SDK', async () => {
 })
 
 test('the simulator accepts only parameters that the SDK has', () => {
-  const unknown = writeEndpoints.flatMap(({ method, path, parameters }) => {
+  // The SDK has no method for the request with which the Stripe CLI pays a session.
+  const documented = writeEndpoints.filter(({ path }) => !path.startsWith('/v1/payment_pages/'))
+  const unknown = documented.flatMap(({ method, path, parameters }) => {
     const { params } = routeOf(method, path)!
     return parameters
       .filter((name) => !(name in removedIn) && params.getProperty(name) === undefined)

@@ -23,6 +23,8 @@ export function readComputed(
   }
   if (path === '/v1/invoiceitems')
     return respond(['customer', 'invoice', 'pending'], invoiceItems(store, parameters))
+  const page = /^\/v1\/payment_pages\/([^/]+)$/.exec(path)?.[1]
+  if (page && store.find('checkout.session', page)) return { id: page, object: 'payment_page' }
   const meter = /^\/v1\/billing\/meters\/([^/]+)\/event_summaries$/.exec(path)?.[1]
   if (meter)
     return respond(

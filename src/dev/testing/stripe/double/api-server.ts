@@ -4,6 +4,7 @@
  * entirely or not at all.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http'
+import { answerTo } from '../questions/answers.ts'
 import { Cut, errorAnswer, send, suffer, type Answer } from './api-answer.ts'
 import { listPage, oldestOf, retrieve, type ReadView } from './api-collections.ts'
 import { readComputed, withInvoicePages } from './api-computed.ts'
@@ -59,6 +60,7 @@ export class ApiServer {
   /** The page that each list was last answered with. */
   readonly #lastPages = new Map<string, ReturnType<typeof spoilPage>>()
   #calls: number
+  #isPaying = false
 
   constructor(options: ApiOptions) {
     this.#options = options
@@ -163,6 +165,11 @@ export class ApiServer {
       throw unknownUrl(call)
     const { expand: _, ...parameters } = call.parameters
     const { state } = this.#options
+    // A paid page shows one more step to each read of a session. A customer's lists show that state, and other reads the end.
+    if (this.#isPaying && !('customer' in parameters))
+      this.#isPaying = call.path.startsWith('/v1/checkout/sessions/')
+        ? state.step()
+        : state.finish()
     const context: ExpandContext = {
       find: (kind, id) => state.find(call.account, kind, id),
       findAny: (id) => state.findAny(call.account, id),
@@ -209,8 +216,8 @@ export class ApiServer {
       storedAnswer(keyed, { ...answer, requestId: call.requestId, storedMs: state.clock() })
     const during = call.fault?.phase === 'during' ? await suffer(call.fault, false) : undefined
     const done = call.fault?.phase === 'done' ? await suffer(call.fault, true) : undefined
-    try {
-      return state.transact(call.account, cause, (tx) => {
+    const run = (): Answer =>
+      state.transact(call.account, cause, (tx) => {
         const object = during ? null : work(tx)
         const answer =
           during ??
@@ -221,6 +228,11 @@ export class ApiServer {
         tx.answer = keep(answer)
         return { ...answer, executed: during === undefined }
       })
+    this.#isPaying =
+      call.path.startsWith('/v1/payment_pages/') &&
+      answerTo('objects-appear', state.behavior) === 'in-steps'
+    try {
+      return this.#isPaying ? state.defer(run) : run()
     } catch (error) {
       const stored =
         error instanceof StripeApiError && error.executed ? keep(errorAnswer(error)) : undefined

@@ -46,6 +46,8 @@ export function readSetup(
 ): object | undefined {
   if (path === '/v1/account' || path === `/v1/accounts/${view.account}`)
     return accountObject(view.account, 0)
+  if (path === '/v1/balance')
+    return { object: 'balance', available: [], pending: [], livemode: view.livemode }
   if (path === '/v1/billing_portal/configurations') {
     const { is_default: _, active: __, ...paging } = parameters
     return listed(path, view.hasPortal ? [defaultPortal(view.livemode)] : [], paging)

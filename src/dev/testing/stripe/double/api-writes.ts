@@ -34,6 +34,7 @@ import {
   type WriteEndpoint,
 } from './write-parameters.ts'
 import { paymentLinkEndpoints } from './payment-links.ts'
+import { paymentPageEndpoints } from './payment-pages.ts'
 import { setupIntentEndpoints } from './setup-intents.ts'
 import { withStoredFields } from './stored-fields.ts'
 
@@ -131,6 +132,7 @@ export const writeEndpoints: readonly WriteEndpoint[] = [
   ...invoiceEndpoints,
   ...billingEndpoints,
   ...paymentLinkEndpoints,
+  ...paymentPageEndpoints,
   ...setupIntentEndpoints,
 ].map(withStoredFields)
 

@@ -87,6 +87,13 @@ export function addInvoiceItem(
   return tx.emit('invoiceitem.created', item)
 }
 
+/** Taxes every line of a draft at one rate. */
+export function taxDraft(tx: Transaction, id: string, taxPercent: number): Stripe.Invoice {
+  const draft = editable(tx, id)
+  tx.change(tx.get('invoice_plan', `plan_${id}`), { taxPercent })
+  return rebuild(tx, draft, true)
+}
+
 /** Takes an item off its draft: `invoiceitem.deleted`. */
 export function deleteInvoiceItem(tx: Transaction, id: string): Stripe.DeletedInvoiceItem {
   const item = tx.get('invoiceitem', id)

@@ -10,6 +10,7 @@ import {
   deleteDraft,
   deleteInvoiceItem,
   finalizeInvoice,
+  taxDraft,
   updateInvoice,
   type InvoiceFields,
 } from './invoice-drafts.ts'
@@ -68,6 +69,11 @@ export const invoiceEndpoints: readonly WriteEndpoint[] = [
       tx.change(tx.get('invoice', id), fields)
       return finalizeInvoice(tx, id)
     }
+  }),
+  endpoint('POST /v1/invoices/:id/update_lines', 'lines', (given, id) => {
+    const [tax = {}] = nestedList(nestedList(given, 'lines')[0] ?? {}, 'tax_amounts')
+    const percent = Number(requiredText(nested(tax, 'tax_rate_data'), 'percentage'))
+    return (tx) => taxDraft(tx, id, percent)
   }),
   endpoint('POST /v1/invoices/:id/pay', 'off_session payment_method', (given, id) => {
     const method = text(given, 'payment_method')

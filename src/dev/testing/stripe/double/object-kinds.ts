@@ -42,6 +42,8 @@ export interface ObjectKinds {
     state?: CardState
     declines?: boolean
     isMissing?: boolean
+    /** The test token that made a payment method, or that paid an intent. */
+    token?: string
   }
   /** When a metered item got its price. The id is `usage_<item>_<price>`. */
   usage_start: { id: string; object: 'usage_start'; at: number }
@@ -64,6 +66,7 @@ interface InvoicePlan {
   period: { start: number; end: number }
   discount: number
   discounts: readonly string[]
+  taxPercent?: number
 }
 
 /** One line of an invoice. */

@@ -178,6 +178,7 @@ function readLine(
       ? tx.create({
           ...buildProduct(tx, { name: requiredText(nested(data, 'product_data'), 'name') }),
           active: false,
+          tax_code: text(nested(data, 'product_data'), 'tax_code') ?? null,
           description: text(nested(data, 'product_data'), 'description') ?? null,
         })
       : tx.get('product', known, 'product')

@@ -18,7 +18,7 @@ import {
   textList,
 } from './parameter-readers.ts'
 import { createPaymentIntent, type CreatePaymentIntentInput } from './payment-verbs.ts'
-import { refund } from './refund-verbs.ts'
+import { failRefund, refund } from './refund-verbs.ts'
 import type { Transaction } from './transaction.ts'
 
 /** The work of a request whose parameters have been accepted. An error that it returns keeps its changes. */
@@ -61,7 +61,12 @@ export function prepareRefund(parameters: Parameters): Work {
       'One of the following params should be provided for this request: payment_intent or charge.',
     )
   }
-  return (tx) => refund(tx, input)
+  return (tx) => {
+    const made = refund(tx, input)
+    const card = tx.find('saved_card', `card_${made.payment_intent as string}`)
+    if (card?.token === 'tok_refundFail') failRefund(tx, made.id)
+    return made
+  }
 }
 
 /** `POST /v1/payment_intents`. */
