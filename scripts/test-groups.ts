@@ -21,6 +21,7 @@ export const groupPatterns: Readonly<Record<string, readonly RegExp[]>> = {
     /^test\/(api\/handler\.slow|console\/cross-site\.e2e)/,
     // Samples of the other groups.
     /^test\/cli\/first-(hour|order|sale)\./,
+    /^test\/dev\/rehearsal\/sample\./,
     /^test\/stacks\/serverless\.slow/,
     /^test\/proofs\/(failpoints\.crash|commits\.crash|histories\.slow)/,
   ],

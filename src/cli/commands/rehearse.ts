@@ -1,13 +1,14 @@
-/** `hookledger rehearse`: plays customers' lives with the catalogue, on the simulated Stripe, in a sandbox or from a recording. */
+/** `hookledger rehearse`: plays customers' lives with the catalogue and orders, on the simulated Stripe, in a sandbox or from a recording. */
 import { randomUUID } from 'node:crypto'
 import { mkdirSync, readFileSync } from 'node:fs'
 import { join, relative, resolve } from 'node:path'
 import type { CommandDef } from 'citty'
+import { drillConfigOf } from '../../dev/drill/drill-config.ts'
 import { parseRecording } from '../../dev/rehearsal/recording.ts'
 import { cleanSandbox, rehearse, type RehearsalInput } from '../../dev/rehearsal/rehearse.ts'
 import { countSteps } from '../../dev/rehearsal/report.ts'
 import type { Sandbox } from '../../dev/rehearsal/sandbox.ts'
-import { rehearsedCatalogue } from '../../dev/rehearsal/shop.ts'
+import { rehearsedParts } from '../../dev/rehearsal/shop.ts'
 import { command, usageError, type CommandInput, type CommandWorld } from '../command.ts'
 import { findConfigFile, loadConfig } from '../config-file.ts'
 import type { ExitCode } from '../exit-codes.ts'
@@ -20,6 +21,10 @@ const options = {
     type: 'boolean',
     description:
       'Use the Stripe sandbox of HOOKLEDGER_SANDBOX_KEY; experimental (default: the simulated Stripe)',
+  },
+  'built-in': {
+    type: 'boolean',
+    description: 'Play orders and a built-in catalogue, without a configuration',
   },
   only: {
     type: 'string',
@@ -59,12 +64,12 @@ type Input = CommandInput<typeof options>
 export const rehearseCommand: CommandDef = command(
   {
     name: 'rehearse',
-    description: "Play customers' lives with your catalogue; exit 3 if a step differs",
+    description: "Play customers' lives with your catalogue and orders; exit 3 if a step differs",
   },
   options,
   async (input) => {
     const { args, out } = input
-    refuseTogether(args, 'replay', ['sandbox', 'record', 'clean', 'allow-endpoints'])
+    refuseTogether(args, 'replay', ['sandbox', 'record', 'clean', 'allow-endpoints', 'built-in'])
     refuseTogether(args, 'clean', ['only', 'product', 'record', 'database-url'])
     if (args['allow-endpoints'] && !args.sandbox)
       throw usageError('--allow-endpoints applies only to a sandbox: add --sandbox')
@@ -101,12 +106,22 @@ async function play(input: Input, sandbox: Sandbox | undefined): Promise<ExitCod
       databaseUrl: args['database-url'],
       signal,
       progress: (text) => out.progress(text),
+      instruct:
+        sandbox && world.stderr.isTTY === true && process.stdin.isTTY
+          ? (text) => out.warn(text)
+          : undefined,
     })
     out.result(report, rehearsalText)
     const unwritten = file && write(file, recording)
     if (unwritten) out.error(unwritten)
     else if (file) out.note(`Recording: ${relative(world.cwd, file.path)}`)
-    return countSteps(report.lives).differs > 0 ? 3 : report.ok && !unwritten ? 0 : 1
+    const isContradicted =
+      !sandbox && report.questions?.some(({ result }) => result === 'contradicts')
+    return countSteps(report.lives).differs > 0 || isContradicted
+      ? 3
+      : report.ok && !unwritten
+        ? 0
+        : 1
   })
 }
 
@@ -114,12 +129,15 @@ async function load({ args, world }: Input, sandbox: Sandbox | undefined): Promi
   shield()
   // The fence belongs to the app's own database.
   delete process.env['HOOKLEDGER_FENCE_FILE']
+  if (args['built-in']) return { catalogue: 'built-in', orders: {}, sandbox }
   if (args.replay === undefined) {
-    const { hookledger, simulatedPrices } = await loadConfig(
+    const { hookledger, simulatedPrices, drill } = await loadConfig(
       findConfigFile(world.cwd, args.config),
       world.cwd,
     )
-    return { catalogue: rehearsedCatalogue(hookledger), prices: simulatedPrices, sandbox }
+    const { catalogue, hasOrders } = rehearsedParts(hookledger)
+    const orders = hasOrders ? drillConfigOf(drill) : undefined
+    return { catalogue, orders, prices: simulatedPrices, sandbox }
   }
   try {
     return { recording: parseRecording(readFileSync(resolve(world.cwd, args.replay))) }

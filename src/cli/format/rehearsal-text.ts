@@ -1,11 +1,13 @@
 /** A rehearsal's report for a terminal. */
 import { formatMoney, money } from '../../core/money.ts'
+import { ownCheckout } from '../../dev/rehearsal/order-lives.ts'
 import {
   countSteps,
   scratchData,
   type Holdings,
   type LifeResult,
   type Rehearsal,
+  type Settled,
 } from '../../dev/rehearsal/report.ts'
 import { unlimited } from '../../dev/rehearsal/should-have.ts'
 import type { Style } from './output.ts'
@@ -23,9 +25,10 @@ export function rehearsalText(report: Rehearsal, style: Style): string {
     mode,
     apiVersions: { requests, events },
     leftBehind,
+    questions,
   } = report
-  const { ok, differs, error, skipped } = countSteps(report.lives)
-  const counts = `${ok} ok, ${differs} differ, ${plural(error, 'error')}, ${skipped} skipped.`
+  const { ok, differs, error, skipped, 'not run': notRun } = countSteps(report.lives)
+  const counts = `${ok} ok, ${differs} differ, ${plural(error, 'error')}, ${skipped} skipped${notRun > 0 ? `, ${notRun} not run` : ''}.`
   const ending =
     ok + differs === 0
       ? ' Nothing was checked.'
@@ -41,7 +44,7 @@ export function rehearsalText(report: Rehearsal, style: Style): string {
       ({ life, step, field, simulated, stripe }) =>
         `Simulator: ${life}/${step}, ${field}: ${simulated}; Stripe: ${stripe}`,
     ),
-    ...report.answers.map(
+    ...(questions ? [] : report.answers).map(
       ({ probe, answer, detail }) => `Probe ${probe}: ${detail} ${answer ?? 'No answer.'}`,
     ),
     `Not covered: ${report.notCovered.join(', ')}`,
@@ -50,27 +53,50 @@ export function rehearsalText(report: Rehearsal, style: Style): string {
         ? `Left behind, until you drop the database: ${each}`
         : `Left behind, for "hookledger rehearse --clean": ${each}`,
     ),
+    ...(questions?.length ? [questionsText(questions)] : []),
     (report.ok ? style.good(counts) : style.bad(counts)) + ending,
   ].join('\n')
 }
 
+function questionsText(questions: readonly Settled[]): string {
+  const table = columns([
+    ['question', 'believed', 'Stripe answered', ''],
+    ...questions.map(({ name, believed, answered, result }) => [
+      name,
+      believed,
+      answered ?? 'not run',
+      result === 'contradicts' ? 'CONTRADICTS' : '',
+    ]),
+  ])
+  const details = questions.flatMap(({ name, question, result, detail }) =>
+    result === 'contradicts'
+      ? `Contradicted, ${name}: ${question} ${detail ?? ''}`
+      : result === 'not run' && detail
+        ? `Not run, ${name}: ${detail}`
+        : [],
+  )
+  return [...details, table].join('\n')
+}
+
 function lifeText({ name, product, steps }: LifeResult): string {
-  if (product === null) return `${name}: skipped, because ${steps[0]?.detail}`
-  const rows = steps.map(({ result, day, name: step, paid, has, should }) => [
+  if (product === null) return `${name}: ${steps[0]?.result}, because ${steps[0]?.detail}`
+  const rows = steps.map(({ result, day, name: step, paid, has, should, orders }) => [
     `  ${result.padEnd(7)} ${(day === null ? '' : `day ${day}`).padEnd(7)} ${step}`,
     paid ? formatMoney(money(paid.amount, paid.currency)) : '',
-    holdingsText(has),
-    holdingsText(should),
+    orders ? orders.has.join('; ') || 'no order' : holdingsText(has),
+    orders ? orders.should.join('; ') || 'no order' : holdingsText(should),
   ])
   const [head, ...lines] = columns([
     [`${name}: ${product}`, 'paid', 'has', 'should have'],
     ...rows,
   ]).split('\n')
+  const sale = name === ownCheckout && steps[0]?.orders?.sale
   return [
     head,
     ...lines.map((line, at) =>
       steps[at]?.detail ? `${line}\n          ${steps[at].detail}` : line,
     ),
+    ...(sale ? [`sale = ${JSON.stringify(sale, null, 2)}`.replaceAll(/^/gm, '          ')] : []),
   ].join('\n')
 }
 

@@ -4,6 +4,7 @@ import type Stripe from 'stripe'
 import { isRecord } from '../../core/json-values.ts'
 import { serveStripeDouble } from '../testing/stripe/double/serve.ts'
 import type { StripeDouble } from '../testing/stripe/double/stripe-double.ts'
+import type { StripeVerbs } from '../testing/stripe/double/verbs.ts'
 
 /** A row's id, the parameters of a Checkout Session, or both. */
 export interface TestOrder extends Stripe.Checkout.SessionCreateParams {
@@ -19,12 +20,8 @@ export function testOrderOf(returned: unknown): TestOrder {
   return isSale ? returned : { ...returned, id: String(returned['id']) }
 }
 
-/** Returns the session's id. A price that the simulation does not know is created, and costs 49 USD. */
-export async function openCheckout(
-  double: StripeDouble,
-  { id: _, account, ...session }: TestOrder,
-): Promise<string> {
-  const seller = account === undefined ? double : double.forAccount(account)
+/** Creates each price of the session that the simulation does not know. It costs 49 USD. */
+export function stockCheckout(seller: StripeVerbs, session: TestOrder): void {
   for (const { price: id } of session.line_items ?? [])
     if (id !== undefined && seller.find('price', id) === undefined)
       seller.createPrice({
@@ -32,6 +29,14 @@ export async function openCheckout(
         unitAmount: 4900,
         ...(session.mode === 'subscription' && { interval: 'month' }),
       })
+}
+
+/** Returns the session's id. */
+export async function openCheckout(
+  double: StripeDouble,
+  { id: _, account, ...session }: TestOrder,
+): Promise<string> {
+  stockCheckout(account === undefined ? double : double.forAccount(account), session)
   const served = await serveStripeDouble(double)
   try {
     const response = await fetch(`${served.url}/v1/checkout/sessions`, {

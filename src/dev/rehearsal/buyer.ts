@@ -5,17 +5,19 @@ import type Stripe from 'stripe'
 export const hour = 3600
 export const day: number = 24 * hour
 
-/** Repeats `read` until it returns something. Undefined if the time runs out first. */
+/** Repeats `read` until it returns something. Undefined if the time runs out first. The first `eager` repeats do not wait. */
 export async function poll<T>(
   seconds: number,
   read: () => Promise<T | false | undefined>,
+  eager = 0,
 ): Promise<T | undefined> {
   const until = performance.now() + seconds * 1000
-  for (let waitMs = 20; ; waitMs = Math.min(2000, waitMs * 2)) {
+  for (let round = -eager; ; round++) {
     const found = await read()
     if (found) return found
+    if (round < 0) continue
     if (performance.now() >= until) return undefined
-    await sleep(waitMs)
+    await sleep(Math.min(2000, 20 * 2 ** round))
   }
 }
 

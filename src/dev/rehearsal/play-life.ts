@@ -3,11 +3,15 @@ import { isDeepStrictEqual } from 'node:util'
 import type Stripe from 'stripe'
 import { day } from './buyer.ts'
 import { lives } from './lives.ts'
+import { orderLives } from './order-lives.ts'
+import { OrderStage } from './order-stage.ts'
+import { NotRun } from './pay.ts'
 import { errorText, openRelay, type Relay, type Target } from './relay.ts'
 import { unchecked, type Difference, type LifeResult, type StepResult } from './report.ts'
 import { shouldHave, unlimited } from './should-have.ts'
 import { Stage, type StageOptions } from './stage.ts'
 import type { Step } from './steps.ts'
+import { surprise } from './surprise.ts'
 
 /** A life with the product that it sells. */
 export interface Casting {
@@ -30,18 +34,26 @@ export interface PlayOptions extends Omit<StageOptions, 'relay'> {
   readonly progress: (text: string) => void
 }
 
-/** An error ends only this life: its remaining steps are skipped. */
+/** An error ends only this life: its remaining steps are not tried. */
 export async function playLife({ name, product }: Casting, options: PlayOptions): Promise<Played> {
-  const { signal } = options
-  const relay = await openRelay(options.target, signal)
-  const stage = new Stage({ ...options, relay })
-  const planned = lives[name]!.steps(options.shop, product)
+  const { signal, target, shop } = options
+  const relay = await openRelay(
+    (call) => (stage instanceof OrderStage ? stage.narrow(target, call) : target(call)),
+    signal,
+  )
+  const stage: Stage = new (name in orderLives ? OrderStage : Stage)({ ...options, relay })
+  const planned = orderLives[name] ?? lives[name]!.steps(shop, product)
+  // The report of a configuration that has only billing keeps its released form.
+  const untried = shop.orders ? 'not run' : 'skipped'
   const steps: StepResult[] = []
   const seen: Record<string, string>[] = []
   try {
     for (const step of planned) {
-      if (signal.aborted || steps.some(({ result }) => result === 'error')) {
-        steps.push(unchecked(step.name, 'skipped', signal.aborted ? 'interrupted' : null))
+      if (
+        signal.aborted ||
+        steps.some(({ result }) => result === 'error' || result === 'not run')
+      ) {
+        steps.push(unchecked(step.name, untried, signal.aborted ? 'interrupted' : null))
         continue
       }
       options.progress(`${name}: ${step.name}`)
@@ -53,13 +65,15 @@ export async function playLife({ name, product }: Casting, options: PlayOptions)
         const refusal = result.result === 'differs' && refusalIn(relay.exchanges.slice(from))
         if (refusal) throw refusal
         steps.push(result)
-        seen.push(observe(stage, invoices))
+        if (invoices) seen.push(observe(stage, invoices))
       } catch (error) {
-        const refusal = refusalIn(relay.exchanges.slice(from))
+        const exchanges = relay.exchanges.slice(from)
+        const cause = error instanceof NotRun ? error : (refusalIn(exchanges) ?? error)
+        const detail = shop.orders ? surprise(cause, exchanges, step.events) : errorText(cause)
         steps.push(
           signal.aborted
-            ? unchecked(step.name, 'skipped', 'interrupted')
-            : unchecked(step.name, 'error', errorText(refusal ?? error)),
+            ? unchecked(step.name, untried, 'interrupted')
+            : unchecked(step.name, error instanceof NotRun ? untried : 'error', detail),
         )
       }
     }
@@ -93,12 +107,22 @@ async function playStep(
   stage: Stage,
   step: Step,
   isLast: boolean,
-): Promise<{ result: StepResult; invoices: Stripe.Invoice[] }> {
+): Promise<{ result: StepResult; invoices?: Stripe.Invoice[] }> {
   const { app, buyer, problems, shop } = stage
   await step.act(stage)
   // After a wrong result, the step's events may never come.
   await stage.receive(problems.length > 0 ? [] : step.events)
   await step.verify?.(stage)
+  const resultOf = (isRight: boolean, figures: Partial<StepResult>): StepResult => ({
+    ...unchecked(step.name, isRight && problems.length === 0 ? 'ok' : 'differs', null),
+    day: Math.floor((buyer.now - buyer.startedAt) / day),
+    detail: [...problems.splice(0), ...stage.notes.splice(0)].join('; ') || null,
+    ...figures,
+  })
+  if (stage instanceof OrderStage) {
+    const { isRight, ...figures } = await stage.check(isLast)
+    return { result: resultOf(isRight, figures) }
+  }
   const invoices = await buyer.invoices()
   const { data: charges } = await buyer.api.charges.list({ customer: buyer.id, limit: 100 })
   const amount = charges
@@ -114,16 +138,8 @@ async function playStep(
       return least <= (has.credits[credit] ?? 0) && (has.credits[credit] ?? 0) <= most
     })
   if (isLast) problems.push(...(await stage.faults()))
-  const result: StepResult = {
-    name: step.name,
-    day: Math.floor((buyer.now - buyer.startedAt) / day),
-    result: isRight && problems.length === 0 ? 'ok' : 'differs',
-    paid: { amount, currency: invoices[0]!.currency },
-    detail: [...problems.splice(0), ...stage.notes.splice(0)].join('; ') || null,
-    has,
-    should,
-  }
-  return { result, invoices }
+  const paid = { amount, currency: invoices[0]!.currency }
+  return { result: resultOf(isRight, { paid, has, should }), invoices }
 }
 
 function held(amounts: Readonly<Record<string, number>>): Record<string, number> {

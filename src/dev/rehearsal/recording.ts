@@ -4,10 +4,12 @@ import { z } from 'zod'
 import { HookledgerError } from '../../core/errors.ts'
 import { decoderFor } from '../../import/text-file.ts'
 import { lives } from './lives.ts'
+import { orderLives, ownCheckout } from './order-lives.ts'
 import type { Played } from './play-life.ts'
 import { failure, type Target } from './relay.ts'
 import type { Rehearsal, Shop } from './report.ts'
 import { refusal } from './sandbox.ts'
+import { scrubbed } from './scrubbed.ts'
 
 /** One request. `operations` are the ids of outbox operations that it carried. */
 interface Exchange {
@@ -45,16 +47,24 @@ const shape = z
     version: z.literal(1),
     recordedAt: z.number().min(1e9).max(1e10, 'expected Unix seconds'),
     shop: shopShape,
+    answers: z
+      .array(
+        z.looseObject({ probe: z.string(), answer: z.string().nullable(), detail: z.string() }),
+      )
+      .optional(),
     lives: z.array(
       z.looseObject({
-        name: z.enum(Object.keys(lives)),
+        name: z.enum(Object.keys({ ...lives, ...orderLives })),
         product: z.string(),
         exchanges: z.array(exchangeShape),
       }),
     ),
   })
   .refine((recording) => {
-    const { shop, lives: played } = recording as unknown as Recording
+    const { shop, lives: all } = recording as unknown as Recording
+    const played = all.filter(({ name }) => name in lives)
+    if (played.length < all.length && !shop.orders) return false
+    if (all.some(({ name }) => name === ownCheckout) && !shop.orders?.checkout) return false
     const names = [
       ...Object.keys({ ...shop.products, ...shop.prices }),
       ...played.map(({ product }) => product),
@@ -66,8 +76,6 @@ const shape = z
     )
   }, 'its lives, products and prices do not match')
 
-const privateField =
-  /email|phone|address$|secret|fingerprint|last4|routing_number|statement_descriptor|^(?:account|customer|business|individual|bank)_name$|^(?:receipt_)?number$|^invoice_prefix$|^idempotency_key$|^footer$|^custom_(?:fields|text)$|^branding_settings$|^use_stripe_sdk$|shipping$|^(?:billing|customer)_details$|tax_ids$/
 /** The names of test cards look like ids, and a replay must find them. */
 const stripeId = /\b(?!pm_card_)([a-z]+(?:_[a-z]+)*_)(?=[a-z]*[A-Z\d])([A-Za-z\d]{14,})\b/g
 const keyPattern = /\b(?:[rsp]k|rkcs)_(?:test|live|org)_\w|whsec_\w|_secret_\w*[A-Z\d]/
@@ -89,6 +97,7 @@ export function recordingText(report: Rehearsal, shop: Shop, played: readonly Pl
     // The catalogue's names are the user's own, so one such as `emails` must stay.
     shop: {
       ...shop,
+      ...(shop.orders && { orders: ordersToRecord(shop.orders) }),
       prices: Object.fromEntries(
         Object.entries(shop.prices).map(([name, price]) => [name, scrubbed(price)]),
       ),
@@ -99,7 +108,8 @@ export function recordingText(report: Rehearsal, shop: Shop, played: readonly Pl
       exchanges: exchanges.map(({ method, path, form, status, body }) => ({
         ...{ method, path, status },
         operations: form.match(uuid) ?? [],
-        body: scrubbed(body),
+        // Nobody knows what an undocumented response holds, and no life reads it.
+        body: status === 200 && path.startsWith('/v1/payment_pages/') ? {} : scrubbed(body),
       })),
     })),
   }
@@ -124,14 +134,12 @@ export function recordingText(report: Rehearsal, shop: Shop, played: readonly Pl
   return `${text}\n`
 }
 
-function scrubbed<T>(value: T): T {
-  return JSON.parse(JSON.stringify(value), (field, each: unknown) => {
-    if (field === 'metadata' && each)
-      return Object.fromEntries(
-        Object.entries(each).filter(([key]) => key.startsWith('hookledger')),
-      )
-    return privateField.test(field) ? null : each
-  }) as T
+/** A replay needs only what decides the life's requests. The rest is the user's, and so is an error's text. */
+function ordersToRecord({ checkout }: NonNullable<Shop['orders']>): NonNullable<Shop['orders']> {
+  const method = checkout?.payment_intent_data?.capture_method
+  return checkout
+    ? { checkout: method ? { payment_intent_data: { capture_method: method } } : {} }
+    : {}
 }
 
 /**
@@ -172,12 +180,19 @@ export function replayTarget(exchanges: readonly Exchange[]): Target {
     const isRead = call.method === 'GET'
     const next = exchanges.findIndex((each, at) => at > written && each.method !== 'GET')
     const past = exchanges.slice(0, next < 0 ? undefined : next)
+    const query = new URLSearchParams(call.path.split('?')[1])
+    // What a list shows must lie in the period that was asked for.
+    const end = query.get('created[lt]')
+    const created = end === null ? Math.floor(Date.now() / 1000) : Number(end) - 1
     if (isRead && call.path.startsWith('/v1/events?')) {
-      const created = Math.floor(Date.now() / 1000)
       const events = past.flatMap(({ path, body }) =>
-        path === '/v1/events' ? (body as object[]) : [],
+        path === '/v1/events' ? (body as { type: string }[]) : [],
       )
-      const data = events.map((event) => ({ ...event, created })).reverse()
+      const types = [...query].flatMap(([name, type]) => (name.startsWith('types[') ? type : []))
+      const data = events
+        .filter(({ type }) => types.length === 0 || types.includes(type))
+        .map((event) => ({ ...event, created }))
+        .reverse()
       return { status: 200, body: renamed({ object: 'list', data, has_more: false }, operations) }
     }
     const isSame = (each: Exchange): boolean => routeOf(each) === routeOf(call)
@@ -189,7 +204,12 @@ export function replayTarget(exchanges: readonly Exchange[]): Target {
     if (!isRead) written = at
     // Operation ids differ in every schema.
     call.form.match(uuid)?.forEach((id, index) => operations.set(found.operations[index] ?? id, id))
-    return { status: found.status, body: renamed(found.body, operations) }
+    const { data } = found.body as { data?: object[] }
+    const moved = end !== null && data && { data: data.map((each) => ({ ...each, created })) }
+    return {
+      status: found.status,
+      body: renamed({ ...(found.body as object), ...moved }, operations),
+    }
   }
 }
 

@@ -1,54 +1,56 @@
 /** A whole rehearsal: it chooses the lives, plays three at a time, and leaves nothing behind. */
 import { randomUUID } from 'node:crypto'
-import { sdkProblem, sdkVersion } from '../../providers/stripe/sdk.ts'
+import type { DrillConfig } from '../drill/drill-config.ts'
+import { stockCheckout } from '../drill/test-checkout.ts'
 import { openScratch } from '../drill/world/scratch.ts'
 import { stockCatalogue, type SimulatedPrices } from '../testing/stripe/catalogue-prices.ts'
 import type { StripeDouble } from '../testing/stripe/double/stripe-double.ts'
+import { createBuiltIn } from './built-in.ts'
 import { hour } from './buyer.ts'
-import { lives } from './lives.ts'
+import { orderLives, ownCheckout } from './order-lives.ts'
+import { castings, checkNames, hasBilling, reportOf, type Choice, type Outcome } from './program.ts'
 import { differencesOf, playLife, type Casting, type Played } from './play-life.ts'
 import { probes } from './probes.ts'
 import { runProbe } from './run-probe.ts'
 import { recordingText, replayTarget, type Recording } from './recording.ts'
 import { errorText, openRelay, type Relay, type Target } from './relay.ts'
 import {
-  countSteps,
   scratchData,
-  unchecked,
-  type LifeResult,
+  type Answer,
   type Rehearsal,
   type RehearsedCatalogue,
   type Shop,
 } from './report.ts'
+import { saleProbes } from './sale-probes.ts'
 import {
+  checkPermissions,
   checkSandbox,
   cleanUp,
   namePrefix,
-  refusal,
   sandboxTarget,
   type Sandbox,
 } from './sandbox.ts'
-import { copyPrices, openShop, withSimulator } from './shop.ts'
+import { copyPrices, openShop, ownCheckoutOf, withSimulator } from './shop.ts'
 
 /** What to play, and against what. */
-export type RehearsalInput =
-  | {
-      readonly catalogue: RehearsedCatalogue
-      readonly prices?: SimulatedPrices
-      readonly sandbox?: Sandbox | undefined
-    }
-  | { readonly recording: Recording }
+export type RehearsalInput = Setup | { readonly recording: Recording }
+
+interface Setup {
+  readonly catalogue: RehearsedCatalogue | 'built-in'
+  /** Adds the lives of orders. */
+  readonly orders?: Pick<DrillConfig, 'order'> | undefined
+  readonly prices?: SimulatedPrices
+  readonly sandbox?: Sandbox | undefined
+}
 
 /** How to play it. */
-export interface RehearsalOptions {
-  /** Names of lives and probes. Default: all. */
-  readonly only?: readonly string[] | undefined
-  /** Default: for each life, the first product that fits. */
-  readonly products?: readonly string[] | undefined
+export interface RehearsalOptions extends Choice {
   /** An empty database. Default: a temporary server. */
   readonly databaseUrl?: string | undefined
   readonly signal: AbortSignal
   readonly progress: (text: string) => void
+  /** Tells a person to pay a session that the rehearsal cannot. Default: its life is not run. */
+  readonly instruct?: ((text: string) => void) | undefined
 }
 
 /** The report, and a function that makes the recording's text. */
@@ -57,25 +59,11 @@ export interface Rehearsed {
   recording(): string
 }
 
-type Outcome = Partial<Pick<Rehearsal, 'differences' | 'answers' | 'leftBehind'>> & {
-  shop: Shop
-  played: Played[]
-}
-
 interface Run extends RehearsalOptions {
   readonly name: string
   readonly databaseUrl: string
   play(casting: Casting, shop: Shop, target: Target, eventSeconds?: number): Promise<Played>
 }
-
-const notCovered = [
-  'paying in Checkout (checkout.session.completed)',
-  'webhook delivery',
-  'your hooks',
-  'taxes and coupons',
-  'Managed Payments',
-  'import and reconciliation',
-]
 
 /** @throws HookledgerError HKL_CLI_USAGE for a setup that it refuses */
 export async function rehearse(
@@ -85,7 +73,11 @@ export async function rehearse(
   const isReplay = 'recording' in input
   const sandbox = isReplay ? undefined : input.sandbox
   const target = sandbox && sandboxTarget(sandbox)
-  checkNames(isReplay ? input.recording.shop : input.catalogue, options, sandbox !== undefined)
+  checkNames(
+    isReplay ? { ...input.recording.shop, catalogue: input.recording.shop } : input,
+    options,
+    sandbox !== undefined,
+  )
   const nothing = async (): Promise<void> => {}
   const scratch = await openScratch({
     databaseUrl: options.databaseUrl,
@@ -111,9 +103,7 @@ export async function rehearse(
     }
     return isReplay
       ? await replay(run, input.recording)
-      : await (sandbox && target
-          ? inSandbox(run, input.catalogue, sandbox, target)
-          : simulate(run, input.catalogue, input.prices))
+      : await (sandbox && target ? inSandbox(run, input, sandbox, target) : simulate(run, input))
   }
   // A failed clean-up must hide neither the report nor the run's own error.
   const inDatabase: string[] = []
@@ -134,20 +124,30 @@ export function cleanSandbox(sandbox: Sandbox): Promise<string[]> {
   })
 }
 
-async function simulate(
-  run: Run,
-  catalogue: RehearsedCatalogue,
-  prices: SimulatedPrices | undefined,
-): Promise<Outcome> {
+async function stockShop(run: Run, { catalogue, orders }: Setup, relay: Relay): Promise<Shop> {
+  const sold = catalogue === 'built-in' ? await createBuiltIn(relay.api, run.name) : catalogue
+  const shop = await openShop(sold, relay, run.databaseUrl)
+  return orders ? { ...shop, orders: await ownCheckoutOf(orders.order, run.databaseUrl) } : shop
+}
+
+async function simulate(run: Run, setup: Setup): Promise<Outcome> {
+  const { catalogue, prices } = setup
   const stock = (double: StripeDouble): unknown =>
-    stockCatalogue(double, catalogue.products, 'stripe', prices)
+    catalogue === 'built-in' || stockCatalogue(double, catalogue.products, 'stripe', prices)
   const shop = await withSimulator(stock, (target) =>
-    withRelay(target, (relay) => openShop(catalogue, relay, run.databaseUrl)),
+    withRelay(target, (relay) => stockShop(run, setup, relay)),
   )
-  return {
-    shop,
-    played: await threeAtOnce(castings(shop, run), (casting) => playSimulated(run, casting, shop)),
-  }
+  const play = (casting: Casting): Promise<Played> =>
+    casting.name === ownCheckout
+      ? withSimulator(
+          (double) => {
+            stock(double)
+            stockCheckout(double, shop.orders!.checkout!)
+          },
+          (target) => run.play(casting, shop, target),
+        )
+      : playSimulated(run, casting, shop)
+  return { shop, played: await threeAtOnce(castings(shop, run), play) }
 }
 
 function playSimulated(run: Run, casting: Casting, shop: Shop): Promise<Played> {
@@ -157,7 +157,10 @@ function playSimulated(run: Run, casting: Casting, shop: Shop): Promise<Played> 
   )
 }
 
-async function replay(run: Run, { shop, lives: recorded }: Recording): Promise<Outcome> {
+async function replay(
+  run: Run,
+  { shop, lives: recorded, answers = [] }: Recording,
+): Promise<Outcome> {
   const chosen = recorded.filter(
     ({ name, product }) =>
       (run.only?.includes(name) ?? true) && (run.products?.includes(product) ?? true),
@@ -165,35 +168,40 @@ async function replay(run: Run, { shop, lives: recorded }: Recording): Promise<O
   return {
     shop,
     played: await threeAtOnce(chosen, (life) => run.play(life, shop, replayTarget(life.exchanges))),
+    answers: answers.filter(({ probe }) => shop.orders && (run.only?.includes(probe) ?? true)),
   }
 }
 
-function inSandbox(
-  run: Run,
-  catalogue: RehearsedCatalogue,
-  sandbox: Sandbox,
-  target: Target,
-): Promise<Outcome> {
+function inSandbox(run: Run, setup: Setup, sandbox: Sandbox, target: Target): Promise<Outcome> {
+  const { key, saleSeconds: seconds = 420 } = sandbox
+  const isRestricted = key!.startsWith('rk_')
+  const chosen = (all: object): string[] =>
+    Object.keys(all).filter((name) => !run.signal.aborted && (run.only?.includes(name) ?? true))
+  const ask = (probe: string): Promise<Answer> => {
+    run.progress(`probe: ${probe}`)
+    const instruct = run.only && (probe in saleProbes ? run.instruct : run.progress)
+    return withRelay(
+      target,
+      (relay) => runProbe(probe, relay, { name: run.name, isRestricted, seconds, instruct }),
+      run.signal,
+    )
+  }
   return withRelay(target, async (relay) => {
     await checkSandbox(relay.api, sandbox)
-    const shop = await openShop(catalogue, relay, run.databaseUrl)
-    const leftBehind = await cleanUp(relay.api, (_, created) => created < Date.now() / 1000 - hour)
-    const isRestricted = sandbox.key!.startsWith('rk_')
+    if (setup.orders && isRestricted) await checkPermissions(relay.api)
+    const leftBehind: string[] = []
     try {
+      const shop = await stockShop(run, setup, relay)
+      leftBehind.push(
+        ...(await cleanUp(relay.api, (_, created) => created < Date.now() / 1000 - hour)),
+      )
       const played = await threeAtOnce(castings(shop, run), (casting) =>
-        run.play(casting, shop, target, 60),
+        run.play(casting, shop, target, casting.name in orderLives ? seconds : 60),
       )
-      const names = Object.keys(probes).filter(
-        (name) => !run.signal.aborted && (run.only?.includes(name) ?? true),
-      )
-      const answers = await threeAtOnce(names, (probe) => {
-        run.progress(`probe: ${probe}`)
-        return withRelay(
-          target,
-          ({ api }) => runProbe(probe, api, run.name, isRestricted, run.only && run.progress),
-          run.signal,
-        )
-      })
+      const answers = await threeAtOnce(hasBilling(shop) ? chosen(probes) : [], ask)
+      // These measure short gaps, so no other request may delay theirs.
+      for (const probe of shop.orders ? chosen(saleProbes) : [])
+        if (!run.signal.aborted) answers.push(await ask(probe))
       const compared = await threeAtOnce(
         played.filter(({ seen }) => seen.length > 0),
         async (real) => {
@@ -207,71 +215,6 @@ function inSandbox(
       leftBehind.push(...(await cleanUp(relay.api, (name) => name === run.name)))
     }
   })
-}
-
-function castings(shop: Shop, { only, products }: RehearsalOptions): Casting[] {
-  return Object.entries(lives).flatMap(([name, life]) => {
-    if (only && !only.includes(name)) return []
-    const fitting = (products ?? Object.keys(shop.prices)).filter(
-      (product) => life.fit(shop, product) > 0,
-    )
-    const best = fitting
-      .toSorted((one, other) => life.fit(shop, other) - life.fit(shop, one))
-      .slice(0, 1)
-    return (products ? fitting : best).map((product) => ({ name, product }))
-  })
-}
-
-function reportOf(
-  mode: Rehearsal['mode'],
-  outcome: Outcome,
-  { only, signal }: RehearsalOptions,
-): Rehearsal {
-  const { played, differences = [], answers = [], leftBehind = [] } = outcome
-  const results = Object.entries(lives).flatMap(([name, { needs }]): LifeResult[] => {
-    const own = played
-      .filter((life) => life.name === name)
-      .map(({ product, steps }) => ({ name, product, steps }))
-    if (own.length > 0 || (only && !only.includes(name))) return own
-    const why =
-      mode === 'replay' ? 'it is not in the recording' : `it needs a product with ${needs}`
-    return [{ name, product: null, steps: [unchecked('all', 'skipped', why)] }]
-  })
-  const { ok, differs, error } = countSteps(results)
-  return {
-    version: 1,
-    mode,
-    ok: ok > 0 && differs + error + leftBehind.length === 0 && !signal.aborted,
-    apiVersions: {
-      requests: sdkVersion() ?? null,
-      events: played.find((life) => life.eventVersion)?.eventVersion ?? null,
-    },
-    lives: results,
-    differences,
-    answers,
-    notCovered:
-      mode === 'simulated' ? ['Stripe itself and your real prices', ...notCovered] : notCovered,
-    leftBehind,
-  }
-}
-
-function checkNames(
-  { products }: RehearsedCatalogue,
-  options: RehearsalOptions,
-  isSandbox: boolean,
-): void {
-  const problem = sdkProblem()
-  if (problem !== undefined) throw refusal(problem)
-  const check = (option: string, given: readonly string[] = [], known: string[]): void => {
-    const unknown = given.find((name) => !known.includes(name))
-    if (unknown !== undefined)
-      throw refusal(`${option}: "${unknown}" is unknown; expected one of: ${known.join(', ')}`)
-  }
-  const probe = options.only?.find((name) => Object.hasOwn(probes, name))
-  if (probe !== undefined && !isSandbox)
-    throw refusal(`--only: the probe "${probe}" runs only on Stripe; add --sandbox`)
-  check('--only', options.only, Object.keys({ ...lives, ...probes }))
-  check('--product', options.products, Object.keys(products))
 }
 
 /** Without a signal, the relay keeps working after an interruption, so that it can clean up. */

@@ -1,6 +1,7 @@
 /** What a rehearsal plays and reports. `Rehearsal` is the JSON of `hookledger rehearse`. */
 import type Stripe from 'stripe'
 import type { BillingOptions, Products } from '../../billing/rules/options.ts'
+import type { Sale } from '../../orders/rules/options/sale.ts'
 
 /** The part of a configuration that is rehearsed. Its only source is named `stripe`. */
 export interface RehearsedCatalogue extends Pick<
@@ -12,6 +13,8 @@ export interface RehearsedCatalogue extends Pick<
 
 /** A catalogue, and the price that checkout sells for each of its products. */
 export interface Shop extends RehearsedCatalogue {
+  /** Present if orders are played. It has the session of `drill.order`, or the reason why there is none. */
+  readonly orders?: { checkout?: Stripe.Checkout.SessionCreateParams; without?: StepResult }
   readonly prices: Readonly<Record<string, Stripe.Price>>
 }
 
@@ -25,13 +28,20 @@ export interface Holdings<Credit = number> {
 export interface StepResult {
   readonly name: string
   readonly day: number | null
-  readonly result: 'ok' | 'differs' | 'error' | 'skipped'
+  /** A step is `skipped` if it does not apply, and `not run` if it does but could not be tried. */
+  readonly result: 'ok' | 'differs' | 'error' | 'skipped' | 'not run'
   /** What the seller has kept so far, in minor units. */
   readonly paid: { readonly amount: number; readonly currency: string } | null
   readonly detail: string | null
   readonly has: Holdings | null
   /** Each credit has the least and the most that is right. */
   readonly should: Holdings<readonly [number, number]> | null
+  /** Replaces both in a life of orders. `sale` is the last that `fulfill` received, without `raw`. */
+  readonly orders?: {
+    readonly has: string[]
+    readonly should: string[]
+    readonly sale: Sale | null
+  }
 }
 
 /** One customer's life. */
@@ -57,6 +67,16 @@ export interface Answer {
   readonly detail: string
 }
 
+/** An open question, beside what a run has learned about it. */
+export interface Settled {
+  readonly name: string
+  readonly question: string
+  readonly believed: string
+  readonly answered: string | null
+  readonly result: 'agrees' | 'contradicts' | 'not run'
+  readonly detail: string | null
+}
+
 /** The result of a run. */
 export interface Rehearsal {
   readonly version: 1
@@ -66,6 +86,8 @@ export interface Rehearsal {
   readonly lives: readonly LifeResult[]
   readonly differences: readonly Difference[]
   readonly answers: readonly Answer[]
+  /** Only for a sandbox or its recording, if orders were played. */
+  readonly questions?: readonly Settled[]
   readonly notCovered: readonly string[]
   /** What could not be removed from the sandbox. */
   readonly leftBehind: readonly string[]
@@ -82,7 +104,7 @@ export function unchecked(
 
 /** How many steps ended in each way. */
 export function countSteps(lives: readonly LifeResult[]): Record<StepResult['result'], number> {
-  const counts = { ok: 0, differs: 0, error: 0, skipped: 0 }
+  const counts = { ok: 0, differs: 0, error: 0, skipped: 0, 'not run': 0 }
   for (const { result } of lives.flatMap(({ steps }) => steps)) counts[result]++
   return counts
 }

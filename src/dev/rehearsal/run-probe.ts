@@ -1,29 +1,35 @@
 /** Gives a probe its own customer, product and clock. */
 import { randomUUID } from 'node:crypto'
-import type Stripe from 'stripe'
 import { questions } from '../testing/stripe/questions/questions.ts'
 import { Buyer } from './buyer.ts'
 import { probes, type Lab } from './probes.ts'
-import { errorText } from './relay.ts'
+import { NotRun } from './pay.ts'
+import { errorText, type Relay } from './relay.ts'
 import type { Answer } from './report.ts'
+import { saleProbes } from './sale-probes.ts'
+import { surprise } from './surprise.ts'
 
 /** Runs one probe with a clock and a product of its own, all named `name`. An error leaves it without an answer. */
 export async function runProbe(
   probe: string,
-  api: Stripe,
-  name: string,
-  isRestricted: boolean,
-  instruct?: Lab['instruct'],
+  { api, exchanges }: Relay,
+  given: Pick<Lab, 'name' | 'isRestricted' | 'instruct' | 'seconds'>,
 ): Promise<Answer> {
   const { question } = questions[probe]!
+  const { name } = given
   try {
     const buyer = await Buyer.create(api, name)
     const { id: product } = await api.products.create({ name })
     await buyer.use('pm_card_visa')
-    const answer = await probes[probe]!.run({
-      ...{ api, buyer, isRestricted, instruct },
+    const answer = await (saleProbes[probe] ?? probes[probe]!)({
+      ...{ api, buyer, ...given },
       async price(params = {}) {
-        const usual = { product, currency: 'usd', recurring: { interval: 'month' as const } }
+        const usual = {
+          product,
+          nickname: name,
+          currency: 'usd',
+          recurring: { interval: 'month' as const },
+        }
         return (
           await api.prices.create({
             ...usual,
@@ -42,6 +48,9 @@ export async function runProbe(
     })
     return { probe, answer, detail: question }
   } catch (error) {
-    return { probe, answer: null, detail: `${question} It failed: ${errorText(error)}` }
+    if (error instanceof NotRun)
+      return { probe, answer: null, detail: `${question} It was not tried: ${error.message}` }
+    const text = probe in saleProbes ? surprise(error, exchanges, []) : errorText(error)
+    return { probe, answer: null, detail: `${question} It failed: ${text}` }
   }
 }

@@ -14,6 +14,8 @@ export interface Sandbox {
   readonly allowsEndpoints?: boolean | undefined
   /** Default: 20, below the 25 that a sandbox allows. */
   readonly requestsPerSecond?: number
+  /** How long a sale may take. Default: 420, because a test refund fails only after some minutes. */
+  readonly saleSeconds?: number
 }
 
 /** An error in how the rehearsal was called or set up. */
@@ -47,7 +49,8 @@ export async function checkSandbox(api: Stripe, { allowsEndpoints }: Sandbox): P
     )
   }
   await api.testHelpers.testClocks.list({ limit: 1 }).catch(refuse)
-  // An empty list does not show its mode, so this one reveals live data before anything is written.
+  // An empty list does not show its mode, so these reveal live data before anything is written.
+  await api.balance.retrieve().catch(() => {})
   await api.prices.list({ limit: 1 }).catch(refuse)
   if (allowsEndpoints) return
   const { data } = await api.webhookEndpoints.list({ limit: 100 }).catch(refuse)
@@ -58,7 +61,28 @@ export async function checkSandbox(api: Stripe, { allowsEndpoints }: Sandbox): P
     )
 }
 
-/** Archives the matching products and meters of rehearsals, and deletes their clocks with the customers. Returns what remains. */
+/** A write to each resource that the lives of orders change. Its id does not exist, so nothing is changed. */
+const writes =
+  'checkout/sessions/*/expire customers/* disputes/* invoices/* payment_intents/* payment_methods/* prices/* products/* refunds/* subscriptions/* test_helpers/test_clocks/*/advance'
+
+/** @throws HookledgerError HKL_CLI_USAGE, naming every permission of the lives of orders that a restricted key lacks */
+export async function checkPermissions(api: Stripe): Promise<void> {
+  const requests = writes
+    .split(' ')
+    .map((path) => api.rawRequest('POST', `/v1/${path.replace('*', 'hookledger_none')}`, {}))
+  const refusals = (await Promise.allSettled([api.events.list({ limit: 1 }), ...requests])).flatMap(
+    (ended) =>
+      ended.status === 'rejected' && (ended.reason as Stripe.errors.StripeError).statusCode === 403
+        ? errorText(ended.reason)
+        : [],
+  )
+  if (refusals.length > 0)
+    throw refusal(
+      `HOOKLEDGER_SANDBOX_KEY lacks permissions, so nothing was created: ${refusals.map((each) => /rak_\w+/.exec(each)?.[0] ?? each).join(', ')}. Add them, or use the secret key.`,
+    )
+}
+
+/** Expires the matching sessions of rehearsals, archives their prices, products and meters, and deletes their clocks with the customers. Returns what remains. */
 export async function cleanUp(
   api: Stripe,
   matches: (name: string, created: number) => boolean,
@@ -67,7 +91,7 @@ export async function cleanUp(
   const remove = async <T extends { id: string; created: number }>(
     kind: string,
     list: Stripe.ApiListPromise<T>,
-    nameOf: (each: T) => string | null,
+    nameOf: (each: T) => string | null | undefined,
     end: (id: string) => Promise<unknown>,
   ): Promise<void> => {
     const all = await list
@@ -78,15 +102,27 @@ export async function cleanUp(
         return []
       })
     for (const each of all) {
-      const name = nameOf(each) ?? ''
+      const [name = ''] = nameOf(each)?.split(' ') ?? []
       if (name.startsWith(namePrefix) && matches(name, each.created))
         await end(each.id).catch((error: unknown) =>
           left.push(`${kind} ${each.id}: ${errorText(error)}`),
         )
     }
   }
-  const { products, billing, testHelpers } = api
+  const { checkout, prices, products, billing, testHelpers } = api
   const limit = 100
+  await remove(
+    'session',
+    checkout.sessions.list({ status: 'open', limit }),
+    ({ metadata }) => metadata?.['hookledger_rehearsal'],
+    (id) => checkout.sessions.expire(id),
+  )
+  await remove(
+    'price',
+    prices.list({ active: true, limit }),
+    ({ nickname }) => nickname,
+    (id) => prices.update(id, { active: false }),
+  )
   await remove(
     'product',
     products.list({ active: true, limit }),

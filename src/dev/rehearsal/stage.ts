@@ -4,7 +4,9 @@ import { createHookledger, partsOf, type Hookledger } from '../../hookledger.ts'
 import { audit } from '../../operator/audit/audit.ts'
 import { migrate } from '../../postgres/schema/migrate.ts'
 import { stripe } from '../../providers/stripe/stripe.ts'
+import type { BillingOptions } from '../../billing/rules/options.ts'
 import { checkMoney } from '../../billing/checks/money/money.ts'
+import type { OrdersOptions } from '../../orders/rules/options/options.ts'
 import { createSetup } from '../../reconciliation/setup.ts'
 import { withClient } from '../drill/world/scratch-client.ts'
 import { parseParameters } from '../testing/stripe/double/form-parameters.ts'
@@ -24,13 +26,15 @@ export interface StageOptions {
   readonly name: string
   /** How long to wait for a step's events. */
   readonly eventSeconds: number
+  /** Tells a person to pay a session, if there is a terminal. */
+  readonly instruct?: ((text: string) => void) | undefined
 }
 
 const intervalDays: Readonly<Record<string, number>> = { day: 1, week: 7, month: 28, year: 365 }
 
-/** A Hookledger that has only the catalogue. Its tag names another app, so the real one ignores these sales. */
+/** A Hookledger that has only the catalogue, or only these orders. Billing's tag names another app, so the real one ignores its sales. */
 export function rehearsedApp(
-  { products, grace, partialRefund, openDispute, pausedBy }: RehearsedCatalogue,
+  sells: { catalogue: RehearsedCatalogue } | { orders: Omit<OrdersOptions, 'rows'> },
   relay: Relay,
   place: { database: string; schema: string },
 ): Hookledger {
@@ -40,12 +44,23 @@ export function rehearsedApp(
     sources: {
       stripe: stripe({ signingSecrets: [signingSecret], apiKey: relayKey, apiBase: relay.url }),
     },
-    billing: { app: 'hookledger-rehearsal', products, grace, partialRefund, openDispute, pausedBy },
-    reconcile: false,
+    ...('orders' in sells
+      ? { orders: sells.orders as OrdersOptions, reconcile: { lagMs: 0, callsPerSecond: 1000 } }
+      : { billing: billingOf(sells.catalogue), reconcile: false }),
     // The relay limits the rate of all lives together.
     gather: { callsPerSecond: 1000, callsPerSecondPerAccount: 1000 },
     log: { debug() {}, info() {}, warn() {}, error() {} },
   })
+}
+
+function billingOf({
+  products,
+  grace,
+  partialRefund,
+  openDispute,
+  pausedBy,
+}: RehearsedCatalogue): BillingOptions {
+  return { app: 'hookledger-rehearsal', products, grace, partialRefund, openDispute, pausedBy }
 }
 
 /** The shortest that a price's period can be, in seconds. */
@@ -66,18 +81,20 @@ export class Stage {
   readonly problems: string[] = []
   buyer!: Buyer
   subscription: string | undefined
-  readonly #options: StageOptions
+  readonly options: StageOptions
   /** The ids of the buyer, their payments and the events that were seen. */
-  readonly #known = new Set<string>()
+  protected readonly known: Set<string> = new Set()
   #polledAt = Date.now()
 
-  constructor(options: StageOptions) {
-    this.#options = options
+  constructor(options: StageOptions, app?: Hookledger) {
+    this.options = options
     this.shop = options.shop
-    this.app = rehearsedApp(options.shop, options.relay, {
-      database: options.databaseUrl,
-      schema: options.schema,
-    })
+    this.app =
+      app ??
+      rehearsedApp({ catalogue: options.shop }, options.relay, {
+        database: options.databaseUrl,
+        schema: options.schema,
+      })
   }
 
   /** Creates the schema and then the buyer, because billing ignores sales from before its first start. */
@@ -85,8 +102,9 @@ export class Stage {
     const parts = partsOf(this.app)
     await migrate(parts.database(), { environment: 'test', partitionsAheadDays: 1 })
     await parts.register()
-    this.buyer = await Buyer.create(this.#options.relay.api, this.#options.name)
-    this.#known.add(this.buyer.id)
+    this.buyer = await Buyer.create(this.options.relay.api, this.options.name)
+    this.known.add(this.buyer.id)
+    if (parts.config.billing === null) return
     const link = {
       source: 'stripe',
       customer: this.buyer.id,
@@ -94,11 +112,11 @@ export class Stage {
       reason: 'rehearsal',
       actor: 'rehearsal',
     }
-    await withClient(this.#options.databaseUrl, (client) => this.app.linkCustomer(client, link))
+    await withClient(this.options.databaseUrl, (client) => this.app.linkCustomer(client, link))
     await this.#followClock()
   }
 
-  /** Calls the real `checkout`. Its page cannot be automated, so this then sells what the session would have sold. */
+  /** Calls the real `checkout`. Stripe documents no way to pay its page, so this then sells what the session would have sold. */
   async buy(
     product: string,
     card: string,
@@ -114,7 +132,7 @@ export class Stage {
       // Some accounts default to Managed Payments, which needs tax codes and sells only through Checkout's page.
       params: { managed_payments: { enabled: false } },
     })
-    const { form } = this.#options.relay.exchanges.findLast(
+    const { form } = this.options.relay.exchanges.findLast(
       (each) => each.method === 'POST' && each.path === '/v1/checkout/sessions',
     )!
     await api.checkout.sessions.expire(session.id)
@@ -178,7 +196,7 @@ export class Stage {
     const since = Math.floor(this.#polledAt / 1000) - 60
     const missing = (): string[] =>
       types.filter((type) => !fresh.some((event) => event.type === type))
-    await poll(this.#options.eventSeconds, async () => {
+    await poll(this.options.eventSeconds, async () => {
       this.#polledAt = Date.now()
       const listed = await this.buyer.api.events
         .list({ created: { gte: since }, limit: 100 })
@@ -186,16 +204,17 @@ export class Stage {
       fresh.push(...listed.reverse().filter((event) => this.#isNewAndOwn(event)))
       return missing().length === 0
     })
-    this.#options.relay.exchanges.push({
+    this.options.relay.exchanges.push({
       method: 'GET',
       path: '/v1/events',
       form: '',
       status: 200,
       body: fresh,
     })
-    const { sale, subscription } = partsOf(this.app).config.billing!.providers[0]!
+    const billing = partsOf(this.app).config.billing?.providers[0]
     const handled = fresh.filter(
-      ({ type }) => sale.handlers.has(type) || subscription.handlers.has(type),
+      ({ type }) =>
+        !billing || billing.sale.handlers.has(type) || billing.subscription.handlers.has(type),
     )
     this.delivered.push(...handled)
     await deliver({ hookledger: this.app, source: 'stripe' }, handled).catch((error: Error) =>
@@ -207,6 +226,20 @@ export class Stage {
 
   /** What `audit` and the money checks find, and the findings that are open. */
   async faults(): Promise<string[]> {
+    const parts = partsOf(this.app)
+    const db = parts.database()
+    if (parts.config.billing) await this.#checkMoney()
+    const open = await db.query<{ kind: string }>({
+      text: `select distinct kind from ${db.schema}findings where state = 'open'`,
+    })
+    const { checks } = await audit(db)
+    return [
+      ...open.map(({ kind }) => `the finding ${kind} is open`),
+      ...checks.filter(({ holds }) => !holds).map(({ check }) => `the audit check ${check} fails`),
+    ]
+  }
+
+  async #checkMoney(): Promise<void> {
     const parts = partsOf(this.app)
     const { config, signals } = parts
     const db = parts.database()
@@ -227,28 +260,22 @@ export class Stage {
       },
     )
     await setup.findings.write({ found, resolved: [] })
-    const open = await db.query<{ kind: string }>({
-      text: `select distinct kind from ${db.schema}findings where state = 'open'`,
-    })
-    const { checks } = await audit(db)
-    return [
-      ...open.map(({ kind }) => `the finding ${kind} is open`),
-      ...checks.filter(({ holds }) => !holds).map(({ check }) => `the audit check ${check} fails`),
-    ]
   }
 
   /** A refund or dispute names only its payment, so the buyer's payments are learned on the way. */
   #isNewAndOwn({ id, data }: Stripe.Event): boolean {
-    const object = data.object as unknown as Record<string, string>
-    const isOwn = ['customer', 'payment_intent', 'invoice'].some((field) =>
-      this.#known.has(object[field]!),
-    )
-    if (!isOwn || this.#known.has(id)) return false
-    this.#known.add(id).add(object['id'] ?? id)
+    if (!this.owns(data.object) || this.known.has(id)) return false
+    this.known.add(id).add((data.object as { id?: string }).id ?? id)
     return true
   }
 
+  protected owns(object: object): boolean {
+    const fields = ['customer', 'payment_intent', 'invoice']
+    return fields.some((field) => this.known.has((object as Record<string, string>)[field]!))
+  }
+
   async #followClock(): Promise<void> {
+    if (partsOf(this.app).config.billing === null) return
     const db = partsOf(this.app).database()
     await db.query({
       text: `select ${db.schema}advance_billing_clock(greatest(0, ceil($1::float8 - extract(epoch from ${db.schema}billing_time()) * 1000))::bigint)`,

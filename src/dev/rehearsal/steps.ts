@@ -8,7 +8,7 @@ export interface Step {
   readonly events: readonly string[]
   act(stage: Stage): Promise<unknown>
   /** Further checks, once the events are processed. */
-  verify?: ((stage: Stage) => Promise<void>) | undefined
+  verify?(stage: Stage): Promise<void>
 }
 
 /** One kind of life. */
@@ -29,7 +29,7 @@ export function step(
   act: Step['act'],
   verify?: Step['verify'],
 ): Step {
-  return { name, events, act, verify }
+  return { name, events, act, ...(verify && { verify }) }
 }
 
 /** An action's step. It differs unless the result has this status. */

@@ -1,5 +1,4 @@
 /** Whole rehearsals: on the simulator, from a recording, and in a sandbox that is a local simulator. */
-import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 import { withClient } from '../../../src/dev/drill/world/scratch-client.ts'
@@ -240,12 +239,3 @@ test('the probes of usage, currencies, Managed Payments and discounts get answer
   )
   expect([report.leftBehind, double.find('subscription', id)!.schedule]).toEqual([[], null])
 })
-
-const recordings = new URL('recordings/', import.meta.url)
-for (const name of existsSync(recordings) ? readdirSync(recordings) : [])
-  test(`the recording ${name} holds`, async () => {
-    const { report } = await play({
-      recording: parseRecording(readFileSync(new URL(name, recordings))),
-    })
-    expect(report.ok, troubles(report).join('\n')).toBe(true)
-  }, 600_000)

@@ -22,6 +22,12 @@ export async function openSandbox(
   return { ...served, catalogue, sandbox }
 }
 
+/** The input for the lives of orders alone. */
+export async function openShop(options: Partial<StripeDoubleOptions> = {}) {
+  const opened = await openSandbox({ products: {} }, options)
+  return { ...opened, orders: {}, sandbox: { ...opened.sandbox, saleSeconds: 20 } }
+}
+
 export async function emptyDatabase() {
   const database = await createTestDatabase()
   onTestFinished(() => database.drop())
@@ -40,7 +46,7 @@ export function troubles({ lives }: Rehearsal) {
       .filter(({ result }) => result !== 'ok')
       .map(
         (step) =>
-          `${name}/${step.name} ${step.result}: ${step.detail ?? JSON.stringify([step.has, step.should])}`,
+          `${name}/${step.name} ${step.result}: ${step.detail ?? JSON.stringify(step.orders ?? [step.has, step.should])}`,
       ),
   )
 }

@@ -1,0 +1,46 @@
+# This workflow passes actionlint, but has not run on GitHub yet. docs/internals/releasing.md has its set-up.
+name: Sandbox
+
+on:
+  schedule:
+    - cron: '17 5 * * 1'
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: sandbox
+
+jobs:
+  rehearse:
+    runs-on: ubuntu-latest
+    timeout-minutes: 120
+    env:
+      # A condition cannot read a secret, and the install must not see the key.
+      HAS_KEY: ${{ secrets.HOOKLEDGER_SANDBOX_KEY != '' }}
+    steps:
+      - if: env.HAS_KEY != 'true'
+        run: echo "Skipped, because the secret HOOKLEDGER_SANDBOX_KEY is not set. Nothing was checked." | tee "$GITHUB_STEP_SUMMARY"
+      - if: env.HAS_KEY == 'true'
+        uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - if: env.HAS_KEY == 'true'
+        uses: actions/setup-node@v4
+        with:
+          node-version: 22
+      - if: env.HAS_KEY == 'true'
+        run: npm ci
+      - if: env.HAS_KEY == 'true'
+        run: npm run sandbox -- --record recording.json
+        env:
+          HOOKLEDGER_SANDBOX_KEY: ${{ secrets.HOOKLEDGER_SANDBOX_KEY }}
+      - name: Fail if an answer contradicts the table of questions
+        if: env.HAS_KEY == 'true'
+        run: npm run hookledger -- rehearse --replay recording.json
+      - if: always() && env.HAS_KEY == 'true'
+        uses: actions/upload-artifact@v4
+        with:
+          name: recording
+          path: recording.json

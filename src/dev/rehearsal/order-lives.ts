@@ -1,0 +1,146 @@
+/** The lives of orders. Each sells through Checkout, states which orders should result, and names the events to wait for. */
+import { poll } from './buyer.ts'
+import type { OrderStage } from './order-stage.ts'
+import { debitOnly, offer, type Method, type Offer } from './pay.ts'
+import type { Step } from './steps.ts'
+
+type Act = (stage: OrderStage) => Promise<unknown> | void
+
+const completed = 'checkout.session.completed'
+const succeeded = 'payment_intent.succeeded'
+
+function step(name: string, events: readonly string[], ...acts: Act[]): Step {
+  return {
+    name,
+    events,
+    async act(stage: OrderStage) {
+      for (const act of acts) await act(stage)
+    },
+  }
+}
+
+function sell(amounts: readonly number[], more?: Partial<Offer>, method?: Method): Act {
+  return (stage) => stage.sell(offer(stage.options.name, amounts, more), method)
+}
+
+const debit =
+  (method: Method): Act =>
+  (stage) =>
+    sell([1500], debitOnly(), method)(stage)
+const noOrder: Act = ({ orders }) => orders.clear()
+const becomes =
+  (state: 'paid' | 'refunded' | 'disputed', fulfilled = 1): Act =>
+  ({ orders, session }) =>
+    void orders.set(session.id, [state, fulfilled])
+
+/** An expanded session has only its first ten lines. */
+const manyLines = Array.from({ length: 12 }, (_, at) => 100 + at)
+
+/** The life that opens what the configuration's `drill.order` returns. */
+export const ownCheckout = 'own-checkout'
+
+/** Every life by name, in the order of the report. */
+export const orderLives: Readonly<Record<string, readonly Step[]>> = {
+  sale: [
+    {
+      ...step('buy', [completed, succeeded], sell(manyLines)),
+      async verify(stage: OrderStage) {
+        const { id } = stage.session
+        const { outcome } = await stage.app.orders.confirm({
+          id,
+          source: 'stripe',
+          payment: id,
+          timeoutMs: 60_000,
+        })
+        stage.expect('the outcome of confirm', outcome, 'decided')
+      },
+    },
+  ],
+  subscription: [
+    step(
+      'subscribe',
+      [completed, succeeded, 'invoice.paid'],
+      sell([1000], { mode: 'subscription' }),
+    ),
+    step('renew', [succeeded, 'invoice.paid'], async (stage) => {
+      await stage.renew()
+      const { id: invoice } = (await stage.buyer.invoices()).at(-1)!
+      stage.orders.set(invoice, ['paid', 1])
+      // Hookledger waits for a late list only if the invoice is recent, and a test clock dates it a month ahead.
+      await poll(
+        30,
+        async () => (await stage.buyer.api.invoicePayments.list({ invoice })).data.length > 0,
+      )
+    }),
+  ],
+  'free-sale': [step('buy', [completed], sell([0]))],
+  debit: [step('debit', ['checkout.session.async_payment_succeeded', succeeded], debit('debit'))],
+  'failed-debit': [
+    step('debit', ['checkout.session.async_payment_failed'], debit('debitFails'), noOrder),
+  ],
+  'partial-refund': [
+    step(
+      'buy with a receipt',
+      [completed, succeeded, 'invoice.paid'],
+      sell([1500], { invoice_creation: { enabled: true } }),
+    ),
+    step('refund a part', ['charge.refunded'], (stage) => stage.refund('part', 1000)),
+    step(
+      'refund the rest',
+      ['charge.refunded'],
+      (stage) => stage.refund('rest'),
+      becomes('refunded'),
+    ),
+  ],
+  'failed-refund': [
+    step('buy', [completed, succeeded], sell([1500], {}, 'refundFails')),
+    step('refund', ['refund.failed'], (stage) => {
+      stage.findings.push('request_failed')
+      return stage.refund('all')
+    }),
+  ],
+  capture: [
+    step(
+      'authorize',
+      [completed, 'payment_intent.amount_capturable_updated'],
+      sell([1500], { payment_intent_data: { capture_method: 'manual' } }),
+      noOrder,
+    ),
+    step(
+      'capture',
+      [succeeded],
+      ({ buyer, session }) => buyer.api.paymentIntents.capture(session.payment_intent as string),
+      becomes('paid'),
+    ),
+  ],
+  dispute: [
+    step(
+      'dispute',
+      [completed, 'charge.dispute.created'],
+      sell([1500], {}, 'disputed'),
+      becomes('disputed', 0),
+    ),
+    step(
+      'win',
+      ['charge.dispute.closed'],
+      async ({ buyer: { api }, session }) => {
+        const [open] = (
+          await api.disputes.list({ payment_intent: session.payment_intent as string })
+        ).data
+        await api.disputes.update(open!.id, {
+          evidence: { uncategorized_text: 'winning_evidence' },
+          submit: true,
+        })
+      },
+      becomes('paid'),
+    ),
+  ],
+  [ownCheckout]: [
+    step('buy', [completed], async (stage) => {
+      const { checkout } = stage.shop.orders!
+      await stage.sell(checkout!)
+      if (checkout!.payment_intent_data?.capture_method === 'manual')
+        await stage.buyer.api.paymentIntents.capture(stage.session.payment_intent as string)
+    }),
+  ],
+}
