@@ -1,4 +1,5 @@
 /** The runbook after a restore, judged by what Stripe charged and counted. */
+import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 import { backUp, backUpChecked } from '../support/backup.ts'
 import { later } from './later.ts'
@@ -175,7 +176,8 @@ describe('usage', () => {
     await shop.skip(3 * hour)
     shop.runStripe()
     await shop.store.deliver()
-    expect([total(shop), shop.invoiced(), await shop.reconciled()]).toEqual([237, 237, []])
+    expect([total(shop), shop.invoiced()]).toEqual([237, 237])
+    expect(await shop.reconciled()).toMatchObject([{ kind: 'usage_deducted' }])
   })
 
   it('is billed once if its period has ended in the meantime', async () => {
@@ -225,13 +227,56 @@ describe('usage', () => {
     expect(shop.sent()).toEqual([7, 100, 100, 30, 5])
   })
 
-  it("names the deducted units in the restore's finding", async () => {
+  const deducted = async ({ store }: Shop) => {
+    const [, query] = /```sql\n([^`]+)```/.exec(readFileSync('docs/reference/usage.md', 'utf8'))!
+    return (await store.bench.rows(query)).map((row) => Number(row.deducted))
+  }
+  const dismissAll = ({ store }: Shop) =>
+    store.bench.rows(`update findings set state = 'dismissed', dismissed_evidence = evidence,
+      dismissed_until = now() + interval '1 year'`)
+
+  it('reports new usage that is deducted for reports that are never repeated', async () => {
     const { shop, restore } = await withLoss()
     await restore()
+    for (const [key, units] of [
+      ['c', '130'],
+      ['d', '70'],
+    ]) {
+      await dismissAll(shop)
+      await send(shop, { [key]: 130 })
+      expect(await shop.reconciled()).toMatchObject([
+        { kind: 'usage_deducted', evidence: { meter: 'events', units } },
+      ])
+    }
+    await dismissAll(shop)
+    await send(shop, { e: 5 })
+    expect([total(shop), await deducted(shop)]).toEqual([272, [130, 70]])
+    expect(await shop.reconciled()).toEqual([])
+  })
+
+  it('does not report units that the backup had not sent yet', async () => {
+    const shop = await open()
+    await shop.subscribe()
+    await shop.report(7)
+    const restore = await backUpStore(shop.store)
+    await send(shop, { a: 100 })
+    await restore()
     await send(shop, { c: 130 })
-    await send(shop, { d: 130 })
-    const deducted = `select evidence ->> 'usage_units_deducted' from findings where kind = 'database_went_back'`
-    expect([total(shop), await shop.store.column(deducted)]).toEqual([267, ['200']])
+    expect([total(shop), await deducted(shop)]).toEqual([137, [100]])
+  })
+
+  it('does not take its own first attempt for lost usage', async () => {
+    const shop = await open()
+    await shop.subscribe()
+    await (await backUpStore(shop.store))()
+    await shop.store.bench.rows(`update incarnations set noticed_at = noticed_at - interval '5 min'`)
+    shop.stripe.fault({ match: { path: /meter_events/ }, phase: 'answer', reset: true, once: true })
+    await shop.report(30)
+    await shop.store.bench.rows('update usage_due set due_at = now()')
+    await shop.work()
+    await shop.retryNow()
+    const sends = await shop.store.column(`select attempts from outbox_operations where name ~ '^usage' and state = 'sent'`)
+    expect([shop.sent(), sends, await shop.reconciled()]).toEqual([[30], [2], []])
   })
 
   it('is sent whole after a move that lost nothing', async () => {
@@ -240,6 +285,6 @@ describe('usage', () => {
       await backUpStore(shop.store)
     )()
     await send(shop, { c: 30 })
-    expect(shop.sent()).toEqual([7, 100, 100, 30])
+    expect([shop.sent(), await shop.reconciled()]).toEqual([[7, 100, 100, 30], []])
   })
 })

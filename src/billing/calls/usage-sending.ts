@@ -1,6 +1,7 @@
 /** Turns reported usage into batches, and sends each once through the outbox. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Command } from '../rules/actions.ts'
+import { finding } from '../rules/finding-kinds.ts'
 import type { BillingUsage, UsageBatch } from '../rules/usage/adapter.ts'
 import { meterReader } from '../rules/usage/meter-cache.ts'
 import { meterNames } from '../rules/usage/terms.ts'
@@ -11,13 +12,11 @@ import { createDispatcher } from '../../outbox/dispatcher.ts'
 import { windowMsOf } from '../../outbox/promise.ts'
 import { within } from '../../runtime/timeout.ts'
 import type { ProviderApi } from '../../workflow/provider-api.ts'
-import { failureOf, type Attempt, type AttemptParts } from './action-attempt.ts'
-import { noteDeducted, unsentPart } from './usage-after-restore.ts'
+import { failureOf, openFinding, type Attempt, type AttemptParts } from './action-attempt.ts'
+import { unsentPart } from './usage-after-restore.ts'
 
 /** What `seal_usage` writes as an operation's request. */
 type BatchRequest = Omit<UsageBatch, 'id'> & Record<'meter' | 'price', string>
-
-type SendingParts = Pick<AttemptParts, 'config' | 'database'>
 
 /** One statement seals this many periods, in about a tenth of a second. */
 const periodsAtOnce = 500
@@ -27,7 +26,7 @@ const flushMs = 5000
 /** By source name. Each configuration has one set, so that all dispatchers share its cached meters. */
 const made = new WeakMap<ResolvedConfig, ReadonlyMap<string, Destination>>()
 
-function bySource(parts: SendingParts): ReadonlyMap<string, Destination> {
+function bySource(parts: AttemptParts): ReadonlyMap<string, Destination> {
   const { config } = parts
   const { billing, sources } = config
   const destinations =
@@ -44,12 +43,12 @@ function bySource(parts: SendingParts): ReadonlyMap<string, Destination> {
 }
 
 /** One destination for each source that sells a meter. Empty for any other configuration. */
-export function usageDestinations(parts: SendingParts): Map<string, Destination> {
+export function usageDestinations(parts: AttemptParts): Map<string, Destination> {
   return new Map([...bySource(parts)].map(([source, each]) => [`billing:${source}:usage`, each]))
 }
 
 function destinationOf(
-  parts: SendingParts,
+  parts: AttemptParts,
   usage: BillingUsage,
   calls: ProviderApi,
   account: string,
@@ -81,13 +80,17 @@ function destinationOf(
         const api = calls.client(account, signal, priority.change)
         const found = await meterOf(api, price, meter)
         const target = { usage, api, meter: found, name: meter }
-        const unsent = await unsentPart(parts.database(), target, { id, ...batch })
+        const { unsent, deducted } = await unsentPart(parts.database(), target, { id, ...batch })
         isSending = true
         if (unsent.amount > 0) await usage.send(api, found, unsent)
         isSending = false
-        const deducted = batch.amount - unsent.amount
-        if (deducted > 0) await noteDeducted(parts.database(), deducted)
-        return { kind: 'sent', receipt: { units: unsent.amount } }
+        if (deducted === undefined) return { kind: 'sent', receipt: { units: unsent.amount } }
+        // One finding covers a restore. It names the batch, so that each further one ends a dismissal.
+        const { units, order, restore } = deducted
+        const figures = { operation: id, order, meter, units: String(units) }
+        const draft = finding('usage_deducted', `restore:${restore}`, figures)
+        await openFinding({ parts, operation: id }, draft)
+        return { kind: 'sent', receipt: { units: unsent.amount, deducted: units } }
       } catch (cause) {
         const failure = failureOf(calls, cause)
         // A missing permission affects every batch, and none of them must die of it.

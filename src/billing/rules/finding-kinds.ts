@@ -13,6 +13,8 @@ export type FindingKind =
   | 'usage_mismatch'
   | 'usage_late'
   | 'usage_withheld'
+  | 'usage_deducted'
+  | 'subject_differs'
   | 'credit_debt'
   | 'catalogues_compete'
 
@@ -101,6 +103,27 @@ export const billingFindingKinds: KindTable<FindingKind> = {
       '{units} {meter} were not billed, because two subscriptions have this meter, the customer is not linked, or the subscription was sold or recorded without the meter.',
     advice:
       'Cancel the second subscription, link the customer or add the metered price. Then invoice the units, and dismiss this.',
+    repairs: null,
+  },
+  usage_deducted: {
+    class: 'contradiction',
+    severity: 'high',
+    meaning:
+      'After a restore, [usage was left out](usage.md#after-a-restore) because the provider had as many units from the lost period. Only you know whether it repeated those. The evidence names the latest batch.',
+    cause:
+      'After a restore, usage was taken for a repeat of lost reports and was not billed, most recently {units} {meter}.',
+    advice:
+      'If the app has repeated all its lost usage reports, nothing is owed. Otherwise have a developer repeat them, or invoice the units that the usage reference lists. Then dismiss this.',
+    repairs: null,
+  },
+  subject_differs: {
+    class: 'contradiction',
+    severity: 'high',
+    meaning:
+      "A subscription got its [subject](billing.md#subjects) before the provider showed its checkout, which names another subject or app.",
+    cause: 'A subscription went to another subject than its checkout names.',
+    advice:
+      'Move the subscription to the subject in the evidence, or cancel it if it belongs to another app. Then dismiss this.',
     repairs: null,
   },
   credit_debt: {
