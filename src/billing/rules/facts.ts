@@ -188,6 +188,8 @@ export interface SubscriptionTerms<I extends Item = Item> {
   readonly paid?: readonly (I & { readonly until: string })[] | undefined
   /** True for a list entry, which lacks what `fetch` adds: `unpaidSince`, `bills`, the checkout. */
   readonly isSummary?: boolean | undefined
+  /** Set on the checkout's own event: the buyer as an earlier fetch saw them if it missed the checkout. */
+  readonly buyerWithoutCheckout?: Buyer | undefined
   /** True for a list entry whose `items` are cut off. */
   readonly hasMoreItems?: boolean | undefined
 }

@@ -1,11 +1,11 @@
 /** Whom a sale or subscription serves: its tag, else its linked customer, else `billing.subject`. */
 import { PermanentError } from '../../core/errors.ts'
 import { isPseudonym } from '../../core/recorded-text.ts'
-import { defer, linkedCustomer, type Missing, type Unchanged } from '../../workflow/decision.ts'
+import { defer, linkedCustomer, type Figures, type Missing, type Unchanged } from '../../workflow/decision.ts'
 import type { LinkedCustomer } from '../../workflow/gathering.ts'
 import type { BuyerSearch } from './adapter.ts'
 import type { Catalogue } from './catalogue.ts'
-import type { Buyer } from './facts.ts'
+import type { Buyer, Subscription } from './facts.ts'
 
 /** How the reason of a wait for a subject begins. Stored waits are found by it, so it must not change. */
 export const noSubject = 'it has no subject;'
@@ -64,6 +64,28 @@ export function subjectOf(
   return isPlaceholder(subject) ? undefined : subject
 }
 
+/** Whom a checkout names, if `subject` was chosen without it. Undefined if it agrees, or the subject has changed since. */
+export function missedSubject(
+  catalogue: Catalogue,
+  source: string,
+  { buyer, buyerWithoutCheckout }: Pick<Subscription, 'buyer' | 'buyerWithoutCheckout'>,
+  customer: LinkedCustomer | null,
+  subject: string | null,
+): Figures | undefined {
+  if (buyerWithoutCheckout === undefined || isPseudonym(subject)) return undefined
+  try {
+    if (subjectOf(catalogue, source, buyerWithoutCheckout, customer) !== subject) return undefined
+    const tag = buyer.metadata['hookledger']
+    if (tag !== undefined && readTag(catalogue.app, tag).isForeign)
+      return { app: tag.slice(0, tag.indexOf(':')) }
+    const named = subjectOf(catalogue, source, buyer, customer) ?? subject
+    return named === subject ? undefined : { subject: named }
+  } catch {
+    // The order has its subject, so an error of `billing.subject` must not stop its events.
+    return undefined
+  }
+}
+
 /** The first two arguments of the SQL function `erased_subject`. */
 export function claimOf(
   catalogue: Catalogue,
@@ -115,7 +137,10 @@ export function buyerSearch(
   }
 }
 
-/** Whether `billing.subject` returns a subject although it has asked for a reference or for metadata that is missing. */
+/**
+ * Whether `billing.subject` returns a subject that a checkout could change: it has asked for a reference or for
+ * metadata that is missing, or for the address, which a checkout's tag would override.
+ */
 function fallsBack(catalogue: Catalogue, source: string, buyer: Buyer): boolean {
   let lacks = false
   const given = (value: string | undefined): string | undefined => {
@@ -125,7 +150,10 @@ function fallsBack(catalogue: Catalogue, source: string, buyer: Buyer): boolean 
   try {
     const found = catalogue.subject?.({
       source,
-      email: buyer.email ?? 'buyer@example.com',
+      get email() {
+        lacks = true
+        return buyer.email ?? 'buyer@example.com'
+      },
       metadata: new Proxy({ ...buyer.metadata }, { get: (all, key) => given(all[key as string]) }),
       get reference() {
         return given(buyer.reference)

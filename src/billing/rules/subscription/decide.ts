@@ -14,7 +14,7 @@ import type { Catalogue, Units } from '../catalogue.ts'
 import { receivedOnClock } from '../clock.ts'
 import type { Item, Subscription, SubscriptionStatus } from '../facts.ts'
 import { commandOf, subscriberName, type BillingSetup } from '../routing.ts'
-import { awaitSubject, orBySync, ownershipOf, subjectOf } from '../subject.ts'
+import { awaitSubject, missedSubject, orBySync, ownershipOf, subjectOf } from '../subject.ts'
 import { takeOverEffects } from '../take-over.ts'
 import { meteredMemo } from '../usage/terms.ts'
 import { accessOf, type AccessInput } from './access.ts'
@@ -168,10 +168,14 @@ function follow(followed: Followed): MirrorDecision {
   })
   const isNewSubscriber = subject !== undefined && order.subject === null
   const seen = { record: input.current, subscription }
+  const missed = missedSubject(catalogue, source, subscription, input.customer, order.subject)
   return withExtras(decision, {
     memo: { ...memo, ...meteredMemo(setup, source, seen, context) },
     refetches: subscription.isBehind === true ? id : undefined,
-    flags: hasUnknownValues ? [unknownValues({ subscription: id }, values)] : [],
+    flags: [
+      ...(hasUnknownValues ? [unknownValues({ subscription: id }, values)] : []),
+      ...(missed ? [{ kind: 'subject_differs', figures: missed }] : []),
+    ],
     learn: isNewSubscriber ? [...learn, subscriberName(id)] : learn,
   })
 }

@@ -103,7 +103,7 @@ export const subscriptionEvents: SubscriptionEvents<Stripe> = {
       id: found.id,
       prices: pricesOf(found),
       isPaidUp: found['is_paid_up'] === true,
-      buyer: withSession(found.buyer ?? { metadata: metadataIn(found) }, event),
+      ...buyersOf(found, event),
       createdAt: timeOf(found.created),
       endedAt: timeOf(found.ended_at),
       trialEnd: timeOf(found.trial_end),
@@ -124,10 +124,20 @@ export const subscriptionEvents: SubscriptionEvents<Stripe> = {
 }
 
 /** A session's own event has what the list of sessions may not have shown yet. */
-function withSession(buyer: Buyer, event: AnyEvent): Buyer {
-  if (!String(event['type']).startsWith('checkout.')) return buyer
-  const { metadata, reference, email } = sessionBuyer(objectOf(event))
-  return { metadata: { ...metadata, ...buyer.metadata }, reference, email: email ?? buyer.email }
+function buyersOf(
+  found: LookedSubscription & Json,
+  event: AnyEvent,
+): Pick<Subscription, 'buyer' | 'buyerWithoutCheckout'> {
+  const own = metadataIn(found)
+  const buyer: Buyer = found.buyer ?? { metadata: own }
+  if (!String(event['type']).startsWith('checkout.')) return { buyer }
+  const { metadata, reference, email = buyer.email } = sessionBuyer(objectOf(event))
+  // An event that was made from the session can come long after a move.
+  const isNews = !event.synthetic && own['hookledger'] === undefined
+  return {
+    buyer: { metadata: { ...metadata, ...buyer.metadata }, reference, email },
+    buyerWithoutCheckout: isNews ? { metadata: own, email } : undefined,
+  }
 }
 
 /** Translates a subscription's status. */
