@@ -1,5 +1,6 @@
 /** What a page shows beside a balance. Pure. */
 import { presentName, type Catalogue } from '../catalogue.ts'
+import { isShorter } from '../commands/items.ts'
 import type { Holdings } from '../credits/access.ts'
 import type { Allowance } from '../options.ts'
 import type { LotEnd, StoredAccount, StoredSubscription } from './stored.ts'
@@ -33,6 +34,7 @@ export function creditOutlooks(
       amount: lot.amount,
       at: realEnd(lot, renewing, now),
     }))
+    const refills = renewing.map(({ memo }) => !hasLongerMeter(memo) && memo?.periodEnd)
     if (reset && due.has(credit)) ends.push({ amount: due.get(credit) ?? 0, at: reset })
     const expiresAt = earliest(...ends.map(({ at }) => at))
     const expiring = ends
@@ -44,7 +46,7 @@ export function creditOutlooks(
         total: Math.max(balance, (total ?? 0) + (due.get(credit) ?? 0)),
         expiresAt,
         ...(expiresAt !== null && { expiring: Math.max(0, Math.min(expiring, balance)) }),
-        refillsAt: earliest(startsAt, reset, ...renewing.map(({ memo }) => memo?.periodEnd)),
+        refillsAt: earliest(startsAt, reset, ...refills),
       },
     ]
   })
@@ -67,6 +69,15 @@ function renewsWith(
   )
 }
 
+/** A yearly plan that becomes monthly can keep its yearly meter. The subscription's period is then not the plan's. */
+function hasLongerMeter(memo: StoredSubscription['memo']): boolean {
+  const { items = [] } = memo ?? {}
+  return items.some(
+    (meter) =>
+      meter.isUsage && items.some((plan) => !plan.isUsage && isShorter(plan.interval, meter.interval)),
+  )
+}
+
 /** Predicts the SQL function `end_renewed_lots`. Credits whose renewal is being collected can end at any moment. */
 function realEnd(
   { expiresAt, replacedFrom, subscription }: LotEnd,
@@ -78,6 +89,7 @@ function realEnd(
   const { periodStart = '', periodEnd = '', items = [] } = memo
   // A monthly item beside a yearly one renews before the subscription's period ends.
   const isMixed =
+    hasLongerMeter(memo) ||
     new Set(items.filter((each) => !each.isUsage).map((each) => JSON.stringify(each.interval)))
       .size > 1
   const renewal = isMixed || periodStart >= replacedFrom ? now : periodEnd
