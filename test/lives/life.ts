@@ -264,11 +264,13 @@ export class Life {
     await this.settle()
     this.isBehind = false
     const { rows } = await this.world.pool.query<Finding>(
-      `select kind, evidence from hookledger.findings where state = 'open' order by kind`,
+      // Unexplained money counts even if it has closed again.
+      `select finding_id as id, kind, evidence, state from hookledger.findings
+        where state = 'open' or kind = 'unexplained_money' order by kind`,
     )
     this.trace('reconciled', { error: runs[0]!.error, rows })
     this.findings.push(...rows)
-    return rows
+    return rows.filter(({ state }) => state === 'open')
   }
 
   async checkHoldings(): Promise<void> {

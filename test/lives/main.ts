@@ -4,12 +4,12 @@ import { startEmbeddedPostgres } from '../../src/dev/postgres/start.ts'
 import { fastestTmpdir, makeTestDir, removeDataDir } from '../support/data-dirs.ts'
 import { known } from './known.ts'
 import { play, shrink } from './play.ts'
-import { generate, isOrdinary, type Script } from './script.ts'
+import { generate, isOrdinary, isStripe, type Script } from './script.ts'
 import { openWorld } from './world.ts'
 
 const { values: flags, positionals } = parseArgs({
   allowPositionals: true,
-  options: { shrink: { type: 'boolean' }, trace: { type: 'boolean' } },
+  options: { shrink: { type: 'boolean' }, trace: { type: 'boolean' }, stripe: { type: 'boolean' } },
 })
 
 function scriptsOf(argument: string, index: number): [name: string, Script][] {
@@ -31,7 +31,9 @@ const dated = (text: string): string =>
 const trace = (what: string, detail: unknown): void =>
   console.log(dated(`  ${Date.now()} ${what} ${JSON.stringify(detail)}`))
 
-const scripts = (positionals.length > 0 ? positionals : ['1-100']).flatMap(scriptsOf)
+const scripts = (positionals.length > 0 ? positionals : ['1-100'])
+  .flatMap(scriptsOf)
+  .filter(([, { shop }]) => !flags.stripe || isStripe(shop))
 const dataDir = makeTestDir(fastestTmpdir())
 /** A socket costs less than TCP, and its path must be short. */
 const socketDir = '/tmp'

@@ -29,9 +29,11 @@ export async function restore(life: Life, { hours = 2 }: Step, steps: Steps): Pr
   const goBack = await backUp(life.world.pool)
   const periodOf = () => `${life.running()?.id} ${life.running()?.usageEnd}`
   const period = periodOf()
+  const { used } = history
   const repeats = (life.repeats = [])
   await playAll(life, steps, [report(700), spend, spend, report(900), spend, { do: 'buy' }])
   life.repeats = undefined
+  if (history.used > used) history.facts.add('repeatedUsage')
   await life.pass(hours * hour)
   await life.app.stop()
   await goBack()
@@ -75,11 +77,11 @@ export async function rollBack(life: Life, { hours = 120 }: Step, steps: Steps):
   await life.settle()
   for (const part of [0.1, 0.9]) {
     await life.pass(part * hours * hour)
-    await life.reconcile()
+    for (const { id } of await life.reconcile()) history.seenInRollback.add(id)
   }
   await life.deploy('same')
   // The catch-up may read the provider's records, which is how a lost webhook is found too.
-  history.facts.add('rolledBack').add('lostWebhook')
+  history.facts.add('lostWebhook')
   await life.reconcile()
   life.isBehind = true
 }

@@ -4,6 +4,8 @@ import { newBills } from './actions.ts'
 import { demand, type History } from './history.ts'
 
 export interface Finding {
+  readonly id: string
+  readonly state: string
   readonly kind: string
   readonly evidence: object
 }
@@ -90,7 +92,9 @@ const billedUsage = ({ bills }: Books): number =>
 /** Call it once every period with usage has been invoiced, and its collection has ended. */
 export function checkLosses(books: Books, history: History, open: readonly Finding[]): void {
   const figures = { used: history.used, billed: billedUsage(books) }
-  const isOpen = (pattern: RegExp) => open.some((finding) => pattern.test(JSON.stringify(finding)))
+  // A life repeats every lost report, so `usage_deducted` excuses no loss.
+  const isOpen = (pattern: RegExp) =>
+    open.some((each) => each.kind !== 'usage_deducted' && pattern.test(JSON.stringify(each)))
   demand(figures.billed <= figures.used, 'usage was billed twice', figures)
   demand(
     figures.billed === figures.used || history.accepted.has('usage') || isOpen(/usage/),
@@ -142,9 +146,7 @@ export function checkFindings(
     beyond_reach: facts.has('longGap'),
     event_missing: facts.has('lostWebhook'),
     database_went_back: facts.has('restored'),
-    // Nothing records billing's refunds while it is rolled back.
-    unexplained_money:
-      facts.has('rolledBack') && !open.some(({ kind }) => kind === 'unexplained_money'),
+    usage_deducted: facts.has('repeatedUsage'),
     refunded_but_running: isReturned,
     credit_debt: facts.has('spent'),
     // Polar bills the usage of a former product if the buyer returns to it. The finding must then close.
@@ -181,10 +183,14 @@ export function checkFindings(
         isLost ||
         (history.endangered.has(kind) && !open.includes(finding)),
     )
+  // Nothing serves billing's sales or records its refunds while it is rolled back.
+  const wasUnserved = ({ id }: Finding): boolean =>
+    history.seenInRollback.has(id) && !open.some((each) => each.id === id)
+  const judges = { money_forfeited: isForfeited, unexplained_money: wasUnserved }
   for (const finding of seen) {
     const { kind, evidence } = finding
     demand(
-      kind === 'money_forfeited' ? isForfeited(finding) : causes[kind],
+      judges[kind]?.(finding) ?? causes[kind],
       `false alarm (${kind})`,
       evidence,
     )
@@ -197,7 +203,10 @@ export function checkTakings(
   history: History,
   lines: readonly Record<'kind' | 'id' | 'outcome', string>[],
 ): void {
-  const unexplained = lines.filter(({ outcome }) => outcome === 'unexplained')
+  const mayWait = bills.some(({ status }) => status === 'pending')
+  const unexplained = lines.filter(
+    ({ outcome }) => outcome === 'unexplained' || (outcome === 'waiting' && !mayWait),
+  )
   demand(unexplained.length === 0, 'a line of the takings is unexplained', unexplained)
   for (const { id, status, total } of bills) {
     const { outcome = 'no line' } = lines.find((each) => each.id === id) ?? {}

@@ -35,9 +35,11 @@ export class History {
     | 'spent'
     | 'activeUnpaid'
     | 'restored'
-    | 'rolledBack'
+    | 'repeatedUsage'
     | 'repeatedInNextPeriod'
   >()
+  /** The findings that were open while a release without billing ran. */
+  readonly seenInRollback = new Set<string>()
   /** Whether the seller wrote the present schedule in the dashboard. */
   isNegotiated = false
   /** Whether the app's cancellation still stands. */
