@@ -75,11 +75,45 @@ describe("a Payment Link's subscription", () => {
     expect(await store.settled('1')).toEqual({ pro: 1, tokens: 1000 })
   })
 
-  it('does not wait if the subject needs nothing from a checkout', async () => {
+  it('waits for a tag that only its session has, if the subject is the address', async () => {
     const store = await openNow({}, { billing: { subject: ({ email }) => email } })
-    store.subscribe('solo', { metadata: {} })
+    store.stripe.setListLag(60_000)
+    store.buy('solo', {}, buyer)
+    const events = store.take()
+    await receive(
+      store,
+      events.filter((each) => !isSession(each)),
+    )
+    await catchUp(store, events.filter(isSession))
+    expect([await store.holdings(), await store.findings()]).toEqual([{ pro: 1, tokens: 1000 }, []])
+  })
+
+  it.each([
+    ['a tag', { metadata }, [{ subject: 'ada' }]],
+    ['a tag, beside a linked customer', { metadata }, [{ subject: 'ada' }], 'bob'],
+    ['a reference', { clientReferenceId: '1' }, [{ subject: 'user:1' }]],
+    ["another app's tag", { metadata: { hookledger: 'blog:ada' } }, [{ app: 'blog' }]],
+    ['a reference, beside a linked customer', { clientReferenceId: '1' }, [], 'bob'],
+    ['nothing', {}, []],
+  ])('reports a session that comes after the wait with %s', async (_, input, found, linked?) => {
+    const store = await open({ billing: { subject } })
+    const customer = store.stripe.createCustomer(buyer).id
+    if (linked) await store.link(customer, linked)
+    store.stripe.setListLag(60_000)
+    store.buy('solo', { metadata: {}, customer, ...input }, buyer)
+    const events = store.take()
+    await store.deliver(events.filter((each) => !isSession(each)))
+    await store.deliver(events.filter(isSession))
+    expect(await store.bench.rows('select kind, evidence from findings')).toMatchObject(
+      found.map((evidence) => ({ kind: 'subject_differs', evidence })),
+    )
+  })
+
+  it('does not wait if the subject needs nothing from a checkout', async () => {
+    const store = await openNow({}, { billing: { subject: ({ metadata }) => metadata.user } })
+    store.subscribe('solo', { metadata: { user: 'ada' } })
     await receive(store)
-    expect(await store.holdings('ada@example.com')).toEqual({ pro: 1, tokens: 1000 })
+    expect(await store.holdings()).toEqual({ pro: 1, tokens: 1000 })
   })
 
   it('is not left out by an import that has to wait for its session', async () => {
@@ -163,6 +197,65 @@ it('calls a debit pending while its payment is not listed', async () => {
   store.stripe.settleDebit(invoices()[0].id, 'succeeded')
   await later(store)
   expect([(await buy()).status, await balance()]).toEqual(['done', 1000])
+})
+
+it('expires a checkout of the same plan that was not listed yet', async () => {
+  const store = await open()
+  const start = (quantity) =>
+    store.billing.checkout({
+      subject: 'ada',
+      product: 'team',
+      quantity,
+      successUrl: 'https://a.test',
+    })
+  await start(1)
+  // Lists show the sessions once there are two, and Stripe has been asked again.
+  let reads = 0
+  const sessions = () => store.stripe.all('checkout.session')
+  store.stripe.setListLag(({ object }) =>
+    object !== 'checkout.session' || (sessions().length > 1 && ++reads > 2) ? 0 : 60_000,
+  )
+  await start(2)
+  expect(sessions().map(({ status }) => status)).toEqual(['expired', 'open'])
+})
+
+it('charges the card that an unlisted checkout has saved', async () => {
+  const { store, customer } = await openShop(open)
+  const request = { subject: 'ada', product: 'pack', saveCard: true, successUrl: 'https://a.test' }
+  const session = store.stripe.completeSession((await store.billing.checkout(request)).id)
+  await store.deliver()
+  store.stripe.setListLag(({ id }) => (id === session.id ? 60_000 : 0))
+  await store.billing.buy({ subject: 'ada', product: 'pack', key: 'a' })
+  expect(store.stripe.all('invoice')).toMatchObject([
+    {
+      customer,
+      status: 'paid',
+      default_payment_method: store.stripe.find('payment_intent', session.payment_intent)
+        .payment_method,
+    },
+  ])
+})
+
+it('leaves no unlisted item of a withdrawn draft for the next renewal', async () => {
+  const cent = { ids: { stripe: 'price_cent' }, credits: { tokens: 1 } }
+  const { store } = await openShop(open, { billing: { products: { ...products, cent } } })
+  store.stripe.createPrice({ id: 'price_cent', unitAmount: 1 })
+  store.stripe.setListLag(({ object }) => (object === 'invoiceitem' ? 60_000 : 0))
+  const { status } = await store.billing.buy({ subject: 'ada', product: 'cent', key: 'a' })
+  expect([status, store.take(/^invoiceitem/).map(({ type }) => type)]).toEqual([
+    'refused',
+    ['invoiceitem.created', 'invoiceitem.deleted'],
+  ])
+})
+
+it("counts a subscription's first debit as failed while its invoice is not listed", async () => {
+  const store = await open()
+  store.stripe.setListLag(60_000)
+  const customer = store.stripe.createCustomer().id
+  store.stripe.setCard(customer, 'debits')
+  const { latest_invoice } = store.subscribe('solo', { customer })
+  store.stripe.settleDebit(latest_invoice, 'failed')
+  expect(await store.settled()).toEqual({})
 })
 
 it('waits for a refund that only charge.refunded reports', async () => {

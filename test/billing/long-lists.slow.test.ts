@@ -1,7 +1,11 @@
 /** Objects that have more than their first page, and checks that must stay silent. */
+import Stripe from 'stripe'
 import { expect, it } from 'vitest'
 import { importBilling } from '../../src/billing/import/import.ts'
+import { priceInvoices } from '../../src/providers/stripe/billing/bills.ts'
+import { unpaidSince } from '../../src/providers/stripe/subscription/unpaid.ts'
 import { day, useStore } from './store.ts'
+import { openShop } from './top-up/shop.ts'
 
 const open = useStore()
 const metadata = { hookledger: 'app:ada' }
@@ -69,6 +73,69 @@ it('keeps one checkout of a plan open behind twenty other sessions', async () =>
   await start('team', 2)
   const plans = store.stripe.all('checkout.session').filter(({ mode }) => mode === 'subscription')
   expect(plans.map(({ status }) => status)).toEqual(['expired', 'open'])
+})
+
+it('charges the card that a checkout saved a hundred checkouts ago', async () => {
+  const { store, customer, invoices } = await openShop(open)
+  for (let n = 0; n < 100; n++) store.buy('workshop', { customer })
+  const [saving] = store.stripe.all('payment_intent')
+  await store.bench.rows(`update orders set updated_at = now() - interval '1 day'`)
+  await store.billing.buy({ subject: 'ada', product: 'pack', key: 'a' })
+  expect(invoices()).toMatchObject([{ default_payment_method: saving.payment_method }])
+})
+
+it.each(['behind a hundred others', 'not listed yet'])(
+  'lets the portal replace the card of a subscription that is %s',
+  async (where) => {
+    const store = await open()
+    const { stripe } = store
+    const request = { subject: 'ada', product: 'solo', successUrl: 'https://a.test' }
+    const { subscription, customer } = stripe.completeSession(
+      (await store.billing.checkout(request)).id,
+    )
+    await store.deliver()
+    const card = stripe.find('subscription', subscription).default_payment_method
+    if (where === 'not listed yet') stripe.setListLag(60_000)
+    else for (let n = 0; n < 100; n++) store.subscribe('gold', { customer })
+    await store.billing.portal({
+      subject: 'ada',
+      returnUrl: 'https://a.test',
+      flow: 'payment_method',
+    })
+    expect([
+      stripe.find('subscription', subscription).default_payment_method,
+      stripe.find('customer', customer).invoice_settings.default_payment_method,
+    ]).toEqual([null, card])
+  },
+)
+
+it("does not date a debt by the pending items on its invoice's first page", () => {
+  const lines = { data: [{ period: { start: 100, end: 100 } }], has_more: true }
+  expect(unpaidSince([{ status: 'open', created: 900, lines }])).toBe(900)
+})
+
+it('keeps an earlier invoice whose running period is on a later page', async () => {
+  const store = await open()
+  const { hostname: host, port } = new URL(store.url)
+  const { id } = store.stripe.createInvoice({
+    customer: store.stripe.createCustomer().id,
+    lines: Array(11).fill({ price: 'price_pack' }),
+  })
+  const invoice = store.stripe.find('invoice', id)
+  const { created } = invoice
+  // A yearly item began with this invoice, and a monthly one has renewed since.
+  const yearly = { items: { data: [{ current_period_start: created - day }] } }
+  const firstPage = { ...invoice.lines, data: [{ period: { end: created - day } }] }
+  const renewal = {
+    id: 'in_2',
+    status: 'paid',
+    billing_reason: 'subscription_cycle',
+    lines: { data: [] },
+  }
+  const invoices = [renewal, { ...invoice, lines: firstPage }]
+  const api = new Stripe('sk_test_store', { host, port, protocol: 'http' })
+  const priced = await priceInvoices(api, yearly, invoices, created - 1)
+  expect(priced.map(({ lines }) => lines.length)).toEqual([0, 11])
 })
 
 it('does not call a checkout stuck while its debit or capture is awaited', async () => {

@@ -268,14 +268,20 @@ describe('usage', () => {
   it('does not take its own first attempt for lost usage', async () => {
     const shop = await open()
     await shop.subscribe()
-    await (await backUpStore(shop.store))()
-    await shop.store.bench.rows(`update incarnations set noticed_at = noticed_at - interval '5 min'`)
+    await (
+      await backUpStore(shop.store)
+    )()
+    await shop.store.bench.rows(
+      `update incarnations set noticed_at = noticed_at - interval '5 min'`,
+    )
     shop.stripe.fault({ match: { path: /meter_events/ }, phase: 'answer', reset: true, once: true })
     await shop.report(30)
     await shop.store.bench.rows('update usage_due set due_at = now()')
     await shop.work()
     await shop.retryNow()
-    const sends = await shop.store.column(`select attempts from outbox_operations where name ~ '^usage' and state = 'sent'`)
+    const sends = await shop.store.column(
+      `select attempts from outbox_operations where name ~ '^usage' and state = 'sent'`,
+    )
     expect([shop.sent(), sends, await shop.reconciled()]).toEqual([[30], [2], []])
   })
 

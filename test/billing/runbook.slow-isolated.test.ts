@@ -54,7 +54,8 @@ test('every step is safe for purchases, top-ups and usage', async () => {
   const restore = await backUpChecked(store.bench.pool, store.hookledger)
 
   // Bob removes his rule, Ada's rule buys its one top-up, and Eve is a new subscriber.
-  const removeRule = () => store.billing.removeTopUp({ subject: 'bob', credit: 'tokens', actor: 'bob' })
+  const removeRule = () =>
+    store.billing.removeTopUp({ subject: 'bob', credit: 'tokens', actor: 'bob' })
   const buy = (subject: string) => store.billing.buy({ subject, product: 'pack', key: subject })
   const jobs = async () => {
     await ada.spend(400, { key: 'job' })

@@ -406,7 +406,11 @@ export const known: Record<string, Script> = {
   },
   'the credits of a plan that became monthly beside its yearly meter': {
     shop: { provider: 'flexible', credits: true, expires: 'renewal', meter: 'own', graceDays: 7 },
-    steps: [{ do: 'subscribe', interval: 'year' }, change({ interval: 'month' }), { do: 'renewal', hours: 3 }],
+    steps: [
+      { do: 'subscribe', interval: 'year' },
+      change({ interval: 'month' }),
+      { do: 'renewal', hours: 3 },
+    ],
   },
   'a Payment Link with late lists, and a restore': {
     shop: { provider: 'flexible', credits: true, meter: 'shared', answers: 49, link: true },

@@ -120,7 +120,7 @@ export const billingFindingKinds: KindTable<FindingKind> = {
     class: 'contradiction',
     severity: 'high',
     meaning:
-      "A subscription got its [subject](billing.md#subjects) before the provider showed its checkout, which names another subject or app.",
+      'A subscription got its [subject](billing.md#subjects) before the provider showed its checkout, which names another subject or app.',
     cause: 'A subscription went to another subject than its checkout names.',
     advice:
       'Move the subscription to the subject in the evidence, or cancel it if it belongs to another app. Then dismiss this.',

@@ -30,6 +30,8 @@ export interface CardPurchase extends CardItem {
   /** The credit of a top-up. */
   readonly credit?: string | undefined
   readonly customer: string
+  /** The ids of the subject's sales and subscriptions of the last hour, oldest first. Lists may still lack them. */
+  readonly recent?: readonly string[] | undefined
   /** Further items. The invoice is `empty` until it has them all. */
   readonly addOns?: readonly CardItem[] | undefined
   readonly tag: { readonly hookledger: string }
@@ -47,7 +49,7 @@ export interface PurchaseAdapter<Api = unknown> {
   /** How many add-ons a purchase can have. Default: 0. */
   readonly mostAddOns?: number | undefined
   /** If the customer has a card that must not be charged: the cause, then the fix. */
-  cannotCharge?(api: Api, customer: string): Promise<string | undefined>
+  cannotCharge?(api: Api, customer: string, recent?: readonly string[]): Promise<string | undefined>
   /** The prices of these items, with their tiers, as this customer would be charged now. */
   prices?(api: Api, customer: string, items: readonly CardItem[]): Promise<readonly CurrentPrice[]>
   /** The invoice that an earlier `create` made for this operation. */

@@ -1,7 +1,13 @@
 /** Whom a sale or subscription serves: its tag, else its linked customer, else `billing.subject`. */
 import { PermanentError } from '../../core/errors.ts'
 import { isPseudonym } from '../../core/recorded-text.ts'
-import { defer, linkedCustomer, type Figures, type Missing, type Unchanged } from '../../workflow/decision.ts'
+import {
+  defer,
+  linkedCustomer,
+  type Figures,
+  type Missing,
+  type Unchanged,
+} from '../../workflow/decision.ts'
 import type { LinkedCustomer } from '../../workflow/gathering.ts'
 import type { BuyerSearch } from './adapter.ts'
 import type { Catalogue } from './catalogue.ts'

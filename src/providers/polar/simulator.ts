@@ -36,9 +36,6 @@ export class PolarSimulator extends SimulatedOrganization implements SellerSimul
       return { items: this.filter('members', { customer_id: id, role: query['role'] }) }
     if (id && list === 'orders') return this.find(list, id) && this.#withRefundable(id)
     if (id) return this.find(list, id)
-    // The adapter reads one page of products, which holds 100 at Polar.
-    if (list === 'products')
-      return { items: this.all(list).slice(0, 100), pagination: { max_page: 1 } }
     const ignored = /^(page|limit|sorting|(start|end)_timestamp)$/
     const filters = Object.fromEntries(Object.entries(query).filter(([key]) => !ignored.test(key)))
     if (list === 'customers')

@@ -189,11 +189,7 @@ export function checkFindings(
   const judges = { money_forfeited: isForfeited, unexplained_money: wasUnserved }
   for (const finding of seen) {
     const { kind, evidence } = finding
-    demand(
-      judges[kind]?.(finding) ?? causes[kind],
-      `false alarm (${kind})`,
-      evidence,
-    )
+    demand(judges[kind]?.(finding) ?? causes[kind], `false alarm (${kind})`, evidence)
   }
 }
 

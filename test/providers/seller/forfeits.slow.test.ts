@@ -55,6 +55,16 @@ it('Polar loses usage with its product, and everything unbilled at an end now', 
 
   seller.proratesLater = true
   seller.changeProduct(sold.portal.id, ids.max)
+  // The plan's last order is on a later page.
+  const [last] = seller.filter('orders', { subscription_id: sold.portal.id })
+  for (const id of ['a', 'b', 'c'])
+    seller.add('orders', {
+      ...last,
+      id,
+      billing_reason: 'subscription_meter_cycle',
+      items: [],
+      total_amount: 0,
+    })
   expect(await end('portal')).toEqual([loss('proration', '16.00 USD')])
 
   const { customer_id } = sold.overdue.current

@@ -110,6 +110,16 @@ it.each([
     { access: { small: 2 }, until: 'now+15d', tokens: 200 },
   ],
   [
+    'a pause keeps a paid renewal that is on a later page',
+    [
+      start(small, 1, 1000, { at: 'now-40d' }),
+      invoice(91, 'renewal', 1000, 'now-10d'),
+      ...[92, 93, 94].map((id) => invoice(id, 'updated', 500, 'now-5d', { status: 'void' })),
+      update(small, 1, { ...paused, renews_at: 'now+20d' }),
+    ],
+    { access: { small: 1 }, until: 'now+20d' },
+  ],
+  [
     'canceling a pause gives no period whose invoice is void',
     [
       start(small, 1, 1000, { at: 'now-40d' }),

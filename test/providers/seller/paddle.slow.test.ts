@@ -124,6 +124,11 @@ it.each([
     { access: { pack: 3 }, tokens: 900 },
   ],
   [
+    'a refund counts although the list does not show it yet',
+    [pack, step({ unlisted: [adjustment('adj', 'refund', 2000)] }, 'adjustment.created unlisted')],
+    { access: {}, tokens: 0 },
+  ],
+  [
     'a tax refund takes nothing, even if partial refunds revoke',
     [pack, adjust(adjustment('adj', 'refund', 300, [['pack1', 'tax', 300]]))],
     { access: { pack: 1 }, tokens: 400 },

@@ -146,6 +146,16 @@ it.each([
     { access: { large: 5 }, tokens: 200 - 100 + 600 + 600 + 3000 },
   ],
   [
+    'a switch finds its products on a later page',
+    [
+      ...started,
+      { api: { products: [1, 2, 3].map((id) => ({ id, prices: [] })) } },
+      subscription('large', 2),
+      order('up', 'update', 'large', [prorated('small-seat', -1000), prorated('large-seat', 3000)]),
+    ],
+    { access: { large: 2 }, tokens: 700 },
+  ],
+  [
     'a reset to another interval grants the whole new period',
     [
       ...started,

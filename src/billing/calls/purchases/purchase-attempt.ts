@@ -41,6 +41,7 @@ interface Stored {
   readonly isAfterRestore: boolean
   readonly isLate: boolean
   readonly isLinked: boolean
+  readonly recent: readonly string[]
   /** The threshold of the running rule that asks for this purchase, if there is one. */
   readonly below: number | null
 }
@@ -88,7 +89,7 @@ export async function attemptPurchase(attempt: PurchaseAttempt): Promise<CallOut
       if (!isFirst && invoice === undefined)
         stop = {
           outcome: 'no_payment_method',
-          detail: await adapter.cannotCharge?.(api, stored.customer),
+          detail: await adapter.cannotCharge?.(api, stored.customer, stored.recent),
         }
     } catch (cause) {
       const isOwn = cause instanceof HookledgerError
@@ -167,7 +168,7 @@ async function leaveToNewer(
 }
 
 function purchaseOf({ catalogue, operation }: PurchaseAttempt, stored: Stored): CardPurchase {
-  const { customer, quantity, product, source, subject, recordedMs } = stored
+  const { customer, quantity, product, source, subject, recordedMs, recent } = stored
   const itemOf = ([name, units]: [string, number]): CardItem => ({
     id: catalogue.products.get(name)?.ids.get(source)?.[0] ?? '',
     quantity: units,
@@ -175,7 +176,16 @@ function purchaseOf({ catalogue, operation }: PurchaseAttempt, stored: Stored): 
   const addOns = Object.entries(stored.addOns ?? {}).map(itemOf)
   const tag = { hookledger: `${catalogue.app}:${subject}` }
   const [recordedAt, credit] = [new Date(recordedMs), stored.credit ?? undefined]
-  return { operation, customer, ...itemOf([product, quantity]), addOns, tag, recordedAt, credit }
+  return {
+    operation,
+    customer,
+    ...itemOf([product, quantity]),
+    addOns,
+    tag,
+    recordedAt,
+    credit,
+    recent,
+  }
 }
 
 /** Why the purchase must not be charged, if there is a reason. */
@@ -247,6 +257,9 @@ async function read({ db, operation }: PurchaseAttempt): Promise<Stored> {
         regexp_replace(c.order_id, '^[^:]+:sale:', '') as invoice, c.outcome, r.below::float8 as below,
         extract(epoch from least(o.created_at, lost.since))::float8 * 1000 as "recordedMs", lost.since is not null as "isAfterRestore",
         o.created_at < now() - interval '1 hour' as "isLate",
+        array(select regexp_replace(order_id, '^[^:]+:[^:]+:', '') from ${s}orders
+          where subject = any (${mergedSubjectsSql(s, 'a.subject')}) and workflow like 'billing-%'
+            and updated_at > now() - interval '1 hour' order by opened_at) as recent,
         exists (select from ${s}customer_links l
           where l.customer_id = c.customer_id and l.subject = any (${mergedSubjectsSql(s, 'a.subject')})) as "isLinked"
       from ${s}card_purchases c join ${s}credit_accounts a using (account_id) join ${s}outbox_operations o using (operation_id)

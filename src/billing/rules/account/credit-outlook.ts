@@ -74,7 +74,8 @@ function hasLongerMeter(memo: StoredSubscription['memo']): boolean {
   const { items = [] } = memo ?? {}
   return items.some(
     (meter) =>
-      meter.isUsage && items.some((plan) => !plan.isUsage && isShorter(plan.interval, meter.interval)),
+      meter.isUsage &&
+      items.some((plan) => !plan.isUsage && isShorter(plan.interval, meter.interval)),
   )
 }
 

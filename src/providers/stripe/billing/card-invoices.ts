@@ -14,6 +14,7 @@ import { operationMetadata } from '../destination/stripe-objects.ts'
 import { patienceMs } from '../origins.ts'
 import { idIn } from '../records/json-fields.ts'
 import { unlessMissing } from '../subscription/pages.ts'
+import { invoiceLines, lineDetails } from '../subscription/prices.ts'
 import { invalid, priceToSell } from './checkout.ts'
 import { required, timeIn } from './fields.ts'
 import { hasInvoicePayments, intentOf } from './invoice-payments.ts'
@@ -172,8 +173,8 @@ export const stripePurchases: PurchaseAdapter<Stripe> = {
     }
     return found
   },
-  async cannotCharge(api, customer) {
-    const settings = await invoiceSettings(api, customer)
+  async cannotCharge(api, customer, recent) {
+    const settings = await invoiceSettings(api, customer, recent)
     return typeof settings === 'string' ? settings : undefined
   },
   async prices(api, customer, items) {
@@ -189,7 +190,7 @@ export const stripePurchases: PurchaseAdapter<Stripe> = {
   async create(api, purchase) {
     const { customer, operation, tag, credit } = purchase
     const { length } = itemsOf(purchase)
-    const settings = await invoiceSettings(api, customer)
+    const settings = await invoiceSettings(api, customer, purchase.recent)
     if (typeof settings !== 'object') return undefined
     const invoice = await api.invoices.create({
       ...settings,
@@ -221,8 +222,9 @@ export const stripePurchases: PurchaseAdapter<Stripe> = {
     if (invoice === null || invoice.status === 'void') return
     if (invoice.status !== 'draft') return void (await api.invoices.voidInvoice(id))
     // An item that outlived its draft would be billed with the next renewal.
-    for (const item of (await api.invoiceItems.list({ invoice: id, limit: 100 })).data)
-      await api.invoiceItems.del(item.id)
+    const lines = await invoiceLines(api, { ...invoice })
+    for (const item of lines.flatMap((line) => idIn(lineDetails(line), 'invoice_item') ?? []))
+      await api.invoiceItems.del(item)
     await api.invoices.del(id)
   },
 }

@@ -117,7 +117,7 @@ export async function currentBills(
 ): Promise<CurrentBill[]> {
   const bills: CurrentBill[] = []
   let isEarlier = false
-  for (const invoice of await recentInvoices(api, current.id)) {
+  for (const invoice of await recentInvoices(api, current.raw.subscription)) {
     if (invoice.id === current.unpaid?.invoice || (isEarlier && !isUnpaid(invoice))) continue
     const bill = await billOf(api, current, invoice)
     const mayBeReturned = withReturns && bill.status === 'paid' && bill.total > 0

@@ -1,4 +1,5 @@
 /** Keeps one payable Checkout Session per customer and plan, so that a double click cannot subscribe twice. */
+import { setTimeout as sleep } from 'node:timers/promises'
 import type Stripe from 'stripe'
 import { HookledgerError } from '../../../core/errors.ts'
 import { fingerprint } from '../../../core/fingerprint.ts'
@@ -10,6 +11,8 @@ type Params = Stripe.Checkout.SessionCreateParams & { readonly customer: string 
 const markKey = 'hookledger_checkout'
 /** A session with less time left is replaced. */
 const leastSeconds = 20 * 60
+/** The pauses while a new session is not listed. The buyer is waiting, and `paid_twice` reports what is missed. */
+const pausesMs = [200, 400, 800, 1600]
 
 /** Returns the open session with these parameters, or else expires the plan's others and creates one. */
 export async function oneSession(
@@ -46,8 +49,12 @@ export async function oneSession(
     { ...params, metadata: { ...params.metadata, [markKey]: mark } },
     { idempotencyKey, maxNetworkRetries: 2 },
   )
+  // A list that has this session has the earlier ones too, which the first one may have lacked.
+  let listed = await list()
+  const isListed = (): boolean => listed.some(({ id }) => id === created.id)
+  for (const ms of pausesMs) if (!isListed()) listed = await sleep(ms).then(list)
   // Of two concurrent requests, at least the later sees both sessions here. Both keep the newest.
-  const fresh = (await list()).filter(
+  const fresh = [...(isListed() ? [] : [created]), ...listed].filter(
     ({ id, status }) => status !== 'expired' && !earlier.some((each) => each.id === id),
   )
   for (const { id } of fresh.slice(1)) await expire(api, id)

@@ -52,9 +52,11 @@ export async function followDefaultCard(api: Stripe, customer: string, id: strin
   const data = await api.subscriptions
     .list({ customer, limit: 100 })
     .autoPagingToArray({ limit: 10_000 })
-  const subscription = data.find((each) => each.id === id)
+  // A new subscription may not be listed yet.
+  const subscription = data.find((each) => each.id === id) ?? (await api.subscriptions.retrieve(id))
+  if (idOf(subscription.customer) !== customer || subscription.status === 'canceled') return
   // With Managed Payments, only the portal can change a subscription's card.
-  if (subscription === undefined || subscription.managed_payments?.enabled) return
+  if (subscription.managed_payments?.enabled) return
   const own = cardOf(subscription)
   if (own !== null) {
     const usual = await usualCard(api, customer)

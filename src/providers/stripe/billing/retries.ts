@@ -23,8 +23,8 @@ export async function stopRetries(api: Stripe, current: Current): Promise<void> 
  * Undoes that for debits that are still under way. A failed one is left to the buyer, because Stripe would
  * charge it at once. A key without access to invoices must still be able to resume.
  */
-export async function restoreRetries(api: Stripe, { id }: Current): Promise<void> {
-  for (const invoice of (await unlessRefused(recentInvoices(api, id))) ?? []) {
+export async function restoreRetries(api: Stripe, { raw }: Current): Promise<void> {
+  for (const invoice of (await unlessRefused(recentInvoices(api, raw.subscription))) ?? []) {
     if (invoice.status !== 'open' || !invoice.metadata?.[markKey]) continue
     if ((await unlessRefused(intentOf(api, invoice)))?.status === 'processing')
       await unlessRefused(

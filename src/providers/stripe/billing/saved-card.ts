@@ -16,6 +16,8 @@ interface History {
   readonly sessions: readonly Stripe.Checkout.Session[]
 }
 
+const whole = { limit: 10_000 }
+
 const onlyManaged =
   "the customer's card is known only from a sale with Managed Payments, which allows no other charge: sell through billing.checkout, or save a card there with saveCard and params.managed_payments.enabled set to false"
 const noDefault =
@@ -25,8 +27,9 @@ const noDefault =
 export async function invoiceSettings(
   api: Stripe,
   id: string,
+  recent: readonly string[] = [],
 ): Promise<Settings | string | undefined> {
-  const history = await historyOf(api, id)
+  const history = await historyOf(api, id, recent)
   const card = history && (await chooseCard(api, history))
   if (history === undefined || typeof card !== 'object') return card as string | undefined
   const { currency, hasAutomaticTax, rates } = termsOf(history)
@@ -51,18 +54,32 @@ interface Terms {
   readonly rates: readonly Stripe.TaxRate[]
 }
 
-async function historyOf(api: Stripe, id: string): Promise<History | undefined> {
+/** The lists may not show the `recent` sessions and subscriptions yet, so those that they lack are fetched by id. */
+async function historyOf(
+  api: Stripe,
+  id: string,
+  recent: readonly string[] = [],
+): Promise<History | undefined> {
   const customer = await unlessMissing(api.customers.retrieve(id))
   if (customer === null || customer.deleted === true) return undefined
-  const [{ data: subscriptions }, { data: sessions }] = await Promise.all([
-    api.subscriptions.list({ customer: id, status: 'all', limit: 100 }),
-    api.checkout.sessions.list({
-      customer: id,
-      status: 'complete',
-      limit: 100,
-      expand: ['data.payment_intent'],
-    }),
+  const filter = { customer: id, limit: 100 }
+  const [subscriptions, sessions] = await Promise.all([
+    api.subscriptions.list({ ...filter, status: 'all' }).autoPagingToArray(whole),
+    api.checkout.sessions
+      .list({ ...filter, status: 'complete', expand: ['data.payment_intent'] })
+      .autoPagingToArray(whole),
   ])
+  const listed = [...subscriptions, ...sessions].map((each) => each.id)
+  for (const sale of recent.filter((each) => /^(cs|sub)_/.test(each) && !listed.includes(each))) {
+    const found = await unlessMissing<Stripe.Subscription | Stripe.Checkout.Session>(
+      sale.startsWith('sub_')
+        ? api.subscriptions.retrieve(sale)
+        : api.checkout.sessions.retrieve(sale, { expand: ['payment_intent'] }),
+    )
+    if (found === null || idOf(found.customer) !== id) continue
+    if (found.object === 'subscription') subscriptions.unshift(found)
+    else sessions.unshift(found)
+  }
   return { customer, subscriptions, sessions }
 }
 
@@ -103,7 +120,9 @@ async function chooseCard(
     .map((each) => cardOf(each) ?? usual)
     .find(Boolean)
   if (subscribed !== undefined) return subscribed
-  const { data: attached } = await api.customers.listPaymentMethods(customer.id, { limit: 100 })
+  const attached = await api.customers
+    .listPaymentMethods(customer.id, { limit: 100 })
+    .autoPagingToArray(whole)
   const [saved] = sessions
     .filter((each) => !isManaged(each))
     .flatMap((each) => savedBy(each, attached) ?? [])

@@ -67,7 +67,7 @@ export async function withDetails(
 ): Promise<LookedSubscription> {
   const whole = found.items.has_more ? await withAllItems(api, found) : found
   if (whole.status !== 'past_due' && !withInvoices) return whole
-  const invoices = await recentInvoices(api, whole.id)
+  const invoices = await recentInvoices(api, whole)
   const periodStart = Date.parse(termsOf(whole).periodStart ?? '') / 1000
   return {
     ...whole,

@@ -4,9 +4,10 @@
  * middle; the invoices do.
  */
 import type Stripe from 'stripe'
+import { idOf } from '../../../workflow/resolution.ts'
 import { listIn, recordIn } from '../records/json-fields.ts'
 import { subscriptionOf } from '../stripe-names.ts'
-import { garbage, pagesOf, type PageParameters } from './pages.ts'
+import { garbage, pagesOf, unlessMissing, type PageParameters } from './pages.ts'
 
 const path = 'GET /v1/invoices'
 
@@ -14,11 +15,15 @@ const path = 'GET /v1/invoices'
 const usualDraftSeconds = 2 * 3600
 
 /**
- * The subscription's invoices, newest first, at least back to its last paid period.
+ * The subscription's invoices, newest first, at least back to its last paid period. The list may not show the
+ * latest one yet, which is then fetched by its id.
  *
  * @throws the SDK's error where Stripe did not answer, and RecordsError where the answer cannot be true
  */
-export async function recentInvoices(api: Stripe, subscription: string): Promise<Stripe.Invoice[]> {
+export async function recentInvoices(
+  api: Stripe,
+  { id: subscription, latest_invoice }: Stripe.Subscription,
+): Promise<Stripe.Invoice[]> {
   const ask = (page: PageParameters) => api.invoices.list({ subscription, ...page })
   const isForeign = (each: Stripe.Invoice) =>
     (subscriptionOf(each) ?? subscription) !== subscription
@@ -28,7 +33,11 @@ export async function recentInvoices(api: Stripe, subscription: string): Promise
     if (invoices.some((each) => isPaid(each) && each.billing_reason !== 'subscription_update'))
       break
   }
-  return all
+  const latest = idOf(latest_invoice)
+  if (latest === null || all.some(({ id }) => id === latest)) return all
+  // A draft may have been deleted.
+  const unlisted = await unlessMissing(api.invoices.retrieve(latest))
+  return unlisted === null ? all : [unlisted, ...all]
 }
 
 /** When the oldest invoice after the last paid one fell due, in Unix seconds; null if there is none. */
