@@ -23,7 +23,7 @@ export function configuredWorkflow(
 
 /** The destinations that send an order's operations in sequence, so that one can block another. */
 export function sequencedOf(
-  parts: Pick<HookledgerParts, 'config' | 'database'>,
+  parts: Pick<HookledgerParts, 'config' | 'database' | 'installation' | 'signals'>,
 ): ReadonlySet<string> {
   const { config } = parts
   const sequenced = [...config.destinations, ...usageDestinations(parts)].filter(

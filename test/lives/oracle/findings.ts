@@ -186,7 +186,10 @@ export function checkFindings(
   // Nothing serves billing's sales or records its refunds while it is rolled back.
   const wasUnserved = ({ id }: Finding): boolean =>
     history.seenInRollback.has(id) && !open.some((each) => each.id === id)
-  const judges = { money_forfeited: isForfeited, unexplained_money: wasUnserved }
+  const judges: Record<string, (finding: Finding) => boolean> = {
+    money_forfeited: isForfeited,
+    unexplained_money: wasUnserved,
+  }
   for (const finding of seen) {
     const { kind, evidence } = finding
     demand(judges[kind]?.(finding) ?? causes[kind], `false alarm (${kind})`, evidence)
