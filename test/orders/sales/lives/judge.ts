@@ -72,10 +72,12 @@ export async function judge({ shop, drawn, sales }) {
   const deliveries = await shop.rows('select * from shop.delivered')
   const expected = ['event_missing', ...(drawn.move || drawn.restore ? ['database_went_back'] : [])]
   const findings = await shop.rows(
-    `select kind, state, concat(order_id, ' ', evidence, reference) as about from findings where kind <> all($1)`,
+    `select kind, state, evidence->>'sale' as sale, concat(order_id, ' ', evidence, reference) as about
+    from findings where kind <> all($1)`,
     [expected],
   )
-  const saleOf = ({ about }) =>
+  const saleOf = ({ sale, about }) =>
+    sales.find(({ id }) => id === sale) ??
     sales.find(({ id, row }) => about.split(' ')[0].split(':').at(-1) === (row ?? id)) ??
     sales.find((sale) => [sale.id, ...intentsOf(sale)].some((id) => about.includes(id)))
   const [differences, explained] = [[], new Set()]
