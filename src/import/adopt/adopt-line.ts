@@ -13,16 +13,13 @@ import { reversedSuffix, type LedgerEffect } from '../../workflow/order.ts'
 import { plainData } from '../../workflow/plain-data.ts'
 import type { Workflow } from '../../workflow/workflow.ts'
 import type { FileRecord } from './json-records.ts'
-
-/** A configured source, as far as adopting needs it. */
-export interface AdoptSource extends SourceNamespace {
-  readonly allowsAccount: (account: string) => boolean
-}
+import type { ConfiguredSource } from '../../providers/known-source.ts'
+import { isRecord } from '../../core/json-values.ts'
 
 /** What a line may refer to. */
 export interface AdoptKnown {
   readonly workflows: ReadonlyMap<string, Workflow>
-  readonly sources: ReadonlyMap<string, AdoptSource>
+  readonly sources: ReadonlyMap<string, ConfiguredSource>
 }
 
 /** A payment or name under the ids of one source. */
@@ -176,7 +173,7 @@ function sourceNamed(
   name: unknown,
   possible: readonly string[],
   { sources }: AdoptKnown,
-): AdoptSource {
+): ConfiguredSource {
   if (name === undefined || name === null) {
     const [only] = possible
     const source = only === undefined || possible.length > 1 ? undefined : sources.get(only)
@@ -191,12 +188,12 @@ function sourceNamed(
   )
 }
 
-function namespaceOf(value: Fields, source: AdoptSource): SourceNamespace {
-  const { provider, environment } = source
-  const account = optional(value['account'], (each) => idText(each, 'account')) ?? source.account
-  if (account !== source.account && !source.allowsAccount(account))
+function namespaceOf(value: Fields, configured: ConfiguredSource): SourceNamespace {
+  const { source, environment } = configured
+  const account = optional(value['account'], (each) => idText(each, 'account')) ?? configured.account
+  if (account !== configured.account && !source.allowsAccount(account))
     throw new LineError(`the source does not allow account "${printable(account).slice(0, 80)}"`)
-  return { provider, account, environment }
+  return { provider: source.provider, account, environment }
 }
 
 function effectRows(value: Fields, workflow: Workflow): LedgerEffect[] {
@@ -319,7 +316,7 @@ function quoted(value: unknown): string {
 type Fields = Readonly<Record<string, unknown>>
 
 function objectOf(value: unknown, what: string): Fields {
-  if (typeof value === 'object' && value !== null && !Array.isArray(value)) return value as Fields
+  if (isRecord(value)) return value
   throw new LineError(`${what} must be an object`)
 }
 

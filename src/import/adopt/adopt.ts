@@ -57,20 +57,7 @@ export class Adoption {
     this.#db = db
     this.#file = file
     this.#policy = config.findings
-    this.#known = {
-      workflows: config.registry.workflows,
-      sources: new Map(
-        [...config.sources].map(([name, { source, account, environment }]) => [
-          name,
-          {
-            provider: source.provider,
-            account,
-            environment,
-            allowsAccount: (other: string) => source.allowsAccount(other),
-          },
-        ]),
-      ),
-    }
+    this.#known = { workflows: config.registry.workflows, sources: config.sources }
   }
 
   /** Reads every line and says what speaks against adopting it. Writes nothing. */
