@@ -15,6 +15,12 @@ function packedParser(id) {
   return `module.exports = require('node:zlib').gunzipSync(Buffer.from('${packed}', 'base64'))`
 }
 
+/** The client reads two of the parser's tables, and the others would take 10 KB. */
+function parserConstants(id) {
+  const { ERROR, TYPE } = createRequire(import.meta.url)(id)
+  return `module.exports = ${JSON.stringify({ ERROR, TYPE })}`
+}
+
 /** Writes one file and returns its chunks. It is CommonJS, because undici requires Node's modules lazily. */
 export async function bundleHttpClient(file) {
   const replacements = {
@@ -23,6 +29,10 @@ export async function bundleHttpClient(file) {
     load(id) {
       if (id === 'http-client') return entry
       if (id.endsWith('llhttp-wasm.js')) return packedParser(id)
+      // The outbox sends only bytes, over HTTP/1.1. The code for forms and HTTP/2 would take 50 KB.
+      if (/undici\/lib\/(?:web\/fetch\/body|dispatcher\/client-h2)\.js$/.test(id))
+        return 'module.exports = {}'
+      if (id.endsWith('llhttp/constants.js')) return parserConstants(id)
       // The parser has two builds, and this one needs no SIMD instructions.
       if (id.endsWith('llhttp_simd-wasm.js')) return `module.exports = require('./llhttp-wasm.js')`
     },

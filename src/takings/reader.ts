@@ -1,5 +1,5 @@
 /** Requests to Stripe for one run of takings. They have a budget of their own, and a failed one is not retried. */
-import * as z from 'zod'
+import * as z from 'zod/mini'
 import { BudgetSpent, createThrottle } from '../reconciliation/provider/client.ts'
 import type { SourceRun } from '../reconciliation/schedule/source-run.ts'
 import { RecordsError, type TakingsRead } from '../workflow/records.ts'
@@ -9,7 +9,7 @@ const mostScheduledCalls = 1000
 const requestMs = 30_000
 export const pageSize = 100
 const pageShape = z.object({
-  data: z.array(z.looseObject({ id: z.string().regex(/^\w{1,255}$/), created: z.int() })),
+  data: z.array(z.looseObject({ id: z.string().check(z.regex(/^\w{1,255}$/)), created: z.int() })),
   has_more: z.boolean(),
 })
 

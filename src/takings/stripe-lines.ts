@@ -1,5 +1,5 @@
 /** Translates Stripe's objects into lines, and into what each says about its owner. */
-import * as z from 'zod'
+import * as z from 'zod/mini'
 import { MalformedRecord } from '../workflow/records.ts'
 import type { Ownership } from './coverage.ts'
 import type { TakingsKind } from './outcomes.ts'
@@ -52,24 +52,29 @@ const disputeStatuses = new Map<string, Line['status']>([
 
 // The fields that takings read, before and after API version 2025-03-31.
 const maybe = z.nullish
+const mapped = <From, To>(
+  shape: z.ZodMiniType<From>,
+  map: (given: From) => To,
+): z.ZodMiniType<To> => z.pipe(shape, z.transform(map))
 const text = z.string()
-const id = text.min(1).max(255)
+const id = text.check(z.minLength(1), z.maxLength(255))
 const amount = z.int()
-const time = z.int().min(0).max(1e11)
-const currency = text.regex(/^[a-z]{3,5}$/i)
-const metadata = maybe(z.record(text, text)).transform((given) => given ?? {})
+const time = z.int().check(z.gte(0), z.lte(1e11))
+const currency = text.check(z.regex(/^[a-z]{3,5}$/i))
+const metadata = mapped(maybe(z.record(text, text)), (given) => given ?? {})
 /** An id, which Stripe may have expanded to its object. */
-const named = maybe(z.union([id, z.object({ id }).transform((each) => each.id)])).transform(
+const named = mapped(
+  maybe(z.union([id, mapped(z.object({ id }), (each) => each.id)])),
   (given) => given ?? null,
 )
 
 const chargeShape = z.object({
   ...{ id, created: time, amount, amount_refunded: amount, currency },
   // Before 2025-03-31, it is null once an authorization is canceled.
-  amount_captured: maybe(amount).transform((given) => given ?? 0),
+  amount_captured: mapped(maybe(amount), (given) => given ?? 0),
   status: z.enum(['succeeded', 'pending', 'failed']),
-  ...{ captured: z.boolean(), refunded: z.boolean().default(false), metadata },
-  source_transfer: z.unknown().optional(),
+  ...{ captured: z.boolean(), refunded: z._default(z.boolean(), false), metadata },
+  source_transfer: z.optional(z.unknown()),
   invoice: named,
   payment_intent: maybe(z.union([id, z.object({ id, status: text, metadata })])),
 })
@@ -365,7 +370,7 @@ export function paidPart(
 }
 
 /** The message names the object and its field, and never a value. @throws MalformedRecord */
-function parsed<T>(shape: z.ZodType<T>, object: unknown): T {
+function parsed<T>(shape: z.ZodMiniType<T>, object: unknown): T {
   const { data, error } = shape.safeParse(object)
   if (error === undefined) return data
   throw malformed(object, String(error.issues[0]?.path[0] ?? 'the object'))

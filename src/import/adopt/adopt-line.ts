@@ -190,7 +190,8 @@ function sourceNamed(
 
 function namespaceOf(value: Fields, configured: ConfiguredSource): SourceNamespace {
   const { source, environment } = configured
-  const account = optional(value['account'], (each) => idText(each, 'account')) ?? configured.account
+  const account =
+    optional(value['account'], (each) => idText(each, 'account')) ?? configured.account
   if (account !== configured.account && !source.allowsAccount(account))
     throw new LineError(`the source does not allow account "${printable(account).slice(0, 80)}"`)
   return { provider: source.provider, account, environment }

@@ -1,32 +1,37 @@
 /**
  * What Stripe's objects are held to before anything is made from them: amounts are exact integers, ids,
  * currencies and statuses texts, and what is nested is what it should be. One field that cannot be so is enough.
- * Import this module lazily: it loads zod.
+ * Import this module lazily: it loads zod. It uses `zod/mini`, because the full API adds 100 KB to a bundled route.
  */
-import * as z from 'zod'
+import * as z from 'zod/mini'
 // `z.core` would put all of zod's locales into an app's bundle.
 import { toDotPath } from 'zod/v4/core'
 import { MalformedRecord } from '../../../workflow/records.ts'
 import { keepableName } from '../../event-naming.ts'
 import { objectIn, textIn, type Json } from './json-fields.ts'
 
-type Shape = z.ZodType
+type Shape = z.ZodMiniType
 
 /** Also absent or null: versions of the API differ in what they leave out. */
-const maybe = (shape: Shape): Shape => shape.nullish()
+const maybe = (shape: Shape): Shape => z.nullish(shape)
 const isId = (value: unknown): boolean => keepableName(value) !== undefined
 /** Nothing, an id, or the whole object. A union would not report the field that is wrong. */
 const idOr = (whole: Shape): Shape =>
-  maybe(z.preprocess((value) => (isId(value) ? null : value), maybe(whole)))
+  maybe(
+    z.pipe(
+      z.transform((value) => (isId(value) ? null : value)),
+      maybe(whole),
+    ),
+  )
 const listOf = (each: Shape): Shape => object({ data: z.array(each) })
 
 const object = z.object
 const text = z.string()
-const id = text.refine(isId)
-const status = text.regex(/^\w{1,100}$/)
-const currency = text.regex(/^[A-Za-z]{3,5}$/)
+const id = text.check(z.refine(isId))
+const status = text.check(z.regex(/^\w{1,100}$/))
+const currency = text.check(z.regex(/^[A-Za-z]{3,5}$/))
 const integer = z.int()
-const amount = integer.nonnegative()
+const amount = integer.check(z.nonnegative())
 const flag = z.boolean()
 // Reported as a whole, because its keys are the seller's data.
 const texts = z.record(text, text)
@@ -128,7 +133,7 @@ function billingShapes(always: Level): Readonly<Record<string, Shape>> {
   const invoicePayment = object({
     ...common,
     id: always(id),
-    invoice: always(id.or(object({ id }))),
+    invoice: always(z.union([id, object({ id })])),
     status: always(status),
     amount_paid: maybe(integer),
     currency: always(currency),
