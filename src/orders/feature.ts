@@ -39,6 +39,10 @@ export function ordersFeature(
         }
       },
       async last(setup, run) {
+        if (orders.options.creates || orders.options.fetchSale)
+          await (
+            await load(import('./checks/reported-invoices.ts'))
+          ).fetchReportedInvoices({ ...setup, orders }, run)
         if (orders.options.accounts)
           await (
             await load(import('./checks/foreign-payments.ts'))

@@ -74,6 +74,7 @@ const leads: Readonly<Record<string, string>> = {
   overpaid: 'The order is overpaid',
   paid_twice: 'The order was paid twice',
   reversal_unreturned: 'Money may be missing',
+  credit_unreturned: 'The refund may be incomplete',
 }
 
 /** Undefined if the id is neither a row's nor that of an order of `orders`. Without a `reader`, it has no sale. */

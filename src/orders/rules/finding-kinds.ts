@@ -20,6 +20,7 @@ export type FindingKind =
   | 'row_differs'
   | 'approval_uncaptured'
   | 'reversal_unreturned'
+  | 'credit_unreturned'
   | 'renewal_declined'
   | 'fulfilled_without_items'
 
@@ -93,6 +94,17 @@ export const orderFindingKinds: KindTable<FindingKind> = {
       "You won a dispute, but PayPal's records do not show its reversal as returned. It still counts as a refund.",
     cause: 'A dispute was won, but its money may not be back.',
     advice: 'Check in the provider’s dashboard whether the money is back, then dismiss this.',
+    repairs: null,
+  },
+  credit_unreturned: {
+    class: 'contradiction',
+    severity: 'medium',
+    label: 'refunded, but partly paid from credit',
+    meaning:
+      "A sale's payments were refunded, but the buyer paid a part from credit, or elsewhere.",
+    cause: 'The order counts as refunded, but {reason}.',
+    advice:
+      'Check in the provider’s dashboard whether the buyer got that part back too. If not, return it or serve the buyer. Then dismiss this.',
     repairs: null,
   },
   renewal_declined: {

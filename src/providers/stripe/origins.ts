@@ -166,6 +166,16 @@ export async function sessionOfSubscription(
   return null
 }
 
+/** The session that began the subscription of a later invoice. It never waits, because most renewals have none to wait for. */
+export async function firstSessionOf(api: Stripe, invoice: Json): Promise<Found | null> {
+  const subscription = String(subscriptionOf(invoice))
+  const listed = await listedSession({ api }, { subscription })
+  if (listed !== null || !isYoung(paidAt(invoice), patienceMs.some)) return listed
+  // A change can follow the purchase so closely that the filter does not find the session yet.
+  const recent = await recentSessions({ api }, invoice)
+  return recent.find((each) => idIn(each, 'subscription') === subscription) ?? null
+}
+
 /** The session that Stripe lists for the filter now. It never waits. */
 export async function listedSession(
   { api, withItems }: OriginSearch,

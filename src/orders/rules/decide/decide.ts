@@ -15,7 +15,7 @@ import { hasReturns, type Command, type Report } from '../route/read-report.ts'
 import { recordExclusions } from './exclusions.ts'
 import type { FactData, PaymentKey, Snapshot } from '../facts/fact-data.ts'
 import { isSame, numbered, OrderFacts, statusOf } from '../facts/order-facts.ts'
-import { aboutOf, type HoldNote } from '../hooks/hold.ts'
+import { aboutOf } from '../hooks/hold.ts'
 import type { RowContext } from '../rows/lock-rows.ts'
 import { tagKey } from '../options/options.ts'
 import { recordNotLost } from '../facts/lost-periods.ts'
@@ -41,6 +41,7 @@ import {
 } from './state.ts'
 import { isOutdated } from './changes-without-event.ts'
 import { saleToFetch, withSaleFetch } from '../sales/for-fulfill.ts'
+import { lateDoubt } from '../sales/doubts.ts'
 import { isFree, missedHook } from '../sales/row.ts'
 import type { OrdersSetup } from '../options/setup.ts'
 
@@ -64,6 +65,7 @@ const noRow: RowContext = {
   lostPeriods: [],
   holds: [],
   wasBlocked: false,
+  wasDismissed: false,
 }
 
 export function decideOrder(input: OrderInput, report: Report, setup: OrdersSetup): Decision {
@@ -118,7 +120,7 @@ export function decideOrder(input: OrderInput, report: Report, setup: OrdersSetu
     return withSaleFetch(nothingNew(facts, report, sourceId), input, facts, missing)
   const isPaused = isOvertaken || missing !== undefined
   const isTried = isDue && !isPaused && row !== undefined
-  if (isTried) fulfillOrHold(facts, row, context.holds)
+  if (isTried) fulfillOrHold(facts, row, context)
   if (autoCapture && !isPaused) requestAutomatically(facts, row, isRetry)
   const decision = change(input, facts, {
     captured,
@@ -174,10 +176,11 @@ function recordIfLate(facts: OrderFacts, row: AppRow | undefined, key: PaymentKe
   recordExclusions(facts, row, [key])
 }
 
-function fulfillOrHold(facts: OrderFacts, row: AppRow, holds: readonly HoldNote[]): void {
-  const held = holds.find((note) => note.hook === 'fulfill' && note.rowHash === row.hash)
-  if (held === undefined) addFulfillment(facts, row)
-  else facts.append('hold', { reason: held.reason, rowHash: row.hash })
+function fulfillOrHold(facts: OrderFacts, row: AppRow, context: RowContext): void {
+  const held = context.holds.find((note) => note.hook === 'fulfill' && note.rowHash === row.hash)
+  const hold = held ? { reason: held.reason, rowHash: row.hash } : lateDoubt(facts, row, context)
+  if (hold === undefined) addFulfillment(facts, row)
+  else facts.append('hold', hold)
 }
 
 interface Change {

@@ -26,6 +26,7 @@ export const moneyKinds: readonly string[] = [
   'paid_twice',
   'overpaid',
   'reversal_unreturned',
+  'credit_unreturned',
 ]
 
 /** After this time, a refund that is still pending no longer explains a closed row. */
@@ -181,7 +182,16 @@ export function problemsOf(facts: OrderFacts, row: AppRow | undefined): Flag[] {
   return [
     ...keptProblems(facts, row),
     ...(unreturned.length === 0 ? [] : [problem('reversal_unreturned', unreturned, reason)]),
+    ...creditProblems(facts, row),
   ]
+}
+
+/** If credit has paid 40 of 49, a refund of the other 9 makes the order `refunded`, and the buyer may have lost 40. */
+function creditProblems(facts: OrderFacts, row: AppRow | undefined): Flag[] {
+  const { credit, currency = '' } = facts.last('sale') ?? {}
+  if (credit === undefined || stateOf(facts, row) !== 'refunded') return []
+  const reason = `${formatMoney({ amount: BigInt(credit), currency })} of the sale was paid from credit or outside the provider`
+  return [{ kind: 'credit_unreturned', figures: { reason } }]
 }
 
 function keptProblems(facts: OrderFacts, row: AppRow | undefined): Flag[] {

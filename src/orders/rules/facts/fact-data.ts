@@ -68,6 +68,8 @@ export interface FactData extends RequestFacts {
     readonly total: string
     readonly currency: string
     readonly payments: number
+    /** What was paid beyond `total`, from the customer's credit or outside the provider. */
+    readonly credit?: string
     readonly checkout?: string | null
     readonly invoice?: string | null
     readonly subscription?: string | null

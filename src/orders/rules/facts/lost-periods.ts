@@ -37,10 +37,14 @@ export function timesOfSale(periods: readonly LostPeriod[], paidMs: number): num
   return periods.flatMap(([, to]) => (paidMs <= to ? Math.floor(to) : []))
 }
 
-/** Records that nothing was lost at these times, and ends a sale's hold that had no other reason. */
+/**
+ * Records that nothing was lost at these times, and ends a sale's hold that had no other reason. A refunded sale
+ * keeps it: it had no finding that the operator could check, and would be fulfilled if its refund failed.
+ */
 export function recordNotLost(facts: OrderFacts, times: readonly number[]): void {
   facts.append('notLost', { times })
   const { doubtedTimes: own, rowHash = '' } = facts.last('hold') ?? {}
-  if (own?.every((ms) => !doubtedTimes(facts).includes(ms)))
+  const isGone = facts.captures.length > 0 && facts.captures.every(({ kept }) => kept === 0n)
+  if (!isGone && own?.every((ms) => !doubtedTimes(facts).includes(ms)))
     facts.append('hold', { reason: null, rowHash })
 }

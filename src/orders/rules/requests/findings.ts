@@ -71,7 +71,8 @@ export function requestFindings(
 
 /**
  * What has gone back beyond the refund's payment. Mollie allows that, so a dashboard refund can overtake the check
- * before the call. Only an excess at the refund's first report `isNew`: a later one is deliberate, as for postage.
+ * before the call. And a bank can take back a debit that was refunded. Only an excess at the refund's first report, or
+ * at a lost dispute, `isNew`: another later one is deliberate, as for postage.
  */
 function excessOf(
   facts: OrderFacts,
@@ -97,7 +98,8 @@ function excessOf(
   const isAdded = (fact: { readonly data: unknown }): boolean =>
     facts.added.some(({ data }) => data === fact.data)
   return {
-    isNew: reports.every(isAdded) || receipts.some(isAdded),
+    isNew:
+      reports.every(isAdded) || [...receipts, ...losses.map((data) => ({ data }))].some(isAdded),
     figures: { key, payment, excess: formatMoney({ amount, currency }) },
   }
 }

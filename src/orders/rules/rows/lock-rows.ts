@@ -35,6 +35,8 @@ export interface RowContext {
   readonly isBatch: boolean
   /** The periods whose commits the database has lost, from and to, in milliseconds. */
   readonly lostPeriods: readonly (readonly [number, number])[]
+  /** An operator has dismissed a finding whose advice is to serve the buyer by hand. */
+  readonly wasDismissed: boolean
   /** The holds of the hooks that this event has already run. */
   readonly holds: readonly HoldNote[]
   /** A hook of this event timed out while another connection waited for one of its locks. */
@@ -59,7 +61,7 @@ export function rowLookup(
       readSurroundings(sql, inputs, reportOf),
       selected.read(),
     ])
-    const { nowMs, startedMs, awaited, requests, asking, lostPeriods } = read
+    const { nowMs, startedMs, awaited, requests, asking, dismissed, lostPeriods } = read
     const keys = inputs.map(({ key }) => key)
     const histories = asking.length > 0 ? await readHistories(sql, setup, asking, keys) : undefined
     const returned = inputs.map(({ event, orderId }) => {
@@ -90,6 +92,7 @@ export function rowLookup(
         isFollowed: isBatch && ids.lastIndexOf(orderId) > index,
         isBatch,
         lostPeriods,
+        wasDismissed: dismissed.includes(orderId),
         holds: notes.filter((note) => note !== blockedNote) as HoldNote[],
         wasBlocked: notes.includes(blockedNote),
       }
@@ -112,6 +115,7 @@ interface Surroundings extends Pick<RowContext, 'startedMs' | 'requests' | 'lost
   readonly awaited: readonly number[]
   /** The orders that have ever had a request. */
   readonly asking: readonly string[]
+  readonly dismissed: readonly string[]
 }
 
 /**
@@ -124,11 +128,6 @@ async function readSurroundings(
   reportOf: (event: AnyEvent) => Report,
 ): Promise<Surroundings> {
   const s = sql.schema
-  const times = inputs.flatMap(({ event }) =>
-    [event.receivedAt, event.occurredAt, reportOf(event).payment?.paidAt].flatMap(
-      (at) => at?.getTime() ?? [],
-    ),
-  )
   const [read] = await sql.query<{ found: string }>({
     text: `select json_build_object('nowMs', extract(epoch from now()) * 1000,
       'startedMs', extract(epoch from coalesce((select recorded_at from ${s}earlier_paid_rows where bucket = -1), now())) * 1000,
@@ -136,15 +135,16 @@ async function readSurroundings(
         where exists (select from ${s}inbox_waits w
           where w.kind = '${capturedName}' and w.source_id = k.source_id and w.name = k.name offset 0)),
       'requests', array(select ${requestJsonSql(s)} from ${s}order_requests r
-        where r.order_id = any ($4::text[]) and r.due_at is not null order by r.sequence),
-      'asking', array(select distinct order_id from ${s}order_requests where order_id = any ($4::text[])),
+        where r.order_id = any ($3::text[]) and r.due_at is not null order by r.sequence),
+      'asking', array(select distinct order_id from ${s}order_requests where order_id = any ($3::text[])),
+      'dismissed', array(select order_id from ${s}findings
+        where order_id = any ($3::text[]) and kind in ('payment_held', 'unexplained_money') and dismissed_until is not null),
       'lostPeriods', array(select json_build_array(coalesce(extract(epoch from known_until) - 1, 0) * 1000, extract(epoch from noticed_at) * 1000)
-        from ${s}incarnations where lost is not null and extract(epoch from noticed_at) * 1000 >= $3::bigint
+        from ${s}incarnations where lost is not null
           and (lost or exists (select from ${s}findings where kind = 'database_went_back' and state in ('open', 'repairing')))))::text as found`,
     values: [
       inputs.map(({ sourceId }) => sourceId),
       inputs.map(({ event }) => reportOf(event).payment?.id ?? null),
-      Math.min(...times),
       inputs.map(({ orderId }) => orderId),
     ],
     repeated: true,

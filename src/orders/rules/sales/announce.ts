@@ -126,7 +126,7 @@ async function gatherSale(
   event: AnyEvent,
   signal: AbortSignal,
 ): Promise<SaleParts> {
-  const { object: id, payment, order, isLate, isReturn } = bodyOf(event)
+  const { object: id, payment, order, isReturn } = bodyOf(event)
   const account = otherAccount(setup.sources, event.source)
   const wanted = { source: event.source.name ?? '', account, id }
   if (isReturn) return (await fetchReturns(setup, wanted, signal)) ?? notFound(event)
@@ -140,7 +140,7 @@ async function gatherSale(
   const found = await (payment === undefined ? fetch() : sharedFetch(setup, sharing, signal, fetch))
   if (found === null) return notFound(event)
   if (order === undefined)
-    return partsOf(await judgeSale(setup, found, event.occurredAt, isLate), setup.options)
+    return partsOf(await judgeSale(setup, found, event.occurredAt, bodyOf(event)), setup.options)
   // A checkout completes a moment after its payment.
   if (typeof found === 'string') throw new RetryAfter(1000)
   const parts = [{ command: { order, action: 'review' }, occasion: event['id'] }]

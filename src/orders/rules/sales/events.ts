@@ -50,6 +50,8 @@ export interface Terms {
   readonly total: string
   readonly currency: string
   readonly payments: number
+  /** As in the fact `sale`. */
+  readonly credit?: string
   readonly paidMs: number
   /** Why the sale is held. */
   readonly refusal?: string | undefined

@@ -1,13 +1,14 @@
 /** Decides whose a fetched sale is. It may call the provider and `creates`, so no lock is held. */
 import { formatMoney } from '../../../core/money.ts'
 import { answerOf } from '../../../ledger/creates-answers.ts'
+import { sum } from '../facts/amounts.ts'
 import type { ProviderPayment, Unpaid } from '../options/payments.ts'
 import type { SaleConditions } from '../options/sale.ts'
 import { createsFromMs, type OrdersSetup } from '../options/setup.ts'
 import { otherAccount } from '../route/accounts.ts'
 import { namedOrder } from '../route/find-order.ts'
 import { askCreates } from './ask-creates.ts'
-import type { DeclinedRenewal, Terms } from './events.ts'
+import type { Announcement, DeclinedRenewal, Terms } from './events.ts'
 import type { FetchedSale } from './fetch.ts'
 import type { SaleVerdict } from './verdict.ts'
 
@@ -16,16 +17,16 @@ import type { SaleVerdict } from './verdict.ts'
  * last, so that `() => true` cannot take a sale from a row or from billing.
  *
  * @param eventAt the time of the event that reported the payment, which for a debit is days after its charge
- * @param isLate whether a deployment without `creates` has received that event
+ * @param announced absent if the app or billing asks
  */
 export async function judgeSale(
   setup: OrdersSetup,
   found: FetchedSale | Unpaid,
   eventAt: Date | null,
-  isLate = false,
+  announced?: Announcement,
 ): Promise<SaleVerdict> {
   if (typeof found === 'string') return { kind: 'incomplete' }
-  const { sale, due, metadata } = found
+  const { sale, due, canceled, untracked, metadata } = found
   const paidAt = eventAt ?? sale.paidAt
   const payments = found.payments.map((each) => ({
     ...each,
@@ -35,7 +36,9 @@ export async function judgeSale(
   const tagged = judgeByTag(setup, found, payments)
   if (tagged !== undefined) return tagged
   const fromMs = createsFromMs(setup)
-  if (paidAt.getTime() < fromMs) return { kind: 'too_early' }
+  // An untagged sale is announced only if it is in time. If `createsFrom` has moved past it since, it is held.
+  const wasInTime = announced !== undefined && announced.tagged === undefined
+  if (paidAt.getTime() < fromMs && !wasInTime) return { kind: 'too_early' }
   if (await isBillings(setup, found)) return { kind: 'billing' }
   if (found.buysNothing === true) return { kind: 'buys_nothing' }
   const conditions = await askCreates(setup, sale)
@@ -43,17 +46,20 @@ export async function judgeSale(
   if (conditions === null)
     return { kind: 'declined', answer, renewal: await declinedRenewal(setup, found) }
   const { checkout, invoice, subscription } = sale
+  const credit =
+    sale.total.amount - sum([due, canceled, untracked].map((part) => part?.amount ?? 0n))
   const terms: Terms = {
     order: sale.id,
     names: [invoice, checkout].filter((id) => id !== null),
     ids: { checkout, invoice, subscription },
     total: String(due.amount),
+    ...(credit > 0n && { credit: String(credit) }),
     currency: due.currency,
     payments: payments.length,
     paidMs: paidAt.getTime(),
     refusal:
       [shortfall(found, conditions), whyUntracked(found)].filter(Boolean).join('; ') || undefined,
-    doubt: found.createdAt.getTime() < fromMs ? begunEarlier : isLate ? takenEarlier : undefined,
+    doubt: found.createdAt.getTime() < fromMs ? begunEarlier : announced?.isLate && takenEarlier,
     isForeign: !isOnAccount(setup, found, conditions),
   }
   return terms.isForeign

@@ -7,12 +7,9 @@ import type { OrderInput } from '../decide/decide.ts'
 import type { Report } from '../route/read-report.ts'
 import { OrderFacts } from '../facts/order-facts.ts'
 import type { AppRows } from '../rows/app-rows.ts'
-import { timesOfSale } from '../facts/lost-periods.ts'
-import type { RowContext } from '../rows/lock-rows.ts'
+import { firstHold } from './doubts.ts'
 import { unopened, type Terms } from './events.ts'
-import { anyRow, rowOf } from './row.ts'
-
-const lostInRestore = 'the sale may have been fulfilled in the period that a restore has lost'
+import { rowOf } from './row.ts'
 
 export function decideWithSale(
   rows: AppRows,
@@ -42,9 +39,11 @@ export function decideWithSale(
     return unopened(reason, { findings: [{ ...draft, source: 'app' }] })
   }
   if (isNew) {
-    const { total, currency, payments, ids } = terms
-    facts.append('sale', { source, ...(account && { account }), total, currency, payments, ...ids })
-    holdIfDoubted(facts, terms, context)
+    const { total, currency, payments, credit, ids } = terms
+    const optional = { ...(account && { account }), ...(credit && { credit }), ...ids }
+    facts.append('sale', { source, total, currency, payments, ...optional })
+    const hold = firstHold(terms, context)
+    if (hold !== undefined) facts.append('hold', hold)
   }
   const adds = payment?.status === 'paid' && !facts.payment({ source, payment: payment.id })
   const row = rowOf(rows, order.id, facts, context.row, facts.payments.length + Number(adds))
@@ -90,15 +89,4 @@ function isOtherSale(facts: OrderFacts, { names }: Terms): boolean {
   const { checkout, invoice } = facts.last('sale') ?? {}
   const isOwn = names.some((id) => id === checkout || id === invoice)
   return names.length > 0 && (checkout ?? invoice) != null && !isOwn
-}
-
-/** A refusal always holds the sale. A doubt whether it was already fulfilled does so only if no row answers that. */
-function holdIfDoubted(facts: OrderFacts, terms: Terms, { row, lostPeriods }: RowContext): void {
-  const { refusal, doubt, paidMs } = terms
-  const doubtedTimes = timesOfSale(lostPeriods, paidMs)
-  const shownDoubt = doubtedTimes.length > 0 ? lostInRestore : doubt
-  const reason = refusal ?? (row === undefined ? shownDoubt : undefined)
-  const hasOtherReason = (refusal ?? doubt) !== undefined
-  if (reason !== undefined)
-    facts.append('hold', { reason, rowHash: anyRow, ...(!hasOtherReason && { doubtedTimes }) })
 }

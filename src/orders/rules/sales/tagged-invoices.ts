@@ -74,6 +74,9 @@ export async function rowExplains(
   )
 }
 
+export const unfetchedReason =
+  'a paid invoice has the tag, but its payment does not: settle the row yourself, or refund the invoice if another payment has paid the row, and set orders.fetchSale to count such payments'
+
 export function reportInvoice(
   { rowWaitMs }: OrdersSetup,
   event: AnyEvent,
@@ -85,7 +88,7 @@ export function reportInvoice(
   const reason =
     collected === '0'
       ? 'an invoice with the tag was settled without a payment, as from credit: settle the row yourself, or return the credit if the row was already paid'
-      : 'a paid invoice has the tag, but its payment does not: settle the row yourself, or refund the invoice if another payment has paid the row, and set orders.fetchSale to count such payments'
+      : unfetchedReason
   return unopened(reason, {
     findings: [finding('payment_without_order', `sale:${sale}`, { row, sale, reason })],
   })

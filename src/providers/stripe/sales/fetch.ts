@@ -4,9 +4,9 @@ import { RetryAfter } from '../../../core/errors.ts'
 import type { Unpaid } from '../../../orders/rules/options/payments.ts'
 import { hasInvoicePayments } from '../billing/invoice-payments.ts'
 import {
+  firstSessionOf,
   intentIdOf,
   isFirstInvoice,
-  listedSession,
   originOfIntent,
   patienceMs,
   sessionOfInvoice,
@@ -119,7 +119,7 @@ class SaleReader {
     return {
       ...objects,
       firstSession: isLater
-        ? await listedSession({ api: this.#api }, { subscription })
+        ? await firstSessionOf(this.#api, invoice ?? {})
         : session?.['mode'] === 'subscription'
           ? session
           : null,

@@ -93,7 +93,10 @@ export async function judge({ shop, drawn, sales }) {
     for (const each of [order, ...own]) explained.add(each)
     const open = new Set(own.filter(({ state }) => state === 'open').map(({ kind }) => kind))
     const seen = [order?.state ?? 'none', delivered.length, ...open].join(' ')
-    const right = endings(drawn, sale, books)
+    const hasCredit = sale.kind === 'part credit'
+    const right = endings(drawn, sale, books).map((each) =>
+      hasCredit && each.startsWith('refunded') ? `${each} credit_unreturned` : each,
+    )
     // The manual states this limit: a payment that billing recorded during a rollback stays with billing, and is reported.
     const staysWithBilling =
       drawn.billing &&

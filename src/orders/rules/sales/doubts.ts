@@ -1,0 +1,37 @@
+/** Holds a sale that may have been fulfilled already. A row would say whether it was, so these apply only without one. Pure. */
+import type { FactData } from '../facts/fact-data.ts'
+import { timesOfSale } from '../facts/lost-periods.ts'
+import type { OrderFacts } from '../facts/order-facts.ts'
+import type { AppRow } from '../rows/app-rows.ts'
+import type { RowContext } from '../rows/lock-rows.ts'
+import type { Terms } from './events.ts'
+import { anyRow, derivedHash } from './row.ts'
+
+type Hold = FactData['hold'] | undefined
+
+const lostInRestore = 'the sale may have been fulfilled in the period that a restore has lost'
+const servedByHand = 'its finding was dismissed, so the buyer may have been served by hand'
+
+/** The hold with which a sale's order begins. A refusal holds it even if it has a row. */
+export function firstHold({ refusal, doubt, paidMs }: Terms, context: RowContext): Hold {
+  const doubtedTimes = timesOfSale(context.lostPeriods, paidMs)
+  const shownDoubt = doubtedTimes.length > 0 ? lostInRestore : doubt
+  const reason = refusal ?? (context.row === undefined ? shownDoubt : undefined)
+  if (reason === undefined) return undefined
+  return { reason, rowHash: anyRow, ...((refusal ?? doubt) === undefined && { doubtedTimes }) }
+}
+
+/**
+ * An order can become due long after its payment, as when a dispute is won or a refund fails. By then an operator
+ * may have served it, or a restore may have lost its fulfillment and kept the order.
+ */
+export function lateDoubt(facts: OrderFacts, row: AppRow, context: RowContext): Hold {
+  if (row.hash !== derivedHash) return undefined
+  if (context.wasDismissed) return { reason: servedByHand, rowHash: anyRow }
+  const paidMs = Math.max(0, ...facts.captures.map((each) => facts.madeMs(each) ?? 0))
+  // A free sale is due at once, so `firstHold` has judged it.
+  const doubtedTimes = paidMs === 0 ? [] : timesOfSale(context.lostPeriods, paidMs)
+  return doubtedTimes.length > 0
+    ? { reason: lostInRestore, rowHash: anyRow, doubtedTimes }
+    : undefined
+}

@@ -1,0 +1,146 @@
+/** What happens to a sale long after its payment, or while it waits. */
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { dismissFinding } from '../../../src/reconciliation/findings/actions.ts'
+import { club, ebook, useSalesShop } from './scene.ts'
+import { withoutCreates } from './shop.ts'
+
+const open = useSalesShop()
+
+async function noticeRestore(shop, isLost) {
+  await shop.rows(`insert into incarnations (lost, known_until, noticed_at) values (${isLost}, now() - interval '1 minute', now());
+    insert into findings (finding_id, class, kind, severity, owner, evidence, due_at)
+    values (gen_random_uuid(), 'lag', 'database_went_back', 'high', 'operator', '{}', now()); select`)
+  onTestFinished(() => shop.rows('delete from incarnations where lost is not null'))
+}
+const dismissRestore = (shop) => shop.rows(`delete from findings where kind = 'database_went_back'`)
+
+/** Each keeps a sale from its fulfillment, and returns what makes it due. */
+const delays = {
+  'a dispute'({ stripe }, paymentIntent) {
+    const { id } = stripe.openDispute({ paymentIntent })
+    return () => stripe.closeDispute(id, 'won')
+  },
+  'a refund'({ stripe }, paymentIntent, amount) {
+    const { id } = stripe.refund({ paymentIntent, amount })
+    return () => stripe.failRefund(id)
+  },
+  'a partial refund': (shop, paymentIntent) => delays['a refund'](shop, paymentIntent, 500),
+}
+
+describe.each(Object.keys(delays))('a sale that %s has delayed', (delay) => {
+  it.each([
+    ['nothing', () => {}, 'paid delivered'],
+    ['a restore', (shop) => noticeRestore(shop, true), 'held database_went_back payment_held'],
+  ])('is judged by %s that has happened since', async (_, meanwhile, expected) => {
+    const shop = await open()
+    shop.agoMs = 600_000
+    const end = delays[delay](shop, shop.buy().payment_intent)
+    await shop.deliver()
+    await meanwhile(shop)
+    shop.agoMs = 2000
+    end()
+    await shop.deliver()
+    expect(await shop.summary()).toBe(expected)
+  })
+})
+
+it.each(['keep', 'dismiss'])('asks again after %s, and can then be accepted', async (choice) => {
+  const shop = await open()
+  const end = delays['a partial refund'](shop, shop.buy().payment_intent)
+  await shop.deliver()
+  const [id] = await shop.column('select finding_id from findings')
+  const [until, by] = [new Date(Date.now() + 86_400_000), { reason: 'served', actor: 'ada' }]
+  await (choice === 'keep'
+    ? shop.repair('keep')
+    : dismissFinding(shop.parts.database(), id, until, by))
+  end()
+  await shop.deliver().then(() => shop.reconcile())
+  expect(await shop.summary()).toBe('held payment_held')
+  await shop.repair('accept')
+  expect(await shop.summary()).toBe('paid delivered')
+})
+
+it('keeps the hold of a refunded sale when a possible loss is dismissed', async () => {
+  const shop = await open()
+  await noticeRestore(shop, false)
+  const end = delays['a refund'](shop, shop.buy().payment_intent)
+  await shop.deliver()
+  await dismissRestore(shop).then(() => shop.reconcile())
+  end()
+  await shop.deliver().then(() => shop.reconcile())
+  expect(await shop.summary()).toBe('held payment_held')
+})
+
+it('holds a sale that still waits when createsFrom moves past it', async () => {
+  const shop = await open({ creates: () => Promise.reject(new Error()) })
+  shop.buy()
+  await shop.deliver()
+  await shop.deploy({ createsFrom: new Date() })
+  await shop.rows('update fetches set due_at = now()').then(shop.work)
+  expect(await shop.summary()).toBe('held payment_held')
+})
+
+it.each([
+  ['before', 'refunded credit_unreturned'],
+  ['after', 'refunded delivered credit_unreturned'],
+])(
+  'reports the credit of an invoice whose payment is refunded %s its webhook',
+  async (when, refunded) => {
+    const shop = await open()
+    const customer = shop.stripe.createCustomer({ balance: -4000 }).id
+    shop.stripe.payInvoice(shop.stripe.createInvoice({ customer, lines: ebook }).id)
+    if (when === 'after') await shop.deliver()
+    const end = delays['a refund'](shop, shop.stripe.all('payment_intent')[0].id)
+    await shop.deliver().then(() => shop.reconcile())
+    expect(await shop.summary()).toBe(refunded)
+    expect(
+      await shop.column(`select evidence ->> 'reason' from findings where state = 'open'`),
+    ).toEqual(['40.00 USD of the sale was paid from credit or outside the provider'])
+    end()
+    await shop.deliver()
+    expect(await shop.summary()).toBe('paid delivered')
+  },
+)
+
+it('reports a dispute that is lost after a requested refund', async () => {
+  const shop = await open()
+  const { id, payment_intent: paymentIntent } = shop.buy({}, { outcome: 'unpaid' })
+  shop.stripe.asyncPaymentSucceeded(id)
+  await shop.deliver()
+  const tx = await shop.pool.connect()
+  await tx.query('begin')
+  await shop.hookledger.orders.refund(tx, { id, key: 'return' })
+  await tx.query('commit').finally(() => tx.release())
+  await shop.work().then(() => shop.deliver())
+  shop.stripe.closeDispute(shop.stripe.openDispute({ paymentIntent }).id, 'lost')
+  await shop.deliver()
+  expect(await shop.summary()).toBe('lost delivered refund_excess')
+})
+
+it('finds the first checkout of an invoice before Stripe lists it by its subscription', async () => {
+  const shop = await open({ creates: (sale) => sale.firstCheckout !== null })
+  shop.stripe.configure({ answers: { 'session-by-subscription': 'late' } })
+  shop.agoMs = 0
+  const { subscription } = shop.buy({ lines: club })
+  shop.events = []
+  const { latest_invoice: renewal } = shop.stripe.renewSubscription(subscription)
+  await shop.deliver()
+  expect(await shop.column('select id from shop.delivered')).toEqual([renewal])
+})
+
+it.each([
+  ['open', 'paid delivered'],
+  ['paid', 'held payment_held'],
+])('counts a reported invoice once fetchSale is set, if its row is %s', async (state, expected) => {
+  const shop = await open(withoutCreates)
+  await shop.rows(`insert into shop.carts (id) values ('7')`)
+  shop.stripe.payInvoice(shop.invoice({ metadata: { hookledger_order: 'shop:7' } }))
+  await shop.deliver()
+  await shop.rows(`update inbox_events set received_at = received_at - interval '1 minute'`)
+  await shop.rows('update inbox_delayed set due_at = now()').then(shop.work)
+  expect(await shop.summary()).toBe('payment_without_order')
+  await shop.rows(`update shop.carts set state = '${state}'`)
+  await shop.deploy({ ...withoutCreates, fetchSale: true })
+  await shop.reconcile()
+  expect(await shop.summary()).toBe(expected)
+})
