@@ -8,7 +8,7 @@ import { unexpectedEvents } from './checks/unexpected-events.ts'
 import { requestDestinations, requireCapture } from './requests/destinations.ts'
 import { createsFromMs } from './rules/options/setup.ts'
 import { requestsJob } from './requests/follow.ts'
-import { recordEarlierRows, startOrders } from './rules/rows/first-start.ts'
+import { recordEarlierRows, startOrders } from './start/first-start.ts'
 
 /** Checks and repairs load when they run, because a sale needs neither. */
 export function ordersFeature(

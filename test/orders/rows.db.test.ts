@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from 'vitest'
 import { createHookledger, handle, type HookledgerOptions } from 'hookledger'
 import { partsOf } from '../../src/hookledger.ts'
-import { checkOrders } from '../../src/orders/rules/rows/first-start.ts'
+import { checkOrders } from '../../src/orders/start/first-start.ts'
 import { paid, refund, useOwnShop } from './own-scene.ts'
 import { deliver, Provider, rowsQuery, shopConfig, shopOrders } from './own-shop.ts'
 

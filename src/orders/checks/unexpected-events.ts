@@ -2,7 +2,7 @@
 import type { EventPagesDeps } from '../../reconciliation/recover/event-pages.ts'
 import type { MadeEvent } from '../../workflow/records.ts'
 import { ordersWorkflowName } from '../rules/options/options.ts'
-import { readStartMs } from '../rules/rows/first-start.ts'
+import { readStartMs } from '../start/first-start.ts'
 
 /**
  * Of the events that only `orders` reads: those from before its first start, which went to the app's previous

@@ -2,7 +2,7 @@
 import { recordAction } from '../../ledger/operator-actions.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
 import { bucketMask, idHashSql, type AppRows } from '../rules/rows/app-rows.ts'
-import { inWholePass, recordEarlierRows, wholePassMs } from '../rules/rows/first-start.ts'
+import { inWholePass, recordEarlierRows, wholePassMs } from '../start/first-start.ts'
 
 interface Rescanned {
   readonly rows: number

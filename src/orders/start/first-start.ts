@@ -1,10 +1,16 @@
 /** Checks the `orders` option against the database, and records which rows were paid before the first start. */
-import { HookledgerError } from '../../../core/errors.ts'
-import type { Database } from '../../../postgres/executor.ts'
-import type { Workflow } from '../../../workflow/workflow.ts'
+import { HookledgerError } from '../../core/errors.ts'
+import type { Database } from '../../postgres/executor.ts'
+import type { Workflow } from '../../workflow/workflow.ts'
 import { checkRows } from './check-query.ts'
-import { appNames, type Routing } from '../route/find-order.ts'
-import { bucketMask, idHashSql, isBrokenQuery, noRows, type AppRows } from './app-rows.ts'
+import { appNames, type Routing } from '../rules/route/find-order.ts'
+import {
+  bucketMask,
+  idHashSql,
+  isBrokenQuery,
+  noRows,
+  type AppRows,
+} from '../rules/rows/app-rows.ts'
 
 /** How long a statement may take that reads the app's whole table. */
 export const wholePassMs = 600_000

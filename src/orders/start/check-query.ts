@@ -1,9 +1,9 @@
 /** Checks the `rows` query, at the start and in `doctor`. It warns where a wrong result is likely but not certain. */
-import { HookledgerError } from '../../../core/errors.ts'
-import type { Database, Executor } from '../../../postgres/executor.ts'
-import { keyedPlans } from '../../../postgres/keyed-plans.ts'
-import { sqlstateOf } from '../../../postgres/sqlstate.ts'
-import type { AppRows } from './app-rows.ts'
+import { HookledgerError } from '../../core/errors.ts'
+import type { Database, Executor } from '../../postgres/executor.ts'
+import { keyedPlans } from '../../postgres/keyed-plans.ts'
+import { sqlstateOf } from '../../postgres/sqlstate.ts'
+import type { AppRows } from '../rules/rows/app-rows.ts'
 
 interface Field {
   readonly name: string
