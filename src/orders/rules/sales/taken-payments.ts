@@ -15,6 +15,8 @@ interface Owner {
   readonly workflow: string
   /** That order has this sale's checkout or invoice among its names. */
   readonly is_named: boolean
+  /** That order began as one of the app's rows. */
+  readonly is_row: boolean
 }
 
 export async function withoutTakenPayments(
@@ -29,7 +31,9 @@ export async function withoutTakenPayments(
   const payments = parts.map((part) => checkedPayment(part['payment'] as ProviderPayment))
   const owners = await sql.query<Owner>({
     text: `select k.id as payment, o.order_id as id, o.workflow, exists (select from ${sql.schema}order_names n
-        where n.source_id = $1 and n.kind = '${saleName}' and n.name = any ($3::text[]) and n.order_id = o.order_id offset 0) as is_named
+        where n.source_id = $1 and n.kind = '${saleName}' and n.name = any ($3::text[]) and n.order_id = o.order_id offset 0) as is_named,
+        o.workflow = '${ordersWorkflowName}' and not exists (select from ${sql.schema}fulfillment_effects e
+          where e.order_id = o.order_id and e.effect_type = 'sale' offset 0) as is_row
       from unnest($2::text[]) as k(id)
       cross join lateral (select o.order_id, o.workflow from ${sql.schema}ledger_payments p
         join ${sql.schema}orders o on o.order_id = p.order_id
@@ -65,6 +69,10 @@ function heldWithout(
 ): SaleParts {
   const others = owners.filter((each) => !isSameSale(each, whole))
   if (others.length === 0) return judged
+  // The app has removed the tag from the checkout's payment since that paid its row. If the payment was attached to
+  // the row's invoice instead, takings report the checkout, because `creates` has accepted it.
+  if (whole.ids?.checkout && whole.payments === 1 && others[0]?.is_row)
+    return { reason: `order ${others[0].id} has the payment of the checkout`, parts: [] }
   const isTaken = payments.map(({ id }) => others.some(({ payment }) => payment === id))
   const taken = payments.filter((_, index) => isTaken[index])
   const own = judged.parts.filter((_, index) => !isTaken[index])
