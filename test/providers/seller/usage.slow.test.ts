@@ -124,7 +124,10 @@ it('bills each unit once if the reports are repeated after a restore', async () 
   await send(30, 100)
   await send(200)
   await shop.pass(shop.days())
-  expect([shop.billed(), await shop.reconcile()]).toEqual([[330], ['database_went_back']])
+  expect([shop.billed(), await shop.reconcile()]).toEqual([
+    [330],
+    ['database_went_back', 'usage_deducted'],
+  ])
 })
 
 it('sends each unit once if the process is killed at any request of a cancellation', async () => {
