@@ -49,7 +49,9 @@ cross join lateral (
 cross join lateral (
   select (array_agg(x.app order by x.rank) filter (where x.app is not null))[1] as app,
     (array_agg(x.order_ids::text order by x.rank) filter (where x.app is not null))[1]::text[] as order_ids,
-    array_agg(x.event_id) as events, coalesce(bool_or(x.is_listed), false) as is_listed
+    array_agg(x.event_id) as events, coalesce(bool_or(x.is_listed), false) as is_listed,
+    -- A subscription's tag comes before its checkout's reference.
+    coalesce(bool_or(x.has_other_subject and x.app is not null) or bool_or(x.has_other_subject) and count(x.app) = 0, false) as has_other_subject
   from (select x.*, (x.app like 'billing:%', x.object_id <> k.object, x.object_id) as rank
     from /* schema */takings_objects x
     where x.source_id = l.source_id and x.object_id = any (array[k.session, k.invoice] || l.payments) offset 0) x) t
@@ -90,8 +92,11 @@ left join lateral (
 -- The sale as billing recorded it. Today's catalogue says nothing about a sale that an earlier one decided, but a
 -- new catalogue does not close a finding.
 left join lateral (
-  select e.effect_reference as sale, e.data, e.data -> 'imported' is distinct from 'true'
-    and (e.recorded_at >= s.catalogue_from or l.finding_id is not null) as is_current
+  select e.effect_reference as sale, e.data, (e.recorded_at >= s.catalogue_from or l.finding_id is not null)
+    -- The app has served what an import or the shadow mode recorded, and nothing else may be marked as imported.
+    and (e.data -> 'imported' is distinct from 'true' or exists (
+      select from /* schema */ledger_decisions x join /* schema */inbox_events y using (event_key)
+      where x.decision_id = e.decision_id and x.evidence -> 'shadow' is null and y.event_id not like 'object:import:%' offset 0)) as is_current
   from /* schema */fulfillment_effects e where o.feature = 'billing' and e.order_id = o.order_id and e.effect_type = 'sale' limit 1) b on true
 -- An order is not a delivery. This looks for the delivery of this very sale.
 cross join lateral (select case
@@ -101,6 +106,7 @@ cross join lateral (select case
       select from /* schema */fulfillment_effects e where e.order_id = o.order_id and e.effect_type = 'fulfillment'
         and (e.data -> 'isShipped' is null or not exists (select from /* schema */ledger_decisions x
           where x.decision_id = e.decision_id and x.evidence ->> 'row_state' = 'open' offset 0)))
+    when t.has_other_subject or b.is_current and b.data -> 'imported' = 'true' then false
     when b.sale is null then l.id like 'cs\_%' and exists (
       select from /* schema */fulfillment_effects e where e.order_id = o.order_id and e.effect_type = 'subscribed')
     when l.kind = 'sale' and b.sale <> l.id and b.sale is distinct from k.session then false

@@ -15,6 +15,7 @@ export interface Ownership {
   readonly catalogueIds: readonly string[]
   /** Those of products that have entitlements. */
   readonly accessIds: readonly string[]
+  readonly subject: NonNullable<TakingsConfig['billing']>['catalogue']['subject']
   readonly orders: NonNullable<TakingsConfig['orders']>['options'] | undefined
 }
 
@@ -42,6 +43,7 @@ export function ownershipOf({ orders, billing }: TakingsConfig, source: string):
     accessIds: [...(listed ?? [])].flatMap(([id, { entitlements }]) =>
       Object.values(entitlements).some((units) => units > 0) ? id : [],
     ),
+    subject: billing?.catalogue.subject,
     orders: options,
   }
 }

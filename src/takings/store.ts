@@ -11,7 +11,7 @@ export async function storeSightings(
   tx: Pick<Executor, 'query'>,
   s: string,
   sourceId: number,
-  { lines, marks }: Pick<Sightings, 'lines' | 'marks'>,
+  { lines, marks, claims }: Pick<Sightings, 'lines' | 'marks' | 'claims'>,
   isFetched = false,
 ): Promise<void> {
   const objects = merged(marks)
@@ -33,6 +33,7 @@ export async function storeSightings(
       values: [sourceId, storable(JSON.stringify(objects)), isFetched],
     })
   }
+  if (claims.length > 0) await compareSubjects(tx, s, sourceId, claims)
   if (lines.length === 0) return
   const byId = new Map<string, object>()
   for (const line of lines) byId.set(line.id, { ...byId.get(line.id), ...withoutEmpty(line) })
@@ -47,6 +48,33 @@ export async function storeSightings(
         status = excluded.status, seen_at = case when l.status = excluded.status then l.seen_at else now() end, outcome = null
       where (l.payments, l.amount, l.status) is distinct from (coalesce(excluded.payments, l.payments), excluded.amount, excluded.status)`,
     values: [sourceId, storable(JSON.stringify([...byId.values()]))],
+  })
+}
+
+/**
+ * Stores only whether billing has served another subject than a checkout names. A link, a merge, a move, an
+ * erasure, an earlier order or an earlier `billing.subject` can each be the reason for that, and then it is no fault.
+ * A later comparison can only withdraw the first.
+ */
+async function compareSubjects(
+  tx: Pick<Executor, 'query'>,
+  s: string,
+  sourceId: number,
+  claims: Sightings['claims'],
+): Promise<void> {
+  await tx.query({
+    text: `update ${s}takings_objects t set has_other_subject = c.differs and coalesce(t.has_other_subject, c.is_unfounded)
+      from jsonb_to_recordset($2::text::jsonb) g(session text, subject text, orders text[]) cross join lateral (
+        select o.subject <> g.subject and o.subject not like 'erased:%'
+            and not exists (select from ${s}subject_merges m where m.from_subject in (g.subject, o.subject) offset 0) as differs,
+          o.subject <> g.subject and o.opened_at > now() - interval '2 days'
+            and not exists (select from ${s}customer_links x where x.subject = o.subject offset 0)
+            and not exists (select from ${s}orders x where x.subject = o.subject and x.order_id <> all (g.orders) offset 0)
+            and not exists (select from ${s}ledger_decisions x
+              where x.decided_at >= o.opened_at and x.order_id = o.order_id and x.kind = 'moved' offset 0) as is_unfounded
+        from ${s}orders o where o.order_id = any (g.orders) and o.subject is not null order by 1 desc limit 1) c
+      where (t.source_id, t.object_id) = ($1, g.session) and (t.has_other_subject is null and c.differs or t.has_other_subject and not c.differs)`,
+    values: [sourceId, storable(JSON.stringify(claims))],
   })
 }
 

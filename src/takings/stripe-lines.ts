@@ -3,7 +3,7 @@ import * as z from 'zod/mini'
 import { MalformedRecord } from '../workflow/records.ts'
 import type { Ownership } from './coverage.ts'
 import type { TakingsKind } from './outcomes.ts'
-import { tagOf, type Tag, type Tagged } from './tags.ts'
+import { subjectOf, tagOf, type Tag, type Tagged } from './tags.ts'
 
 /** A row of `takings_lines`. */
 export interface Line {
@@ -113,6 +113,7 @@ const sessionShape = z.object({
   mode: z.enum(['payment', 'subscription', 'setup']),
   payment_status: z.enum(['paid', 'unpaid', 'no_payment_required']),
   client_reference_id: maybe(text),
+  customer_details: maybe(z.object({ email: maybe(text) })),
   invoice_creation: maybe(z.object({ invoice_data: maybe(z.object({ metadata })) })),
   ...{ payment_intent: named, invoice: named, subscription: named, line_items: saleLines },
 })
@@ -160,6 +161,8 @@ export interface InvoiceLinks {
 export class Sightings {
   readonly lines: Line[] = []
   readonly marks: Mark[] = []
+  /** Whom billing should serve for each checkout. These are compared, and never stored. */
+  readonly claims: { session: string; subject: string; orders: string[] }[] = []
   readonly #owner: Ownership
   readonly #account: string | null
 
@@ -232,6 +235,13 @@ export class Sightings {
       { object_id: id, invoice, ...this.#tag({ metadata, payment: shown }) },
       ...[payment, invoice].flatMap((each) => (each ? { object_id: each, session: id } : [])),
     )
+    const subject = this.#account === null && subjectOf(this.#owner, session)
+    const orders = [
+      `stripe:sale:${id}`,
+      `stripe:sale:${invoice}`,
+      `stripe:subscription:${subscription}`,
+    ]
+    if (subject) this.claims.push({ session: id, subject, orders })
     // The invoice of a subscription's checkout is its sale.
     if (session.payment_status === 'unpaid' || (subscription && invoice)) return session
     const payments = payment ? [payment] : []

@@ -64,3 +64,28 @@ function askIdOf(
     return ''
   }
 }
+
+interface Checkout {
+  readonly metadata: Readonly<Record<string, string>>
+  readonly client_reference_id?: string | null | undefined
+  readonly customer_details?: { readonly email?: string | null | undefined } | null | undefined
+}
+
+/** The subject that a checkout names by itself. One that depends on the email does not count: an invoice can have another. */
+export function subjectOf(owner: Ownership, checkout: Checkout): string | undefined {
+  const { source, billingApp: app, subject } = owner
+  const { metadata, client_reference_id: reference, customer_details: details } = checkout
+  const tag = metadata['hookledger']
+  const ask = (email: string | undefined): unknown =>
+    tag === undefined
+      ? subject?.({ source, metadata, reference: reference ?? undefined, email })
+      : tag.startsWith(`${app}:`) && tag.slice(`${app}:`.length)
+  try {
+    const named = app === null ? undefined : ask(undefined)
+    // Billing refuses a subject that was built from a missing value.
+    if (typeof named !== 'string' || /undefined|null|NaN|\[object|:$/.test(named)) return undefined
+    return named === ask(details?.email?.trim().toLowerCase()) ? named : undefined
+  } catch {
+    return undefined
+  }
+}

@@ -1,6 +1,7 @@
 /** An order or a dismissal alone explains nothing. Each test damages the ledger as a fault in routing would. */
 import { hold } from 'hookledger'
 import { describe, expect, it } from 'vitest'
+import { moveOrder } from '../../src/ledger/move-order.ts'
 import { club } from '../orders/sales/scene.ts'
 import { withoutCreates } from '../orders/sales/shop.ts'
 import { useTakingsShop } from './scene.ts'
@@ -14,7 +15,7 @@ const pay = ({ stripe }, more) =>
 const billing = {
   app: 'My App',
   sharedAccount: true,
-  subject: () => 'ada',
+  subject: ({ reference }) => reference ?? 'ada',
   products: {
     club: { ids: { stripe: 'club' }, entitlements: ['club'] },
     ebook: { ids: { stripe: 'price_ebook' }, entitlements: ['ebook'] },
@@ -164,6 +165,45 @@ describe('a sale of billing', () => {
     expect((await shop.unexplained()).map(({ evidence }) => evidence.sale).sort()).toEqual(
       [checkout.id, byLookupKey, captured.id].sort(),
     )
+  })
+
+  it('is not served if it went to another subject without a reason, and stores no subject', async () => {
+    const shop = await openBilling()
+    const customer = shop.stripe.createCustomer().id
+    const link = { source: 'stripe', customer, subject: 'team', reason: 'test', actor: 'test' }
+    await shop.hookledger.linkCustomer(shop.pool, link)
+    const linked = shop.buy({ customer, clientReferenceId: 'user:1' })
+    const moved = shop.buy({ clientReferenceId: 'moved' })
+    const wrong = [
+      shop.buy({ clientReferenceId: 'user:2' }),
+      shop.buy({ lines: club, clientReferenceId: 'user:3' }),
+      shop.buy({ metadata: { hookledger: 'My App:user:4' } }),
+    ]
+    await shop.deliver()
+    await shop.asOwner(`update orders set subject = 'wrong ' || subject where subject ~ '^user:'`)
+    const db = shop.parts.database()
+    await db.transaction((tx) => moveOrder(db.schema, tx, `stripe:sale:${moved.id}`, 'heir', link))
+    await shop.settle()
+    expect(await shop.outcomes(linked.id)).toBe(both('served'))
+    expect((await shop.unexplained()).map(({ evidence }) => evidence.sale).sort()).toEqual(
+      wrong.map(({ id }) => id).sort(),
+    )
+    expect((await shop.column('select o::text from takings_objects o')).join()).not.toMatch(/user:/)
+    await shop.asOwner(`update orders set subject = replace(subject, 'wrong ', '')`)
+    await shop.takings()
+    expect(await shop.unexplained()).toEqual([])
+  })
+
+  it('is not served if it is marked as imported although no import recorded it', async () => {
+    const shop = await openBilling()
+    const [marked, imported] = [shop.buy(), shop.buy()]
+    await shop.deliver()
+    await shop.asOwner(`update fulfillment_effects set data = data || '{"imported": true}' where effect_type = 'sale';
+      update inbox_events set event_id = 'object:import:' || event_id
+      where event_key in (select event_key from ledger_decisions where order_id ~ '${imported.id}')`)
+    await shop.settle()
+    expect(await shop.outcomes(marked.id)).toBe(both('unexplained'))
+    expect(await shop.outcomes(imported.id)).toBe(both('served'))
   })
 
   it('is not explained by a refusal of creates', async () => {
