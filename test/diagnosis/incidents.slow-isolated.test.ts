@@ -35,6 +35,7 @@ describe.each(['cron', 'worker'] as const)('with a %s', (host) => {
     await site.sell(true, { metadata: { declined: 'yes' } })
     await site.keepRunning(90)
     const headline = 'Stripe took 2 payments: 1 was served, and your code declined 1.'
+    expect((await site.overview()).verdict).toMatch(/Payments after .+ UTC are not counted yet/)
     expect(await site.overview()).toMatchObject({
       verdict: expect.stringContaining(headline),
       causes: [],

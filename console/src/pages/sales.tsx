@@ -43,7 +43,7 @@ export function SalesPage(): ReactNode {
   return (
     <Page
       title="Sales"
-      lead="Payments by the day they were paid, and refunds, with tax and before fees. The default period is 30 days."
+      lead="Payments by the day they were paid, and refunds, with tax. Fees and lost disputes are not subtracted. The default period is 30 days."
     >
       <FilterBar filters={filters}>
         {period && (

@@ -18,13 +18,14 @@ export function Standing({ overview }: { overview: Overview }): ReactNode {
   return (
     <>
       {destinations.length > 0 && <Destinations of={destinations} />}
+      {host.kind !== 'cron' && <Processes of={overview.processes} />}
       <div className="columns">
         <div>
           <Findings of={findings.by_kind} />
           {rejections.length > 0 && <Rejections of={rejections} />}
         </div>
         <div>
-          {host.kind === 'cron' ? (
+          {host.kind === 'cron' && (
             <Section title="Cron route">
               <Facts
                 of={[
@@ -35,8 +36,6 @@ export function Standing({ overview }: { overview: Overview }): ReactNode {
                 ]}
               />
             </Section>
-          ) : (
-            <Processes of={overview.processes} />
           )}
           {checkpoints.length > 0 && <Checkpoints of={checkpoints} />}
           <Schema overview={overview} />
