@@ -62,7 +62,8 @@ async function takingsOf(
   const summary = await takingsSummary(db, config)
   const { isOn, uncovered, notes, readThrough } = summary
   // Stripe's list is read hourly, so the count can lack a sale that the owner has just seen.
-  const end = readThrough && `Payments after ${moment(Date.parse(readThrough))} are not counted yet.`
+  const end =
+    readThrough && `Payments after ${moment(Date.parse(readThrough))} are not counted yet.`
   if (isOn)
     return {
       headline: [takingsHeadline(summary), end].filter(Boolean).join(' '),

@@ -1,8 +1,9 @@
 /** The configuration that `init --checkout` writes, with a simulated Stripe and a mock of Resend. */
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { simulateStripe } from 'hookledger/testing'
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest'
+import { checkoutServer } from '../../src/cli/commands/init-checkout-server.ts'
 import { configFile } from '../../src/cli/commands/init-files.ts'
 import { openCheckout } from '../../src/dev/drill/test-checkout.ts'
 import { payCheckout } from '../../src/dev/drill/world/paid-checkout.ts'
@@ -103,25 +104,34 @@ it('delivers each item, holds a sale that it does not know, and tells the owner'
   )
 })
 
-it('sells through the manual’s Express server', async () => {
-  const manual = readFileSync(join(import.meta.dirname, '../../docs/reference/sales.md'), 'utf8')
-  const [, code] = /<!-- file: server.mts -->\n```js\n(.+?)```/s.exec(manual)
+it('sells through the Express server', async () => {
+  const [{ content: code }] = checkoutServer('.')
   const files = join(folder, 'private')
-  writeFileSync(join(folder, 'server.mts'), code.replace(`'private'`, JSON.stringify(files)))
+  writeFileSync(join(folder, 'shop.mjs'), code.replace(`'private'`, JSON.stringify(files)))
   mkdirSync(files)
   writeFileSync(join(files, 'ebook.txt'), 'Chapter 1')
   vi.stubEnv('PORT', '0')
-  const app = await import(join(folder, 'server.mts'))
+  const app = await import(join(folder, 'shop.mjs'))
   onTestFinished(() => (app.server.close().closeAllConnections(), app.db.end()))
-  const get = (path) => fetch(`http://127.0.0.1:${app.server.address().port}${path}`, { redirect: 'manual' })
+  const get = (path, form?) =>
+    fetch(`http://127.0.0.1:${app.server.address().port}${path}`, {
+      redirect: 'manual',
+      ...(form && { method: 'POST', body: new URLSearchParams(form) }),
+    })
 
-  for (const path of ['/buy/constructor', '/buy/price_ebook?quantity=0'])
-    expect((await get(path)).status).toBe(400)
-  const [id] = /cs_\w+/.exec((await get('/buy/price_ebook?quantity=3')).headers.get('location'))
+  expect(await (await get('/buy')).text()).toContain('Workbook, 9.00 USD')
+  for (const form of ['price=constructor&quantity=1', 'price=price_ebook&quantity=0'])
+    expect((await get('/checkout', form)).status).toBe(400)
+  const [id] = /cs_\w+/.exec(
+    (await get('/checkout', 'price=price_ebook&quantity=3')).headers.get('location'),
+  )
   expect(await (await get(`/success?id=${id}`)).text()).toContain('once your order is confirmed')
   await simulated.pay(id, { email: 'cy@example.com' })
-  expect(await (await get(`/success?id=${id}`)).text()).toContain('Thank you')
-  const { text } = await vi.waitUntil(() => resend.emails.find(({ to }) => to === 'cy@example.com'), 15_000)
+  expect(await (await get(`/success?id=${id}`)).text()).toContain('3 × E-book')
+  const { text } = await vi.waitUntil(
+    () => resend.emails.find(({ to }) => to === 'cy@example.com'),
+    15_000,
+  )
   const { pathname } = new URL(/3 × E-book: (\S+)/.exec(text)[1])
   expect(await (await get(pathname)).text()).toBe('Chapter 1')
   expect((await get('/download/guess')).status).toBe(404)

@@ -195,6 +195,17 @@ class Site {
 
   /** Requires this cause first in all four places, and returns everything that they say. */
   async expectFirst(code: string, text: RegExp, notified = text) {
+    // A worker's retry changes the count and the quoted request id between the four readings, so retries are put off.
+    if (this.worker !== undefined)
+      await vi.waitUntil(async () => {
+        await this.rows(`update inbox_delayed set due_at = now() + interval '10 minutes';
+          update fetches set due_at = now() + interval '10 minutes' where attempts > 0 and leased_until is null`)
+        const soon = `due_at < now() + interval '5 minutes'`
+        const busy = await this
+          .rows(`select from inbox_ready union all select from inbox_delayed where ${soon}
+          union all select from fetches where leased_until is not null or attempts > 0 and ${soon}`)
+        return busy.length === 0
+      }, patiently)
     const [status, doctor] = [await this.cli('status', '--check'), await this.cli('doctor')]
     const { causes, first, verdict } = await this.overview()
     expect(causes[0]).toMatchObject({ code, text: expect.stringMatching(text) })

@@ -116,6 +116,11 @@ export async function GET(_request: Request, { params }: { params: Promise<{ tok
 }
 `
 
+export const sampleFiles: Record<string, string> = {
+  'private/ebook.txt': 'Replace this file with your e-book.\n',
+  'private/workbook.txt': 'Replace this file with your workbook.\n',
+}
+
 /**
  * The files by path.
  *
@@ -139,7 +144,6 @@ export const db = new pg.Pool({ connectionString: ${database} }).on('error', ({ 
     [`${root}app/api/checkout/route.ts`]: checkoutRoute(config, client),
     [`${root}app/success/page.tsx`]: successPage(config),
     [`${root}app/download/[token]/route.ts`]: downloadRoute,
-    'private/ebook.txt': 'Replace this file with your e-book.\n',
-    'private/workbook.txt': 'Replace this file with your workbook.\n',
+    ...sampleFiles,
   }
 }
