@@ -4,8 +4,8 @@ import { HookledgerError } from '../../core/errors.ts'
 import { ownKeyPrefix } from '../rules/requests/facts.ts'
 import { requestDestination, requestOperationId } from '../rules/requests/operations.ts'
 import type { Command } from '../rules/route/read-report.ts'
-import { least, sum } from '../rules/facts/amounts.ts'
-import type { OrderFacts } from '../rules/facts/order-facts.ts'
+import { largest, least, sum } from '../rules/facts/amounts.ts'
+import { isSame, type Capture, type OrderFacts } from '../rules/facts/order-facts.ts'
 import { unrefundableOf } from '../rules/facts/record-limits.ts'
 import { refundedOf } from '../rules/options/payment-records.ts'
 import type { AppRow } from '../rules/rows/app-rows.ts'
@@ -49,12 +49,16 @@ export function planRefund(
     each.fetched != null && refundedOf(each.fetched, 'pending') > 0n
   if (payments.some((each) => (isExcess || each.id === id) && isPending(each)))
     throw refused('a refund is pending at the provider')
+  if (isExcess && captures.some((each) => each.isDisputed))
+    throw refused('another payment of the order is disputed, and may go back too: wait for the verdict')
+  if (isExcess && captures.some((each) => each.payment === id && each.source !== sourceId))
+    throw refused('two sources have recorded this id, so it may be the only payment: give each account one source')
   const staying = sum(
     countedCaptures(facts, row).map((each) =>
       each.currency === currency ? each.kept - each.leaving : 0n,
     ),
   )
-  const most = isExcess ? staying - dueOf(facts, row) : kept
+  const most = isExcess ? staying - dueOf(facts, row) + waivedBefore(facts, capture) : kept
   if (most <= 0n) throw refused('the order keeps no more than its total')
   const amount = least(most, kept - unrefundableOf(facts, capture))
   if (amount <= 0n) throw refused('the provider cannot return its rest, as for a voucher')
@@ -75,4 +79,19 @@ export function planRefund(
     call: { to, key: 'refund', operationId, body: null, isAddedByEffect: true },
     recorded: { request: { ...target, key, amount: String(amount) } },
   }
+}
+
+/**
+ * What refunds had taken off the fulfilled total before a late payment was made. A refund makes nothing due: after a
+ * return of 49 with a fee of 5, a new payment of 49 is too much as a whole, and not only by 5.
+ */
+function waivedBefore(facts: OrderFacts, late: Capture): bigint {
+  if (facts.all('latePayment', late).length === 0) return 0n
+  const madeMs = facts.madeMs(late) ?? 0
+  const others = facts.captures.filter((each) => !isSame(each, late) && each.currency === late.currency)
+  const returned = others
+    .flatMap((each) => facts.all('refund', each))
+    .filter(({ data, reversed }) => !reversed && (data.atMs ?? Infinity) < madeMs)
+  const keptThen = sum(others.map(({ amount }) => amount)) - sum(returned.map(({ amount }) => amount ?? 0n))
+  return largest([BigInt(facts.fulfillment?.total ?? 0) - keptThen])
 }
