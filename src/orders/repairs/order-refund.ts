@@ -50,9 +50,13 @@ export function planRefund(
   if (payments.some((each) => (isExcess || each.id === id) && isPending(each)))
     throw refused('a refund is pending at the provider')
   if (isExcess && captures.some((each) => each.isDisputed))
-    throw refused('another payment of the order is disputed, and may go back too: wait for the verdict')
+    throw refused(
+      'another payment of the order is disputed, and may go back too: wait for the verdict',
+    )
   if (isExcess && captures.some((each) => each.payment === id && each.source !== sourceId))
-    throw refused('two sources have recorded this id, so it may be the only payment: give each account one source')
+    throw refused(
+      'two sources have recorded this id, so it may be the only payment: give each account one source',
+    )
   const staying = sum(
     countedCaptures(facts, row).map((each) =>
       each.currency === currency ? each.kept - each.leaving : 0n,
@@ -88,10 +92,13 @@ export function planRefund(
 function waivedBefore(facts: OrderFacts, late: Capture): bigint {
   if (facts.all('latePayment', late).length === 0) return 0n
   const madeMs = facts.madeMs(late) ?? 0
-  const others = facts.captures.filter((each) => !isSame(each, late) && each.currency === late.currency)
+  const others = facts.captures.filter(
+    (each) => !isSame(each, late) && each.currency === late.currency,
+  )
   const returned = others
     .flatMap((each) => facts.all('refund', each))
     .filter(({ data, reversed }) => !reversed && (data.atMs ?? Infinity) < madeMs)
-  const keptThen = sum(others.map(({ amount }) => amount)) - sum(returned.map(({ amount }) => amount ?? 0n))
+  const keptThen =
+    sum(others.map(({ amount }) => amount)) - sum(returned.map(({ amount }) => amount ?? 0n))
   return largest([BigInt(facts.fulfillment?.total ?? 0) - keptThen])
 }

@@ -99,10 +99,10 @@ export const orderFindingKinds: KindTable<FindingKind> = {
   credit_unreturned: {
     class: 'contradiction',
     severity: 'medium',
-    label: 'refunded, but partly paid from credit',
+    label: 'returned, but partly paid from credit',
     meaning:
-      "A sale's payments were refunded, but the buyer paid a part from credit, or elsewhere.",
-    cause: 'The order counts as refunded, but {reason}.',
+      "A sale's payments were refunded or lost, but the buyer paid a part from credit, or elsewhere.",
+    cause: 'The order’s payments went back, but {reason}.',
     advice:
       'Check in the provider’s dashboard whether the buyer got that part back too. If not, return it or serve the buyer. Then dismiss this.',
     repairs: null,

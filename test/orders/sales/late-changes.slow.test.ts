@@ -1,4 +1,5 @@
 /** What happens to a sale long after its payment, or while it waits. */
+import { stripe } from 'hookledger'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { dismissFinding } from '../../../src/reconciliation/findings/actions.ts'
 import { club, ebook, useSalesShop } from './scene.ts'
@@ -158,4 +159,108 @@ it("makes no order of a row's checkout whose payment has lost its tag", async ()
   await shop.deliver().then(() => shop.reconcile())
   expect(await shop.summary()).toBe('paid delivered')
   expect(await shop.column('select distinct outcome from takings')).toEqual(['served'])
+})
+
+it('reports the credit of an invoice whose payment is lost', async () => {
+  const shop = await open()
+  const customer = shop.stripe.createCustomer({ balance: -4000 }).id
+  shop.stripe.payInvoice(shop.stripe.createInvoice({ customer, lines: ebook }).id)
+  await shop.deliver()
+  const paymentIntent = shop.stripe.all('payment_intent')[0].id
+  shop.stripe.closeDispute(shop.stripe.openDispute({ paymentIntent }).id, 'lost')
+  await shop.deliver()
+  expect(await shop.summary()).toBe('lost delivered credit_unreturned')
+})
+
+it("has a pending item that only the checkout's invoice bills, and each other item once", async () => {
+  const prices = []
+  const shop = await open({
+    fulfill: async ({ sale }) => prices.push(...sale.items.map(({ price }) => price)),
+  })
+  shop.stripe.createPrice({ id: 'price_setup', unitAmount: 500 })
+  const [pending] = shop.stripe.find('invoice', shop.invoice()).lines.data
+  const { invoice: id } = shop.buy({ lines: [...club, { price: 'price_setup' }] })
+  const invoice = shop.stripe.find('invoice', id)
+  const payments = {
+    object: 'list',
+    data: shop.stripe.all('invoice_payment').filter((each) => each.invoice === id),
+    has_more: false,
+  }
+  const body = {
+    ...invoice,
+    payments,
+    lines: { ...invoice.lines, data: [pending, ...invoice.lines.data] },
+  }
+  shop.stripe.fault({ match: { path: `/v1/invoices/${id}` }, respond: { status: 200, body } })
+  await shop.deliver()
+  expect(prices).toEqual(['price_club', 'price_setup', 'price_ebook'])
+})
+
+describe('the refund of a second payment', () => {
+  async function paidTwice(between = () => {}) {
+    const shop = await open(withoutCreates)
+    await shop.rows(`insert into shop.carts (id) values ('7')`)
+    const pay = () =>
+      shop.stripe.payPaymentIntent(
+        shop.stripe.createPaymentIntent({ amount: 4900, metadata: { hookledger_order: 'shop:7' } })
+          .id,
+      ).id
+    shop.agoMs = 600_000
+    const first = pay()
+    await shop.deliver()
+    between(shop, first)
+    shop.agoMs = 2000
+    const second = pay()
+    await shop.deliver()
+    const refund = async () => {
+      const [id] = await shop.column(`select finding_id from findings where kind = 'paid_twice'`)
+      await (
+        await shop.parts.repairs()
+      ).apply(id, { reason: 'twice', actor: 'ada' }, { choice: 'refund', payment: second })
+      await shop.work()
+      return shop.stripe
+        .all('refund')
+        .map(({ amount }) => amount)
+        .sort()
+    }
+    return { shop, first, refund }
+  }
+
+  it('is whole after a return with a fee', async () => {
+    const { refund } = await paidTwice((shop, paymentIntent) =>
+      shop.stripe.refund({ paymentIntent, amount: 4400 }),
+    )
+    expect(await refund()).toEqual([4400, 4900])
+  })
+
+  it('is the rest after a part of the excess has gone back', async () => {
+    const { shop, first, refund } = await paidTwice()
+    shop.agoMs = 0
+    shop.stripe.refund({ paymentIntent: first, amount: 1000 })
+    await shop.deliver()
+    expect(await refund()).toEqual([1000, 3900])
+  })
+
+  it('waits while the first is disputed', async () => {
+    const { shop, first, refund } = await paidTwice()
+    shop.stripe.openDispute({ paymentIntent: first })
+    await shop.deliver()
+    await expect(refund()).rejects.toThrow('another payment of the order is disputed')
+  })
+
+  it('is refused if two sources have recorded one payment', async () => {
+    const shop = await open(withoutCreates)
+    const sources = { stripe: stripe(shop.access), second: stripe(shop.access) }
+    await shop.deploy(withoutCreates, { sources })
+    await shop.rows(`insert into shop.carts (id) values ('7')`)
+    shop.buy({ metadata: { hookledger_order: 'shop:7' } })
+    for (const source of Object.keys(sources)) await shop.deliver(shop.events, { source })
+    const [id] = await shop.column(`select finding_id from findings where kind = 'paid_twice'`)
+    const applying = (await shop.parts.repairs()).apply(
+      id,
+      { reason: 'twice', actor: 'ada' },
+      { choice: 'refund' },
+    )
+    await expect(applying).rejects.toThrow('two sources have recorded this id')
+  })
 })

@@ -186,10 +186,10 @@ export function problemsOf(facts: OrderFacts, row: AppRow | undefined): Flag[] {
   ]
 }
 
-/** If credit has paid 40 of 49, a refund of the other 9 makes the order `refunded`, and the buyer may have lost 40. */
+/** If credit has paid 40 of 49, a refund or lost dispute of the other 9 ends the order, and the buyer may have lost 40. */
 function creditProblems(facts: OrderFacts, row: AppRow | undefined): Flag[] {
   const { credit, currency = '' } = facts.last('sale') ?? {}
-  if (credit === undefined || stateOf(facts, row) !== 'refunded') return []
+  if (credit === undefined || !['refunded', 'lost'].includes(stateOf(facts, row))) return []
   const reason = `${formatMoney({ amount: BigInt(credit), currency })} of the sale was paid from credit or outside the provider`
   return [{ kind: 'credit_unreturned', figures: { reason } }]
 }

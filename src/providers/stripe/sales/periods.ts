@@ -57,7 +57,7 @@ function plainLines(invoice: Json): readonly Json[] {
   )
 }
 
-function isOfSubscription(line: Json): boolean {
+export function isOfSubscription(line: Json): boolean {
   const details = recordIn(objectIn(line, 'parent'), 'subscription_item_details')
   return details !== null || line['type'] === 'subscription'
 }

@@ -95,7 +95,7 @@ export async function judge({ shop, drawn, sales }) {
     const seen = [order?.state ?? 'none', delivered.length, ...open].join(' ')
     const hasCredit = sale.kind === 'part credit'
     const right = endings(drawn, sale, books).map((each) =>
-      hasCredit && each.startsWith('refunded') ? `${each} credit_unreturned` : each,
+      hasCredit && /^(refunded|lost)/.test(each) ? `${each} credit_unreturned` : each,
     )
     // The manual states this limit: a payment that billing recorded during a rollback stays with billing, and is reported.
     const staysWithBilling =
