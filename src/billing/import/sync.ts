@@ -50,6 +50,8 @@ interface ListedOrder {
   readonly order: OrderLedger
   /** Whether its latest decision used this catalogue. */
   readonly isCurrent: boolean
+  /** Whether `orders` has fulfilled the same checkout or invoice. */
+  readonly isServedByOrders: boolean
   readonly waiting: readonly string[]
 }
 
@@ -105,9 +107,13 @@ async function* ordersOf(
       text: `select o.order_id as id,
           (select d.workflow_version = $4 from ${s}ledger_decisions d where d.order_id = o.order_id
             order by d.decision_id desc limit 1) is true as "isCurrent",
+          exists (select from ${s}order_names n join ${s}fulfillment_effects e using (order_id)
+            where n.source_id = any (array(select source_id from ${s}sources where provider = $5 and provider_account = $3))
+              and n.kind = 'order_sale' and n.name = substring(o.order_id from ':sale:(.*)')
+              and e.effect_type = 'fulfillment' offset 0) as "isServedByOrders",
           array(select w.event_key::text from ${s}inbox_waits w where w.kind = 'order' and w.source_id = 0 and w.name = o.order_id) as waiting
         from ${s}orders o where o.order_id > $1 and o.workflow = $2 and o.provider_account = $3 order by o.order_id limit 200`,
-      values: [after, workflow, account, version],
+      values: [after, workflow, account, version, provider],
     })
     const ids = rows.map(({ id }) => id)
     const orders = await db.transaction((tx) => ledger.readOrders(tx, ids))
@@ -120,7 +126,7 @@ function plan(
   catalogue: Catalogue,
   seller: Seller,
   kind: OrderKind,
-  { order, isCurrent, waiting }: ListedOrder,
+  { order, isCurrent, isServedByOrders, waiting }: ListedOrder,
   credits: string,
 ): Planned | undefined {
   if (waiting.length > 0) return { order, waiting, change: 'retry finding its subject' }
@@ -133,7 +139,8 @@ function plan(
     }
   }
   const record = recordOf(order)
-  if (record === undefined) return undefined
+  // Its price has joined the catalogue only after `orders` delivered it, so a grant would be a second delivery.
+  if (record === undefined || (isServedByOrders && record.items.length === 0)) return undefined
   const grantsCredits = credits !== ''
   const changes = saleChanges(catalogue, seller.name, order, record)
   const change = [...changes, ...(grantsCredits ? [`add ${credits}`] : [])].join(', ')

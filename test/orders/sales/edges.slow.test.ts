@@ -2,6 +2,7 @@ import { inspect } from 'node:util'
 import { handle, money, stripe } from 'hookledger'
 import { perAccount } from 'hookledger/providers'
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { syncBilling } from '../../../src/billing/import/sync.ts'
 import { sourceNeeds } from '../../../src/operator/status/source-needs.ts'
 import { club, useSalesShop } from './scene.ts'
 import { shopConfig, withoutCreates } from './shop.ts'
@@ -157,6 +158,43 @@ describe('beside billing', () => {
     for (const { id } of [kept, returned]) await confirm(shop, id)
     await shop.reconcile()
     expect(await shop.summary()).toBe('paid refunded delivered')
+  })
+
+  async function syncBook(shop, sharedAccount) {
+    const products = { book: { ids: { stripe: 'price_ebook' }, credits: { tokens: 7 } } }
+    await shop.deploy({}, { billing: { ...billing, products, sharedAccount } })
+    const apply = { reason: 'new price', actor: 'ada' }
+    const { changes } = await syncBilling(shop.parts, { apply, grantCredits: true })
+    return [changes.length, await shop.hookledger.billing.balance('ada', 'tokens')]
+  }
+
+  it.each([true, false])(
+    'billing sync grants only the sale that orders has not fulfilled (sharedAccount: %s)',
+    async (sharedAccount) => {
+      const more = { billing: { ...billing, sharedAccount } }
+      const shop = await open({ creates: () => false }, more)
+      const [served] = [shop.buy(), shop.buy()]
+      await shop.deliver()
+      await shop.deploy({}, more)
+      await confirm(shop, served.id)
+      if (!sharedAccount) await shop.repair('accept').then(shop.work)
+      expect(await syncBook(shop, sharedAccount)).toEqual([1, 7])
+      expect(await shop.column('select id from shop.delivered')).toEqual([served.id])
+      expect(await shop.summary()).not.toContain('fulfilled_twice')
+    },
+  )
+
+  it("billing sync reports a foreign sale whose payment has paid another order's invoice", async () => {
+    const creates = (sale) => sale.id.startsWith('in_')
+    const shop = await open({ creates }, { billing: { ...billing, sharedAccount: true } })
+    const { payment_intent: paymentIntent } = shop.buy()
+    await shop.deliver()
+    shop.stripe.createPrice({ id: 'price_advice', unitAmount: 4900 })
+    const invoice = shop.invoice({ lines: [{ price: 'price_advice' }] })
+    shop.stripe.attachPayment(invoice, paymentIntent)
+    await shop.deliver()
+    expect(await syncBook(shop, true)).toEqual([1, 0])
+    expect(await shop.summary()).toBe('paid delivered fulfilled_twice')
   })
 
   it('a sale that billing took and that was refunded makes no order', async () => {

@@ -153,8 +153,10 @@ function apply(
   const collector = (isListed && binds && context?.emptySale) || undefined
   const replaces = command?.replaces ?? collector
   // After a take-over the payment stays with the old order. Otherwise the ledger refuses a second use that grants.
+  // A foreign sale is first used when `billing sync` adopts it.
+  const isFirstUse = isNew || (grants && order.state === 'foreign')
   const staysWithOwner =
-    context?.isPaymentTaken === true && (!isNew || !isListed || replaces !== undefined)
+    context?.isPaymentTaken === true && (!isFirstUse || !isListed || replaces !== undefined)
   const payment =
     binds && !staysWithOwner && facts.payment?.money.amount ? facts.payment : undefined
   const isSilent = isNew && sale.imported
