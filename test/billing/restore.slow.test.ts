@@ -224,7 +224,7 @@ describe('usage', () => {
     await shop.retryNow()
     await shop.retryNow()
     await send(shop, { d: 5 })
-    expect(shop.sent()).toEqual([7, 100, 100, 30, 5])
+    expect([shop.sent(), await deducted(shop)]).toEqual([[7, 100, 100, 30, 5], [200]])
   })
 
   const deducted = async ({ store }: Shop) => {
@@ -265,25 +265,63 @@ describe('usage', () => {
     expect([total(shop), await deducted(shop)]).toEqual([137, [100]])
   })
 
-  it('does not take its own first attempt for lost usage', async () => {
+  it('does not report unsent units of the backup after an earlier move', async () => {
     const shop = await open()
     await shop.subscribe()
     await (
       await backUpStore(shop.store)
     )()
-    await shop.store.bench.rows(
-      `update incarnations set noticed_at = noticed_at - interval '5 min'`,
-    )
-    shop.stripe.fault({ match: { path: /meter_events/ }, phase: 'answer', reset: true, once: true })
-    await shop.report(30)
-    await shop.store.bench.rows('update usage_due set due_at = now()')
-    await shop.work()
-    await shop.retryNow()
-    const sends = await shop.store.column(
-      `select attempts from outbox_operations where name ~ '^usage' and state = 'sent'`,
-    )
-    expect([shop.sent(), sends, await shop.reconciled()]).toEqual([[30], [2], []])
+    await shop.report(7)
+    const restore = await backUpStore(shop.store)
+    await send(shop, {})
+    await restore()
+    await send(shop, { c: 130 })
+    expect([shop.sent(), await deducted(shop), await shop.reconciled()]).toEqual([[7, 130], [], []])
   })
+
+  it("reports units that a later move has kept and that pay for a restore's loss", async () => {
+    const { shop, restore } = await withLoss()
+    await restore()
+    await shop.report(50)
+    await (
+      await backUpStore(shop.store)
+    )()
+    // The test has moved only billing's clock.
+    await shop.store.bench.rows(`update incarnations set known_until = billing_time()
+      where noticed_at = (select max(noticed_at) from incarnations)`)
+    await send(shop, {})
+    expect([total(shop), await deducted(shop)]).toEqual([207, [50]])
+  })
+
+  it.each([0, 5])(
+    'does not take its own first attempt for lost usage, %i minutes after a move',
+    async (minutes) => {
+      const shop = await open()
+      await shop.subscribe()
+      await (
+        await backUpStore(shop.store)
+      )()
+      // The first case dates the move ahead, so that the report cannot fall into a later minute.
+      await shop.store.bench.rows(
+        `update incarnations set noticed_at = noticed_at - $1 * interval '1 min'`,
+        [minutes || -1],
+      )
+      shop.stripe.fault({
+        match: { path: /meter_events/ },
+        phase: 'answer',
+        reset: true,
+        once: true,
+      })
+      await shop.report(30)
+      await shop.store.bench.rows('update usage_due set due_at = now()')
+      await shop.work()
+      await shop.retryNow()
+      const sends = await shop.store.column(
+        `select attempts from outbox_operations where name ~ '^usage' and state = 'sent'`,
+      )
+      expect([shop.sent(), sends, await shop.reconciled()]).toEqual([[30], [2], []])
+    },
+  )
 
   it('is sent whole after a move that lost nothing', async () => {
     const { shop } = await withLoss()

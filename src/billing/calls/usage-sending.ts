@@ -71,7 +71,7 @@ function destinationOf(
       maxRetryMs: 300_000,
     },
     encode: ({ body }) => Buffer.from(JSON.stringify(body)),
-    async call({ operationId: id, request }, signal) {
+    async call({ operationId: id, request, isUncertain = false }, signal) {
       let isSending = false
       try {
         const { meter, price, ...batch } = JSON.parse(
@@ -80,17 +80,27 @@ function destinationOf(
         const api = calls.client(account, signal, priority.change)
         const found = await meterOf(api, price, meter)
         const target = { usage, api, meter: found, name: meter }
-        const { unsent, deducted } = await unsentPart(parts.database(), target, { id, ...batch })
+        const { unsent, units, deducted } = await unsentPart(
+          parts.database(),
+          target,
+          { id, ...batch },
+          isUncertain,
+        )
+        if (deducted !== undefined) {
+          // One finding covers a restore. It names the batch, so that each further one ends a dismissal.
+          // It comes first, because a retry cannot always tell the deducted units from those that were sent.
+          const figures = {
+            operation: id,
+            order: deducted.order,
+            meter,
+            units: String(deducted.units),
+          }
+          const draft = finding('usage_deducted', `restore:${deducted.restore}`, figures)
+          await openFinding({ parts, operation: id }, draft)
+        }
         isSending = true
         if (unsent.amount > 0) await usage.send(api, found, unsent)
-        isSending = false
-        if (deducted === undefined) return { kind: 'sent', receipt: { units: unsent.amount } }
-        // One finding covers a restore. It names the batch, so that each further one ends a dismissal.
-        const { units, order, restore } = deducted
-        const figures = { operation: id, order, meter, units: String(units) }
-        const draft = finding('usage_deducted', `restore:${restore}`, figures)
-        await openFinding({ parts, operation: id }, draft)
-        return { kind: 'sent', receipt: { units: unsent.amount, deducted: units } }
+        return { kind: 'sent', receipt: { units, ...(deducted && { deducted: deducted.units }) } }
       } catch (cause) {
         const failure = failureOf(calls, cause)
         // A missing permission affects every batch, and none of them must die of it.

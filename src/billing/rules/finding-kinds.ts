@@ -111,9 +111,9 @@ export const billingFindingKinds: KindTable<FindingKind> = {
     meaning:
       'After a restore, [usage was left out](usage.md#after-a-restore) because the provider had as many units from the lost period. Only you know whether it repeated those. The evidence names the latest batch.',
     cause:
-      'After a restore, usage was taken for a repeat of lost reports and was not billed, most recently {units} {meter}.',
+      'After a restore, usage was not sent again because the provider already had as many units, most recently {units} {meter}. That is correct if the app has repeated its lost reports.',
     advice:
-      'If the app has repeated all its lost usage reports, nothing is owed. Otherwise have a developer repeat them, or invoice the units that the usage reference lists. Then dismiss this.',
+      'Ask your developer whether the app has repeated all its lost usage reports. If so, everything is billed: invoice nothing. If not, have them repeated with their original keys. Invoice only those that can never be repeated, as the usage reference describes. Then dismiss this.',
     repairs: null,
   },
   subject_differs: {
