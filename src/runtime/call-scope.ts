@@ -19,6 +19,8 @@ export interface CallScope {
     readonly isCommitted: boolean
     /** Fails the event even if the function catches the error, which it returns. */
     fail(error: unknown): unknown
+    /** Fails the event if it matters that a real connection sends this statement. Older copies lack it. */
+    checkHeld?(text: string): void
   }
   /** Stands in for a connection of `pool`. With `waits`, its statements wait for others' nested transactions. */
   connect(pool: Pool, waits?: boolean): TransactionClient
@@ -28,6 +30,9 @@ export interface CallScope {
 
 /** Under this key, a connection of `connect` has the object that stands for its session. */
 export const sessionKey: symbol = Symbol.for('hookledger.session')
+
+/** Under this key, a joinable client's pool has the texts and values that its `connect` listeners sent last. */
+export const setupKey: symbol = Symbol.for('hookledger.setup')
 
 const storage = processWide('call-scope', () => new AsyncLocalStorage<CallScope | undefined>())
 

@@ -3,15 +3,15 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { joinable } from 'hookledger'
 import pg from 'pg'
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
+import { reachOf } from '../../src/engine/run/reach.ts'
 import { probe, until, workOff } from '../support/probe.ts'
 import { applyOnce, processed, useScene } from './conformance.ts'
 
 const scene = useScene()
-const options = '-c search_path=hookledger,public'
 const [app, worker] = ['app', 'worker'].map((name) => `${name}_${process.pid}_${Date.now()}`)
 const pools: pg.Pool[] = []
 let pool
-function poolOf(username, max = 10) {
+function poolOf(username, max = 10, options = '-c search_path=hookledger,public') {
   const url = Object.assign(new URL(scene.bench.database.url), username && { username })
   pools.push(new pg.Pool({ connectionString: url.href, options, max }))
   return pools.at(-1) as pg.Pool
@@ -33,6 +33,8 @@ beforeAll(async () => {
     ${plpgsql('rename() returns void', `${add} exception when others then raise 'failed';`)}
     ${plpgsql('slow() returns void', `${add} perform pg_sleep(0.1); exception when others then null;`)}
     ${plpgsql('slow_failure() returns void', `perform swallow(), pg_sleep(0.1); raise 'own';`)}
+    ${plpgsql('hold() returns void', 'perform from stock where id = 1 for update;')}
+    create table notes (id serial, team int references teams);
     ${triggered('sales', 'insert', 'perform swallow()')}
     ${triggered('dated', 'insert', `set datestyle = 'German'`)}
     ${triggered('local', 'insert', `perform set_config('app.tenant', 'a', true)`)}
@@ -298,8 +300,72 @@ describe('a statement beside an open transaction', () => {
       'a read of a row that it has changed back',
       () => set(pool, 1, 1).then(() => transaction((tx) => set(tx, 1, 0).then(() => read(1)))),
     ],
+    [
+      'a read that misses a new row which it has changed',
+      async () => {
+        await pool.query('insert into stock values (3, 1)')
+        await transaction((tx) =>
+          set(tx, 3, 2).then(() => pool.query('select from stock where n = 1')),
+        )
+      },
+    ],
+    [
+      'a write to a row that its function has locked',
+      () => transaction((tx) => tx.query('select hold()').then(() => set(pool, 1, 1))),
+    ],
   ])('refuses %s that the transaction awaits', async (_, run) => {
     expect([await applyOnce(scene, run), await stock()]).toEqual([dead('ran beside it'), [0, 0]])
+  })
+
+  it('writes with a subquery on another table', async () => {
+    const sum = '(select count(*) + 7 + stock.n from teams)'
+    const state = await applyOnce(
+      scene,
+      inside(() => set(pool, 2, sum)),
+    )
+    expect([state, await stock()]).toEqual([processed, [5, 7]])
+  })
+
+  it('inserts as an ORM does, once, and with a parent that the function has made', async () => {
+    onTestFinished(() => scene.bench.rows('delete from notes').then(ignore))
+    const note = (on) => on.query('insert into "notes" (team) values (1) returning "notes"."id"')
+    const state = await applyOnce(scene, async () => {
+      await pool.query('insert into teams values (1)')
+      await transaction((tx) => note(tx).then(() => note(pool)))
+    })
+    expect([state, await scene.column('select id from notes')]).toEqual([processed, [1, 2]])
+  })
+
+  it('needs no free connection in its pool', async () => {
+    const only = joinable(poolOf('', 1))
+    const run = inside(() => set(only, 2, 7))
+    expect([await applyOn(only, run, { watchdogMs: 5000 }), await stock()]).toEqual([
+      processed,
+      [5, 7],
+    ])
+  })
+
+  it('gives way to the lock of a request', async () => {
+    const request = await scene.bench.pool.connect()
+    onTestFinished(() => request.release(true))
+    await request.query('begin; select from stock where id = 2 for update')
+    let runs = 0
+    await applyOnce(scene, async () => {
+      if (++runs === 2) await request.query('commit')
+      await inside(() => set(pool, 2, 7))()
+    })
+    expect([runs, await stock()]).toEqual([2, [5, 7]])
+  })
+
+  it('depends on the writes of an earlier event in its batch', async () => {
+    let ran = 0
+    scene.hooks.apply = async () => {
+      if (ran++ === 0) await set(pool, 2, 3)
+      else await inside(async () => set(pool, 2, (await read(2)) + 4))()
+    }
+    await scene.bench.deliver(...['1', '2'].map((order) => probe('pay', { order })))
+    await workOff(scene.bench.another({ limits: { workBatchMs: 60_000 } }))
+    expect([ran, await stock()]).toEqual([3, [5, 7]])
   })
 
   it('reads nothing that is then rolled back', async () => {
@@ -325,5 +391,62 @@ describe('a statement beside an open transaction', () => {
       }),
     )
     expect([state, await stock()]).toEqual([processed, [101, 0]])
+  })
+})
+
+it('looks through the code only once for statements that assemble SQL', () => {
+  let looks = 0
+  const piece = (on, text) => ({
+    on,
+    rights: 'caller' as const,
+    field: null,
+    forwards: false,
+    get body() {
+      looks += Number(on === 'call other')
+      return text
+    },
+  })
+  const pieces = [piece('call run', 'execute $1'), piece('call other', `set local app.a = 'b'`)]
+  const code = { mark: '', settings: [], pieces }
+  reachOf(code, 'select run(1)')
+  const before = looks
+  expect([...reachOf(code, 'select run(2)').settings.keys(), looks]).toEqual(['app.a', before])
+})
+
+describe('the real connections of a client', () => {
+  it('have the tables of their own path if the login of Hookledger is named like a schema', async () => {
+    await scene.bench.pool.query(`create schema ${worker} authorization ${worker};
+      create table ${worker}.stock (like public.stock); grant all on ${worker}.stock to ${worker}`)
+    onTestFinished(() => scene.bench.rows(`drop schema ${worker} cascade`).then(ignore))
+    const [own, engine] = [app, worker].map((name) => poolOf(name, 10, ''))
+    const state = await applyOn(engine, () => joinable(own).query('update stock set n = 1'))
+    expect([state, await stock()]).toEqual([processed, [1, 1]])
+  })
+
+  it('pass on a setting whose name is not in the source of their listener', async () => {
+    const name = 'app.region'
+    const own = joinable(
+      poolOf('').on(
+        'connect',
+        (each) => void each.query(`select set_config($1, 'eu', false)`, [name]),
+      ),
+    )
+    let rows
+    await applyOnce(scene, async () => void (rows = (await own.query(`show ${name}`)).rows))
+    expect(rows).toEqual([{ [name]: 'eu' }])
+  })
+
+  it.each([
+    [add, dead('taken before')],
+    ['select from teams', dead('taken before')],
+    ['select from stock', processed],
+  ])('from before the function run %s only if that is the same', async (text, expected) => {
+    const held = await pool.connect()
+    onTestFinished(() => held.release())
+    const state = await applyOnce(scene, async () => {
+      await pool.query('insert into teams values (1)')
+      await held.query(text)
+    })
+    expect([state, await stock()]).toEqual([expected, [0, 0]])
   })
 })

@@ -107,7 +107,7 @@ export function describeJoinablePrisma(scene, load) {
     it.each(['database', 'search path'])('refuses another %s', async (what) => {
       const other = { options, connectionString: databaseUrl('postgres') }
       const prisma = joinable(
-        create(what === 'database' ? other : { options: '-c search_path=public' }),
+        create(what === 'database' ? other : { options: '-c search_path=public,hookledger' }),
       )
       await expectRefusal(prisma, 'but Hookledger uses')
     })

@@ -302,7 +302,9 @@ it("reads with the pool's types", async () => {
 
 it.each(['database', 'search path'])('refuses a pool with another %s', async (what) => {
   const connectionString = what === 'database' ? databaseUrl('postgres') : scene.bench.database.url
-  const other = joinable(new pg.Pool({ connectionString, options: '-c search_path=public' }))
+  const other = joinable(
+    new pg.Pool({ connectionString, options: '-c search_path=public,hookledger' }),
+  )
   onTestFinished(() => other.end())
   expect(await applyOnce(scene, () => add(1, other).catch(ignore))).toEqual(
     dead('but Hookledger uses'),

@@ -1,8 +1,9 @@
 /** Wraps a `pg.Pool`, so that inside a handler or hook its connections are that function's `db`. */
 import { HookledgerError } from '../../core/errors.ts'
 import { currentScope, withoutScope } from '../../runtime/call-scope.ts'
-import type { Pool } from '../../workflow/transaction-client.ts'
+import type { Pool, PoolClient } from '../../workflow/transaction-client.ts'
 import { adaptToPrisma8 } from './prisma-8.ts'
+import { lend, watchSetup } from './real-connections.ts'
 
 export type Method = (...args: unknown[]) => unknown
 
@@ -36,11 +37,18 @@ export function joinPool(pool: Pool, waits = false): Pool {
   // A pool calls back in the context of the code that freed a connection, which may be a hook.
   const outside = (method: 'connect' | 'query', args: unknown[]): unknown =>
     (pool[method] as Method)(...args.map((each) => wrapCallback(each, withoutScope)))
+  const connectOutside = (callback?: Method): unknown => {
+    if (callback === undefined) return pool.connect().then(lend)
+    const lending: Method = (error, client, done) =>
+      callback(error, lend(client as PoolClient), done)
+    return outside('connect', [lending])
+  }
+  watchSetup(pool)
   const members = Object.assign(Object.create(prototype) as object, {
     [originalKey]: pool,
     connect(callback?: Method): unknown {
       const scope = currentScope()
-      if (scope === undefined) return outside('connect', callback ? [callback] : [])
+      if (scope === undefined) return connectOutside(callback)
       const client = scope.connect(pool, waits)
       adaptToPrisma8(client, pool, scope)
       if (callback === undefined) return Promise.resolve(client)

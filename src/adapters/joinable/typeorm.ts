@@ -1,8 +1,9 @@
 /** Changes TypeORM's `DataSource` in place, so that its managers and injected repositories follow. */
 import { HookledgerError } from '../../core/errors.ts'
 import { currentScope, inScope, withoutScope, type CallScope } from '../../runtime/call-scope.ts'
-import type { Pool } from '../../workflow/transaction-client.ts'
+import type { Pool, PoolClient } from '../../workflow/transaction-client.ts'
 import { isPool, originalKey, wrapCallback, type Method } from './pool.ts'
+import { lend } from './real-connections.ts'
 
 /** Reads for a replica join too, because they must see the function's writes. */
 const connectors = ['obtainMasterConnection', 'obtainSlaveConnection'] as const
@@ -35,7 +36,10 @@ export function joinTypeorm(dataSource: DataSource): void {
     const connect = driver[name].bind(driver)
     driver[name] = async () => {
       const scope = currentScope()
-      if (scope === undefined) return connect()
+      if (scope === undefined) {
+        const [client, release] = (await connect()) as [PoolClient, unknown]
+        return [lend(client), release]
+      }
       if (!isPool(driver.master))
         throw scope.call.fail(
           unsupported('this DataSource has no pool: initialize it in the prepare option'),

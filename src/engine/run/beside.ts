@@ -6,28 +6,40 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Code } from '../../postgres/app-code.ts'
 import { connectUnwatched } from '../../postgres/connection/shared-pool-warning.ts'
-import type { Result, Statement } from '../../postgres/executor.ts'
-import type { Pool, QueryConfig } from '../../workflow/transaction-client.ts'
+import type { Executor, Result, Statement } from '../../postgres/executor.ts'
+import { sqlstateOf } from '../../postgres/sqlstate.ts'
+import { within } from '../../runtime/timeout.ts'
+import type { Pool, PoolClient, QueryConfig } from '../../workflow/transaction-client.ts'
+import { gaveWay, isAwaited } from './caught-timeouts.ts'
 import type { Owner } from './nested-transactions.ts'
 import { reachOf, type Reach } from './reach.ts'
 import { setStatement, type Values } from './sessions.ts'
-import { codeOf } from './user-sql.ts'
+import { codeOf, wordsOf } from './user-sql.ts'
 
 /** The statement would give another result than on its own connection, and has changed nothing. */
 export class Overlap extends Error {}
 
-const locks = /\bfor\s+(?:no\s+key\s+|key\s+)?(?:update|share)\b|^lock\b/i
-const inverses: Record<string, string> = { insert: 'delete', update: 'update', delete: 'insert' }
+/** A statement of one of the batch's functions. It is looked into only when that is needed, which is rare. */
+export interface Sent {
+  readonly text: string
+  readonly transaction: object | undefined
+  reach?: Reach
+}
+
+/** All that follows the start of a subquery, a join or a call. */
+const source = /(?:\b(?:select|using|call|table)\b|^do\b|\bfrom\b(?<=\bupdate\b.*))(.*)/is
+/** In `stock.n`, the table is only the place of a column. */
+const qualifier = /(?:"[^"]+"|\b\w+)\./g
 
 /** What the open transactions of one function's joinable clients have written or locked. */
 export class OpenWrites {
   readonly #code: Code
-  /** The function's statements. They are looked into only if one runs beside a transaction, which is rare. */
-  readonly #sent: { readonly text: string; readonly transaction: object | undefined }[] = []
+  readonly #sent: Sent[]
   readonly #open = new Map<Owner, object>()
 
-  constructor(code: Code) {
+  constructor(code: Code, sent: Sent[]) {
     this.#code = code
+    this.#sent = sent
   }
 
   /** The statements of a sender that is in a transaction stay open until `end`. */
@@ -44,9 +56,22 @@ export class OpenWrites {
     return this.#open.size > (this.#open.has(sender) ? 1 : 0)
   }
 
+  /** Whether the statement reads a table that the batch has written. */
+  readsWritten(text: string): boolean {
+    const { reads } = reachOf(this.#code, text)
+    return this.#sent.some((each) =>
+      [...this.#reachOf(each).writes].some((write) => reads.has(write.slice(7))),
+    )
+  }
+
+  #reachOf(sent: Sent): Reach {
+    return (sent.reach ??= reachOf(this.#code, sent.text))
+  }
+
   /**
    * The tables of others' open transactions, where `*` is any table. One is true if a write to it may have reversed
-   * an earlier one of the function. A real connection sees neither of the two, so it would agree by mistake.
+   * an earlier one of the batch, which only two inserts cannot. A real connection sees neither of the two, so it
+   * would agree by mistake.
    */
   #tablesBeside(sender: Owner): Map<string, boolean> {
     const others = [...this.#open].flatMap(([owner, each]) => (owner === sender ? [] : [each]))
@@ -54,17 +79,21 @@ export class OpenWrites {
     const add = (table: string, reverses = false): unknown =>
       tables.set(table, reverses || tables.get(table) === true)
     const earlier = new Set<string>()
-    for (const { text, transaction = {} } of this.#sent) {
-      const { writes, reads, isOpenEnded } = reachOf(this.#code, text)
-      if (!others.includes(transaction)) {
+    for (const sent of this.#sent) {
+      const { writes, reads, isOpenEnded, locks } = this.#reachOf(sent)
+      if (!others.includes(sent.transaction ?? {})) {
         for (const write of writes) earlier.add(write)
         continue
       }
       if (isOpenEnded) add('*')
-      if (locks.test(text)) for (const table of reads) add(table)
+      if (locks) for (const table of reads) add(table)
       for (const write of writes) {
-        const [verb, table] = [write.slice(0, 6), write.slice(7)]
-        add(table, earlier.has(`${inverses[verb]} ${table}`))
+        const table = write.slice(7)
+        const verbs = ['update', 'delete', ...(write.startsWith('insert') ? [] : ['insert'])]
+        add(
+          table,
+          verbs.some((verb) => earlier.has(`${verb} ${table}`)),
+        )
       }
     }
     return tables
@@ -83,9 +112,14 @@ export class OpenWrites {
     const shared = [...this.#tablesBeside(sender)].filter(([table]) => isUsed(table))
     if (shared.length === 0) return false
     // Only the number of a write's rows can be compared, which says nothing of values that it reads elsewhere.
-    const readsElsewhere =
-      /\b(?:select|using|call)\b|^do\b|\bupdate\b.*\bfrom\b/is.test(codeOf(text)) ||
-      shared.some(([table]) => reach.indirect.has(table))
+    const [, sources] = source.exec(codeOf(text)) ?? []
+    const names = wordsOf(sources?.replace(qualifier, '') ?? '')
+    const readsElsewhere = shared.some(
+      ([table]) =>
+        reach.indirect.has(table) ||
+        names.includes(table) ||
+        (sources !== undefined && (table === '*' || reach.isOpenEnded)),
+    )
     const canStandIn = isRead(reach) ? shared.every(([, reverses]) => !reverses) : !readsElsewhere
     // A session's advisory lock would outlast the trial.
     if (!canStandIn || /advisory/i.test(text)) throw new Overlap()
@@ -97,27 +131,54 @@ export function isRead({ writes, isOpenEnded }: Reach): boolean {
   return writes.size === 0 && !isOpenEnded
 }
 
-/** The statement's result on a real connection, which keeps nothing. @throws Overlap if it fails or meets a lock */
+/**
+ * The statement's result on a real connection, which keeps nothing.
+ *
+ * @throws Overlap if it fails or meets a lock of `tx`. Any other lock postpones the event, as it does on `tx`.
+ */
 export async function tryOnOwn(
   pool: Pool,
   values: Values,
   statement: Statement,
+  tx: Executor,
 ): Promise<Result<object>> {
-  const settings = Object.entries({ ...values, lock_timeout: '20' })
-  const real = (await connectUnwatched(pool)).on('error', ignore)
+  const settings = Object.entries({ ...values, lock_timeout: '100' })
+  const real = (await connectAtOnce(pool)).on('error', ignore)
+  let isOwnLock = false
   try {
     await real.query('begin')
     await real.query(
       setStatement(settings.map(([name, value]) => [name, value, true])) as QueryConfig,
     )
     const config: Statement = Object.assign({ queryMode: 'extended' }, statement)
-    return (await real.query(config as QueryConfig)) as Result<object>
-  } catch {
-    throw new Overlap()
+    const result = real.query(config as QueryConfig)
+    while (!(await within(10, result)))
+      isOwnLock ||= (await tx.query({ text: `select where ${isAwaited}` })).length > 0
+    return (await result) as Result<object>
+  } catch (error) {
+    // NOWAIT has the same code, but is not raised by the timeout.
+    const hasWaited =
+      sqlstateOf(error) === '55P03' && Reflect.get(Object(error), 'routine') === 'ProcessInterrupts'
+    throw hasWaited && !isOwnLock ? gaveWay('another connection has a lock') : new Overlap()
   } finally {
     const failure = await real.query('rollback').then(ignore, (error: Error) => error)
-    real.off('error', ignore).release(failure)
+    real.release(failure)
+    real.off('error', ignore)
   }
+}
+
+/** A full pool may be waiting for this batch, as when its only connection is the batch's own. */
+async function connectAtOnce(pool: Pool): Promise<PoolClient> {
+  const { idleCount, waitingCount, totalCount, options } = pool
+  if (idleCount > waitingCount || totalCount < options.max) return connectUnwatched(pool)
+  const { Client } = pool as unknown as { Client: new (options: object) => PoolClient & Endable }
+  const client = new Client(options).on('error', ignore)
+  await client.connect()
+  return Object.assign(client, { release: () => void client.end() })
+}
+
+interface Endable {
+  end(): Promise<void>
 }
 
 const ignore = (): undefined => undefined

@@ -32,7 +32,8 @@ export async function runUncaught<R extends object>(
     before: string[],
   ): Promise<void> => {
     const { rowCount } = await execute({ text: `select where ${condition}`, values, before })
-    if (rowCount > 0) throw gaveWay()
+    if (rowCount > 0)
+      throw gaveWay('an exception handler in the database may have caught a timeout or a deadlock')
   }
   let run = await timed<R>(execute, statement, [...(statement.before ?? []), savepoint])
   if (run.ms >= lockTimeoutMs && !isEnginesOwn(run.error)) {
@@ -81,11 +82,10 @@ async function timed<R extends object>(
   }
 }
 
-function gaveWay(): Error {
-  const error = new HookledgerError(
-    'HKL_FUNCTION_BLOCKED',
-    'an exception handler in the database may have caught a timeout or a deadlock, so the event runs again later',
-  )
+/** An error that postpones its event without an attempt. */
+export function gaveWay(reason: string): Error {
+  const message = `${reason}, so the event runs again later`
+  const error = new HookledgerError('HKL_FUNCTION_BLOCKED', message)
   markAsBusy(error)
   return error
 }

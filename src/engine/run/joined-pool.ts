@@ -2,7 +2,7 @@
 import { HookledgerError } from '../../core/errors.ts'
 import type { Code } from '../../postgres/app-code.ts'
 import type { Statement } from '../../postgres/executor.ts'
-import { withoutScope } from '../../runtime/call-scope.ts'
+import { setupKey, withoutScope } from '../../runtime/call-scope.ts'
 import type { Pool } from '../../workflow/transaction-client.ts'
 import { asksForRole, reachOf } from './reach.ts'
 import { withoutLeadingComments } from './user-sql.ts'
@@ -11,6 +11,9 @@ type Read = <R extends object>(statement: Statement) => Promise<R[]>
 
 interface Description {
   readonly place: string
+  /** The schemas of the search path, and those without the one that `"$user"` adds. */
+  readonly path: string
+  readonly commonPath: string
   readonly role: string
   readonly login: string
   readonly isolation: string
@@ -51,19 +54,35 @@ export class JoinedPool {
     }
     if (this.hasOtherRole) this.replaced['role'] = own['role'] ?? 'none'
     delete this.settings['role']
+    // Equal paths can name different schemas, and different paths the same.
+    delete this.settings['search_path']
+    if (theirs.path === ours.path) return
+    this.settings['search_path'] = theirs.path
+    this.replaced['search_path'] = own['search_path'] ?? null
   }
 
   /** @throws HookledgerError HKL_CLIENT_UNSUPPORTED if the pool leads to other tables than `read` */
   static async of(pool: Pool, own: object | string | undefined, read: Read): Promise<JoinedPool> {
+    // What a `connect` listener sets is known once it has run.
+    if (pool.idleCount === 0) await withoutScope(() => pool.query('select'))
     const given = `${setupOf(pool as object)} ${setupOf(own)}`
     const names = given.toLowerCase().match(/(?<![\w.])\w+(?:\.\w+)+/g) ?? []
     const statement = { text: description, values: [`{${names.join()}}`] }
     const [theirs] = (await withoutScope(() => pool.query<Description>(statement))).rows
     const [ours] = await read<Description>(statement)
-    if (theirs !== undefined && theirs.place === ours?.place) return new JoinedPool(theirs, ours)
+    // A login that is named like Hookledger's schema has that schema in its path.
+    if (
+      theirs &&
+      theirs.place === ours?.place &&
+      [ours.path, ours.commonPath].includes(theirs.path)
+    )
+      return new JoinedPool(theirs, ours)
+    const [used, usual] = [theirs, ours].map(
+      (each) => `the schemas {${each?.path}} of ${each?.place}`,
+    )
     throw new HookledgerError(
       'HKL_CLIENT_UNSUPPORTED',
-      `this joinable client uses ${theirs?.place}, but Hookledger uses ${ours?.place}: give both the same connection settings, or remove joinable from this client`,
+      `this joinable client uses ${used}, but Hookledger uses ${usual}: give both the same connection settings, or remove joinable from this client`,
     )
   }
 
@@ -117,20 +136,30 @@ interface Setup {
   listeners?(event: 'connect'): (() => unknown)[]
 }
 
-/** The options of a pool or URL, and the source of the functions that prepare a new connection. */
+/** The options of a pool or URL, the source of the functions that prepare a new connection, and what they sent. */
 function setupOf(pool: Setup | string = ''): string {
   if (typeof pool === 'string') return new URLSearchParams(pool.split('?')[1]).get('options') ?? ''
   const { options, connectionString, onConnect } = pool.options ?? {}
   const listeners = pool.listeners?.('connect') ?? []
-  return [options, setupOf(connectionString), onConnect, ...listeners].join(' ')
+  return [
+    options,
+    setupOf(connectionString),
+    onConnect,
+    ...listeners,
+    Reflect.get(pool, setupKey),
+  ].join(' ')
 }
+
+const pathOf = (schemas: string): string =>
+  `array_to_string(array(select quote_ident(s) from unnest(${schemas}) s), ',')`
 
 /** PostgreSQL lists no custom settings, so their names come from `setupOf` and ALTER ROLE. A wrong name is harmless. */
 const description = `select current_user::text as role, session_user::text as login, current_setting('default_transaction_isolation') as isolation,
-  format('the database %s with the schemas %s, on a server that started at %s UTC',
-    current_database(), current_schemas(false), to_json(pg_postmaster_start_time() at time zone 'UTC')) as place,
+  format('the database %s, on a server that started at %s UTC',
+    current_database(), to_json(pg_postmaster_start_time() at time zone 'UTC')) as place,
+  ${pathOf('current_schemas(false)')} as path, ${pathOf('array_remove(current_schemas(false), current_user)')} as "commonPath",
   (select json_object_agg(name, coalesce(current_setting(name, true), ''))::text from (
-    select unnest($1::text[] || '{role,timezone,intervalstyle,default_text_search_config}')
+    select unnest($1::text[] || '{role,search_path,timezone,intervalstyle,default_text_search_config}')
     union select lower(split_part(s, '=', 1)) from pg_db_role_setting, unnest(setconfig) s
     where s ~ '^[\\w.]+\\.\\w+=' and lower(split_part(s, '=', 1)) not in (select lower(name) from pg_settings)
       and s !~ '^(pg|auto_explain|supautils)') n(name)) as settings`

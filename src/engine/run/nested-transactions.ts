@@ -97,10 +97,18 @@ export function noteWrite(open: Savepoints, writer: Owner): void {
     each.hasOtherWrite ||= each.owner !== writer && isInTransaction(open, each.owner)
 }
 
+const besideRefusals = new WeakSet<object>()
+
 export function besideRefusal(): HookledgerError {
-  return refused(
+  const error = refused(
     'a statement could see the writes or need the locks of a nested transaction, and ran beside it, so use its tx for that statement, or await the transaction first',
   )
+  besideRefusals.add(error)
+  return error
+}
+
+export function isBesideRefusal(error: unknown): boolean {
+  return besideRefusals.has(error as object)
 }
 
 export function refused(fix: string): HookledgerError {

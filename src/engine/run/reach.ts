@@ -25,6 +25,8 @@ export interface Reach {
   isOpenEnded: boolean
   /** An exception handler in it can catch a lock timeout. */
   catches: boolean
+  /** It locks rows or tables that it need not write. */
+  locks: boolean
 }
 
 /** It is valid in PostgreSQL too. A setting such as `app.current_user` does not match. */
@@ -35,6 +37,7 @@ const asksForLogin = /(?<![\w.'"])session_user(?!\w)/i
 /** The last two are those of PL/v8 and PL/Python. */
 const catchesTimeout =
   /\b(?:when|or)\s+(?:others|lock_not_available|object_not_in_prerequisite_state|deadlock_detected|transaction_rollback|query_canceled|operator_intervention|sqlstate\s+'(?:55|40|57)\w+')\s+(?:then|or)\b|\}\s*catch\b|\bexcept\b[\w. ]*:\s/i
+const locks = /\bfor\s+(?:no\s+key\s+|key\s+)?(?:update|share)\b|^lock\b|\block\s+table\b/i
 /** EXECUTE of anything but one literal. */
 const assemblesSql =
   /\bexecute\b(?!\s*(?:'(?:[^']|'')*'|\$(\w*)\$.*?\$\1\$)\s*(?:;|into\b|using\b|loop\b))/is
@@ -45,6 +48,7 @@ const inserts = new RegExp(
   String.raw`\binsert\s+into\s+${name}(?:\s+as\s+\w+)?(?:\s*\((?!\s*(?:select|with)\b)([^)]*)\))?`,
   'giu',
 )
+const returning = /\breturning\b[^;()]*(?=;|$)/gi
 const targets = new RegExp(
   String.raw`\b(merge(?=\s+into)|delete(?=\s+from)|(?<!\b(?:for|do|key)\s{1,20})update)\s+(?:(?:into|from|only)\s+)*${name}`,
   'giu',
@@ -68,7 +72,10 @@ function usesOf(text: string): Map<string, readonly string[]> {
     if (/merge/i.test(verb)) add(table, 'insert', 'update', 'delete', 'default')
     else add(table, verb.toLowerCase(), ...(wantsDefault ? ['default'] : []))
   }
-  const rest = /\bon\s+conflict\b/i.test(text) ? text : text.replace(inserts, '')
+  // ORMs repeat the table's name in RETURNING, which reads no other row.
+  const rest = /\bon\s+conflict\b/i.test(text)
+    ? text
+    : text.replace(inserts, '').replace(returning, '')
   for (const word of wordsOf(rest)) uses.set(word, [])
   for (const [, tables = ''] of text.matchAll(/\btruncate\s([^;]*)/gi))
     for (const table of wordsOf(tables)) add(table, 'delete')
@@ -76,6 +83,7 @@ function usesOf(text: string): Map<string, readonly string[]> {
   return uses
 }
 
+type Changes = ReturnType<typeof settingsIn>
 type Rights = CodePiece['rights']
 
 /** The app's code, arranged for looking up statements. */
@@ -83,16 +91,21 @@ class Index {
   readonly #code: Code
   readonly #pieces = new Map<string, CodePiece[]>()
   readonly #known = new Map<string, Reach>()
-  /** Whether any piece changes a setting or catches a timeout. */
-  readonly hasHazards: boolean
+  /** What any piece may do, and therefore any SQL that is assembled. */
+  readonly #catches: boolean
+  readonly #settings: Changes
 
   constructor(code: Code) {
     this.#code = code
     for (const piece of code.pieces)
       this.#pieces.set(piece.on, [...(this.#pieces.get(piece.on) ?? []), piece])
-    this.hasHazards = code.pieces.some(
-      ({ body }) => catchesTimeout.test(body) || settingsIn(body).length > 0,
-    )
+    this.#catches = code.pieces.some(({ body }) => catchesTimeout.test(body))
+    const changes = code.pieces.flatMap(({ body }) => settingsIn(body))
+    this.#settings = [...new Map(changes.map((each) => [each.join(), each])).values()]
+  }
+
+  get hasHazards(): boolean {
+    return this.#catches || this.#settings.length > 0
   }
 
   reachOf(text: string): Reach {
@@ -112,6 +125,7 @@ class Index {
       settings: new Map(),
       isOpenEnded: false,
       catches: false,
+      locks: false,
     } as Reach
     const seen = new Set<string>()
     const queue: { uses: Map<string, readonly string[]>; rights: Rights; isIndirect: boolean }[] =
@@ -144,8 +158,10 @@ class Index {
           enter(object, piece.body, lesser(rights, piece), passed)
         }
       }
-    if (reach.isOpenEnded)
-      for (const { body } of this.#code.pieces) this.#note(reach, '', body, 'rare')
+    if (reach.isOpenEnded) {
+      reach.catches ||= this.#catches
+      this.#noteSettings(reach, this.#settings)
+    }
     return reach
   }
 
@@ -155,13 +171,18 @@ class Index {
     const isCaller = rights === 'caller' || rights === 'view'
     if (isCaller && (asksForRole.test(code) || testsRole.test(code))) reach.role ??= source
     if (rights !== 'rare' && asksForLogin.test(code)) reach.login ??= source
+    if (rights !== 'rare') reach.locks ||= locks.test(code)
     if (isStatement) return
     reach.catches ||= catchesTimeout.test(body)
     if (/\bexecute\b/i.test(code) && assemblesSql.test(body)) {
       reach.isOpenEnded = true
       if (isCaller) reach.assembles ??= source
     }
-    for (const [setting, isLocal] of settingsIn(body))
+    this.#noteSettings(reach, settingsIn(body))
+  }
+
+  #noteSettings(reach: Reach, changes: Changes): void {
+    for (const [setting, isLocal] of changes)
       for (const each of setting === undefined ? this.#code.settings : [setting])
         reach.settings.set(
           each,

@@ -23,7 +23,9 @@ import type { ClaimedEvent, Settled } from '../shared/batch-data.ts'
 import type { ClaimedRow, DecidedBatch, Retried } from '../shared/batch-data.ts'
 import { addNote } from '../shared/event-notes.ts'
 import type { Write, WriteContext } from '../write/write.ts'
+import type { Sent } from './beside.ts'
 import type { HandlerKeys } from './handler-keys.ts'
+import { isBesideRefusal } from './nested-transactions.ts'
 import { Savepoints, type Step } from './savepoints.ts'
 import { StepWrites } from './step-writes.ts'
 import type { FunctionContext } from './user-functions.ts'
@@ -48,6 +50,7 @@ export class Steps {
   readonly slow: Set<bigint> = new Set()
   /** Events that gave way in a lock conflict. */
   readonly contended: Set<bigint> = new Set()
+  readonly sent: Sent[] = []
   readonly keys: HandlerKeys
   readonly savepoints: Savepoints
   readonly writes: StepWrites
@@ -99,7 +102,10 @@ export class Steps {
     pacing?.ran(eventType, performance.now() - startedAt, failure?.yielded === true)
     if (failure !== null) {
       const { error, yielded } = failure
-      if (error instanceof EventFailure && !yielded && remedyOf(error) === 'without_event')
+      // The writes of earlier events may be the cause, and a batch of its own has none.
+      if (this.finished > 0 && error instanceof EventFailure && isBesideRefusal(error.cause))
+        this.slow.add(key)
+      else if (error instanceof EventFailure && !yielded && remedyOf(error) === 'without_event')
         this.#fail(of, error)
       // Nothing is lost by rolling back, so the caller handles it as a failure of the batch.
       else if (this.finished === 0) throw error

@@ -7,7 +7,7 @@ import { sqlstateOf } from '../../postgres/sqlstate.ts'
 import { withoutScope } from '../../runtime/call-scope.ts'
 import type { EndListener, OnCommit, Pool } from '../../workflow/transaction-client.ts'
 import type { TransactionClient, TransactionOutcome } from '../../workflow/transaction-client.ts'
-import { isRead, isSameResult, OpenWrites, Overlap, tryOnOwn } from './beside.ts'
+import { isRead, isSameResult, OpenWrites, Overlap, tryOnOwn, type Sent } from './beside.ts'
 import {
   besideRefusal,
   boundaryOf,
@@ -54,9 +54,15 @@ export class UserSession {
   /** The work of joinable clients, which may not have reached the queue. */
   readonly #pending: Promise<unknown>[] = []
 
-  constructor(name: string, tx: Executor, listeners: EndListener[] = [], code: Code = noCode) {
+  constructor(
+    name: string,
+    tx: Executor,
+    listeners: EndListener[] = [],
+    code: Code = noCode,
+    sent: Sent[] = [],
+  ) {
     this.code = code
-    this.#writes = new OpenWrites(code)
+    this.#writes = new OpenWrites(code, sent)
     this.name = name
     this.#tx = tx
     this.#listeners = listeners
@@ -139,6 +145,17 @@ export class UserSession {
     return error
   }
 
+  /** On a connection from before the function, a write would repeat on a retry, and a read miss the batch's writes. */
+  checkHeld(given: string): void {
+    const text = withoutLeadingComments(given)
+    if (isRead(reachOf(this.code, text)) && !this.#writes.readsWritten(text)) return
+    throw this.fail(
+      refused(
+        'a connection that was taken before the function cannot join it, so take one in the function, or use outsideTransaction',
+      ),
+    )
+  }
+
   /** The error to record. If PostgreSQL only says that the transaction is aborted, it is the one that aborted it. */
   causeOf(thrown: unknown): unknown {
     const error = this.#engineError ?? this.#unwrap(thrown)
@@ -174,7 +191,12 @@ export class UserSession {
       const reach = isBeside && !control.test(text) ? reachOf(this.code, text) : undefined
       if (!pool || !reach || !this.#writes.needsTrial(owner, text, reach))
         return this.#send(statement, text, owner)
-      const own = await tryOnOwn(pool, this.sessions.settingsOf(this.#sessionOf(owner)), statement)
+      const session = this.#sessionOf(owner)
+      const settings = { ...session.pool?.settings, ...this.sessions.settingsOf(session) }
+      const own = await tryOnOwn(pool, settings, statement, this.#tx).catch((error: unknown) => {
+        // The app would not have met this error, so it must not be able to catch it.
+        throw error instanceof Overlap ? error : this.fail((this.#engineError ??= error))
+      })
       this.#requireOpen()
       const result = await this.#send(statement, text, owner)
       if (isSameResult(own, result, reach)) return result

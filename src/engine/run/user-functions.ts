@@ -15,6 +15,7 @@ import type { Registry } from '../../workflow/registry.ts'
 import type { EndListener } from '../../workflow/transaction-client.ts'
 import { EventFailure } from '../batch-failure.ts'
 import type { Plain } from '../shared/batch-data.ts'
+import type { Sent } from './beside.ts'
 import { isAwaited } from './caught-timeouts.ts'
 import { Level } from './joined-connection.ts'
 import { UserSession } from './user-executor.ts'
@@ -34,6 +35,8 @@ export interface FunctionScope {
   readonly tx: Executor
   /** Receives what they register for the end of the transaction. */
   readonly listeners: EndListener[]
+  /** The statements of all functions in the transaction. */
+  readonly sent?: Sent[]
 }
 
 /**
@@ -42,13 +45,13 @@ export interface FunctionScope {
  * @throws EventFailure, which names the event, so that the batch can continue without it
  */
 export async function callFunction<T>(
-  { ctx, tx, listeners }: FunctionScope,
+  { ctx, tx, listeners, sent }: FunctionScope,
   key: bigint,
   name: string,
   run: (db: UserSession) => Promise<T>,
 ): Promise<T> {
   const { watchdogMs } = ctx.limits
-  const db = new UserSession(name, tx, listeners, appCodeOf(ctx.functions))
+  const db = new UserSession(name, tx, listeners, appCodeOf(ctx.functions), sent)
   const runToEnd = async (): Promise<T> => {
     const level = new Level(db, ctx.functions)
     const result = await inOwnContext(() => inScope(level, () => run(db)))
