@@ -107,7 +107,7 @@ cross join lateral (select case
       and not exists (select from /* schema */credit_lots x where x.order_id = o.order_id offset 0) then false
     -- A subscription's own order has the access for a recurring line, unless it has stopped since.
     else not exists (
-      select from jsonb_array_elements(b.data -> 'lines') x
+      select from jsonb_path_query(b.data, '$.lines[*]') x
       where x -> 'ids' ?| s.access_ids and x -> 'quantity' > '0' and x -> 'share' > '0' and not exists (
         select from /* schema */orders y
         where y.order_id = case when x -> 'recurring' = 'true' then (select n.order_id from /* schema */order_names n
@@ -123,7 +123,7 @@ cross join lateral (
     -- Billing has nothing to grant for a sale without a price from the catalogue. Its own record does not prove that.
     case when s.billing_from is null or o.order_id is not null and o.feature is distinct from 'billing' then false
       when d.is_served or t.is_listed and b.is_current is not false then true
-      when b.sale is not null and not exists (select from jsonb_array_elements(b.data -> 'lines') x where x -> 'ids' ?| s.catalogue_ids) then false
+      when b.sale is not null and not exists (select from jsonb_path_query(b.data, '$.lines[*]') x where x -> 'ids' ?| s.catalogue_ids) then false
       else coalesce(t.app like 'billing:%' or o.feature = 'billing' and o.state <> 'foreign', false) or exists (
         select from /* schema */order_names n
         cross join lateral (select from /* schema */fulfillment_effects e where e.order_id = n.order_id and e.effect_type = 'subscribed' offset 0) e
