@@ -20,6 +20,7 @@ const page = (html) => \`<!doctype html><meta name="viewport" content="width=dev
 
 const app = express()
 app.post(['/api/webhooks/:source', '/webhooks/:source'], createExpressHandler(hookledger))
+// Serves /ops/console once CONSOLE_PASSWORD has 16 characters. "hookledger dev" prints a console that needs none.
 app.use(createConsole(hookledger, { prefix: '/ops', password: CONSOLE_PASSWORD }).node)
 
 const choices = Object.entries(products).map(([price, { name, amount }]) =>

@@ -4,7 +4,8 @@ export const checkoutImports = `import { createHmac } from 'node:crypto'
 import { Resend } from 'resend'
 `
 
-export const checkoutDeclarations = `export const siteUrl = process.env.APP_URL || (apiBase && 'http://localhost:3000')
+export const checkoutDeclarations = `// On another port, set APP_URL for your app and for "hookledger dev", because both run the hooks below.
+export const siteUrl = process.env.APP_URL || (apiBase && 'http://localhost:3000')
 
 // What you sell, by Stripe's price id. The amount is in cents, for your pages and the simulated Stripe.
 // At Stripe, give each product a tax code, such as txcd_10302000 for an e-book. Many accounts require one.

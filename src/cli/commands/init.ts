@@ -220,14 +220,14 @@ function steps(
         ]
       : [
           `Open ${checkout && (isNext || server) ? 'http://localhost:3000/buy' : 'the store address that dev prints'} and buy something. You need no Stripe account.`,
-          ...(checkout ? ['dev prints the email instead of sending it.'] : []),
+          ...(checkout ? ['dev prints the email instead of sending it. Find the order at the console address that it prints.'] : []),
         ],
     orders && [
       'Adapt rows, the hooks, setup and drill.order to your table, and test them under crashes:',
       `${program} drill --budget 45s`,
     ],
     checkout && [
-      `In production, set APP_URL, RESEND_API_KEY, OWNER_EMAIL, and a random DOWNLOAD_SECRET${isNext ? ' and CONSOLE_PASSWORD' : ''}.`,
+      `In production, set APP_URL, RESEND_API_KEY, OWNER_EMAIL, and a random DOWNLOAD_SECRET${isNext || server ? ' and CONSOLE_PASSWORD' : ''}.`,
     ],
     isNext && [`Finally, ${routes.step}.`],
   ].filter((step) => Array.isArray(step))
