@@ -220,7 +220,11 @@ function steps(
         ]
       : [
           `Open ${checkout && (isNext || server) ? 'http://localhost:3000/buy' : 'the store address that dev prints'} and buy something. You need no Stripe account.`,
-          ...(checkout ? ['dev prints the email instead of sending it. Find the order at the console address that it prints.'] : []),
+          ...(checkout
+            ? [
+                'dev prints the email instead of sending it. Find the order at the console address that it prints.',
+              ]
+            : []),
         ],
     orders && [
       'Adapt rows, the hooks, setup and drill.order to your table, and test them under crashes:',

@@ -41,7 +41,9 @@ export function AppRow({
           [
             'Items',
             of.sale?.items.map(({ quantity, description, total }, index) => (
-              <div key={index}>{`${quantity} × ${visibleText(description)}, ${total}`}</div>
+              <div key={index}>
+                {quantity} × {visibleText(description)}, <span className="money">{total}</span>
+              </div>
             )) ??
               (of.from_sale && 'Shown to operators, unless the buyer was erased'),
           ],
