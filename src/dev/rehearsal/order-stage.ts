@@ -118,7 +118,7 @@ export class OrderStage extends Stage {
     const texts = (orders: ReadonlyMap<string, [string, number]>): string[] =>
       [...orders].map(
         ([id, [state, times]]) =>
-          `${id === first ? '' : `${id.split('_')[0]}_… `}${state}, fulfilled ${times}×`,
+          `${id === first ? '' : `${id.startsWith('in_') ? 'invoice' : id} `}${state}, fulfilled ${times}×`,
       )
     return {
       isRight: isDeepStrictEqual(has, this.orders),

@@ -78,6 +78,8 @@ const shape = z
 
 /** The names of test cards look like ids, and a replay must find them. */
 const stripeId = /\b(?!pm_card_)([a-z]+(?:_[a-z]+)*_)(?=[a-z]*[A-Z\d])([A-Za-z\d]{14,})\b/g
+/** Stripe may cut a reference to this length. Its replacement must still be the start of the whole id's. */
+const cutLength = 25
 const keyPattern = /\b(?:[rsp]k|rkcs)_(?:test|live|org)_\w|whsec_\w|_secret_\w*[A-Z\d]/
 const uuid = /[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}/g
 const timeField =
@@ -114,6 +116,7 @@ export function recordingText(report: Rehearsal, shop: Shop, played: readonly Pl
     })),
   }
   const salt = randomUUID()
+  const hash = (id: string): string => createHmac('sha256', salt).update(id).digest('hex')
   // An unlimited entitlement is `Infinity`, which JSON lacks.
   const text = JSON.stringify(recording, (_, value: unknown) =>
     value === Infinity ? 'Infinity' : value,
@@ -121,10 +124,11 @@ export function recordingText(report: Rehearsal, shop: Shop, played: readonly Pl
     .replaceAll(/https?:\/\/[^\s"\\]+/g, 'https://example.com/')
     .replaceAll(/[\w.+-]{1,64}@[\w-]+\.[\w.-]+/g, 'someone@example.com')
     .replaceAll(/\b(?:[rs]k|rkcs)_\w*\*+\w*/g, '[key]')
-    .replaceAll(
-      stripeId,
-      (id, prefix: string) =>
-        prefix + createHmac('sha256', salt).update(id).digest('hex').slice(0, 24),
+    .replaceAll(stripeId, (id, prefix: string) =>
+      (prefix + hash(id.slice(0, cutLength)))
+        .slice(0, cutLength)
+        .concat(hash(id))
+        .slice(0, id.length),
     )
   if (keyPattern.test(text))
     throw new HookledgerError(

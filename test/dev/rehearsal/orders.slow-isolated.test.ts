@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { parseRecording } from '../../../src/dev/rehearsal/recording.ts'
 import { cleanSandbox } from '../../../src/dev/rehearsal/rehearse.ts'
 import { drawStripeAnswers } from '../../../src/dev/testing/stripe/questions/answers.ts'
 import { run } from '../../cli/memory-world.ts'
@@ -140,6 +141,8 @@ test.each([2, 3])(
       ({ path, form }) => !path.includes('payment_pages') && !form.includes('[token]'),
     )
     expect(mismatches(documented)).toEqual([])
+    const replayed = await play({ recording: parseRecording(Buffer.from(recording())) })
+    expect(troubles(replayed.report)).toEqual([])
   },
   600_000,
 )
