@@ -125,7 +125,7 @@ export function checkNames(
     orders,
   }: { catalogue: RehearsedCatalogue | 'built-in'; orders?: object | undefined },
   { only, products }: Choice,
-  isSandbox: boolean,
+  hasAnswers: boolean,
 ): void {
   const problem = sdkProblem()
   if (problem !== undefined) throw refusal(problem)
@@ -138,7 +138,7 @@ export function checkNames(
   const isBilled = !orders || sold.length > 0
   const asked = { ...(isBilled && probes), ...(orders && saleProbes) }
   const probe = only?.find((name) => Object.hasOwn(asked, name))
-  if (probe !== undefined && !isSandbox)
+  if (probe !== undefined && !hasAnswers)
     throw refusal(`--only: the probe "${probe}" runs only on Stripe; add --sandbox`)
   check(
     '--only',

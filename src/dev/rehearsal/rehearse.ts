@@ -76,7 +76,7 @@ export async function rehearse(
   checkNames(
     isReplay ? { ...input.recording.shop, catalogue: input.recording.shop } : input,
     options,
-    sandbox !== undefined,
+    isReplay ? input.recording.shop.orders !== undefined : sandbox !== undefined,
   )
   const nothing = async (): Promise<void> => {}
   const scratch = await openScratch({
