@@ -172,6 +172,8 @@ export interface ProviderSale {
   }
   /** True for an invoice that only returns money or moves it, such as a downgrade's. It makes no order. */
   readonly buysNothing?: boolean | undefined
+  /** True if the buyer has paid for more than `sale.items`. The sale is held. */
+  readonly hasOtherItems?: boolean | undefined
   /** When its checkout, invoice or payment was created. */
   readonly createdAt: Date
   /** What `payments` must cover: the total without credit, and without money that was paid elsewhere. */

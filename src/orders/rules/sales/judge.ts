@@ -139,9 +139,11 @@ function whyUntracked({ untracked }: FetchedSale): string | undefined {
 
 /** An invoice counts as paid once a credit note has canceled the rest of it, and it still lists every item. */
 function shortfall(
-  { sale: { total }, canceled }: FetchedSale,
+  { sale: { total, invoice }, canceled, hasOtherItems }: FetchedSale,
   { minimum }: SaleConditions,
 ): string | undefined {
+  if (hasOtherItems)
+    return `invoice ${invoice} also bills items that the checkout lacks: deliver those yourself`
   if (canceled?.amount)
     return `credit notes canceled ${formatMoney(canceled)} of the total of ${formatMoney(total)}`
   return minimum && (minimum.currency !== total.currency || minimum.amount > total.amount)

@@ -43,6 +43,12 @@ export function buysNothing(invoice: Json, subscription?: Json): boolean {
   return !hasItem && !billsAhead(invoice) && !isRenewal(invoice, subscription)
 }
 
+/** Whether a checkout's invoice bills more one-time items than the buyer chose, as a customer's pending items are. */
+export function billsMore(invoice: Json, session: Json): boolean {
+  const chosen = listIn(session, 'line_items').filter((line) => !objectIn(line, 'price')['recurring'])
+  return plainLines(invoice).filter((line) => !isOfSubscription(line) && Number(line['amount']) > 0).length > chosen.length
+}
+
 /** An invoice's `period_end` is where the past period ends. */
 function billsAhead(invoice: Json): boolean {
   const now = Number(invoice['period_end'] ?? invoice['created'])
@@ -57,7 +63,7 @@ function plainLines(invoice: Json): readonly Json[] {
   )
 }
 
-export function isOfSubscription(line: Json): boolean {
+function isOfSubscription(line: Json): boolean {
   const details = recordIn(objectIn(line, 'parent'), 'subscription_item_details')
   return details !== null || line['type'] === 'subscription'
 }

@@ -17,7 +17,7 @@ import {
 import { chargeOf } from '../records/stripe-facts.ts'
 import { embeddedPrice, priceFinder, priceIds, withPrices } from '../subscription/prices.ts'
 import { sessionMetadata } from './notice.ts'
-import { boughtLines, buysNothing, isOfSubscription, isRenewal } from './periods.ts'
+import { billsMore, boughtLines, buysNothing, isRenewal } from './periods.ts'
 
 /** The session and the invoice have all their lines. */
 export interface SaleObjects {
@@ -55,6 +55,7 @@ export function translateSale(
   const metadata = { ...metadataIn(bill), ...sessionMetadata(checkout) }
   return {
     ...(!session && invoice && buysNothing(invoice, objects.subscription) && { buysNothing: true }),
+    ...(session && invoice && billsMore(invoice, session) && { hasOtherItems: true }),
     due: invoice ? collected(payments) : total,
     untracked: collected(objects.charges),
     canceled: money(integerIn(bill, 'pre_payment_credit_notes_amount') ?? 0, total.currency),
@@ -149,30 +150,15 @@ function taxOf({ session, invoice }: SaleObjects, currency: string): Money | nul
   return money(Number(invoice['total']) > 0 ? Math.max(0, sum) : 0, currency)
 }
 
-/** A subscription's first invoice can also bill the customer's pending items, which its session does not list. */
 function linesOf({ session, invoice }: SaleObjects): readonly Json[] {
-  const billed = listIn(invoice ?? {}, 'lines')
-  if (session === null) return billed
-  const chosen = listIn(session, 'line_items')
-  const prices = new Set(chosen.map(priceOf))
-  return [
-    ...chosen,
-    ...billed.filter((line) => !isOfSubscription(line) && !prices.has(priceOf(line))),
-  ]
-}
-
-function priceOf(line: Json): string | null {
-  return (
-    textIn(embeddedPrice(line) ?? {}, 'id') ??
-    idIn(objectIn(line, 'pricing', 'price_details'), 'price')
-  )
+  return session ? listIn(session, 'line_items') : listIn(invoice ?? {}, 'lines')
 }
 
 function itemOf(line: Json, currency: string): SaleItem {
   const [price, details] = [embeddedPrice(line) ?? {}, objectIn(line, 'pricing', 'price_details')]
   const total = integerIn(line, 'amount_total') ?? lineTotal(line) ?? integerIn(line, 'amount')
   return {
-    price: priceOf(line),
+    price: textIn(price, 'id') ?? idIn(details, 'price'),
     product: idIn(price, 'product') ?? idIn(details, 'product'),
     // A session's line is described by its product's name.
     name: line['object'] === 'item' ? textIn(line, 'description') : null,
