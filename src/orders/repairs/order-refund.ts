@@ -4,8 +4,9 @@ import { HookledgerError } from '../../core/errors.ts'
 import { ownKeyPrefix } from '../rules/requests/facts.ts'
 import { requestDestination, requestOperationId } from '../rules/requests/operations.ts'
 import type { Command } from '../rules/route/read-report.ts'
-import { largest, least, sum } from '../rules/facts/amounts.ts'
-import { isSame, type Capture, type OrderFacts } from '../rules/facts/order-facts.ts'
+import { least, sum } from '../rules/facts/amounts.ts'
+import { refundId, type OrderFacts } from '../rules/facts/order-facts.ts'
+import { refundsOf as refundsOfPayment } from '../rules/facts/refunds.ts'
 import { unrefundableOf } from '../rules/facts/record-limits.ts'
 import { refundedOf } from '../rules/options/payment-records.ts'
 import type { AppRow } from '../rules/rows/app-rows.ts'
@@ -57,12 +58,16 @@ export function planRefund(
     throw refused(
       'two sources have recorded this id, so it may be the only payment: give each account one source',
     )
+  if (isExcess && wasRefundedFirst(facts))
+    throw refused(
+      'a refund preceded a later payment, so the excess is uncertain: choose the amount yourself, and refund it at the provider or with orders.refund',
+    )
   const staying = sum(
     countedCaptures(facts, row).map((each) =>
       each.currency === currency ? each.kept - each.leaving : 0n,
     ),
   )
-  const most = isExcess ? staying - dueOf(facts, row) + waivedBefore(facts, capture) : kept
+  const most = isExcess ? staying - dueOf(facts, row) : kept
   if (most <= 0n) throw refused('the order keeps no more than its total')
   const amount = least(most, kept - unrefundableOf(facts, capture))
   if (amount <= 0n) throw refused('the provider cannot return its rest, as for a voucher')
@@ -86,19 +91,19 @@ export function planRefund(
 }
 
 /**
- * What refunds had taken off the fulfilled total before a late payment was made. A refund makes nothing due: after a
- * return of 49 with a fee of 5, a new payment of 49 is too much as a whole, and not only by 5.
+ * Whether a refund other than a repair's began before a late payment. If 44 of 49 went back and 49 are paid again,
+ * the excess is 49 after a return with a fee, but only 5 after a refund by mistake.
  */
-function waivedBefore(facts: OrderFacts, late: Capture): bigint {
-  if (facts.all('latePayment', late).length === 0) return 0n
-  const madeMs = facts.madeMs(late) ?? 0
-  const others = facts.captures.filter(
-    (each) => !isSame(each, late) && each.currency === late.currency,
+function wasRefundedFirst(facts: OrderFacts): boolean {
+  const lastMs = Math.max(0, ...facts.all('latePayment').map(({ data }) => facts.madeMs(data) ?? 0))
+  return facts.captures.some((capture) =>
+    refundsOfPayment(facts, capture).some(({ id, key, status }) => {
+      if (status === 'failed' || key?.startsWith(`${ownKeyPrefix}repair:`)) return false
+      const pending = facts.all('pendingRefund', capture).find(({ data }) => data.refund === id)
+      const ended = facts
+        .all('refund', capture)
+        .find((each) => refundId(capture, each.reference) === id)
+      return Math.min(pending?.data.receivedMs ?? Infinity, ended?.data.atMs ?? Infinity) < lastMs
+    }),
   )
-  const returned = others
-    .flatMap((each) => facts.all('refund', each))
-    .filter(({ data, reversed }) => !reversed && (data.atMs ?? Infinity) < madeMs)
-  const keptThen =
-    sum(others.map(({ amount }) => amount)) - sum(returned.map(({ amount }) => amount ?? 0n))
-  return largest([BigInt(facts.fulfillment?.total ?? 0) - keptThen])
 }

@@ -29,6 +29,15 @@ export function planRetry(
       'the order has no failed request that is not dismissed, made up or being retried',
     )
   const { key, kind, amount } = failure
+  const { decisions } = history
+  const failedAt = decisions[`requestEnd ${numbered(failure.endNumber)}`] ?? Infinity
+  const isAcceptedSince = facts
+    .all('acceptance')
+    .some(({ reference }) => (decisions[`acceptance ${reference}`] ?? 0) > failedAt)
+  if (kind === 'refund' && isAcceptedSince)
+    throw impossible(
+      `the order was accepted after request ${JSON.stringify(key)} had failed: if the buyer keeps what was delivered, choose keep, and otherwise request the refund with retries`,
+    )
   const other = kind === 'refund' ? unexplainedRefund(facts, failure, history) : undefined
   if (other !== undefined)
     throw impossible(

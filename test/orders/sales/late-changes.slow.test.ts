@@ -1,9 +1,9 @@
 /** What happens to a sale long after its payment, or while it waits. */
-import { stripe } from 'hookledger'
+import { hold, stripe } from 'hookledger'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { dismissFinding } from '../../../src/reconciliation/findings/actions.ts'
 import { club, ebook, useSalesShop } from './scene.ts'
-import { withoutCreates } from './shop.ts'
+import { orders, withoutCreates } from './shop.ts'
 
 const open = useSalesShop()
 
@@ -172,29 +172,32 @@ it('reports the credit of an invoice whose payment is lost', async () => {
   expect(await shop.summary()).toBe('lost delivered credit_unreturned')
 })
 
-it("has a pending item that only the checkout's invoice bills, and each other item once", async () => {
-  const prices = []
-  const shop = await open({
-    fulfill: async ({ sale }) => prices.push(...sale.items.map(({ price }) => price)),
-  })
-  shop.stripe.createPrice({ id: 'price_setup', unitAmount: 500 })
-  const [pending] = shop.stripe.find('invoice', shop.invoice()).lines.data
-  const { invoice: id } = shop.buy({ lines: [...club, { price: 'price_setup' }] })
-  const invoice = shop.stripe.find('invoice', id)
-  const payments = {
-    object: 'list',
-    data: shop.stripe.all('invoice_payment').filter((each) => each.invoice === id),
-    has_more: false,
-  }
-  const body = {
-    ...invoice,
-    payments,
-    lines: { ...invoice.lines, data: [pending, ...invoice.lines.data] },
-  }
-  shop.stripe.fault({ match: { path: `/v1/invoices/${id}` }, respond: { status: 200, body } })
-  await shop.deliver()
-  expect(prices).toEqual(['price_club', 'price_setup', 'price_ebook'])
-})
+it.each([
+  [false, 'paid delivered'],
+  [true, 'held payment_held'],
+])(
+  'judges a checkout with a setup fee (its invoice has a pending item: %s)',
+  async (hasPending, expected) => {
+    const shop = await open()
+    shop.stripe.createPrice({ id: 'price_setup', unitAmount: 500 })
+    const [pending] = shop.stripe.find('invoice', shop.invoice()).lines.data
+    const { invoice: id } = shop.buy({ lines: [...club, { price: 'price_setup' }] })
+    const invoice = shop.stripe.find('invoice', id)
+    const payments = {
+      object: 'list',
+      data: shop.stripe.all('invoice_payment').filter((each) => each.invoice === id),
+      has_more: false,
+    }
+    const body = {
+      ...invoice,
+      payments,
+      lines: { ...invoice.lines, data: [...(hasPending ? [pending] : []), ...invoice.lines.data] },
+    }
+    shop.stripe.fault({ match: { path: `/v1/invoices/${id}` }, respond: { status: 200, body } })
+    await shop.deliver()
+    expect(await shop.summary()).toBe(expected)
+  },
+)
 
 describe('the refund of a second payment', () => {
   async function paidTwice(between = () => {}) {
@@ -226,11 +229,11 @@ describe('the refund of a second payment', () => {
     return { shop, first, refund }
   }
 
-  it('is whole after a return with a fee', async () => {
+  it('is refused after a return with a fee', async () => {
     const { refund } = await paidTwice((shop, paymentIntent) =>
       shop.stripe.refund({ paymentIntent, amount: 4400 }),
     )
-    expect(await refund()).toEqual([4400, 4900])
+    await expect(refund()).rejects.toThrow('the excess is uncertain')
   })
 
   it('is the rest after a part of the excess has gone back', async () => {
@@ -263,4 +266,23 @@ describe('the refund of a second payment', () => {
     )
     await expect(applying).rejects.toThrow('two sources have recorded this id')
   })
+})
+
+it('does not retry the failed refund of a sale that was accepted afterwards', async () => {
+  let isSoldOut = true
+  const shop = await open({
+    fulfill: (input) => (isSoldOut ? Promise.reject(hold('sold out')) : orders.fulfill(input)),
+    changed: async ({ order, refund }) => order.state === 'held' && refund({ key: 'sold out' }),
+  })
+  shop.buy()
+  await shop.deliver().then(() => shop.deliver())
+  shop.stripe.failRefund(shop.stripe.all('refund')[0].id)
+  await shop.deliver()
+  isSoldOut = false
+  await shop.repair('accept')
+  expect(await shop.summary()).toBe('paid delivered request_failed')
+  const [id] = await shop.column(`select finding_id from findings where kind = 'request_failed'`)
+  const by = { reason: 'failed', actor: 'ada' }
+  const retrying = (await shop.parts.repairs()).apply(id, by, { choice: 'retry' })
+  await expect(retrying).rejects.toThrow('was accepted after request')
 })

@@ -86,7 +86,7 @@ export async function readHistories(
   const rows = await sql.query<{ id: string; installation: string; history: string }>({
     text: `select k.id, (select installation_id::text from ${s}installation) as installation, json_build_object(
         'decisions', (select coalesce(json_object_agg(effect_type || ' ' || effect_reference, decision_id), '{}')
-          from ${s}fulfillment_effects where order_id = k.id and effect_type in ('request', 'requestEnd', 'refund', 'pendingRefund')),
+          from ${s}fulfillment_effects where order_id = k.id and effect_type in ('request', 'requestEnd', 'refund', 'pendingRefund', 'acceptance')),
         'dismissed', array(select evidence from (${dismissalsSql(s, 'k.id')}) d),
         'behindEvents', array(select r.key from ${s}order_requests r
           where r.order_id = k.id and r.due_at is not null and r.operations = '{}' and (${unfinishedSql(s)})))::text as history

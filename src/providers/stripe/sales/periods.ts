@@ -45,8 +45,13 @@ export function buysNothing(invoice: Json, subscription?: Json): boolean {
 
 /** Whether a checkout's invoice bills more one-time items than the buyer chose, as a customer's pending items are. */
 export function billsMore(invoice: Json, session: Json): boolean {
-  const chosen = listIn(session, 'line_items').filter((line) => !objectIn(line, 'price')['recurring'])
-  return plainLines(invoice).filter((line) => !isOfSubscription(line) && Number(line['amount']) > 0).length > chosen.length
+  const chosen = listIn(session, 'line_items').filter(
+    (line) => !objectIn(line, 'price')['recurring'],
+  )
+  return (
+    plainLines(invoice).filter((line) => !isOfSubscription(line) && Number(line['amount']) > 0)
+      .length > chosen.length
+  )
 }
 
 /** An invoice's `period_end` is where the past period ends. */
