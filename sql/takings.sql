@@ -143,17 +143,19 @@ cross join lateral (
         where n.source_id = any (k.sources) and n.kind = 'subscription' and n.name = l.subscription)
     end as is_billings
   offset 0) c
--- Only Stripe's own lines show that money went back. A sale is returned when all its payments are.
+-- Only Stripe's own lines show that money went back. A sale is returned when all its payments are. A dispute can be
+-- for a part of a payment, or a little below it because of an exchange rate, so nine tenths count as the whole.
 cross join lateral (
-  select case l.kind
-      when 'payment' then l.status in ('refunded', 'failed') or exists (select from /* schema */takings_lines x
-        where x.source_id = l.source_id and x.payments[1] = l.payments[1] and x.status in ('lost', 'appealed'))
-      when 'sale' then l.status = 'failed' or (
-        select bool_and(exists (select from /* schema */takings_lines x
-          where x.source_id = l.source_id and x.payments[1] = n.payment and x.status in ('refunded', 'lost', 'appealed')))
-        from unnest(coalesce(l.payments, case when o.state in ('refunded', 'lost') then array(
-          select x.payment_id from /* schema */ledger_payments x where x.order_id = o.order_id) end)) n(payment))
-    end as is_returned,
+  select l.kind in ('payment', 'sale') and l.status in ('refunded', 'failed') or (
+      select bool_and(coalesce((
+        select bool_or(x.status = 'refunded') or bool_or(x.status in ('lost', 'appealed'))
+          and sum(x.amount) filter (where x.status in ('lost', 'appealed') or x.kind = 'refund' and x.status = 'paid')
+            >= 0.9 * coalesce(max(x.amount) filter (where x.kind = 'payment' and x.status = 'paid'), 0)
+        from /* schema */takings_lines x where x.source_id = l.source_id and x.payments[1] = n.payment and x.kind <> 'sale'), false))
+      from unnest(coalesce(l.payments, case when o.state in ('refunded', 'lost') then array(
+        select x.payment_id from /* schema */ledger_payments x where x.order_id = o.order_id) end)) n(payment)
+      where l.kind in ('payment', 'sale'))
+    as is_returned,
     l.is_deposit and not exists (select from /* schema */takings_lines x
       where (x.source_id, x.id) = (l.source_id, k.invoice) and x.status = 'paid') as is_deposit
   offset 0) m

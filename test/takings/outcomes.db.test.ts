@@ -72,6 +72,20 @@ describe('takings', () => {
     },
   )
 
+  it('count a payment as returned only if a lost dispute took about all of it', async () => {
+    const shop = await open({ creates: () => false })
+    const [part, nearlyAll] = [500, 4870].map((amount) => {
+      const { id, payment_intent: paymentIntent } = shop.buy()
+      shop.stripe.closeDispute(shop.stripe.openDispute({ paymentIntent, amount }).id, 'lost')
+      return id
+    })
+    await shop.deliver()
+    await shop.reconcile()
+    await shop.settle()
+    expect(await shop.outcomes(part)).toContain(both('declined'))
+    expect(await shop.outcomes(nearlyAll)).toContain(both('returned'))
+  })
+
   it('report a lost sale once, after the grace period, until it is served or dismissed', async () => {
     const shop = await open()
     const [first, second] = [shop.buy(), shop.buy()]
