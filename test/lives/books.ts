@@ -80,6 +80,8 @@ export interface Bill {
 export interface Books {
   readonly subscriptions: readonly Subscription[]
   readonly bills: readonly Bill[]
+  /** Stripe's charges that are still pending, also those of a second subscription, whose bills are kept apart. */
+  readonly debits?: readonly string[]
 }
 
 export interface Webhook {

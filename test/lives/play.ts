@@ -107,7 +107,7 @@ async function finish(life: Life): Promise<void> {
     await life.pass(2 * hour)
     open = await life.reconcile()
     const { rows } = await life.world.pool.query('select kind, id, outcome from hookledger.takings')
-    checkTakings(life.books(), history, rows)
+    checkTakings({ ...life.books(), debits: life.provider.books().debits }, history, rows)
   }
   for (const check of auditChecks.filter(({ name }) => /^(credit|usage|top_up)_/.test(name))) {
     const result = await runCheck(partsOf(life.app).database(), check, defaultAuditLimits)

@@ -52,6 +52,7 @@ export async function openStripe(shop: Shop): Promise<Provider> {
       ...(shop.older === 'all' && { apiVersion: olderVersion }),
     }),
     books: () => ({
+      debits: double.all('charge').flatMap(({ id, status }) => (status === 'pending' ? id : [])),
       subscriptions: double.all('subscription').map((each) => subscriptionOf(double, each)),
       bills: [
         ...purchases(double),

@@ -198,13 +198,14 @@ export function checkFindings(
 
 /** No line is unexplained, and each bill that took money has one that says it was served or returned. */
 export function checkTakings(
-  { bills }: Books,
+  { bills, debits = [] }: Books,
   history: History,
   lines: readonly Record<'kind' | 'id' | 'outcome', string>[],
 ): void {
   const mayWait = bills.some(({ status }) => status === 'pending')
   const unexplained = lines.filter(
-    ({ outcome }) => outcome === 'unexplained' || (outcome === 'waiting' && !mayWait),
+    ({ id, outcome }) =>
+      outcome === 'unexplained' || (outcome === 'waiting' && !mayWait && !debits.includes(id)),
   )
   demand(unexplained.length === 0, 'a line of the takings is unexplained', unexplained)
   for (const { id, status, total } of bills) {
