@@ -17,7 +17,7 @@ export const findingLabels = new Map([
   ["row_differs","row and payments disagree"],
   ["approval_uncaptured","approved, but not captured"],
   ["reversal_unreturned","dispute won, money not back"],
-  ["credit_unreturned","refunded, but partly paid from credit"],
+  ["credit_unreturned","returned, but partly paid from credit"],
   ["access_unpaid","access without payment"],
   ["access_missing","paid, but no access"],
   ["balance_unbacked","balance without payment"],

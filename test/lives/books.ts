@@ -81,7 +81,7 @@ export interface Books {
   readonly subscriptions: readonly Subscription[]
   readonly bills: readonly Bill[]
   /** Stripe's charges that are still pending, also those of a second subscription, whose bills are kept apart. */
-  readonly debits?: readonly string[]
+  readonly debits?: readonly string[] | undefined
 }
 
 export interface Webhook {
