@@ -412,6 +412,13 @@ export const known: Record<string, Script> = {
       { do: 'renewal', hours: 3 },
     ],
   },
+  'monthly credits of a plan that becomes yearly with nine long months left': life(
+    { provider: 'flexible', credits: true, expires: 'renewal', monthlyCredits: true },
+    'renewal',
+    'renewal',
+    'renewal',
+    change({ interval: 'year' }),
+  ),
   'a Payment Link with late lists, and a restore': {
     shop: { provider: 'flexible', credits: true, meter: 'shared', answers: 49, link: true },
     steps: [{ do: 'subscribe' }, { do: 'restore', hours: 26 }],

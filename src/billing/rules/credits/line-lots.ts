@@ -106,10 +106,13 @@ function installments({ quantity, share, period, trial }: CreditLine, rule: Rule
   // It also starts in mid-month, so its months are counted back from the end.
   const boundary = (index: number): string =>
     share === 1 ? addMonths(period.start, index) : addMonths(period.end, index - count)
+  // Nine long months are a little more than 9/12 of a year. That rest has no month of its own, and lasts as the first does.
+  const firstEnd = Date.parse(boundary(1)) > Date.parse(period.start) ? 1 : 2
+  const endOf = (index: number): number => Math.max(index + 1, firstEnd)
   return Array.from({ length: count }, (_, index) => ({
     amount: index === 0 ? total - each * (count - 1) : each,
     start: index === 0 ? undefined : boundary(index),
-    end: index === count - 1 ? end : boundary(index + 1),
+    end: endOf(index) >= count ? end : boundary(endOf(index)),
   }))
 }
 
