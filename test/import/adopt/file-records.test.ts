@@ -7,7 +7,9 @@ import { writeTemporary } from '../../support/temporary-file.ts'
 
 const known = {
   workflows: new Map([['license', license]]),
-  sources: new Map([['stripe', { provider: 'stripe', account: 'stripe', environment: 'test' }]]),
+  sources: new Map([
+    ['stripe', { source: { provider: 'stripe' }, account: 'stripe', environment: 'test' }],
+  ]),
 }
 
 async function read(content) {
