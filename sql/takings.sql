@@ -115,8 +115,9 @@ cross join lateral (select case
     -- Money that goes back takes access and credits with it, perhaps before they were granted.
     when not b.is_current or o.state <> 'paid' or exists (
       select from /* schema */fulfillment_effects e where e.order_id = o.order_id and e.effect_type = 'refund') then true
+    -- A subject gets a trial's credits only once, so a later invoice of the trial rightly has no lots.
     when exists (select from /* schema */fulfillment_effects e
-        where e.order_id = o.order_id and e.effect_type = 'item' and e.data @? '$.lots[*] ? (@.amount > 0)')
+        where e.order_id = o.order_id and e.effect_type = 'item' and e.data @? '$.lots[*] ? (@.amount > 0 && !exists(@.trial))')
       and not exists (select from /* schema */credit_lots x where x.order_id = o.order_id offset 0) then false
     -- A subscription's own order has the access for a recurring line, unless it has stopped since.
     else not exists (

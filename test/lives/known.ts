@@ -419,6 +419,11 @@ export const known: Record<string, Script> = {
     'renewal',
     change({ interval: 'year' }),
   ),
+  'takings explain the invoice of an extended trial': life(
+    { provider: 'flexible', credits: true, trial: true },
+    'extendTrial',
+    { do: 'wait', hours: 49 },
+  ),
   'a Payment Link with late lists, and a restore': {
     shop: { provider: 'flexible', credits: true, meter: 'shared', answers: 49, link: true },
     steps: [{ do: 'subscribe' }, { do: 'restore', hours: 26 }],
