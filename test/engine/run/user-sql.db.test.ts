@@ -229,11 +229,16 @@ describe("an effect's apply", () => {
       await opened
       await credit(db, accounts[1] ?? '')
     }
-    await bench.deliver(probe('pay', { order: 'there' }), probe('pay', { order: 'back' }))
-    const workers = [1, 2].map(() =>
+    const [first, second] = [1, 2].map(() =>
       bench.another({ limits: { workBatch: 1, firstRetryMs: 600_000 } }),
     )
-    await Promise.all(workers.map((worker) => worker.runOnce({ budgetMs: 5000 })))
+    // A worker that starts late or finds both events claimed returns without one, and the other would wait alone.
+    for (const worker of [first, second]) await worker.runOnce({ budgetMs: 5000 })
+    await bench.deliver(probe('pay', { order: 'there' }))
+    const running = first.runOnce({ budgetMs: 5000 })
+    await expect.poll(() => waiting).toBe(1)
+    await bench.deliver(probe('pay', { order: 'back' }))
+    await Promise.all([running, second.runOnce({ budgetMs: 5000 })])
     expect(await bench.rows(`select last_error from webhook_inbox`)).toContainEqual({
       last_error: expect.stringMatching(/SQLSTATE (55P03|40P01)/) as unknown,
     })
