@@ -2,7 +2,7 @@
 import { literal } from '../postgres/literal.ts'
 import type { DispatchContext } from './dispatch-context.ts'
 
-/** How long one waits whose order somebody else holds at this moment, in milliseconds. */
+/** How long an operation waits while another transaction has locked its order, in milliseconds. */
 export const heldMs = 250
 
 /** SQL that is true when a destination has a due operation or an expired lease. */
