@@ -1,20 +1,17 @@
 /** The app's functions, triggers, views and defaults in a handler, and statements beside an open transaction. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { joinable } from 'hookledger'
-import pg from 'pg'
-import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
+import { beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
 import { reachOf } from '../../src/engine/run/reach.ts'
 import { probe, until, workOff } from '../support/probe.ts'
 import { applyOnce, processed, useScene } from './conformance.ts'
 
 const scene = useScene()
 const [app, worker] = ['app', 'worker'].map((name) => `${name}_${process.pid}_${Date.now()}`)
-const pools: pg.Pool[] = []
 let pool
 function poolOf(username, max = 10, options = '-c search_path=hookledger,public') {
   const url = Object.assign(new URL(scene.bench.database.url), username && { username })
-  pools.push(new pg.Pool({ connectionString: url.href, options, max }))
-  return pools.at(-1) as pg.Pool
+  return scene.bench.database.pool({ connectionString: url.href, options, max })
 }
 const plpgsql = (head, body, more = '') =>
   `create function public.${head} language plpgsql ${more} as $$ begin ${body} end $$;`
@@ -60,7 +57,6 @@ beforeAll(async () => {
     grant all on all functions in schema hookledger to ${worker}`)
 })
 beforeEach(() => scene.bench.pool.query('delete from stock; insert into stock values (1), (2)'))
-afterAll(() => Promise.all(pools.map((each) => each.end())))
 
 const ignore = () => {}
 const dead = (text) => ({ state: 'dead', last_error: expect.stringContaining(text) })

@@ -280,7 +280,7 @@ export async function expectSameRows(open: OpenClient, run: Partial<Run> = {}) {
 /** The libraries that take a pool. `load` gives a package. */
 export function poolClients(load): Record<string, OpenClient> {
   const over = (make) => (connectionString, wrap) => {
-    const pool = new pg.Pool({ connectionString })
+    const pool = new pg.Pool({ connectionString }).on('error', () => {})
     const wrapped = wrap(pool)
     const rows = async (text) => (await wrapped.query(text)).rows
     return { close: () => pool.end(), rows, ...make(wrapped) }

@@ -49,7 +49,7 @@ const applied = async (prefix) =>
   (await cluster.ask(`select id from applied where id like '${prefix}%'`)).map(({ id }) => id)
 
 it('runs commands, runOnce and a worker on one client and one server connection', async () => {
-  const pool = new pg.Pool({ connectionString: behind(one), max: 1 })
+  const pool = new pg.Pool({ connectionString: behind(one), max: 1 }).on('error', () => {})
   onTestFinished(() => pool.end())
   const hookledger = instance(pool)
   await deliver(hookledger, 'one-a')

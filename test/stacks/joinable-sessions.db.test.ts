@@ -19,7 +19,10 @@ function poolOf(username, more = '') {
     username && { username },
   )
   pools.push(
-    new pg.Pool({ connectionString: connectionString.href, options: `${options} ${more}` }),
+    new pg.Pool({ connectionString: connectionString.href, options: `${options} ${more}` }).on(
+      'error',
+      () => {},
+    ),
   )
   return pools.at(-1) as pg.Pool
 }

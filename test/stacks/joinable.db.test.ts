@@ -231,7 +231,9 @@ it('closes a late connection that the app discards', async () => {
 })
 
 it('survives the loss of a late connection', async () => {
-  const plain = joinable(new pg.Pool({ connectionString: scene.bench.database.url, options }))
+  const plain = joinable(
+    new pg.Pool({ connectionString: scene.bench.database.url, options }).on('error', () => {}),
+  )
   onTestFinished(() => plain.end())
   let kept
   await applyOnce(scene, async () => void (kept = await plain.connect()))
@@ -303,7 +305,10 @@ it("reads with the pool's types", async () => {
 it.each(['database', 'search path'])('refuses a pool with another %s', async (what) => {
   const connectionString = what === 'database' ? databaseUrl('postgres') : scene.bench.database.url
   const other = joinable(
-    new pg.Pool({ connectionString, options: '-c search_path=public,hookledger' }),
+    new pg.Pool({ connectionString, options: '-c search_path=public,hookledger' }).on(
+      'error',
+      () => {},
+    ),
   )
   onTestFinished(() => other.end())
   expect(await applyOnce(scene, () => add(1, other).catch(ignore))).toEqual(

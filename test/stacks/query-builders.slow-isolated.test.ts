@@ -79,7 +79,9 @@ describeInApp('postgres.js', scene, (url) => {
 })
 
 describeInApp('Kysely', scene, (connectionString) => {
-  const dialect = new PostgresDialect({ pool: new pg.Pool({ connectionString }) })
+  const dialect = new PostgresDialect({
+    pool: new pg.Pool({ connectionString }).on('error', () => {}),
+  })
   const root = new Kysely({ dialect, plugins: [new CamelCasePlugin()] })
   return {
     root,
