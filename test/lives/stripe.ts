@@ -187,7 +187,7 @@ export async function openStripe(shop: Shop): Promise<Provider> {
   }
 }
 
-async function replyOf(double: StripeDouble, { url, body, ...call }: Call): Promise<Reply> {
+export async function replyOf(double: StripeDouble, { url, body, ...call }: Call): Promise<Reply> {
   const reply: Reply = [500, {}, '']
   const request = { ...call, url: url.pathname + url.search, socket: {} }
   const response = {

@@ -7,8 +7,8 @@ export async function backUp(shop, except = '') {
       and relname not in ('outbox_destinations', '${except}')`)
   const each = (sql) =>
     tables.map(({ name, columns }, at) => sql(name, columns, `backup.t${at}`)).join(';')
-  await shop.pool.query(`drop schema if exists backup cascade; create schema backup;
-    ${each((name, columns, copy) => `create unlogged table ${copy} as select ${columns} from ${name}`)}`)
+  await shop.pool.query(`create schema if not exists backup;
+    ${each((name, columns, copy) => `drop table if exists ${copy}; create unlogged table ${copy} as select ${columns} from ${name}`)}`)
   return () =>
     shop.pool.query(`set local session_replication_role = replica;
       ${each((name, columns, copy) => `delete from ${name}; insert into ${name} (${columns}) overriding system value table ${copy}`)}`)

@@ -10,7 +10,7 @@ export function reusePlans(): () => void {
   const names = new Map<string, string>()
   const { submit } = pg.Query.prototype
   pg.Query.prototype.submit = function (this: pg.Query & Partial<pg.QueryConfig>, connection) {
-    const text = this.text?.replace(`${keyedPlans}; select (`, 'select (') ?? ''
+    const text = this.text?.replace(`${keyedPlans}; select `, 'select ') ?? ''
     const name = names.get(text)
     if (name && !this.name) Object.assign(this, { text, name })
     else if (!names.has(text)) {

@@ -5,17 +5,21 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { createHookledger, custom, handle, money, stripe } from 'hookledger'
-import { afterAll, beforeAll, expect, onTestFinished } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFinished, vi } from 'vitest'
 import { signStripe } from '../../../../src/dev/testing/sign.ts'
-import { serveStripeDouble } from '../../../../src/dev/testing/stripe/double/serve.ts'
 import { simulatedQuestions } from '../../../../src/dev/testing/stripe/questions/answers.ts'
 import { partsOf } from '../../../../src/hookledger.ts'
+import { answerFetches } from '../../../lives/direct-fetch.ts'
+import { replyOf } from '../../../lives/stripe.ts'
 import { benchOver, createHookledgerDatabase } from '../../../support/hookledger-database.ts'
 import { emptyTables } from '../../../support/probe.ts'
 import { reusePlans } from '../../../support/reuse-plans.ts'
 import { Shop, signingSecret } from '../scene.ts'
 import { orders, tables } from '../shop.ts'
 import { clockSql, days, minutes, takeOverClock } from './clock.ts'
+
+/** Nothing listens there, because the simulator gets its requests inside the process. */
+const apiBase = 'http://127.0.0.1:1'
 
 export const minimum = 800
 const prices = ['price_ebook', 'price_club']
@@ -45,37 +49,45 @@ const workLeft = `select (select string_agg(event_type, ',') from inbox_ready r 
 /** The lives of a file share one database, whose connections keep their plans. */
 export function useDrawnShops() {
   let bench
+  let restorer
+  let lives = 0
   beforeAll(reusePlans)
   beforeAll(async () => {
     const database = await createHookledgerDatabase()
     const options = '-c search_path=hookledger,public -c plan_cache_mode=force_generic_plan'
     const pool = database.pool({ max: 8, idleTimeoutMillis: 0, options })
+    // A change of the replication role discards a connection's plans, so emptying and restoring have their own.
+    restorer = database.pool({ max: 1, idleTimeoutMillis: 0, options })
     bench = benchOver(database, pool, { sources: {} })
     await bench.pool.query(`${clockSql} ${tables}; alter table shop.carts add account text;
       alter table shop.delivered add items integer, add amiss bigint, add renews boolean`)
   })
   afterAll(() => bench.close())
-  return (drawn) => open(bench, drawn)
+  return async (drawn) => {
+    await emptyTables(restorer)
+    if (++lives % 25 === 0) await restorer.query('vacuum')
+    return Object.assign(await open(bench, drawn), { restorer })
+  }
 }
 
 async function open(bench, drawn) {
   const pass = await takeOverClock(bench.pool)
-  await emptyTables(bench.pool)
   await bench.pool.query(`alter table shop.carts alter id type ${drawn.rows || 'text'} using null;
     delete from workflow_versions; delete from fence_marks; update retention set ran_at = null;
     update installation set created_at = now()`)
   const shop = new DrawnShop(bench, drawn, pass)
-  const served = await serveStripeDouble(shop.stripe)
+  // This makes the end of the test put the real one back.
+  vi.stubGlobal('fetch', fetch)
+  answerFetches(apiBase, (call) => replyOf(shop.stripe, call))
   const folder = mkdtempSync(join(tmpdir(), 'hookledger-life-'))
   onTestFinished(async () => {
     await shop.stop()
-    await served.close()
     rmSync(folder, { recursive: true })
   })
   shop.access = {
     signingSecrets: [signingSecret],
     apiKey: 'sk_test_sales',
-    apiBase: served.url,
+    apiBase,
     apiVersion: shop.version,
   }
   shop.fence = drawn.server === 'same' ? { file: join(folder, 'fence') } : undefined

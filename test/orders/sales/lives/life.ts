@@ -280,7 +280,7 @@ export class Life {
     this.period = 'restore'
     while (early && (await early()));
     await shop.store(this.arrivals([0, 1]))
-    const restore = await backUp(shop)
+    const restore = await backUp({ rows: shop.rows, pool: shop.restorer })
     await shop.pass(2 * minutes)
     await shop.start()
     await first()
