@@ -272,12 +272,15 @@ export class Sightings {
     const shown = this.#shown(null, { id, amount, currency }, invoice.metadata)
     const lines = invoice.lines?.data ?? []
     const unlisted = this.#notePrices(id, lines) ? [] : lines
+    const isSale = amount > 0 || (amount === 0 && givesSomething(invoice, subscription))
+    // An invoice that sells nothing can still collect a customer's old debt, and no order is due for that payment.
+    const isDebt = !isSale && invoice.amount_paid > 0
     this.marks.push(
-      { object_id: id, ...this.#tag({ metadata, payment: shown }) },
+      { object_id: id, ...(isDebt && { app: '?' }), ...this.#tag({ metadata, payment: shown }) },
       ...(payments ?? []).map((each) => ({ object_id: each, invoice: id })),
     )
     const isPaid = invoice.status === 'paid'
-    if (amount > 0 || (amount === 0 && givesSomething(invoice, subscription)))
+    if (isSale)
       this.lines.push({
         ...{ id, kind: 'sale', payments, subscription, amount, currency },
         status: isPaid ? 'paid' : 'failed',

@@ -10,6 +10,18 @@ const open = useTakingsShop()
 const both = (outcome) => `payment ${outcome}, sale ${outcome}`
 
 describe('takings', () => {
+  it("do not report an old debt that a downgrade's invoice collects", async () => {
+    const shop = await open()
+    const { stripe } = shop
+    stripe.createPrice({ id: 'price_lite', unitAmount: 400, interval: 'month' })
+    const { subscription, customer } = shop.buy({ lines: club })
+    stripe.updateCustomer(customer, { balance: 2000 })
+    stripe.changeSubscription(subscription, { price: 'price_lite', proration: 'always_invoice' })
+    await shop.deliver().then(shop.settle)
+    expect(await shop.outcomes()).toBe('payment served, payment unclaimed, sale served')
+    expect(await shop.unexplained()).toEqual([])
+  })
+
   it.each([undefined, '2024-06-20'])(
     'explain every kind of ordinary sale without a finding (API version %s)',
     async (apiVersion) => {
