@@ -22,6 +22,9 @@ const verdict = (status: 'won' | 'lost', sums: Partial<ProviderDispute>): Provid
 })
 const partLost = verdict('lost', { refunded: eur(1000) })
 const wonBack = verdict('won', { restored: eur(4900) })
+const [grow, failed] = [`total = 5900`, refund(900, 'failed')]
+const withdrawn = { id: 'p1', refunds: [{ ...failed.refunds![0]!, canceled: true }] }
+const repeated = [paid(), grow, paid(1000, 'p2'), refund(1500), paid(1000, 'p3')]
 const hold = { ...authorized(), id: 'auth' }
 const capture = { ...paid(), replaces: ['auth'] }
 
@@ -78,6 +81,40 @@ it.each<[string, Step[], string, number]>([
     'paid fulfilled row_differs',
     5900,
   ],
+  ['a part of a balance', [paid(), grow, paid(400, 'p2')], 'paid fulfilled payment_held', 5300],
+  ['the rest of it', [paid(), grow, paid(400, 'p2'), paid(600, 'p3')], 'paid fulfilled', 5900],
+  ['more growth', [paid(), grow, paid(1000, 'p2'), 'total = 6900'], 'paid fulfilled', 5900],
+  [
+    'a balance after a refund',
+    [paid(), refund(900), grow, paid(1000, 'p2')],
+    'paid fulfilled',
+    5000,
+  ],
+  ['a repeat below a refund', repeated, 'paid fulfilled paid_twice', 5400],
+  [
+    'the refund of that repeat',
+    [...repeated, refund(1000, 'succeeded', 'p3')],
+    'paid fulfilled',
+    4400,
+  ],
+  ['an exchange', [paid(), refund(900), paid(900, 'p2')], 'paid fulfilled', 4900],
+  ['a failed refund', [paid(), refund(900), failed], 'paid fulfilled refund_failed', 4900],
+  [
+    'a failure that comes first',
+    [paid(), failed, refund(900)],
+    'paid fulfilled refund_failed',
+    4900,
+  ],
+  [
+    'a failure after another refund',
+    [paid(), refund(900), refund(901), failed],
+    'paid fulfilled refund_failed',
+    3999,
+  ],
+  ['a smaller second try', [paid(), failed, refund(300)], 'paid fulfilled refund_failed', 4600],
+  ['a third try', [paid(), failed, refund(901, 'failed'), refund(902)], 'paid fulfilled', 3998],
+  ['a failure and a lost dispute', [paid(), failed, dispute('lost')], 'lost fulfilled', 0],
+  ['a canceled refund', [paid(), refund(900, 'pending'), withdrawn], 'paid fulfilled', 4900],
   [
     'a new payment after the refund',
     [paid(), refund(), reopen, paid(4900, 'p2')],

@@ -18,7 +18,7 @@ it.each<[string, Step[], string]>([
   [
     'a refund that failed',
     [paid(), refund(), refund(4900, 'failed')],
-    'paid fulfilled row_differs',
+    'paid fulfilled refund_failed row_differs',
   ],
   [
     'a cancellation with a pending refund',
@@ -28,7 +28,7 @@ it.each<[string, Step[], string]>([
   [
     'a cancellation whose refund fails',
     [paid(), cancel, refund(4900, 'pending'), refund(4900, 'failed')],
-    'paid fulfilled row_differs',
+    'paid fulfilled refund_failed row_differs',
   ],
   [
     'a row reopened during its refund',
@@ -83,7 +83,7 @@ it('reports a parcel that a failed refund left canceled', async () => {
   await shop.send()
   await shop.play(refund(4900, 'failed'))
   await shop.reconcile()
-  expect(await shop.summary()).toBe('paid fulfilled row_differs')
+  expect(await shop.summary()).toBe('paid fulfilled refund_failed row_differs')
 })
 
 it('leaves history alone, and reaches every later row in rotation', async () => {

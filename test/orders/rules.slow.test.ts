@@ -61,7 +61,7 @@ it.each<[string, Step[], string]>([
   [
     'a failure that overtakes its refund',
     [paid(), refund(4900, 'failed'), refund()],
-    'paid fulfilled',
+    'paid fulfilled refund_failed',
   ],
   ['a refund before its payment', [refund(4900, 'pending'), refund(), paid()], 'refunded'],
   ['a refund before the capture', [attempt('processing'), refund(), paid()], 'refunded'],

@@ -5,8 +5,8 @@ import { ownKeyPrefix } from '../rules/requests/facts.ts'
 import { requestDestination, requestOperationId } from '../rules/requests/operations.ts'
 import type { Command } from '../rules/route/read-report.ts'
 import { least, sum } from '../rules/facts/amounts.ts'
-import { refundId, type OrderFacts } from '../rules/facts/order-facts.ts'
-import { refundsOf as refundsOfPayment } from '../rules/facts/refunds.ts'
+import type { OrderFacts } from '../rules/facts/order-facts.ts'
+import { beganMs, refundsOf as refundsOfPayment } from '../rules/facts/refunds.ts'
 import { unrefundableOf } from '../rules/facts/record-limits.ts'
 import { refundedOf } from '../rules/options/payment-records.ts'
 import type { AppRow } from '../rules/rows/app-rows.ts'
@@ -99,11 +99,7 @@ function wasRefundedFirst(facts: OrderFacts): boolean {
   return facts.captures.some((capture) =>
     refundsOfPayment(facts, capture).some(({ id, key, status }) => {
       if (status === 'failed' || key?.startsWith(`${ownKeyPrefix}repair:`)) return false
-      const pending = facts.all('pendingRefund', capture).find(({ data }) => data.refund === id)
-      const ended = facts
-        .all('refund', capture)
-        .find((each) => refundId(capture, each.reference) === id)
-      return Math.min(pending?.data.receivedMs ?? Infinity, ended?.data.atMs ?? Infinity) < lastMs
+      return beganMs(facts, capture, id) < lastMs
     }),
   )
 }

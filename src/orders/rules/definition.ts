@@ -62,6 +62,7 @@ function effectsOf(setup: OrdersSetup): Record<keyof FactData, EffectOptions> {
     refund: {},
     earlyRefund: {},
     pendingRefund: {},
+    failedRefund: {},
     refundOperation: {},
     reversal: {},
     dispute: {},

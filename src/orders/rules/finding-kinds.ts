@@ -21,6 +21,7 @@ export type FindingKind =
   | 'approval_uncaptured'
   | 'reversal_unreturned'
   | 'credit_unreturned'
+  | 'refund_failed'
   | 'renewal_declined'
   | 'fulfilled_without_items'
 
@@ -64,6 +65,16 @@ export const orderFindingKinds: KindTable<FindingKind> = {
     cause: 'The buyer got {excess} too much back.',
     advice:
       'Cancel a refund in the provider’s dashboard if it is still pending. Otherwise settle it with the buyer, and dismiss this.',
+    repairs: null,
+  },
+  refund_failed: {
+    class: 'contradiction',
+    severity: 'high',
+    meaning:
+      'A refund of a fulfilled order that you made at the provider has failed. It closes when later refunds make up for it.',
+    cause: 'A refund failed, and {reason}.',
+    advice:
+      'Look up in the provider’s dashboard why it failed. Refund the amount again, or return it in another way and dismiss this.',
     repairs: null,
   },
   row_differs: {

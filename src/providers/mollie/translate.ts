@@ -68,6 +68,7 @@ export function translate(payment: MolliePayment): ProviderPayment {
         failed: 'failed',
         canceled: 'failed',
       }),
+      ...(status === 'canceled' && { canceled: true }),
     })),
     // Mollie reports a chargeback only once the money is gone.
     disputes: chargebacks.map(({ id, amount, reversedAt }) => ({

@@ -288,6 +288,7 @@ export function refundOf(refund: Transaction): ProviderRefund {
       FAILED: 'failed',
       CANCELLED: 'failed',
     }),
+    ...(status === 'CANCELLED' && { canceled: true }),
   }
 }
 

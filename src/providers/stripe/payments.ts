@@ -271,7 +271,9 @@ function returnsOf({
     refunds: facts.refunds?.map(({ id, money, status }) => {
       const refund = refunds.find((each) => each['id'] === id) ?? {}
       const operationId = metadataIn(refund)[operationMetadata]
-      return { id, amount: money, status, operationId, createdAt: dateOfSeconds(refund['created']) }
+      const createdAt = dateOfSeconds(refund['created'])
+      const canceled = refund['status'] === 'canceled' && { canceled: true }
+      return { id, amount: money, status, operationId, createdAt, ...canceled }
     }),
     disputes: facts.disputes?.flatMap(({ id, status, money, dueMs }) => {
       const due = dueMs !== undefined && { dueAt: new Date(dueMs) }

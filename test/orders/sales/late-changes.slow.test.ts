@@ -99,9 +99,26 @@ it.each([
     ).toEqual(['40.00 USD of the sale was paid from credit or outside the provider'])
     end()
     await shop.deliver()
-    expect(await shop.summary()).toBe('paid delivered')
+    expect(await shop.summary()).toBe(
+      when === 'after' ? 'paid delivered refund_failed' : 'paid delivered',
+    )
   },
 )
+
+it.each([
+  ['failRefund', 'paid delivered refund_failed'],
+  ['cancelRefund', 'paid delivered'],
+])("judges the dashboard's pending refund after %s, and a second try", async (end, expected) => {
+  const shop = await open()
+  const refund = { paymentIntent: shop.buy().payment_intent, amount: 500 }
+  await shop.deliver()
+  shop.stripe[end](shop.stripe.refund({ ...refund, status: 'pending' }).id)
+  await shop.deliver().then(() => shop.reconcile())
+  expect(await shop.summary()).toBe(expected)
+  shop.stripe.refund(refund)
+  await shop.deliver()
+  expect(await shop.summary()).toBe('paid delivered')
+})
 
 it('reports a dispute that is lost after a requested refund', async () => {
   const shop = await open()

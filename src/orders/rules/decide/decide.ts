@@ -31,14 +31,13 @@ import {
   isShipped,
   moneyKinds,
   problemsOf,
-  refusalOf,
   snapshotOf,
   standingOf,
-  stateDifference,
   stateOf,
   totalOf,
   wasShipped,
 } from './state.ts'
+import { refusalOf, stateDifference } from './row-difference.ts'
 import { isOutdated } from './changes-without-event.ts'
 import { saleToFetch, withSaleFetch } from '../sales/for-fulfill.ts'
 import { lateDoubt } from '../sales/doubts.ts'

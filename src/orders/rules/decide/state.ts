@@ -14,7 +14,8 @@ import {
 import { whyExcluded } from './exclusions.ts'
 import { largest, least, sum } from '../facts/amounts.ts'
 import type { PaymentKey, Snapshot, Standing } from '../facts/fact-data.ts'
-import type { Capture, OrderFacts } from '../facts/order-facts.ts'
+import { owedRefunds } from '../facts/failed-refunds.ts'
+import { isSame, type Capture, type OrderFacts } from '../facts/order-facts.ts'
 import type { OrderState } from '../options/options.ts'
 import type { AppRow } from '../rows/app-rows.ts'
 import { anyRow, isFree } from '../sales/row.ts'
@@ -27,12 +28,10 @@ export const moneyKinds: readonly string[] = [
   'overpaid',
   'reversal_unreturned',
   'credit_unreturned',
+  'refund_failed',
 ]
 
-/** After this time, a refund that is still pending no longer explains a closed row. */
-const pendingRefundMs = 14 * 86_400_000
-
-const rowStates: readonly (string | null)[] = ['open', 'paid', 'closed', 'external']
+export const rowStates: readonly (string | null)[] = ['open', 'paid', 'closed', 'external']
 
 /** The first rule that matches wins. An order that is `paid` and has no fulfillment is due for one. */
 export function stateOf(facts: OrderFacts, row: AppRow | undefined): OrderState {
@@ -183,7 +182,15 @@ export function problemsOf(facts: OrderFacts, row: AppRow | undefined): Flag[] {
     ...keptProblems(facts, row),
     ...(unreturned.length === 0 ? [] : [problem('reversal_unreturned', unreturned, reason)]),
     ...creditProblems(facts, row),
+    ...refundProblems(facts),
   ]
+}
+
+function refundProblems(facts: OrderFacts): Flag[] {
+  const owed = owedRefunds(facts)
+  if (owed === undefined) return []
+  const reason = `${formatMoney(owed)} did not reach the buyer`
+  return [{ kind: 'refund_failed', figures: { reason, refunds: owed.refunds.join(', ') } }]
 }
 
 /** If credit has paid 40 of 49, a refund or lost dispute of the other 9 ends the order, and the buyer may have lost 40. */
@@ -194,7 +201,7 @@ function creditProblems(facts: OrderFacts, row: AppRow | undefined): Flag[] {
   return [{ kind: 'credit_unreturned', figures: { reason } }]
 }
 
-function keptProblems(facts: OrderFacts, row: AppRow | undefined): Flag[] {
+export function keptProblems(facts: OrderFacts, row: AppRow | undefined): Flag[] {
   const kept = keptCaptures(facts)
   if (kept.length === 0 && !isFree(facts)) return []
   if (facts.fulfillment === undefined) {
@@ -211,11 +218,27 @@ function keptProblems(facts: OrderFacts, row: AppRow | undefined): Flag[] {
     : excessProblems(facts, row, counted, facts.fulfillment.currency)
   const exclusion = held.map((each) => whyExcluded(facts, row, each)).find(Boolean)
   const reason = exclusion ?? 'the row was closed when the payment arrived'
-  return held.length === 0 ? excess : [problem('payment_held', held, reason), ...excess]
+  if (held.length > 0) return [problem('payment_held', held, reason), ...excess]
+  return excess.length > 0 ? excess : shortProblems(facts, row, counted)
+}
+
+/** Like a first payment, one for a grown total must cover it. What the total grows by after that payment is simply due. */
+function shortProblems(
+  facts: OrderFacts,
+  row: AppRow | undefined,
+  kept: readonly Capture[],
+): Flag[] {
+  const late = facts.last('latePayment')
+  const last = late && kept.find((each) => isSame(each, late))
+  if (!row || row.installments || !last || facts.all('acceptance', last).length > 0) return []
+  const amount = least(totalOf(row) ?? 0n, recordedTotal(late, row))
+  if (balanceOf(facts, { ...row, total: String(amount) }) <= reservedFor(facts, row)) return []
+  const total = formatMoney({ amount, currency: last.currency })
+  return [problem('payment_held', [last], `the payments do not cover the new total of ${total}`)]
 }
 
 /** The payments that do not count, and those that found the row closed. */
-function heldAfterFulfillment(facts: OrderFacts, row: AppRow | undefined): Capture[] {
+export function heldAfterFulfillment(facts: OrderFacts, row: AppRow | undefined): Capture[] {
   return keptCaptures(facts).filter(
     (each) =>
       facts.all('acceptance', each).length === 0 &&
@@ -232,11 +255,26 @@ function excessProblems(
   const open = kept.filter((each) => facts.all('acceptance', each).length === 0)
   const amount = dueOf(facts, row)
   const hasExcess =
-    keptIn(kept, currency) > amount || open.some((each) => each.currency !== currency)
+    keptIn(kept, currency) + refundedBeforeRepeat(facts, kept) > amount ||
+    open.some((each) => each.currency !== currency)
   if (open.length === 0 || !hasExcess) return []
   const isTwice = kept.length > 1 && open.some((each) => facts.all('latePayment', each).length > 0)
   const reason = `the total is ${formatMoney({ amount, currency })}`
   return [problem(isTwice ? 'paid_twice' : 'overpaid', kept, reason)]
+}
+
+/**
+ * A refund makes nothing due, so it must not hide a repeat: after 15 have gone back for a damaged item, a balance of
+ * 10 that is paid twice still leaves less than the total. A payment of another amount may be for an exchange, whose
+ * totals the ledger has not seen. A refund after the repeat is the owner's answer to it.
+ */
+function refundedBeforeRepeat(facts: OrderFacts, kept: readonly Capture[]): bigint {
+  const late = facts.last('latePayment')
+  const last = late && kept.find((each) => isSame(each, late))
+  if (!last || !kept.some((each) => each !== last && each.amount === last.amount)) return 0n
+  const times = facts.captures.flatMap((each) => facts.refundTimes(each))
+  const isAnswered = last.refunded > 0n || Math.max(...times) > (facts.madeMs(last) ?? 0)
+  return isAnswered ? 0n : sum(kept.map(({ refunded }) => refunded))
 }
 
 /** What a fulfilled order may keep. A total that falls afterwards, as before a partial refund, is no overpayment. */
@@ -251,69 +289,6 @@ function recordedTotal({ total }: { total: string | null }, row: AppRow | undefi
 
 export function hashOf(problems: readonly Flag[]): string {
   return problems.length === 0 ? '' : fingerprint(problems)
-}
-
-/** How the row contradicts the ledger, or null. A row that is gone may have been archived. */
-export function rowDifference(
-  facts: OrderFacts,
-  row: AppRow | undefined,
-  nowMs: number,
-): string | null {
-  const refusal = refusalOf(facts)
-  if (refusal?.isNewest === true) return refusal.reason
-  const state = facts.lastChange?.state ?? 'unpaid'
-  return stateDifference(facts, row, state, nowMs) ?? refusal?.reason ?? null
-}
-
-/** The last hold in `changed`, unless `restore` has ended it. */
-export function refusalOf(facts: OrderFacts): { reason: string; isNewest: boolean } | undefined {
-  const last = facts.all('change').findLast(({ data }) => data.refused !== undefined)?.data
-  if (last?.refused == null) return undefined
-  const kept = formatMoney({ amount: BigInt(last.kept), currency: last.currency })
-  return {
-    reason: `changed refused the state ${last.state}, with ${kept} kept: ${last.refused}`,
-    isNewest: last === facts.lastChange,
-  }
-}
-
-/** Null unless only one of the two counts as paid, and nothing explains that. */
-export function stateDifference(
-  facts: OrderFacts,
-  row: AppRow | undefined,
-  state: OrderState,
-  nowMs: number,
-): string | null {
-  if (row === undefined || row.state === 'external' || isExternal(facts, row)) return null
-  // During a dispute, the row may have either state.
-  if (state === 'disputed' || (row.state === 'paid') === (state === 'paid')) return null
-  // A held payment already has a finding about the row, unless it belongs to another order.
-  const isReported =
-    facts.fulfillment === undefined
-      ? keptProblems(facts, row).length > 0
-      : heldAfterFulfillment(facts, row).some((each) => facts.all('exclusion', each).length === 0)
-  if (isReported) return null
-  if (row.state === 'closed' && isBeingRefunded(facts, row, nowMs)) return null
-  if (row.state === 'open' && facts.fulfillment !== undefined && balanceOf(facts, row) > 0n)
-    return null
-  if (isShipped(facts, row) && isCovered(facts, row, reservedFor(facts, row))) return null
-  return differenceText(row.state, state)
-}
-
-export function differenceText(rowState: string | null, state: OrderState): string {
-  return `the row is ${rowStates.includes(rowState) ? rowState : quoted(rowState)}, but the order is ${state}`
-}
-
-/** An app closes its row when it requests a refund, which can take days. A repair's refund keeps its finding. */
-function isBeingRefunded(facts: OrderFacts, row: AppRow, nowMs: number): boolean {
-  const requests = requestsOf(facts).filter((each) => each.kind === 'refund' && isPending(each))
-  const isOwn = requests.length > 0 && requests.every(({ origin }) => origin !== 'repair')
-  const times = [facts.last('pendingRefund'), ...requests].map((each) => each?.receivedMs ?? 0)
-  return (
-    nowMs - Math.max(...times) < pendingRefundMs &&
-    countedCaptures(facts, row).every(({ kept, pending, leaving }) =>
-      leaving === 0n ? pending === kept : isOwn && leaving === kept,
-    )
-  )
 }
 
 function whyHeld(facts: OrderFacts, row: AppRow): string | null {
@@ -341,13 +316,13 @@ function whyHeld(facts: OrderFacts, row: AppRow): string | null {
     : `the payments do not cover the total of ${total}`
 }
 
-function isCovered(facts: OrderFacts, row: AppRow, reserved = 0n): boolean {
+export function isCovered(facts: OrderFacts, row: AppRow, reserved = 0n): boolean {
   const own = countedCaptures(facts, row).filter(({ currency }) => currency === row.currency)
   const staying = sum(own.map(({ kept, leaving, pending }) => kept - largest([leaving, pending])))
   return (staying + reserved > 0n || isFree(facts)) && staying + reserved >= (totalOf(row) ?? 0n)
 }
 
-function reservedFor(facts: OrderFacts, row: AppRow): bigint {
+export function reservedFor(facts: OrderFacts, row: AppRow): bigint {
   return sum(usableFor(facts, row, reservations(facts)).map(({ amount }) => amount))
 }
 
@@ -387,6 +362,6 @@ function isCurrency(code: string | null | undefined): code is string {
   return /^[A-Z]{3}$/.test(code ?? '')
 }
 
-function quoted(value: string | null): string {
+export function quoted(value: string | null): string {
   return value === null ? 'null' : JSON.stringify(value.slice(0, 40))
 }

@@ -86,6 +86,12 @@ export interface FactData extends RequestFacts {
   }
   /** The operation id in a refund's metadata. Not every report of the refund has it. */
   refundOperation: PaymentKey & { readonly refund: string; readonly operationId: string }
+  /** It failed after the fulfillment, and nobody canceled it. */
+  failedRefund: PaymentKey & {
+    readonly refund: string
+    readonly currency: string
+    readonly atMs: number
+  }
   /** The provider made this refund because of a dispute. */
   reversal: PaymentKey & { readonly refund: string }
   dispute: PaymentKey & {

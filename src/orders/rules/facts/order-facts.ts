@@ -61,13 +61,14 @@ export class OrderFacts {
     this.add(type, numbered(this.all(type).length + 1), data)
   }
 
-  /** A failure is final, even if the refund's earlier success arrives after it. */
-  failRefund(reference: string, data: FactData['refund']): void {
+  /** A failure is final, even if the refund's earlier success arrives after it. Returns true if it is new. */
+  failRefund(reference: string, data: FactData['refund']): boolean {
     const known = this.all('refund').find((each) => each.reference === reference)
-    if (known?.reversed === true) return
+    if (known?.reversed === true) return false
     this.added.push({ type: 'refund', reference, data, reversal: true })
     this.#facts = this.#facts.filter((each) => each !== known)
     this.#facts.push({ type: 'refund', reference, data, amount: null, reversed: true })
+    return true
   }
 
   payment({ source, payment }: PaymentKey): LedgerPayment | undefined {

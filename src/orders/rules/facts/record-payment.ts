@@ -153,7 +153,15 @@ function recordRefunds(
     const reference = refundReference(facts, key, id)
     if (reversal && !facts.all('reversal', key).some((each) => each.data.refund === id))
       facts.append('reversal', { ...key, refund: id })
-    if (status === 'failed') facts.failRefund(reference, data)
+    const hasFailed = status === 'failed' && facts.failRefund(reference, data)
+    // Before the fulfillment, the money pays for the order again, or is held.
+    if (hasFailed && facts.fulfillment && !refund.canceled && !reversal)
+      facts.append('failedRefund', {
+        ...key,
+        refund: id,
+        currency: data.currency,
+        atMs: atMs ?? Math.max(0, ...facts.refundTimes(key)) + 1,
+      })
     if (status === 'succeeded')
       addRefund(facts, reference, { ...data, ...(atMs !== undefined && { atMs }) })
     if (status !== 'pending' || facts.hasRefund(key, id)) continue

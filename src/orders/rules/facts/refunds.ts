@@ -27,3 +27,10 @@ export function refundsOf(facts: OrderFacts, key: PaymentKey): OrderRefund[] {
     set(refundId(key, reference), reversed ? 'failed' : 'succeeded', data)
   return [...refunds.values()].filter(({ id }) => !isRelease(facts, key, id))
 }
+
+/** When the refund was first reported as pending or succeeded. Infinity if that is unknown. */
+export function beganMs(facts: OrderFacts, key: PaymentKey, id: string): number {
+  const pending = facts.all('pendingRefund', key).find(({ data }) => data.refund === id)
+  const ended = facts.all('refund', key).find(({ reference }) => refundId(key, reference) === id)
+  return Math.min(pending?.data.receivedMs ?? Infinity, ended?.data.atMs ?? Infinity)
+}

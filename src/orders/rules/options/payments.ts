@@ -57,6 +57,8 @@ export interface ProviderRefund {
   readonly id: string
   readonly amount: Money
   readonly status: 'pending' | 'succeeded' | 'failed'
+  /** Beside `failed`: the seller withdrew it, so the buyer is not waiting for it. */
+  readonly canceled?: boolean | undefined
   /** The `operationId` of the request that made it, read back from its metadata. */
   readonly operationId?: string | undefined
   /** Distinguishes a payment's `released` rest from a later refund of the same amount. */

@@ -129,6 +129,7 @@ export function checkedPayment(given: ProviderPayment): ProviderPayment {
       status: oneOf('refund', each.status, ['pending', 'succeeded', 'failed']),
       operationId: typeof each.operationId === 'string' ? each.operationId : undefined,
       createdAt: dateOf('refunds.createdAt', each.createdAt),
+      canceled: each.canceled === true || undefined,
       reversal: each.reversal === true || undefined,
     })),
     disputes: (disputes ?? []).map((each) => ({
