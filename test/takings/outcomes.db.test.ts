@@ -124,6 +124,24 @@ describe('takings', () => {
     expect(isAllServed(await shop.stored())).toBe(false)
   })
 
+  it('hold a sale whose finding was dismissed before it had an order', async () => {
+    const shop = await open()
+    const { id } = shop.buy()
+    shop.buy({ lines: club, trialDays: 7 })
+    shop.stripe.payInvoice(shop.invoice())
+    shop.stripe.captureSession(shop.buy({ manualCapture: true }).id)
+    await shop.store()
+    await shop.settle()
+    const by = { reason: 'served by hand', actor: 'ada' }
+    for (const { finding_id: finding } of await shop.unexplained())
+      await dismissFinding(shop.parts.database(), finding, new Date('2200-01-01'), by)
+    await shop.hookledger.orders.confirm({ source: 'stripe', id, payment: id })
+    await shop.work()
+    expect(await shop.summary()).toBe(`${'held '.repeat(4)}${'payment_held '.repeat(4)}`.trim())
+    await shop.repair('accept').then(shop.work)
+    expect(await shop.column('select id from shop.delivered')).toHaveLength(1)
+  })
+
   it('follow a tag to its row, and leave other sales unclaimed without creates', async () => {
     const shop = await open({
       ...withoutCreates,

@@ -120,7 +120,7 @@ interface Surroundings extends Pick<RowContext, 'startedMs' | 'requests' | 'lost
 
 /**
  * A promotion that may have lost nothing counts as a loss until its finding is dismissed. A period starts a second
- * early, because providers give whole seconds.
+ * early, because providers give whole seconds. A finding from before its sale had an order is found through its lines.
  */
 async function readSurroundings(
   sql: BuiltInSql,
@@ -138,7 +138,14 @@ async function readSurroundings(
         where r.order_id = any ($3::text[]) and r.due_at is not null order by r.sequence),
       'asking', array(select distinct order_id from ${s}order_requests where order_id = any ($3::text[])),
       'dismissed', array(select order_id from ${s}findings
-        where order_id = any ($3::text[]) and kind in ('payment_held', 'unexplained_money') and dismissed_until is not null),
+        where order_id = any ($3::text[]) and kind in ('payment_held', 'unexplained_money') and dismissed_until is not null
+        union all select k.id from unnest($1::integer[], $2::text[], $3::text[]) as k(source_id, payment, id)
+        cross join lateral (
+          select finding_id from ${s}takings_lines l where l.source_id = k.source_id and l.id = any (array[k.id,
+            (select invoice from ${s}takings_objects o where o.source_id = k.source_id and o.object_id = k.id)])
+          union all select finding_id from ${s}takings_lines l where l.source_id = k.source_id and l.payments[1] = any (
+            k.payment || array(select payment_id from ${s}ledger_payments p where p.order_id = k.id)) offset 0) l
+        where exists (select from ${s}findings f where f.finding_id = l.finding_id and f.dismissed_until is not null offset 0)),
       'lostPeriods', array(select json_build_array(coalesce(extract(epoch from known_until) - 1, 0) * 1000, extract(epoch from noticed_at) * 1000)
         from ${s}incarnations where lost is not null
           and (lost or exists (select from ${s}findings where kind = 'database_went_back' and state in ('open', 'repairing')))))::text as found`,
