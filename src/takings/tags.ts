@@ -66,6 +66,7 @@ function askIdOf(
 }
 
 interface Checkout {
+  readonly subscription: string | null
   readonly metadata: Readonly<Record<string, string>>
   readonly client_reference_id?: string | null | undefined
   readonly customer_details?: { readonly email?: string | null | undefined } | null | undefined
@@ -74,14 +75,23 @@ interface Checkout {
 /** The subject that a checkout names by itself. One that depends on the email does not count: an invoice can have another. */
 export function subjectOf(owner: Ownership, checkout: Checkout): string | undefined {
   const { source, billingApp: app, subject } = owner
-  const { metadata, client_reference_id: reference, customer_details: details } = checkout
-  const tag = metadata['hookledger']
+  const { client_reference_id: reference, customer_details: details } = checkout
+  const tag = checkout.metadata['hookledger']
+  let lacksKey = false
+  const metadata = new Proxy(checkout.metadata, {
+    get(all, key) {
+      lacksKey ||= !(key in all)
+      return all[key as string]
+    },
+  })
   const ask = (email: string | undefined): unknown =>
     tag === undefined
       ? subject?.({ source, metadata, reference: reference ?? undefined, email })
       : tag.startsWith(`${app}:`) && tag.slice(`${app}:`.length)
   try {
     const named = app === null ? undefined : ask(undefined)
+    // Billing also sees the subscription's metadata, which may have that key.
+    if (lacksKey && checkout.subscription !== null) return undefined
     // Billing refuses a subject that was built from a missing value.
     if (typeof named !== 'string' || /undefined|null|NaN|\[object|:$/.test(named)) return undefined
     return named === ask(details?.email?.trim().toLowerCase()) ? named : undefined

@@ -194,6 +194,16 @@ describe('a sale of billing', () => {
     expect(await shop.unexplained()).toEqual([])
   })
 
+  it("is served if the subscription's metadata names its subject", async () => {
+    const subject = ({ metadata, reference }) => metadata.team ?? reference
+    const shop = await openBilling({ orders: undefined, billing: { ...billing, subject } })
+    shop.buy({ lines: club, clientReferenceId: 'user:1', subscriptionMetadata: { team: 'team:1' } })
+    await shop.deliver()
+    await shop.settle()
+    expect(await shop.column('select subject from entitlements')).toEqual(['team:1'])
+    expect(await shop.outcomes()).toBe(both('served'))
+  })
+
   it('is not served if it is marked as imported although no import recorded it', async () => {
     const shop = await openBilling()
     const [marked, imported] = [shop.buy(), shop.buy()]
