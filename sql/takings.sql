@@ -26,13 +26,13 @@ select l.source_id, a.source, a.account, l.kind, l.id,
   o.order_id, l.amount, l.currency, l.occurred_at, coalesce(f.finding_id, own.finding_id) as finding_id,
   j.verdict, greatest(l.seen_at, v.accepted_at) > now() - s.grace as is_young, l.status, l.fetched_at, l.outcome as counted_as,
   -- A line whose status can still change is fetched daily. Some others are fetched once: those that nothing explains,
-  -- sales that billing may have overlooked, and invoices whose tag must reach their payments.
+  -- sales that billing may have overlooked, and invoices whose tag must reach their payments or whose refund no order would show.
   coalesce(l.status in ('pending', 'open', 'appealed') or m.is_deposit or l.fetched_at is null and (j.verdict is null
     or j.verdict = 'unclaimed' and s.billing_from is not null and (l.kind = 'sale'
       -- A checkout that is captured later has no line of its own.
       or l.kind = 'payment' and k.invoice is null and k.session is not null and not exists (
         select from /* schema */takings_lines x where (x.source_id, x.id) = (l.source_id, k.session) offset 0))
-    or l.payments is null and (c.is_rows or j.verdict = 'other_app')), false) as wants_fetch, l.wants_fetch as wanted_fetch
+    or l.payments is null and (c.is_rows or j.verdict in ('other_app', 'declined'))), false) as wants_fetch, l.wants_fetch as wanted_fetch
 from /* schema */takings_lines l
 join /* schema */takings_accounts a on a.source_id = l.source_id
 join /* schema */takings_sources s on s.source = a.source
@@ -54,7 +54,9 @@ cross join lateral (
     coalesce(bool_or(x.has_other_subject and x.app is not null) or bool_or(x.has_other_subject) and count(x.app) = 0, false) as has_other_subject
   from (select x.*, (x.app like 'billing:%', x.object_id <> k.object, x.object_id) as rank
     from /* schema */takings_objects x
-    where x.source_id = l.source_id and x.object_id = any (array[k.session, k.invoice] || l.payments) offset 0) x) t
+    where x.source_id = l.source_id and x.object_id = any (array[k.session, k.invoice] || coalesce(l.payments,
+      -- A receipt does not name its payment, but its checkout does.
+      (select y.payments from /* schema */takings_lines y where (y.source_id, y.id) = (l.source_id, k.session)))) offset 0) x) t
 -- An invoice that only shares its payment with a checkout does not share that checkout's answer.
 cross join lateral (
   select array_agg(x.sale order by x.object_id <> k.object, x.answered_at) filter (where x.accepted) as accepted,

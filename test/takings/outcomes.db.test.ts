@@ -162,6 +162,26 @@ describe('takings', () => {
     expect(await shop.unexplained()).toEqual([])
   })
 
+  it("follow a payment's tag to the receipt of its checkout", async () => {
+    const shop = await open(withoutCreates)
+    await shop.rows(`insert into shop.carts (id) values ('7')`)
+    shop.buy({ paymentIntentMetadata: { hookledger_order: 'shop:7' }, invoiceCreation: true })
+    await shop.deliver()
+    await shop.settle()
+    expect(await shop.outcomes()).toBe(`${both('served')}, sale served`)
+  })
+
+  it('count a declined invoice as returned once it is refunded', async () => {
+    const shop = await open({ creates: () => false })
+    shop.buy({ lines: club })
+    await shop.deliver()
+    await shop.takings()
+    const [paymentIntent] = await shop.column(`select payment from takings where kind = 'payment'`)
+    shop.stripe.refund({ paymentIntent })
+    await shop.settle()
+    expect(await shop.outcomes()).toBe('payment returned, refund unclaimed, sale returned')
+  })
+
   it('report a payment that the ledger has with another amount, and a refund that it lacks', async () => {
     const shop = await open()
     const [changed, refunded] = [shop.buy(), shop.buy()]
