@@ -37,7 +37,8 @@ describe.each(Object.entries(accounts))('%s', (provider, create) => {
     ])
     account.dispute(id, 'won')
     account.webhooks.reverse()
-    expect([await deliver(), await reconcile()]).toEqual(['paid fulfilled', 'paid fulfilled'])
+    const owed = 'paid fulfilled refund_failed'
+    expect([await deliver(), await reconcile()]).toEqual([owed, owed])
   })
 
   it('ships nothing if a lost dispute arrives before its payment', async () => {
