@@ -58,6 +58,12 @@ async function embeddedConsole() {
 export const pageFiles = () => new Map([${files.join(', ')}])`
 }
 
+/** Only the manual's generator reads the `meaning` of a kind of finding, so every route would carry it for nothing. */
+const withoutMeanings = {
+  filter: { id: /src\/(?:workflow\/kinds\/.*|.*[/-]kinds)\.ts$/ },
+  handler: (code) => code.replace(/^ {4}meaning:\s+(['"]).*\1,\n/gm, ''),
+}
+
 function bundle(format, dir, names) {
   const replacements = {
     [source('server/console/page-files')]: embeddedConsole,
@@ -81,7 +87,14 @@ function bundle(format, dir, names) {
     platform: 'node',
     transform: { target: 'node20.19' },
     external: (id, importer) => !id.startsWith('.') && !isAbsolute(id) && !isBundled(id, importer),
-    plugins: [{ name: 'replacements', load: (id) => replacements[id]?.(), buildEnd: findEager }],
+    plugins: [
+      {
+        name: 'replacements',
+        load: (id) => replacements[id]?.(),
+        transform: withoutMeanings,
+        buildEnd: findEager,
+      },
+    ],
     treeshake: { moduleSideEffects: 'no-external' },
     checks: { pluginTimings: false },
     experimental: { attachDebugInfo: 'none' },
