@@ -50,7 +50,7 @@ interface ListedOrder {
   readonly order: OrderLedger
   /** Whether its latest decision used this catalogue. */
   readonly isCurrent: boolean
-  /** Whether `orders` has fulfilled the same checkout or invoice. */
+  /** Whether `orders` has fulfilled the same checkout or invoice, or has an order for it that it may still fulfill. */
   readonly isServedByOrders: boolean
   readonly waiting: readonly string[]
 }
@@ -110,7 +110,7 @@ async function* ordersOf(
           exists (select from ${s}order_names n join ${s}fulfillment_effects e using (order_id)
             where n.source_id = any (array(select source_id from ${s}sources where provider = $5 and provider_account = $3))
               and n.kind = 'order_sale' and n.name = substring(o.order_id from ':sale:(.*)')
-              and e.effect_type = 'fulfillment' offset 0) as "isServedByOrders",
+              and e.effect_type in ('fulfillment', 'sale') offset 0) as "isServedByOrders",
           array(select w.event_key::text from ${s}inbox_waits w where w.kind = 'order' and w.source_id = 0 and w.name = o.order_id) as waiting
         from ${s}orders o where o.order_id > $1 and o.workflow = $2 and o.provider_account = $3 order by o.order_id limit 200`,
       values: [after, workflow, account, version, provider],
@@ -139,7 +139,7 @@ function plan(
     }
   }
   const record = recordOf(order)
-  // Its price has joined the catalogue only after `orders` delivered it, so a grant would be a second delivery.
+  // Its price has joined the catalogue only after `orders` took it, so a grant would be a second delivery.
   if (record === undefined || (isServedByOrders && record.items.length === 0)) return undefined
   const grantsCredits = credits !== ''
   const changes = saleChanges(catalogue, seller.name, order, record)

@@ -184,6 +184,22 @@ describe('beside billing', () => {
     },
   )
 
+  it.each([{}, { coupon: 'FREE' }])(
+    'billing sync leaves a held sale to orders (%o)',
+    async (session) => {
+      const creates = () => ({ minimum: money(9900, 'usd') })
+      const more = { billing: { ...billing, sharedAccount: true } }
+      const shop = await open({ creates: () => false }, more)
+      const { id } = shop.buy(session)
+      await shop.deliver()
+      await shop.deploy({ creates }, more)
+      await confirm(shop, id)
+      const synced = await syncBook(shop, true)
+      await shop.repair('accept').then(shop.work)
+      expect([synced, await shop.summary()]).toEqual([[0, 0], 'paid delivered'])
+    },
+  )
+
   it("billing sync reports a foreign sale whose payment has paid another order's invoice", async () => {
     const creates = (sale) => sale.id.startsWith('in_')
     const shop = await open({ creates }, { billing: { ...billing, sharedAccount: true } })
