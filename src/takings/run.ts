@@ -51,10 +51,15 @@ export async function runTakings(
   await storeCounts(db, source.name, isChanged || isAll)
   const problem =
     fetcher.problem ?? (signal.aborted ? 'the time ran out, and the next run continues' : null)
-  await query(db, {
-    text: `update ${db.schema}takings_sources set problem = $2 where source = $1 and problem is distinct from $2`,
-    values: [source.name, problem?.slice(0, 500) ?? null],
-  })
+  // The problem of a refused fetch stays until its line is fetched again, because no finding can open before that.
+  const isPutOff =
+    !context.isThorough &&
+    unexplained.some((each) => each.finding_id === null && !each.may_fetch && !fetcher.has(each))
+  if (problem !== null || !isPutOff)
+    await query(db, {
+      text: `update ${db.schema}takings_sources set problem = $2 where source = $1 and problem is distinct from $2`,
+      values: [source.name, problem?.slice(0, 500) ?? null],
+    })
   if (options.how === 'deep' && !signal.aborted) await prune(context, keptMs)
 }
 

@@ -176,7 +176,7 @@ export class Sightings {
     const charge = parsed(chargeShape, object)
     const { id, currency, payment_intent: given, invoice } = charge
     const intent = typeof given === 'object' ? given : null
-    const status = chargeStatus(charge, intent?.status)
+    const status = chargeStatus(charge, intent?.status, 'invoice' in Object(object))
     // A platform's transfer arrives as a charge, although no buyer made it.
     if (charge.source_transfer) return status
     const payment = intent?.id ?? (typeof given === 'string' ? given : id)
@@ -341,12 +341,14 @@ export class Sightings {
 function chargeStatus(
   charge: z.infer<typeof chargeShape>,
   intent: string | undefined,
+  isOlder: boolean,
 ): Line['status'] {
   const { status, captured, refunded, amount, amount_captured: taken } = charge
   if (status === 'failed' || (!captured && (refunded || intent === 'canceled'))) return 'failed'
   if (status === 'pending' || !captured || intent === 'requires_capture') return 'pending'
-  // In older versions, `amount_refunded` includes the rest that a partial capture released.
-  const isAllBack = charge.amount_refunded === taken && taken !== amount - taken
+  // Before 2025-03-31, a charge has `invoice`, and `amount_refunded` includes the rest that a partial capture released.
+  const isAllBack =
+    charge.amount_refunded === (isOlder ? amount : taken) && taken !== amount - taken
   return refunded || isAllBack ? 'refunded' : 'paid'
 }
 

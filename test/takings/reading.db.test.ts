@@ -63,6 +63,23 @@ describe('the reading of takings', () => {
     })
   })
 
+  it('stays incomplete while a refused fetch keeps a finding from opening', async () => {
+    const shop = await open()
+    const respond = { status: 403, body: { error: { type: 'invalid_request_error' } } }
+    const fault = shop.stripe.fault({
+      match: { path: `/v1/charges/${pay(shop).latest_charge}` },
+      respond,
+    })
+    await shop.settle()
+    await shop.takings('scheduled')
+    expect(await shop.unexplained()).toEqual([])
+    expect((await shop.stored()).notes).toEqual([expect.stringContaining('could not be fetched')])
+    fault.remove()
+    await shop.takings()
+    expect(await shop.unexplained()).toHaveLength(1)
+    expect((await shop.stored()).complete).toBe(true)
+  })
+
   it.each(['fails', 'never ends'])('reports a lost sale while another list %s', async (how) => {
     const reconcile = { callsPerSecond: 10_000, lagMs: 0, callsPerPass: 8 }
     const shop = await open({}, { reconcile })
@@ -89,6 +106,21 @@ describe('the reading of takings', () => {
     shop.stripe.fault({ match: { path: '/v1/charges' }, respond })
     await shop.takings()
     expect(takingsHeadline(await shop.stored())).toBe('Stripe took no payments.')
+  })
+
+  it('does not count a released rest as refunded in an older API version', async () => {
+    const shop = await open()
+    const charge = shop.stripe.find('charge', pay(shop).latest_charge)
+    // Of 500, 150 were released and 200 refunded.
+    const data = [{ ...charge, invoice: null, amount_captured: 350, amount_refunded: 350 }]
+    const respond = { status: 200, body: { object: 'list', data, has_more: false } }
+    shop.stripe.fault({ match: { path: '/v1/charges' }, respond })
+    shop.stripe.fault({
+      match: { path: `/v1/charges/${charge.id}` },
+      respond: { status: 200, body: data[0] },
+    })
+    await shop.settle()
+    expect(await shop.outcomes()).toBe('payment unexplained')
   })
 
   it('says when it began, and does not present old counts as new', async () => {
