@@ -97,6 +97,12 @@ it.each<[string, Step[], string, number]>([
     'paid fulfilled',
     4400,
   ],
+  [
+    'the same price for a new total',
+    [paid(), 'total = 4000', refund(900), 'total = 8900', paid(4900, 'p2')],
+    'paid fulfilled',
+    8900,
+  ],
   ['an exchange', [paid(), refund(900), paid(900, 'p2')], 'paid fulfilled', 4900],
   ['a failed refund', [paid(), refund(900), failed], 'paid fulfilled refund_failed', 4900],
   [

@@ -74,7 +74,7 @@ export const orderFindingKinds: KindTable<FindingKind> = {
       'A refund of a fulfilled order that you made at the provider has failed. It closes when later refunds make up for it.',
     cause: 'A refund failed, and {reason}.',
     advice:
-      'Look up in the provider’s dashboard why it failed. Refund the amount again, or return it in another way and dismiss this.',
+      'Look up in the provider’s dashboard why it failed, and what you have returned since. Refund only the rest, or return it in another way. Dismiss this if nothing is missing.',
     repairs: null,
   },
   row_differs: {

@@ -120,6 +120,38 @@ it.each([
   expect(await shop.summary()).toBe('paid delivered')
 })
 
+it('keeps a failed refund dismissed when something else is refunded', async () => {
+  const shop = await open()
+  const { payment_intent: paymentIntent } = shop.buy()
+  await shop.deliver()
+  shop.stripe.failRefund(shop.stripe.refund({ paymentIntent, amount: 900 }).id)
+  await shop.deliver()
+  const [id] = await shop.column(`select finding_id from findings where kind = 'refund_failed'`)
+  const by = { reason: 'paid by transfer', actor: 'ada' }
+  await dismissFinding(shop.parts.database(), id, new Date('2200-01-01'), by)
+  shop.agoMs = 0
+  shop.stripe.refund({ paymentIntent, amount: 300 })
+  await shop.deliver().then(() => shop.reconcile())
+  expect(await shop.summary()).toBe('paid delivered')
+})
+
+it('adds up two refunds that succeed and then fail', async () => {
+  const shop = await open()
+  shop.agoMs = 60_000
+  const { payment_intent: paymentIntent } = shop.buy()
+  await shop.deliver()
+  const refunds = [900, 500].map((amount) => shop.stripe.refund({ paymentIntent, amount }))
+  await shop.deliver()
+  for (const { id } of refunds) {
+    shop.agoMs -= 10_000
+    shop.stripe.failRefund(id)
+    await shop.deliver()
+  }
+  expect(
+    await shop.column(`select evidence ->> 'reason' from findings where state = 'open'`),
+  ).toEqual(['14.00 USD did not reach the buyer'])
+})
+
 it('reports a dispute that is lost after a requested refund', async () => {
   const shop = await open()
   const { id, payment_intent: paymentIntent } = shop.buy({}, { outcome: 'unpaid' })

@@ -272,6 +272,9 @@ function refundedBeforeRepeat(facts: OrderFacts, kept: readonly Capture[]): bigi
   const late = facts.last('latePayment')
   const last = late && kept.find((each) => isSame(each, late))
   if (!last || !kept.some((each) => each !== last && each.amount === last.amount)) return 0n
+  // A total that has changed since the payment before, and that is now kept exactly, explains this one.
+  const before = facts.inOrder('latePayment').at(-2) ?? facts.fulfillment
+  if (late.total !== before?.total && late.total === String(keptIn(kept, last.currency))) return 0n
   const times = facts.captures.flatMap((each) => facts.refundTimes(each))
   const isAnswered = last.refunded > 0n || Math.max(...times) > (facts.madeMs(last) ?? 0)
   return isAnswered ? 0n : sum(kept.map(({ refunded }) => refunded))

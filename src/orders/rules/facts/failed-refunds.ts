@@ -1,9 +1,10 @@
 /** What a buyer is still owed after a refund that no request made, as from the provider's dashboard, has failed. */
-import { largest, least, sum } from './amounts.ts'
+import { largest } from './amounts.ts'
 import type { OrderFacts } from './order-facts.ts'
 import { beganMs, refundsOf } from './refunds.ts'
 
 export interface Owed {
+  /** As of the last failure. If a later refund changed it, that would reopen a dismissed finding. */
   readonly amount: bigint
   readonly currency: string
   readonly refunds: readonly string[]
@@ -32,10 +33,12 @@ export function owedRefunds(facts: OrderFacts): Owed | undefined {
         { atMs: failure.data.atMs, by: amount.amount },
       )
     }
-  const owed = changes
-    .sort((a, b) => a.atMs - b.atMs || Number(b.by - a.by))
-    .reduce((total, { by }) => largest([total + by]), 0n)
+  let [owed, amount] = [0n, 0n]
+  for (const { by } of changes.sort((a, b) => a.atMs - b.atMs || Number(b.by - a.by))) {
+    owed = largest([owed + by])
+    if (by > 0n) amount = owed
+  }
   // Nothing is left to refund during a dispute, or after its loss.
-  const amount = least(owed, sum(captures.map(({ left }) => left)))
-  return amount === 0n ? undefined : { amount, currency, refunds: refunds.sort() }
+  const isOwed = owed > 0n && captures.some(({ left }) => left > 0n)
+  return isOwed ? { amount, currency, refunds: refunds.sort() } : undefined
 }

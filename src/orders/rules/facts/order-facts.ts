@@ -67,7 +67,9 @@ export class OrderFacts {
     if (known?.reversed === true) return false
     this.added.push({ type: 'refund', reference, data, reversal: true })
     this.#facts = this.#facts.filter((each) => each !== known)
-    this.#facts.push({ type: 'refund', reference, data, amount: null, reversed: true })
+    // As when it is read again, it keeps the time of its success.
+    const kept = known?.data ?? data
+    this.#facts.push({ type: 'refund', reference, data: kept, amount: null, reversed: true })
     return true
   }
 
