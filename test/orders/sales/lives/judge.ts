@@ -30,10 +30,9 @@ function usualEndings(drawn, sale, { total, kept }) {
   const isGone = fate !== undefined && kept === 0
   const held = 'held 0 payment_held'
   if (who === 'row') {
+    // A release with `fetchSale` also fetches the invoices that were only reported before it ran.
     const isFetched =
-      drawn.creates ||
-      drawn.fetchSale ||
-      (period === 'rollback' && drawn.rollbackTo === 'fetchSale')
+      drawn.creates || drawn.fetchSale || (period !== 'restore' && drawn.rollbackTo === 'fetchSale')
     if (kind === 'credit' || (kinds[kind].needsFetch && !isFetched))
       return ['none 0 payment_without_order', ...(isGone ? ['none 0'] : [])]
   } else {
