@@ -102,7 +102,13 @@ export async function judge({ shop, drawn, sales }) {
       sale.period === 'rollback' &&
       delivered.length === 0 &&
       (open.has('payment_held') || open.has('fulfilled_twice') || (sale.fate && books.kept === 0))
-    if (staysWithBilling) continue
+    // If billing has one of two payments and the other is refunded, the order cannot see the rest. Takings must.
+    const isLeftToTakings =
+      drawn.billing &&
+      sale.period === 'rollback' &&
+      sale.kind === 'parts' &&
+      seen === `${sale.fate} 0 unexplained_money`
+    if (staysWithBilling || isLeftToTakings) continue
     if (!right.includes(seen))
       differs(`${seen}, instead of ${right.join(' or ')} ${own.map(({ about }) => about).join()}`)
     else if (sale.period === 'ordinary' && !sale.fate && open.size === 0 && own.length > 0)
