@@ -96,10 +96,16 @@ export async function judge({ shop, drawn, sales }) {
     const right = endings(drawn, sale, books).map((each) =>
       hasCredit && /^(refunded|lost)/.test(each) ? `${each} credit_unreturned` : each,
     )
-    // The manual states this limit: a payment that billing recorded during a rollback stays with billing, and is reported.
+    const wasFetchedLate =
+      sale.row &&
+      !drawn.creates &&
+      !drawn.fetchSale &&
+      drawn.rollbackTo === 'fetchSale' &&
+      kinds[sale.kind].needsFetch
+    // The manual states this limit: a payment that billing recorded while sales were not fetched stays with billing, and is reported.
     const staysWithBilling =
       drawn.billing &&
-      sale.period === 'rollback' &&
+      (sale.period === 'rollback' || wasFetchedLate) &&
       delivered.length === 0 &&
       (open.has('payment_held') || open.has('fulfilled_twice') || (sale.fate && books.kept === 0))
     // If billing has one of two payments and the other is refunded, the order cannot see the rest. Takings must.
