@@ -318,3 +318,20 @@ test('after an interruption nothing is left, and --clean removes what a kill lea
   double.setKey(sandbox.key, {})
   expect([await cleanSandbox(sandbox), leftIn(double)]).toEqual([[], []])
 })
+
+test('a replay can fetch a payment that the recorded run found in a list', async () => {
+  const only = ['sale', 'subscription', 'partial-refund', 'debit']
+  const recording = JSON.parse((await play(await openShop(), { only })).recording())
+  for (const life of recording.lives) {
+    life.exchanges = life.exchanges.filter(({ path }) => !/\/pi_\w+\?expand%5B%5D/.test(path))
+    // The last read of a list is empty if its period began after the payment.
+    for (const { path, body } of life.exchanges)
+      if (/^\/v1\/(payment_intents|checkout\/sessions|invoices)\?.*created/.test(path))
+        body.data = []
+  }
+  const replayed = await play(
+    { recording: parseRecording(Buffer.from(JSON.stringify(recording))) },
+    { only },
+  )
+  expect(troubles(replayed.report)).toEqual([])
+})
