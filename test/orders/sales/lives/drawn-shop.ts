@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { inspect } from 'node:util'
 import { createHookledger, custom, handle, money, stripe } from 'hookledger'
 import { afterAll, beforeAll, expect, onTestFinished, vi } from 'vitest'
 import { signStripe } from '../../../../src/dev/testing/sign.ts'
@@ -55,7 +56,7 @@ export function useDrawnShops() {
   beforeAll(async () => {
     const database = await createHookledgerDatabase()
     const options = '-c search_path=hookledger,public -c plan_cache_mode=force_generic_plan'
-    const pool = database.pool({ max: 8, idleTimeoutMillis: 0, options })
+    const pool = database.pool({ max: 4, idleTimeoutMillis: 0, options })
     // A change of the replication role discards a connection's plans, so emptying and restoring have their own.
     restorer = database.pool({ max: 1, idleTimeoutMillis: 0, options })
     bench = benchOver(database, pool, { sources: {} })
@@ -195,7 +196,10 @@ class DrawnShop extends Shop {
   }
 
   async cron() {
-    expect((await this.hookledger.runOnce({ budgetMs: 120_000 })).failures).toBeUndefined()
+    const { failures } = await this.hookledger.runOnce({ budgetMs: 120_000 })
+    // A recovered invoice waits a minute for its row's payment, which can outlast the run. The next run continues.
+    if (failures?.some((each) => !each.includes('retry: waits for a payment of order')))
+      throw new Error(`The cron route failed: ${inspect(failures)}`)
   }
 
   /** Resolves once the host has done what it does after these webhooks. */
