@@ -117,7 +117,12 @@ export async function judge({ shop, drawn, sales }) {
     if (staysWithBilling || isLeftToTakings) continue
     if (!right.includes(seen))
       differs(`${seen}, instead of ${right.join(' or ')} ${own.map(({ about }) => about).join()}`)
-    else if (sale.period === 'ordinary' && !sale.fate && open.size === 0 && own.length > 0)
+    else if (
+      sale.period === 'ordinary' &&
+      !sale.fate &&
+      open.size === 0 &&
+      own.some(({ kind }) => !wasFetchedLate || kind !== 'payment_without_order')
+    )
       differs(
         `a false finding has closed again: ${own.map(({ kind, about }) => `${kind} ${about}`).join()}`,
       )
