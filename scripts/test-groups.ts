@@ -42,7 +42,7 @@ export const groupPatterns: Readonly<Record<string, readonly RegExp[]>> = {
     /^test\/campaign\/judge\.slow/,
     /^test\/(import|maintenance|outbox|postgres|proofs|reconciliation|repair)\//,
     /^test\/app\//,
-    /^test\/orders\/sales\/(lives|kills)\./,
+    /^test\/orders\/sales\/kills\./,
     /^test\/operator\/lists\/plans\.slow/,
   ],
 }
