@@ -1,14 +1,18 @@
 /** The Express shop in a process of its own: Hookledger, or a route that retrieves each session itself. */
 import type { AddressInfo } from 'node:net'
+import { pathToFileURL } from 'node:url'
 import express, { type RequestHandler } from 'express'
+import pg from 'pg'
 import Stripe from 'stripe'
-import { createExpressHandler } from '../../src/http/express.ts'
-import { createHookledger, stripe } from '../../src/index.ts'
-import { benchSecret } from '../license.ts'
-import { createBenchPool } from '../server.ts'
+import type * as Mount from '../../src/http/express.ts'
+import type * as Package from '../../src/index.ts'
+
+// The benchmarks' own bundle also holds the commands and the simulators, which would count as the shop's memory.
+const built = (file: string): Promise<unknown> => import(pathToFileURL(`dist/${file}`).href)
 
 const [name = '', url = '', schema = '', apiBase = ''] = process.argv.slice(2)
-const pool = createBenchPool(url, 10)
+const pool = new pg.Pool({ connectionString: url, max: 10 }).on('error', () => {})
+const benchSecret = process.env['BENCH_SECRET'] ?? ''
 const apiKey = 'sk_live_bench'
 const deliver = `insert into ${schema}.delivered values ($1, $2)`
 const app = express()
@@ -37,6 +41,8 @@ function ownRoute(): RequestHandler[] {
 
 if (name === 'baseline') app.post('/webhooks/stripe', ...ownRoute())
 else {
+  const { createHookledger, stripe } = (await built('index.js')) as typeof Package
+  const { createExpressHandler } = (await built('http/express.js')) as typeof Mount
   const hookledger = createHookledger({
     database: pool,
     schema,

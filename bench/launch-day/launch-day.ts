@@ -1,4 +1,5 @@
 /** `launch-day`: a burst of Checkout sales under Stripe's rate limits, beside a route that retrieves each session. */
+import { execFileSync } from 'node:child_process'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { serveLocally } from '../../src/dev/testing/local-server.ts'
 import { signStripe } from '../../src/dev/testing/sign.ts'
@@ -19,6 +20,8 @@ export async function benchLaunchDay({ server, options, log }: BenchContext): Pr
   const { events: count, workers, only = parts } = options
   const unknown = only.find((part) => !parts.includes(part))
   if (unknown !== undefined) throw new Error(`unknown part "${unknown}": use ${parts.join(', ')}`)
+  execFileSync(process.execPath, ['scripts/build.mjs'])
+  process.env['BENCH_SECRET'] = benchSecret
   const results: Record<string, Figures> = {}
   for (const part of only) {
     const sales = part === 'baseline' || part === 'burst' ? count : Math.ceil(count / 5)
