@@ -23,7 +23,8 @@ const lives: readonly Life[] = [
   { actions: ['decline'], ends: ['unpaid cart 0'] },
   { actions: ['pay', 'dispute', 'loseDispute'], ends: ['lost returned 2', 'lost cart 0'] },
   { actions: ['pay', 'dispute', 'winDispute'], ends: [issued] },
-  { actions: ['pay', 'refund', 'failRefund'], ends: [issued] },
+  // A failure that is recorded before the fulfillment opens no finding.
+  { actions: ['pay', 'refund', 'failRefund'], ends: [`${issued} refund_failed`, issued] },
   { actions: ['pay', 'refund'], startsExpired: true, ends: ['refunded expired 0'] },
   { actions: ['pay'], ends: [issued] },
 ]
