@@ -91,7 +91,7 @@ export async function reportTickets(db: Database, carts: readonly Cart[]): Promi
   const results = new Map(rows.map(({ id, result }) => [id, result]))
   return {
     orders: carts.length,
-    paid: rows.filter(({ result }) => result === issued).length,
+    paid: rows.filter(({ result }) => result.startsWith(issued)).length,
     held: rows.filter(({ result }) => result === held).length,
     differences: carts.flatMap(({ id, ends }) =>
       ends.includes(results.get(id) ?? '')
