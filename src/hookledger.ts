@@ -184,7 +184,7 @@ export interface Hookledger<B = Billing> {
   start(options?: { readonly loops?: number }): Promise<void>
   /**
    * Stops the background work, waits up to `timeoutMs` (default: 10 s) for work in progress, and
-   * closes Hookledger's own pool. A `start` that outlasts that time is stopped when it finishes.
+   * closes Hookledger's own pool. A `start` that outlasts that time is stopped in the same way when it finishes.
    */
   stop(options?: { readonly timeoutMs?: number }): Promise<void>
 }
@@ -200,16 +200,13 @@ export const currentInstance: symbol = Symbol.for('hookledger.current')
 
 /** The wired parts behind a Hookledger, for its own server, command line and testing kit. */
 export function partsOf(hookledger: Hookledger): HookledgerParts {
-  const parts = partsByHookledger.get(
-    (Reflect.get(Object(hookledger), currentInstance) as object | undefined) ?? hookledger,
+  const current = Reflect.get(Object(hookledger), currentInstance) as object | undefined
+  const parts = partsByHookledger.get(current ?? hookledger)
+  if (parts !== undefined) return parts
+  throw new HookledgerError(
+    'HKL_CONFIG_INVALID',
+    'this is not an object made by createHookledger: export it from hookledger.config.ts. If you do, check that only one version of hookledger is installed, and set "type": "module" in package.json',
   )
-  if (parts === undefined) {
-    throw new HookledgerError(
-      'HKL_CONFIG_INVALID',
-      'this is not an object made by createHookledger: export it from hookledger.config.ts. If you do, check that only one version of hookledger is installed, and set "type": "module" in package.json',
-    )
-  }
-  return parts
 }
 
 /** Creates Hookledger from one configuration, for the app and the command line alike. */
@@ -237,6 +234,7 @@ export function createHookledger(given: object): Hookledger {
   let lastTurn: Promise<void> = Promise.resolve()
   const inTurn = (work: () => Promise<void>): Promise<void> =>
     (lastTurn = lastTurn.then(work, work))
+  let pendingStart: Promise<void> | undefined
   const confirm = createConfirm(parts)
   const hookledger = Object.freeze<Hookledger>({
     get limits() {
@@ -271,14 +269,17 @@ export function createHookledger(given: object): Hookledger {
     takings: async (period) => countTakings(parts.database(), parts.config, period),
     start: async (starting = {}) => {
       warnUnknown('start()', starting, ['loops'])
-      await inTurn(async () => void (stopRoles ??= await startRoles(parts, starting)))
+      pendingStart ??= inTurn(async () => void (stopRoles ??= await startRoles(parts, starting)))
+      await pendingStart.finally(() => (pendingStart = undefined))
     },
     stop: async (stopping = {}) => {
       warnUnknown('stop()', stopping, ['timeoutMs'])
       const timeoutMs = stopping.timeoutMs ?? 10_000
-      const until = performance.now() + timeoutMs
+      const calledAt = performance.now()
+      pendingStart = undefined
       const hasTurn = within(timeoutMs, Promise.allSettled([lastTurn]))
       const stopped = inTurn(async () => {
+        const until = ((await hasTurn) ? calledAt : performance.now()) + timeoutMs
         await stopRoles?.(Math.max(0, until - performance.now()))
         stopRoles = undefined
         await parts.close(until - performance.now())

@@ -1,4 +1,5 @@
-import { expect, it, onTestFinished } from 'vitest'
+import { custom } from 'hookledger'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { createProbe, probe, probeWorkflow } from '../support/probe.ts'
 
 async function open() {
@@ -7,11 +8,16 @@ async function open() {
   return bench
 }
 
+async function failStarts(rows) {
+  await rows('create sequence public.attempts')
+  await rows(`create function public.fail() returns trigger language plpgsql
+    as $$ begin raise 'attempt %', nextval('public.attempts'); end $$`)
+  await rows('create trigger fail before delete on inbox_batches execute function public.fail()')
+}
+
 it('starts the worker when a failed start is repeated', async () => {
   const { hookledger, rows, deliver } = await open()
-  await rows(`create function public.fail() returns trigger language plpgsql
-    as $$ begin raise 'away'; end $$`)
-  await rows('create trigger fail before delete on inbox_batches execute function public.fail()')
+  await failStarts(rows)
   await expect(hookledger.start()).rejects.toThrow()
   await rows('drop trigger fail on inbox_batches')
   await hookledger.start()
@@ -53,4 +59,31 @@ it('does not wait beyond its timeout for a start that hangs', async () => {
   })
   await starting
   expect(ended).toEqual(['stop', 'start'])
+})
+
+it('makes one attempt for many starts at once, also if it fails', async () => {
+  const { hookledger, rows } = await open()
+  await failStarts(rows)
+  const results = await Promise.allSettled([1, 2, 3].map(() => hookledger.start()))
+  expect(results.map(({ status }) => status)).toEqual(['rejected', 'rejected', 'rejected'])
+  expect(await rows('select last_value::int from public.attempts')).toEqual([{ last_value: 1 }])
+})
+
+it('finishes the operation that a start takes after the timeout of its stop', async () => {
+  const { another, database, pool, db, rows } = await open()
+  const call = vi.fn(async () => {})
+  const destinations = { mail: custom({ contract: { idempotency: 'key' }, call }) }
+  // With a URL, the pool is Hookledger's own, so the stop closes it.
+  const hookledger = another({ destinations }, database.url)
+  await hookledger.outbox.add(pool, { to: 'mail', key: '1', body: {} })
+  let starting
+  await db.transaction(async (tx) => {
+    await tx.query({ text: `lock table ${db.schema}inbox_batches` })
+    starting = hookledger.start()
+    await hookledger.stop({ timeoutMs: 3000 })
+  })
+  await starting
+  await hookledger.stop()
+  expect(await rows('select state from outbox')).toEqual([{ state: 'sent' }])
+  expect(call).toHaveBeenCalledOnce()
 })
