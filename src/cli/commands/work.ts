@@ -42,8 +42,9 @@ export const workCommand: CommandDef = command(
       base: { pid: process.pid },
     })
     const { parts } = await openProject(world, args.config)
-    // The parent may have died while this process was loading. Node notices that only in its event loop.
-    await new Promise(setImmediate)
+    // The parent may have died while this process was loading. Node notices that only when its event loop polls,
+    // and the first immediate can come before a poll.
+    await new Promise((resolve) => setImmediate(() => setImmediate(resolve)))
     if (!process.connected) return 0
     // The parent has already played the workflows' histories, which can take seconds.
     await parts.registration.ensure()
