@@ -23,27 +23,26 @@ export function sourceNeeds({ sources, registry, billing, orders }: ResolvedConf
   return [...sources].map(([name, { source }]) => {
     const ofSales = orders?.options.fetchSale ? orders.sources.get(name)?.payments.saleTypes : []
     const types = [...new Set([...(registry.types.get(name) ?? []), ...(ofSales ?? [])])].sort()
-    const permissions = source.records?.needs?.(types).permissions ?? []
+    const permissions = [...(source.records?.needs?.(types).permissions ?? [])]
+    // On Stripe, takings and the fetch of a sale also read objects whose events are not handled.
+    if (orders?.sources.has(name) && source.records?.readForTakings) {
+      const { creates, fetchSale } = orders.options
+      permissions.push('Invoices', ...(creates || fetchSale ? ['Customers', 'Subscriptions'] : []))
+    }
     const adapter = billing?.catalogue.byId.has(name) ? source.billing : undefined
     const [selling, acting] = [adapter?.permissions, adapter?.actions?.permissions]
     const isMetered = billing !== null && meterNames(billing.catalogue, name).length > 0
     const metering = isMetered ? adapter?.usage?.permissions : undefined
     const earlier = overlappingSource(sources, name)
-    const warning = [
-      source.warning?.({
-        hasOrders: orders !== null,
-        hasAccounts: orders?.options.accounts === true,
-      }) ?? [],
-      earlier === undefined
-        ? []
-        : `it allows every account, as source "${earlier}" does, so its events that name an account count as that source's: limit both with connect or account`,
-    ]
-      .flat()
-      .join('; ')
+    const use = { hasOrders: orders !== null, hasAccounts: orders?.options.accounts === true }
+    const overlap =
+      earlier &&
+      `it allows every account, as source "${earlier}" does, so its events that name an account count as that source's: limit both with connect or account`
+    const warning = [source.warning?.(use), overlap].filter(Boolean).join('; ')
     return {
       source: name,
       event_types: types.filter((type) => !source.billing?.internalTypes?.includes(type)),
-      read_permissions: [...permissions, ...(selling?.read ?? [])],
+      read_permissions: [...new Set([...permissions, ...(selling?.read ?? [])])],
       ...(selling && { write_permissions: selling.write }),
       ...(acting && { action_permissions: acting }),
       ...(metering && { usage_permissions: metering }),

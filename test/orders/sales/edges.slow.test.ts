@@ -555,9 +555,17 @@ it.each([{}, { ...withoutCreates, fetchSale: true }])(
       'Disputes',
       'Checkout Sessions',
       'Invoices',
+      'Customers',
+      'Subscriptions',
     ])
   },
 )
+
+it('tells doctor that the takings of a shop without sales read invoices', async () => {
+  const [needs] = sourceNeeds((await open(withoutCreates)).parts.config)
+  expect(needs.event_types).not.toContain('invoice.paid')
+  expect(needs.read_permissions.slice(-2)).toEqual(['Checkout Sessions', 'Invoices'])
+})
 
 it("accepts the id of the source's own account", async () => {
   const shop = await open()
