@@ -7,7 +7,7 @@
  * 4. Decide. `decide/` derives the state, the holds and the findings from the facts and the row.
  * 5. Run. `hooks/` calls `fulfill` and `changed`, in the transaction that writes the facts.
  *
- * A sale has no row and no tag, so `sales/` comes first: the provider's event announces it, a fetch judges it, and
+ * A sale needs no row and no tag, so `sales/` comes first: the provider's event announces it, a fetch judges it, and
  * the events that this stores take the steps above. All events of a sale lead to one order, whose lock admits one
  * worker at a time. `fulfill` runs with the fact `fulfillment`, and a primary key allows one per order.
  */

@@ -19,7 +19,7 @@ export const saleType = 'hookledger.sale'
 export interface Announcement {
   /** What to pass to `Payments.sale`. */
   readonly object: string
-  /** If the ledger has this payment, nothing is fetched. */
+  /** If the ledger has this payment, `announce.ts` may skip the fetch. */
   readonly payment?: string | undefined
   /** The order that the object's tag names. */
   readonly tagged?: string | undefined

@@ -1,4 +1,4 @@
-/** Every way in which a sale can end, and the form in which a fetch stores it. */
+/** The verdicts on a fetched sale, and the form in which a fetch stores them. */
 import type { CreatesAnswer } from '../../../ledger/creates-answers.ts'
 import type { ProviderPayment } from '../options/payments.ts'
 import type { Sale } from '../options/sale.ts'
@@ -7,8 +7,8 @@ import { paymentJson } from '../route/read-report.ts'
 import type { DeclinedRenewal, SaleParts, Terms } from './events.ts'
 
 /**
- * Whose a sale is. Only `order` creates one. For the others, the announcement's decision has the reason, and
- * `hookledger takings` lists the sale with its outcome.
+ * Whose a sale is. Only `order` can create one, unless `taken-payments.ts` or `open.ts` refuses it. For the others,
+ * the announcement's decision has the reason, and `hookledger takings` lists a sale that took money.
  */
 export type SaleVerdict =
   /** `creates` accepted it. If the terms have a refusal or a doubt, the order is held. */
