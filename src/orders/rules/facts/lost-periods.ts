@@ -24,12 +24,9 @@ export function doubtedTimes(facts: OrderFacts): number[] {
 
 /** A debit or an authorization that began before the lost period is for an order that the backup has. */
 export function isFromLostPeriod(facts: OrderFacts, key: PaymentKey): boolean {
-  const first = facts.madeMs(key)
-  return (
-    first !== undefined &&
-    doubtedTimes(facts).includes(first) &&
-    facts.sightings(key).some((each) => each.isFromLostPeriod && each.madeMs === first)
-  )
+  const isDoubted = (ms?: number): boolean =>
+    ms !== undefined && ms === facts.madeMs(key) && doubtedTimes(facts).includes(ms)
+  return facts.sightings(key).some((each) => each.isFromLostPeriod && isDoubted(each.madeMs))
 }
 
 /** A time within each period in which the sale may have been fulfilled. It may have been queued in the backup. */

@@ -181,7 +181,7 @@ export class OrderFacts {
         hasUnplannedReturn: hasUnplannedReturn(asked),
         repairedUpTo: largest(this.all('refundRequest', key).map(({ data }) => BigInt(data.upTo))),
       })
-      return { ...key, amount, currency, ...amounts }
+      return { source, payment, amount, currency, ...amounts }
     })
   }
 
