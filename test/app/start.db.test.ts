@@ -76,7 +76,7 @@ it('finishes the operation that a start takes after the timeout of its stop', as
   // With a URL, the pool is Hookledger's own, so the stop closes it.
   const hookledger = another({ destinations }, database.url)
   await hookledger.outbox.add(pool, { to: 'mail', key: '1', body: {} })
-  let starting
+  let starting: Promise<void> | undefined
   await db.transaction(async (tx) => {
     await tx.query({ text: `lock table ${db.schema}inbox_batches` })
     starting = hookledger.start()
