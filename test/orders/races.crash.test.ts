@@ -248,6 +248,10 @@ function faultsOf({ provider, parcels }: Shop, order: Outcome, canceled: Set<num
     !first.disputes?.length
   // With two payments, the app may have shipped on one that then ended, and been paid by the other.
   const mayBeReported = isRefusing || isPaidAgain || (isShipped && second)
+  // The race decides whether a refund fails before the fulfillment, or after it, when the buyer is owed that money.
+  const mayBeOwed =
+    (fulfilled || isShipped) && payments.some(({ refunds }) => refunds?.[0]?.status === 'failed')
+  const others = findings.filter((kind) => kind !== 'refund_failed')
   const faults = {
     'fulfilled twice': fulfillments.length + Number(isShipped) > 1 || sent > fulfillments.length,
     'fulfilled after it was closed':
@@ -260,7 +264,8 @@ function faultsOf({ provider, parcels }: Shop, order: Outcome, canceled: Set<num
       !fulfilled && status === 'pending' && kept >= total && !isDisputed && !isSoldOut(id),
     'shipped after its money was gone': kept === 0 && sent > 0,
     'money is unreported': !isSettled && !isDisputed && findings.length === 0,
-    'a false finding': isSettled && !mayBeReported && findings.length > 0,
+    'a false finding': isSettled && !mayBeReported && others.length > 0,
+    'a false debt': findings.includes('refund_failed') && !mayBeOwed,
     'the app was told another amount': (order.told ?? 0) !== kept && !(isRefusing && isDisputed),
   }
   return Object.entries(faults).flatMap(([name, holds]) => (holds ? [name] : []))
