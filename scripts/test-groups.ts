@@ -9,7 +9,7 @@ import { join } from 'node:path'
 export const groupPatterns: Readonly<Record<string, readonly RegExp[]>> = {
   billing: [
     /^test\/(billing|providers)\/.*(\.long\.|\/lives\.)/,
-    /^test\/billing\/(losses|checks\/planted-faults|top-up\/(interrupted|rules)|usage\/kills)\./,
+    /^test\/billing\/(losses|checks\/(billing\.slow|planted-faults)|top-up\/(interrupted|rules)|usage\/kills)\./,
     /^test\/cases\/polar-lives\./,
   ],
   releases: [
@@ -23,7 +23,7 @@ export const groupPatterns: Readonly<Record<string, readonly RegExp[]>> = {
     /^test\/cli\/(commands|first-(hour|order|sale))\./,
     /^test\/dev\/rehearsal\/sample\./,
     /^test\/stacks\/(database-code|differential|serverless)\.slow/,
-    /^test\/proofs\/(failpoints\.crash|commits\.crash|histories\.slow)/,
+    /^test\/proofs\/(failpoints\.crash|histories\.slow)/,
   ],
   patroni: [/\.patroni\./],
   tools: [
@@ -42,6 +42,7 @@ export const groupPatterns: Readonly<Record<string, readonly RegExp[]>> = {
     /^test\/campaign\/judge\.slow/,
     /^test\/(import|maintenance|outbox|postgres|proofs|reconciliation|repair)\//,
     /^test\/app\//,
+    /^test\/(engine\/(claim\/suspects\.crash|kept-plans)|merchants\/reconcile)\./,
     /^test\/orders\/sales\/kills\./,
     /^test\/operator\/lists\/plans\.slow/,
   ],
