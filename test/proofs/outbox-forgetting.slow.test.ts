@@ -1,4 +1,6 @@
 import { afterEach, describe, expect, it } from 'vitest'
+import { partsOf } from '../../src/hookledger.ts'
+import { audit } from '../../src/operator/audit/audit.ts'
 import {
   startAdversary,
   type AdversarialDestination,
@@ -201,4 +203,27 @@ describe('a destination that forgets ids after a day', () => {
     expect(lookups()).toBe(3 * orders)
     expect(applied()).toEqual(once)
   })
+})
+
+it('neither makes nor reports a retry whose lease was written after the window', async () => {
+  mail = await startAdversary({ script: () => 'works_and_resets' })
+  const contract = { retentionMs: 33_000, marginMs: 30_000, leaseMs: 20_000 }
+  bench = await createOutboxProof({
+    mail: { adversary: mail, declared: { contract }, windowMs: 3000 },
+  })
+  // The retry is chosen within the window, and its attempt is recorded over a second after it.
+  await bench.probe.rows(`create function stall() returns trigger language plpgsql
+    as 'begin perform pg_sleep(4.1); return new; end'`)
+  await bench.probe.rows(`create trigger stall before update on outbox_operations for each row
+    when (old.state = 'uncertain' and new.state = 'sending') execute function stall()`)
+  await bench.pay(1)
+  await bench.dispatch()
+  await expect
+    .poll(() => bench.probe.rows(`select error from outbox_answers where outcome = 'retry'`))
+    .toEqual([{ error: 'not called: its idempotency key was too old to begin a call' }])
+  expect(mail.log.calls()).toHaveLength(1)
+
+  const { checks } = await audit(partsOf(bench.probe.hookledger).database())
+  expect.soft(checks.filter(({ holds }) => !holds).map(({ check }) => check)).toEqual([])
+  await bench.expectQuiet()
 })

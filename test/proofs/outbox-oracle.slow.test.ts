@@ -278,6 +278,11 @@ const inTables: readonly (readonly [string, string, string])[] = [
     'I7_unannounced',
   ],
   [
+    'a call that the dispatcher says it did not make',
+    `update outbox_answers set outcome = 'retry', error = 'not called: too old' where outcome = 'uncertain'`,
+    'I7_unannounced',
+  ],
+  [
     'a call under a key that no attempt names',
     `update outbox_attempts set key_generation = 1 where operation_id = '${renewed}'`,
     'I7_unannounced',

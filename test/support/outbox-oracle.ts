@@ -42,8 +42,10 @@ export interface OutboxHistory {
 
 const operations = 'hookledger.outbox_operations'
 
+/** The dispatcher says that it did not make a `withheld` call. I7 checks that against the destination's log. */
 const attempts = `(
-  select a.*, w.outcome, w.late, w.answered_at from hookledger.outbox_attempts a
+  select a.*, w.outcome, w.late, w.answered_at, (w.outcome = 'retry' and w.error like 'not called: %') is true as withheld
+  from hookledger.outbox_attempts a
   left join hookledger.outbox_answers w on w.attempt_id = a.attempt_id)`
 
 /** What an operator did to an operation: their word stands for what no answer says. */
@@ -83,7 +85,7 @@ const safety: Readonly<Record<string, string>> = {
     where o.operation_id is null`,
   // an attempt is written before its call: there are never more requests than attempts under a key
   I7_unannounced: `select c.key from calls c
-    left join (select operation_id, key_generation, count(*) as made from hookledger.outbox_attempts where kind = 'call' group by 1, 2) a
+    left join (select operation_id, key_generation, count(*) as made from ${attempts} t where kind = 'call' and not withheld group by 1, 2) a
       on a.operation_id::text = c.operation and a.key_generation = c.generation
     group by c.key, a.made having count(*) > coalesce(a.made, 0)`,
   I7_attempts_uncounted: `select o.operation_id::text from ${operations} o
@@ -120,7 +122,7 @@ const safety: Readonly<Record<string, string>> = {
   // a call after one whose outcome is unknown, the first of which is longer ago than the window, with no proof in between
   P6_past_window: `select o.operation_id || ' ' || a.number from ${operations} o
     join judged j on j.destination = o.destination and j.honors and j.window_ms is not null
-    join ${attempts} a on a.operation_id = o.operation_id and a.kind = 'call'
+    join ${attempts} a on a.operation_id = o.operation_id and a.kind = 'call' and not a.withheld
     cross join lateral (select coalesce(max(p.number), 0) as number from ${attempts} p
       where p.operation_id = o.operation_id and p.number < a.number and p.outcome = 'absent') proof
     cross join lateral (select min(p.started_at) as since from ${attempts} p

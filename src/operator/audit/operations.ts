@@ -106,7 +106,8 @@ export const operationChecks = checksOf('P6', {
 function calledPastWindow(s: string): string {
   const slack = `interval '1 second'`
   const attempt = (operation: string, number: string): string => `
-      select t.number, t.kind, t.key_generation, t.started_at, x.outcome, x.answered_at
+      select t.number, t.kind, t.key_generation, t.started_at, x.outcome, x.answered_at,
+        (x.outcome = 'retry' and x.error like 'not called: %') is true as is_withheld
       from ${s}outbox_attempts t left join ${s}outbox_answers x on x.attempt_id = t.attempt_id
       where t.operation_id = ${operation} and t.number = ${number}`
   return `with recursive walk as (
@@ -119,7 +120,7 @@ function calledPastWindow(s: string): string {
       where o.promise = 'once' and o.attempts > 1
       union all
       select w.operation_id, w.lasts, a.number, a.kind, a.key_generation, a.started_at, a.outcome, a.answered_at,
-        b.is_unknown, coalesce(b.is_unknown and a.kind = 'call' and a.started_at >= b.since + w.lasts + ${slack}, false),
+        b.is_unknown, coalesce(b.is_unknown and a.kind = 'call' and not a.is_withheld and a.started_at >= b.since + w.lasts + ${slack}, false),
         case when a.kind <> 'call' then b.since
           when b.since is null or (not b.is_unknown and a.started_at >= b.since + w.lasts - ${slack}) then a.started_at
           else b.since end
