@@ -54,6 +54,12 @@ describe('a synchronous standby', () => {
     // what it had flushed before may still be answered
     await sleep(1000)
     const from = Date.now()
+    // The simulation sends nothing while it waits to open an order, which now blocks too.
+    const { double } = shop.world
+    const { events } = double.hold(() => {
+      for (let n = 0; n < 6; n++) double.createCustomer({ email: `waiting.${n}@example.com` })
+    })
+    const sent = events.map((event) => shop.sender.send(event))
     await sleep(9000)
     const to = Date.now()
     process.kill(receiver!, 'SIGCONT')
@@ -62,6 +68,7 @@ describe('a synchronous standby', () => {
     expect(still.unavailable).toBeGreaterThan(5)
     // each was told in time, before its sender would have gone away
     expect(still.others).toEqual([])
+    expect(new Set(await Promise.all(sent))).toEqual(new Set(['acknowledged']))
     const lives = [await first]
 
     const second = shop.live(40, 8000)
