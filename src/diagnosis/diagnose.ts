@@ -2,8 +2,13 @@
 import type { ResolvedConfig } from '../config/options.ts'
 import type { Database } from '../postgres/executor.ts'
 import { takingsSummary } from '../takings/counts.ts'
-import { isAllServed, restsOnEvents, takingsHeadline } from '../takings/headline.ts'
-import { moment, type Cause, type FoundCause } from './cause.ts'
+import {
+  isAllServed,
+  notCountedAfter,
+  restsOnEvents,
+  takingsHeadline,
+} from '../takings/headline.ts'
+import type { Cause, FoundCause } from './cause.ts'
 import { causesOf } from './causes.ts'
 import { readFacts } from './facts.ts'
 import { cannotStart, hostOf, neverRun, type Host } from './host.ts'
@@ -61,9 +66,7 @@ async function takingsOf(
 ): Promise<DiagnosisReport['takings']> {
   const summary = await takingsSummary(db, config)
   const { isOn, uncovered, notes, readThrough } = summary
-  // Stripe's list is read hourly, so the count can lack a sale that the owner has just seen.
-  const end =
-    readThrough && `Payments after ${moment(Date.parse(readThrough))} are not counted yet.`
+  const end = readThrough && notCountedAfter(readThrough)
   if (isOn)
     return {
       headline: [takingsHeadline(summary), end].filter(Boolean).join(' '),

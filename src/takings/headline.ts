@@ -35,9 +35,7 @@ export function takingsHeadline({ complete, counts, since, uncovered }: Takings)
   const { payment, sale } = counts
   const total = outcomes.reduce((sum, each) => sum + payment[each], 0)
   const number = `${total === 0 ? 'no' : total.toLocaleString('en-US')} ${total === 1 ? 'payment' : 'payments'}`
-  const start = complete
-    ? `Stripe took ${number}`
-    : `In the part that was read, Stripe took ${number}`
+  const start = `${complete ? '' : 'In the part that was read, '}Stripe took ${number}`
   // A sale that credit or a coupon paid has no payment, and one with a payment would only repeat its outcome.
   const ofSales = listed(sale, (each) => doubtful.includes(each) && sale[each] > payment[each])
   return [
@@ -49,6 +47,10 @@ export function takingsHeadline({ complete, counts, since, uncovered }: Takings)
     .filter(Boolean)
     .join(' ')
 }
+
+/** Stripe's list is read hourly, so the count can lack a sale that the owner has just seen. */
+export const notCountedAfter = (time: string): string =>
+  `Payments after ${time.slice(0, 16).replace('T', ' ')} UTC are not counted yet.`
 
 export function restsOnEvents(sources: readonly string[]): string {
   return `What is known of ${new Intl.ListFormat('en-US').format(sources)} rests on the events alone.`

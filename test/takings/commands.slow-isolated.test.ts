@@ -36,6 +36,12 @@ it('finds declined sales, explains them, and serves one or all', async () => {
       'Stripe took 4 payments: 1 was served, and your code declined 3.',
     ),
   })
+  for (const command of ['count', 'list'])
+    expect((await cli('takings', command)).stderr).toMatch(/Payments after .+ are not counted yet/)
+  const [{ event_id: completed }] = await shop.rows(
+    `select event_id from hookledger.webhook_inbox where event_type = 'checkout.session.completed'`,
+  )
+  expect((await cli('explain', completed)).stdout).toContain('a sale needs none')
   expect((await cli('explain', first.id)).stdout).toContain(story)
   const listed = await cli('takings', 'list', '--outcome', 'declined', '--kind', 'sale')
   expect(listed.stdout).toMatch(new RegExp(`98.00 USD +declined +${first.id} +2 × .+price_ebook`))

@@ -9,6 +9,7 @@ import {
 import { findDeclined, listLines, type TakingsLine } from '../../operator/takings/lines.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { countTakings, takingsSummary } from '../../takings/counts.ts'
+import { notCountedAfter } from '../../takings/headline.ts'
 import { lineKinds, outcomes, periodMs, type TakingsOutcome } from '../../takings/outcomes.ts'
 import { actorOf, byArgs } from '../actor.ts'
 import { flag, oneOf, option, optionalPositional } from '../args.ts'
@@ -31,8 +32,10 @@ const countCommand: CommandDef = databaseCommand(
   periodArgs,
   async ({ args, out, db, parts }) => {
     const { since: from, until: to } = timeRange(args)
+    const { readThrough } = await takingsSummary(db, parts.config)
     const takings = await countTakings(db, parts.config, { from, to })
     out.result(takings, takingsText)
+    if (!to && readThrough) out.note(notCountedAfter(readThrough))
     const isUnexplained = lineKinds.some((kind) => takings.counts[kind].unexplained > 0)
     return isUnexplained ? 3 : takings.complete ? 0 : 1
   },
@@ -53,21 +56,18 @@ const listCommand: CommandDef = databaseCommand(
     out.rows(items, linesText)
     if (next !== null) out.note(`only the first ${limit}: raise --limit to see more`)
     const { since: from, until: to } = timeRange(args)
-    for (const note of (await takingsSummary(db, parts.config, { from, to })).notes) out.warn(note)
+    const { notes, readThrough } = await takingsSummary(db, parts.config, { from, to })
+    for (const note of notes) out.warn(note)
+    if (!to && readThrough) out.note(notCountedAfter(readThrough))
   },
 )
 
 const confirmCommand: CommandDef = databaseCommand(
   'Offer sales to creates again, and fulfill those that it accepts',
   {
-    sale: optionalPositional(
-      'The id of a checkout, invoice or payment (separate several with commas, or use --all)',
-    ),
+    sale: optionalPositional('Ids of checkouts, invoices or payments, separated by commas'),
     all: flag('Offer every sale of the period that has the outcome'),
-    outcome: oneOf('With --all, choose this outcome (default: declined)', [
-      'declined',
-      'unexplained',
-    ]),
+    outcome: oneOf('The outcome for --all (default: declined)', ['declined', 'unexplained']),
     ...periodArgs,
     reason: option('Reason for the audit log (default: the command)'),
     actor: byArgs.actor,
@@ -79,11 +79,8 @@ const confirmCommand: CommandDef = databaseCommand(
       throw usageError('--outcome, --since and --until need --all')
     const sales = args.all ? await salesWith(db, args.outcome ?? 'declined', args) : []
     for (const id of ids) sales.push(await findSale(parts, id))
-    const by = {
-      reason: args.reason ?? 'hookledger takings confirm',
-      actor: args.actor ?? actorOf(world),
-    }
-    const results = await confirmSales(parts, sales, by, ({ sale, result }) =>
+    const { reason = 'hookledger takings confirm', actor = actorOf(world) } = args
+    const results = await confirmSales(parts, sales, { reason, actor }, ({ sale, result }) =>
       out.progress(`${sale}: ${result}`),
     )
     const fulfilled = results.filter(({ result }) => result === 'fulfilled').length

@@ -73,8 +73,9 @@ export function route(
     return { kind: 'wait', names: [captured], precedence: { rank: 'first' } }
   if (opens === null) return notOurs("it has another app's tag")
   const isUntagged = opens === undefined && payment.metadata !== undefined
+  const hint = routing.rows.derives ? '; a sale needs none, so look up its checkout or invoice' : ''
   if (isUntagged && !hasReturns(payment) && !payment.followsCheckout)
-    return notOurs(`it has no ${tagKey} tag`)
+    return notOurs(`it has no ${tagKey} tag${hint}`)
   const [own = captured] = learnedNames({ payment })
   const names = opens === undefined ? [captured, name(attemptName, payment.id)] : [own]
   return { kind: 'wait', names, precedence: { rank: 'first', opens } }
