@@ -13,7 +13,7 @@ export const groupPatterns: Readonly<Record<string, readonly RegExp[]>> = {
     /^test\/cases\/polar-lives\./,
   ],
   releases: [
-    /^test\/compatibility\/(reads|created-orders|harmed-customers|(actions|billing|requests|sales|takings|usage|years)-upgrade)\./,
+    /^test\/compatibility\/(reads|created-orders|harmed-customers|(actions|billing|debts|requests|sales|takings|usage|years)-upgrade)\./,
   ],
   default: [
     // These guard money and access.

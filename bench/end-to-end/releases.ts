@@ -9,6 +9,7 @@ export const commits: Readonly<Record<string, string>> = {
   '0.5.0': '7705db48',
   '0.6.0': 'd5324275',
   '0.7.0': 'b0f1412f',
+  '0.8.0': '9b66de5b',
 }
 
 /** Files that the app imports, and that releases before 0.7.0 have one folder higher. */

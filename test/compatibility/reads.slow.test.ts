@@ -22,7 +22,7 @@ const correctedEarlier = [
   /^replay --dry-run --since 1d \S+(status: 0 became 3|orders: 25 became 26|differences: 0 became 2)$/,
 ]
 
-it('returns the JSON and CSV of releases 0.2.0 to 0.7.0 from every read command and GET route', async () => {
+it('returns the JSON and CSV of releases 0.2.0 to 0.8.0 from every read command and GET route', async () => {
   const fixture = await createBillingFixture()
   onTestFinished(fixture.close)
   // The shadow comparison skips orders that changed in the last minute.
@@ -39,6 +39,7 @@ it('returns the JSON and CSV of releases 0.2.0 to 0.7.0 from every read command 
   const fifth = await read((await checkOutRelease('0.5.0')).released, '0.5.0')
   const sixth = await read((await checkOutRelease('0.6.0')).released, '0.6.0')
   const seventh = await read((await checkOutRelease('0.7.0')).released, '0.7.0')
+  const eighth = await read((await checkOutRelease('0.8.0')).released, '0.8.0')
   const now = await read(current, 'current')
   const plans = Object.entries(second).filter(([name]) => name.startsWith('repair plan '))
   expect(plans.filter(([, { error }]) => error === undefined)).not.toEqual([])
@@ -47,5 +48,6 @@ it('returns the JSON and CSV of releases 0.2.0 to 0.7.0 from every read command 
   expect.soft(changedReads(fourth, now, reworded)).toEqual([])
   expect.soft(changedReads(fifth, now, reworded)).toEqual([])
   expect.soft(changedReads(sixth, now, reworded)).toEqual([])
-  expect(changedReads(seventh, now, reworded)).toEqual([])
+  expect.soft(changedReads(seventh, now, reworded)).toEqual([])
+  expect(changedReads(eighth, now, [])).toEqual([])
 }, 600_000)

@@ -18,6 +18,7 @@ export const releases = {
   '0.5.0': '7705db48',
   '0.6.0': '26620501',
   '0.7.0': 'd4cddf29',
+  '0.8.0': '9b66de5b',
 }
 
 /** The compiled checkout, in which `hookledger` means the current source. */

@@ -1,10 +1,11 @@
 /** An app whose options come from the test that starts it. See `remote-app.ts`. */
 import { createHookledger, stripe } from 'hookledger'
 import pg from 'pg'
+import { pricedOptions } from './priced-shop.ts'
 import { shopOptions } from './shop.ts'
 
 // JSON has no functions, so the value 'hang()' stands for a hook that never returns.
-const { source, hasShop, checkout, ...options } = JSON.parse(
+const { source, hasShop, checkout, prices, ...options } = JSON.parse(
   process.env['APP_OPTIONS'],
   (_, value) => (value === 'hang()' ? () => new Promise(() => {}) : value),
 )
@@ -18,6 +19,7 @@ export const hookledger = createHookledger({
   sources: { stripe: stripe(source) },
   gather: { callsPerSecond: 1000, callsPerSecondPerAccount: 1000 },
   ...(hasShop && shopOptions(pool)),
+  ...(prices && pricedOptions(prices)),
   // Earlier releases lack its imports, so it is loaded only on request.
   ...(checkout && (await import('./checkout-shop.ts')).checkoutOptions(pool, checkout)),
   ...options,

@@ -1,4 +1,4 @@
-/** Checkout sales that release 0.7.0 left unfinished are fulfilled once by the current source. */
+/** Checkout sales that a release left unfinished are fulfilled once by the current source. */
 import { createStripeDouble, serveStripeDouble } from 'hookledger/testing'
 import { expect, it, onTestFinished } from 'vitest'
 import { createTestDatabase } from '../support/test-database.ts'
@@ -15,8 +15,8 @@ const buyers = ['creates', 'done', 'fulfill', 'held', 'killed', 'mail', 'refund'
 const unfinishedEvents = `select state from webhook_inbox where state not in ('ignored', 'processed')`
 const buyersIn = (rows) => `select split_part(email, '@', 1) from public.${rows} order by 1`
 
-async function leaveSales() {
-  const { released } = await checkOutRelease('0.7.0')
+async function leaveSales(version) {
+  const { released } = await checkOutRelease(version)
   const database = await createTestDatabase()
   onTestFinished(database.drop)
   const stripe = createStripeDouble({ signingSecret: secret, seed: 'sales' })
@@ -54,10 +54,10 @@ async function leaveSales() {
   return { stripe, env, pool, column }
 }
 
-async function finishSales({ stripe, env, pool, column }, held) {
+async function finishSales({ stripe, env, pool, column }, held, directory = current) {
   await pool.query(`update outbox_operations set next_attempt_at = now()
     where next_attempt_at is not null`)
-  const app = startRemoteApp(current, env({ checkout: {} }))
+  const app = startRemoteApp(directory, env({ checkout: {} }))
   await app.call('start')
   const unfinished = `${unfinishedEvents} union all select state from outbox where state <> 'sent'`
   const settle = () => expect.poll(() => column(unfinished), patiently).toEqual([])
@@ -77,8 +77,8 @@ async function finishSales({ stripe, env, pool, column }, held) {
   expect(await column(open)).toEqual([])
 }
 
-it('migrates every row, and fulfills, emails and refunds each sale once', async () => {
-  const shop = await leaveSales()
+it.each(['0.7.0', '0.8.0'])('migrates %s whole, and finishes each sale once', async (version) => {
+  const shop = await leaveSales(version)
   const everyRow = await rowReader(shop.pool)
   const before = await everyRow()
   await runCliIn(current, migrate, shop.env({ checkout: {} }))
@@ -87,8 +87,13 @@ it('migrates every row, and fulfills, emails and refunds each sale once', async 
   await finishSales(shop, ['held'])
 })
 
+it('finishes the sales of 0.8.0 once after a rollback to 0.7.0', async () => {
+  const { released } = await checkOutRelease('0.7.0')
+  await finishSales(await leaveSales('0.8.0'), ['held'], released)
+})
+
 it.each(['with', 'without'])('loses none in a rollback to 0.6.0 %s orders', async (word) => {
-  const shop = await leaveSales()
+  const shop = await leaveSales('0.7.0')
   await shop.pool.query(shopTables)
   const { released } = await checkOutRelease('0.6.0')
   const old = startRemoteApp(released, shop.env({ hasShop: word === 'with' }))
