@@ -10,20 +10,28 @@ export const groupPatterns: Readonly<Record<string, readonly RegExp[]>> = {
   billing: [
     /^test\/(billing|providers)\/.*(\.long\.|\/lives\.)/,
     /^test\/billing\/(losses|checks\/(billing\.slow|planted-faults)|top-up\/(interrupted|rules)|usage\/kills)\./,
-    /^test\/cases\/polar-lives\./,
+    /^test\/billing\/(any-order|commands|import|restore|runbook)\./,
+    /^test\/billing\/(checks\/changes\.|import\/|repairs\/)/,
+    /^test\/buyer\/(disclosure|statement)\.slow/,
+    /^test\/cases\/(polar-lives|variations)\./,
+    /^test\/lives\/lives\./,
+  ],
+  orders: [
+    /^test\/orders\/(operating|races|requests\/(interrupted|lives)|sales\/kills)\./,
+    /^test\/merchants\/(per-account|reconcile|rivals)\./,
   ],
   releases: [
-    /^test\/compatibility\/(reads|created-orders|harmed-customers|(actions|billing|debts|requests|sales|takings|usage|years)-upgrade)\./,
+    /^test\/compatibility\/(files|reads|created-orders|harmed-customers|(actions|billing|debts|orders|requests|sales|takings|usage|years)-upgrade)\./,
   ],
   default: [
     // These guard money and access.
     /^test\/(billing|providers)\/(?!seller\/conformance)/,
     /^test\/(api\/handler\.slow|console\/cross-site\.e2e)/,
     // Samples of the other groups.
-    /^test\/cli\/(commands|first-(hour|order|sale))\./,
+    /^test\/cli\/first-(order|sale)\./,
     /^test\/dev\/rehearsal\/sample\./,
-    /^test\/stacks\/(database-code|differential|serverless)\.slow/,
-    /^test\/proofs\/(failpoints\.crash|histories\.slow)/,
+    /^test\/stacks\/(differential|serverless)\.slow/,
+    /^test\/proofs\/failpoints\.crash/,
   ],
   patroni: [/\.patroni\./],
   tools: [
@@ -42,8 +50,9 @@ export const groupPatterns: Readonly<Record<string, readonly RegExp[]>> = {
     /^test\/campaign\/judge\.slow/,
     /^test\/(import|maintenance|outbox|postgres|proofs|reconciliation|repair)\//,
     /^test\/app\//,
-    /^test\/(engine\/(claim\/suspects\.crash|kept-plans)|merchants\/reconcile)\./,
-    /^test\/orders\/sales\/kills\./,
+    /^test\/engine\/(claim\/suspects\.crash|kept-plans|many-workers\.crash)\./,
+    /^test\/(inbox|operator|runtime)\/.*\.crash\./,
+    /^test\/(roles-killed|workflow\/confluence\.property)\./,
     /^test\/operator\/lists\/plans\.slow/,
   ],
 }

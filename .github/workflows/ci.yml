@@ -21,7 +21,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        group: [billing, releases, default, patroni, tools, console, stacks, faults]
+        group: [billing, orders, releases, default, patroni, tools, console, stacks, faults]
     container:
       image: node:20-bookworm
       # The tests leave orphans for init to reap, keep databases in memory and mount a small disk.

@@ -89,6 +89,12 @@ export function runCliIn(directory: string, args: string[], env = {}): Promise<s
   return runIn(directory, [main, ...args], env)
 }
 
+/** Runs that command line with the example shop's configuration. */
+export const runShopCli = (directory, url, ...args) =>
+  runCliIn(directory, [...args, '--config', 'examples/shop/hookledger.config.js'], {
+    DATABASE_URL: url,
+  })
+
 /** Returns a function that reads every row of the tables and views that exist now, in today's columns. */
 export async function rowReader(pool: pg.Pool) {
   const column = async (text: string) => (await pool.query({ text, rowMode: 'array' })).rows.flat()

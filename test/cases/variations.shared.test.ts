@@ -1,0 +1,3 @@
+import { playCases } from './stripe-cases.ts'
+
+playCases((variation) => variation !== 'as written')
