@@ -74,8 +74,10 @@ const runs = cases.flatMap((each) => {
 export function playCases(isChosen: (variation: string) => boolean): void {
   const createBench = useReusedBench()
   const chosen = runs.filter(([, , variation]) => isChosen(variation))
-  test('finds the cases', () =>
-    expect(new Set(chosen.map((run) => run[3])).size).toBeGreaterThanOrEqual(39))
+  test('finds the cases', () => {
+    expect(cases.length).toBeGreaterThanOrEqual(39)
+    expect(chosen.length).toBeGreaterThanOrEqual(cases.length)
+  })
   test.each(chosen)('%s on %s, %s', (_, ...run) => play(createBench, ...run))
 }
 
