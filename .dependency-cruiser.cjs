@@ -10,16 +10,21 @@ const layers = [
   ['reconciliation', 'repair', 'app', 'import', 'config', 'billing', 'orders', 'takings'],
   ['features', 'diagnosis', 'parts.ts', 'hookledger.ts'],
   // Interfaces
-  ['operator', 'http', 'api', 'buyer', 'server', 'dev', 'cli'],
+  ['operator', 'http', 'api', 'buyer', 'server', 'simulators', 'dev', 'cli'],
 ].flat()
 const target = (name) =>
   name.endsWith('.ts') ? `^src/${name.replace('.', '\\.')}$` : `^src/${name}/`
+// An adapter's `simulate` loads its simulator on demand.
+const exceptions = { providers: ['^src/simulators/[^/]+/simulator\\.ts$'] }
 const rules = layers.map((layer, index) => ({
   name: `layer-${layer}`,
   severity: 'error',
   // A feature's rules have a layer of their own.
   from: { path: target(layer), pathNot: target(`${layer}/rules`) },
-  to: { path: '^src/', pathNot: layers.slice(0, index + 1).map(target) },
+  to: {
+    path: '^src/',
+    pathNot: [...layers.slice(0, index + 1).map(target), ...(exceptions[layer] ?? [])],
+  },
 }))
 // It has types only, and extends those of pg.
 const clientType = '^src/workflow/transaction-client\\.ts$'
@@ -30,6 +35,13 @@ const anyStage = `^src/engine/(${stages.join('|')})/`
 module.exports = {
   forbidden: [
     ...rules,
+    {
+      name: 'simulators-on-demand',
+      comment: 'an app in production loads no simulator',
+      severity: 'error',
+      from: { path: '^src/providers/' },
+      to: { path: '^src/simulators/', dynamic: false },
+    },
     {
       name: 'stages-below-runners',
       comment: 'a stage of the engine does not know what runs it, or what sweeps after it',

@@ -1,8 +1,8 @@
 /** `takings`: the buffers that takings read at `--records` sales and at a tenth of them, and an idle shop's requests. */
 import type pg from 'pg'
-import { signStripe } from '../src/dev/testing/sign.ts'
-import { serveStripeDouble } from '../src/dev/testing/stripe/double/serve.ts'
-import { createStripeDouble } from '../src/dev/testing/stripe/double/stripe-double.ts'
+import { signStripe } from '../src/simulators/sign.ts'
+import { serveStripeDouble } from '../src/simulators/stripe/serve.ts'
+import { createStripeDouble } from '../src/simulators/stripe/stripe-double.ts'
 import { createHookledger, partsOf } from '../src/hookledger.ts'
 import { stripe } from '../src/index.ts'
 import { createDatabase } from '../src/postgres/connection/pool.ts'

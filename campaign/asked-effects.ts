@@ -4,7 +4,7 @@
  */
 import type Stripe from 'stripe'
 import { expectedOutcomes } from '../src/dev/demo/simulation/expected-outcome.ts'
-import type { StripeVerbs } from '../src/dev/testing/stripe/double/verbs.ts'
+import type { StripeVerbs } from '../src/simulators/stripe/verbs.ts'
 
 /** One effect of an order. */
 export interface EffectKey {

@@ -5,7 +5,7 @@
 import { crashSteps } from '../src/dev/testing/crash-at.ts'
 import type { FaultAction } from '../src/dev/testing/fault-plan.ts'
 import type { CommitFaultMode } from '../src/dev/drill/proxy/commit-proxy.ts'
-import { createRandom, type Random } from '../src/dev/testing/stripe/double/random.ts'
+import { createRandom, type Random } from '../src/simulators/stripe/state/random.ts'
 
 /** What a process does. */
 export type Role = 'receive' | 'work' | 'gather' | 'dispatch' | 'reconcile'

@@ -4,22 +4,19 @@
  */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { signStripe } from '../src/dev/testing/sign.ts'
-import { createRandom } from '../src/dev/testing/stripe/double/random.ts'
+import { signStripe } from '../src/simulators/sign.ts'
+import { createRandom } from '../src/simulators/stripe/state/random.ts'
 import { MailDouble } from '../src/dev/demo/mail-double/mail-double.ts'
 import { seededMailFaults } from '../src/dev/demo/mail-double/mail-faults.ts'
 import { serveMailDouble } from '../src/dev/demo/mail-double/serve.ts'
-import { serveStripeDouble } from '../src/dev/testing/stripe/double/serve.ts'
-import {
-  createStripeDouble,
-  type StripeDouble,
-} from '../src/dev/testing/stripe/double/stripe-double.ts'
-import type { FaultRule } from '../src/dev/testing/stripe/double/faults.ts'
+import { serveStripeDouble } from '../src/simulators/stripe/serve.ts'
+import { createStripeDouble, type StripeDouble } from '../src/simulators/stripe/stripe-double.ts'
+import type { FaultRule } from '../src/simulators/stripe/api/faults.ts'
 import {
   HttpWebhookSender,
   type Redirect,
   type WebhookSender,
-} from '../src/dev/testing/stripe/double/webhook-sender.ts'
+} from '../src/simulators/stripe/webhook-sender.ts'
 import { keysOf, merchants, stripeAccountOf } from './market.ts'
 import { listLagMs } from './shop-options.ts'
 import type { ProviderTrouble } from './schedule.ts'

@@ -35,7 +35,7 @@ export const groupPatterns: Readonly<Record<string, readonly RegExp[]>> = {
   ],
   patroni: [/\.patroni\./],
   tools: [
-    /^test\/(cli|dev|examples)\/(?!.*\.(e2e|infra|long)\.)/,
+    /^test\/(cli|dev|examples|simulators)\/(?!.*\.(e2e|infra|long)\.)/,
     /\/seller\/conformance\.slow/,
     /^test\/docs\/moving-in\.crash/,
   ],

@@ -2,7 +2,7 @@
 import { createDatabase } from '../../src/postgres/connection/pool.ts'
 import { migrate } from '../../src/postgres/schema/migrate.ts'
 import { partsOf, type Hookledger } from '../../src/hookledger.ts'
-import { signStripe } from '../../src/dev/testing/sign.ts'
+import { signStripe } from '../../src/simulators/sign.ts'
 import type { CheckoutEvent } from '../checkout-events.ts'
 import { benchHookledger, benchSecret } from '../license.ts'
 import { inParallel, type Round } from './contestant.ts'

@@ -2,7 +2,10 @@
 import { randomBytes } from 'node:crypto'
 import { paddle } from '../../src/providers/paddle/paddle.ts'
 import type { Source } from '../../src/providers/provider.ts'
-import { invoicePaid, paymentIntentSucceeded } from '../../src/dev/testing/stripe/stripe-events.ts'
+import {
+  invoicePaid,
+  paymentIntentSucceeded,
+} from '../../src/simulators/stripe/builders/stripe-events.ts'
 import { bodyBytes, filler } from '../checkout-events.ts'
 import { benchSecret } from '../license.ts'
 import { requestBytes, signedBytes } from '../raw-client.ts'

@@ -1,6 +1,6 @@
 /** `quiet-day`: what single sales cost on a serverless host. */
 import { randomUUID } from 'node:crypto'
-import { simulateStripe } from '../../src/dev/testing/stripe/simulate-stripe.ts'
+import { simulateStripe } from '../../src/simulators/stripe/simulate-stripe.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import { migrate } from '../../src/postgres/schema/migrate.ts'
 import { openPooler } from '../../test/infrastructure/support/pooler.ts'

@@ -9,7 +9,7 @@ import { invalid } from '../core/config-problem.ts'
 import { HookledgerError, type ErrorCode } from '../core/errors.ts'
 import { partsOf, type Hookledger, type TransactionLike } from '../hookledger.ts'
 import type { ExtraRoutes } from '../server/router.ts'
-import type { SimulatedPrices } from '../dev/testing/stripe/catalogue-prices.ts'
+import type { SimulatedPrices } from '../simulators/stripe/catalog/catalogue-prices.ts'
 import { configNames } from './command.ts'
 import { textIn } from '../operator/shared/row-values.ts'
 

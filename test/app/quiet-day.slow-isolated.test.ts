@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { Host, withHost } from '../../bench/quiet-day/host.ts'
 import { budgets, countScenes, play, Shop } from '../../bench/quiet-day/scenes.ts'
-import { simulateStripe } from '../../src/dev/testing/stripe/simulate-stripe.ts'
+import { simulateStripe } from '../../src/simulators/stripe/simulate-stripe.ts'
 import { createHookledgerDatabase } from '../support/hookledger-database.ts'
 
 async function open(kind = {}) {

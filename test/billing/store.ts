@@ -8,12 +8,9 @@ import { decideGathering } from '../../src/engine/run-once.ts'
 import { sweepOnce } from '../../src/engine/upkeep/sweep.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import { audit } from '../../src/operator/audit/audit.ts'
-import { signStripe } from '../../src/dev/testing/sign.ts'
-import { serveStripeDouble } from '../../src/dev/testing/stripe/double/serve.ts'
-import {
-  createStripeDouble,
-  type StripeDouble,
-} from '../../src/dev/testing/stripe/double/stripe-double.ts'
+import { signStripe } from '../../src/simulators/sign.ts'
+import { serveStripeDouble } from '../../src/simulators/stripe/serve.ts'
+import { createStripeDouble, type StripeDouble } from '../../src/simulators/stripe/stripe-double.ts'
 import { createBench, type Bench } from '../support/hookledger-database.ts'
 import { emptyTables } from '../support/probe.ts'
 import { tellEntitlementChanges } from '../../src/engine/upkeep/entitlement-changes.ts'

@@ -3,7 +3,7 @@ import { createHookledger, stripe } from 'hookledger'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { decideSubscription } from '../../src/billing/rules/subscription/decide.ts'
 import { partsOf } from '../../src/hookledger.ts'
-import { serveWithClient } from '../dev/testing/stripe/double/stripe-client.ts'
+import { serveWithClient } from '../simulators/stripe/stripe-client.ts'
 import { mockLemonSqueezy, mockPaddle, mockPolar } from '../providers/seller/mocks.ts'
 
 const tag = { hookledger: 'app:ada' }

@@ -1,7 +1,7 @@
 /** A catalogue on the simulated Stripe, with a buyer in any status. The cookie `who` says who is signed in. */
 import { randomUUID } from 'node:crypto'
 import { createBuyer } from 'hookledger/buyer'
-import { stockCatalogue } from '../../src/dev/testing/stripe/catalogue-prices.ts'
+import { stockCatalogue } from '../../src/simulators/stripe/catalog/catalogue-prices.ts'
 import { useStore } from '../billing/store.ts'
 
 const plan = (ids, tokens, more = {}) => ({

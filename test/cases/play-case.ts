@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type pg from 'pg'
 import { expect } from 'vitest'
-import { signStandardWebhook, signStripe } from '../../src/dev/testing/sign.ts'
+import { signStandardWebhook, signStripe } from '../../src/simulators/sign.ts'
 import type { startCaseStripe } from './case-stripe.ts'
 
 type Fields = Record<string, unknown>

@@ -1,7 +1,7 @@
 /** Plays all of ../shared/recorded-lives, which are real Stripe objects, side by side on one target. */
 import { readdirSync, readFileSync } from 'node:fs'
 import { expect } from 'vitest'
-import { signStripe } from '../../src/dev/testing/sign.ts'
+import { signStripe } from '../../src/simulators/sign.ts'
 import { momentOf, post, signingSecret, type Target } from './play-case.ts'
 
 const folder = new URL('../../../shared/recorded-lives/', import.meta.url)

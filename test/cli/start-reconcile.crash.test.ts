@@ -1,10 +1,7 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
 import { join } from 'node:path'
-import { serveStripeDouble, type ServedDouble } from '../../src/dev/testing/stripe/double/serve.ts'
-import {
-  createStripeDouble,
-  type StripeDouble,
-} from '../../src/dev/testing/stripe/double/stripe-double.ts'
+import { serveStripeDouble, type ServedDouble } from '../../src/simulators/stripe/serve.ts'
+import { createStripeDouble, type StripeDouble } from '../../src/simulators/stripe/stripe-double.ts'
 import { oncePool } from '../support/once-pool.ts'
 import { createTestDatabase, type TestDatabase } from '../support/test-database.ts'
 import { runProcess, Spawned, type Ended } from './spawned-dev.ts'

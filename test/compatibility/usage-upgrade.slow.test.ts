@@ -1,7 +1,7 @@
 /** Usage, top-ups, purchases and schedules that release 0.4.0 left open are finished once, and an upgrade reports no usage falsely. */
 import { createStripeDouble, serveStripeDouble } from 'hookledger/testing'
 import { expect, it, onTestFinished } from 'vitest'
-import { timeline } from '../../src/dev/testing/stripe/double/timeline.ts'
+import { timeline } from '../../src/simulators/stripe/clocks/timeline.ts'
 import { createTestDatabase } from '../support/test-database.ts'
 import { secret } from './app.ts'
 import { checkOutRelease, current, rowReader, runCliIn } from './released.ts'

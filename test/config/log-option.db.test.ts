@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it } from 'vitest'
-import { checkoutSessionCompleted } from '../../src/dev/testing/stripe/stripe-events.ts'
+import { checkoutSessionCompleted } from '../../src/simulators/stripe/builders/stripe-events.ts'
 import { createShop, type Shop } from '../support/shop.ts'
 
 let shop: Shop | undefined

@@ -8,12 +8,9 @@ import { join } from 'node:path'
 import type Stripe from 'stripe'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { Browser, Page } from 'playwright-core'
-import { signStripe } from '../../src/dev/testing/sign.ts'
-import { serveStripeDouble, type ServedDouble } from '../../src/dev/testing/stripe/double/serve.ts'
-import {
-  createStripeDouble,
-  type StripeDouble,
-} from '../../src/dev/testing/stripe/double/stripe-double.ts'
+import { signStripe } from '../../src/simulators/sign.ts'
+import { serveStripeDouble, type ServedDouble } from '../../src/simulators/stripe/serve.ts'
+import { createStripeDouble, type StripeDouble } from '../../src/simulators/stripe/stripe-double.ts'
 import { runProcess, Spawned } from '../cli/spawned-dev.ts'
 import { launchBrowser } from '../support/browser.ts'
 import { builtConsole } from '../support/built-console.ts'

@@ -11,8 +11,11 @@ import { createHookledger, stripe, type Hookledger, type HookledgerOptions } fro
 import { recordOperations, refundCreated, simulateStripe } from 'hookledger/testing'
 import { configFile } from '../../src/cli/commands/init-files.ts'
 import { stripeDelivery } from '../../src/dev/testing/deliveries.ts'
-import { signStripe } from '../../src/dev/testing/sign.ts'
-import { checkoutSessionCompleted, stripeBody } from '../../src/dev/testing/stripe/stripe-events.ts'
+import { signStripe } from '../../src/simulators/sign.ts'
+import {
+  checkoutSessionCompleted,
+  stripeBody,
+} from '../../src/simulators/stripe/builders/stripe-events.ts'
 import { createHookledgerDatabase } from '../support/hookledger-database.ts'
 import { oncePool } from '../support/once-pool.ts'
 import { startResendMock } from '../support/resend-mock.ts'

@@ -6,7 +6,7 @@ import {
   checkoutSessionCompleted,
   refundCreated,
   refundFailed,
-} from '../../src/dev/testing/stripe/stripe-events.ts'
+} from '../../src/simulators/stripe/builders/stripe-events.ts'
 import { checkInMemory } from '../../src/dev/drill/pure/check-in-memory.ts'
 import { writeExamples, type ExampleProject } from './example-project.ts'
 import { page } from './pages.ts'

@@ -1,7 +1,10 @@
 import { Buffer } from 'node:buffer'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { signStripe } from '../../src/dev/testing/sign.ts'
-import { checkoutSessionCompleted, stripeBody } from '../../src/dev/testing/stripe/stripe-events.ts'
+import { signStripe } from '../../src/simulators/sign.ts'
+import {
+  checkoutSessionCompleted,
+  stripeBody,
+} from '../../src/simulators/stripe/builders/stripe-events.ts'
 import { createShop, shopSecret, type Shop } from '../support/shop.ts'
 
 let shop: Shop

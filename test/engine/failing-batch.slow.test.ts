@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import { notOurs, PermanentError, RetryAfter } from 'hookledger'
 import { contradict, fulfill, type Decision } from '../../src/workflow/decision.ts'
-import { signStripe } from '../../src/dev/testing/sign.ts'
+import { signStripe } from '../../src/simulators/sign.ts'
 import {
   clearHooks,
   createProbe,

@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished } from 'vitest'
-import { signStripe } from '../../src/dev/testing/sign.ts'
+import { signStripe } from '../../src/simulators/sign.ts'
 import { startDriver } from '../support/failpoint-process.ts'
 import { createProbe, probe, probeSecret, probeWorkflow, until } from '../support/probe.ts'
 

@@ -2,13 +2,13 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { createHookledger, type Hookledger } from 'hookledger'
 import { partsOf } from '../../src/hookledger.ts'
 
-import { signStripe } from '../../src/dev/testing/sign.ts'
+import { signStripe } from '../../src/simulators/sign.ts'
 import {
   checkoutSessionCompleted,
   paymentIntentSucceeded,
   refundCreated,
   stripeBody,
-} from '../../src/dev/testing/stripe/stripe-events.ts'
+} from '../../src/simulators/stripe/builders/stripe-events.ts'
 import { createExplainingPool, type CapturedPlan } from '../support/captured-plans.ts'
 import { createHookledgerDatabase } from '../support/hookledger-database.ts'
 import { shopOptions, shopSecret } from '../support/shop.ts'

@@ -16,7 +16,7 @@ import { play } from 'hookledger/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { runBatch } from '../../src/engine/recover-batch.ts'
 import { partsOf } from '../../src/hookledger.ts'
-import { signStandardWebhook } from '../../src/dev/testing/sign.ts'
+import { signStandardWebhook } from '../../src/simulators/sign.ts'
 import { createBench, type Bench } from '../support/hookledger-database.ts'
 
 const secret = `whsec_${Buffer.alloc(32, 1).toString('base64')}`

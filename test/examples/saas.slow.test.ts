@@ -14,11 +14,8 @@ import {
 import { expectedTeams, type ExpectedTeam } from '../../src/dev/demo/simulation/expected-teams.ts'
 import { prepareTeamCatalog, TeamLife } from '../../src/dev/demo/simulation/team-life.ts'
 import { planTeam, teamScenarios } from '../../src/dev/demo/simulation/team-scenarios.ts'
-import { createRandom } from '../../src/dev/testing/stripe/double/random.ts'
-import {
-  createStripeDouble,
-  type StripeDouble,
-} from '../../src/dev/testing/stripe/double/stripe-double.ts'
+import { createRandom } from '../../src/simulators/stripe/state/random.ts'
+import { createStripeDouble, type StripeDouble } from '../../src/simulators/stripe/stripe-double.ts'
 import { checkConfluence } from '../../src/workflow/confluence.ts'
 
 /** The app in memory, with this provider. */

@@ -9,7 +9,7 @@ import { Receiver } from '../../src/inbox/receiver.ts'
 import type { InboxSource } from '../../src/inbox/source.ts'
 import { createDatabase } from '../../src/postgres/connection/pool.ts'
 import { stripe } from '../../src/providers/stripe/stripe.ts'
-import { signStripe } from '../../src/dev/testing/sign.ts'
+import { signStripe } from '../../src/simulators/sign.ts'
 import { createHookledgerDatabase } from '../support/hookledger-database.ts'
 import type { TestDatabase } from '../support/test-database.ts'
 

@@ -3,7 +3,7 @@ import {
   checkoutSessionCompleted,
   paymentIntentSucceeded,
   refundCreated,
-} from '../../src/dev/testing/stripe/stripe-events.ts'
+} from '../../src/simulators/stripe/builders/stripe-events.ts'
 import { createShop, type Shop } from '../support/shop.ts'
 
 let shop: Shop

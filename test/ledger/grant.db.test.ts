@@ -6,7 +6,7 @@ import { partsOf } from '../../src/hookledger.ts'
 import { audit } from '../../src/operator/audit/audit.ts'
 import { explain } from '../../src/operator/explain/explain.ts'
 import { status } from '../../src/operator/status/status.ts'
-import { checkoutSessionCompleted } from '../../src/dev/testing/stripe/stripe-events.ts'
+import { checkoutSessionCompleted } from '../../src/simulators/stripe/builders/stripe-events.ts'
 import { appTransaction } from '../support/app-transaction.ts'
 import { createShop, type Shop } from '../support/shop.ts'
 

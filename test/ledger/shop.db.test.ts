@@ -7,7 +7,7 @@ import {
   invoicePaid,
   paymentIntentSucceeded,
   refundCreated,
-} from '../../src/dev/testing/stripe/stripe-events.ts'
+} from '../../src/simulators/stripe/builders/stripe-events.ts'
 import { createShop, type Shop } from '../support/shop.ts'
 
 let shop: Shop

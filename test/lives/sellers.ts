@@ -2,7 +2,7 @@
 /** The simulated Paddle, Polar and Lemon Squeezy as a life's provider. */
 import { lemonSqueezy, paddle, polar } from 'hookledger/providers'
 import { simulateSeller } from '../../src/dev/testing/simulate-seller.ts'
-import { Rejection } from '../../src/providers/seller/simulated-account.ts'
+import { Rejection } from '../../src/simulators/simulated-account.ts'
 import { addMonths, day, sum, termsOf } from './books.ts'
 import type { Bill, Line, Provider, Subscription, Terms } from './books.ts'
 import { answerFetches, type Call, type Reply } from './direct-fetch.ts'

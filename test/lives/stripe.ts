@@ -1,14 +1,11 @@
 /** The simulated Stripe as a life's provider, with retries and the draft hour. */
 import { stripe } from 'hookledger'
 import type Stripe from 'stripe'
-import { signStripe } from '../../src/dev/testing/sign.ts'
-import { serveStripeDouble } from '../../src/dev/testing/stripe/double/serve.ts'
-import {
-  createStripeDouble,
-  type StripeDouble,
-} from '../../src/dev/testing/stripe/double/stripe-double.ts'
-import { openInvoices, timeline } from '../../src/dev/testing/stripe/double/timeline.ts'
-import { drawStripeAnswers } from '../../src/dev/testing/stripe/questions/answers.ts'
+import { signStripe } from '../../src/simulators/sign.ts'
+import { serveStripeDouble } from '../../src/simulators/stripe/serve.ts'
+import { createStripeDouble, type StripeDouble } from '../../src/simulators/stripe/stripe-double.ts'
+import { openInvoices, timeline } from '../../src/simulators/stripe/clocks/timeline.ts'
+import { drawStripeAnswers } from '../../src/simulators/stripe/questions/answers.ts'
 import {
   addMonths,
   day,

@@ -1,7 +1,10 @@
 import { afterEach, describe, expect, it } from 'vitest'
 import { money } from 'hookledger'
-import { signStripe } from '../../src/dev/testing/sign.ts'
-import { checkoutSessionCompleted, stripeBody } from '../../src/dev/testing/stripe/stripe-events.ts'
+import { signStripe } from '../../src/simulators/sign.ts'
+import {
+  checkoutSessionCompleted,
+  stripeBody,
+} from '../../src/simulators/stripe/builders/stripe-events.ts'
 import { createBench, type Bench } from '../support/hookledger-database.ts'
 import { shopOptions, shopSecret } from '../support/shop.ts'
 

@@ -1,7 +1,7 @@
 /** Today's search terms against those of 0.5.0, whose index rows stay in use. */
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { migratedDefinitions } from '../../scripts/sql-definitions.ts'
-import * as stripeEvents from '../../src/dev/testing/stripe/stripe-events.ts'
+import * as stripeEvents from '../../src/simulators/stripe/builders/stripe-events.ts'
 import { migrationSql } from '../../src/postgres/schema/migrate.ts'
 import { migrations } from '../../src/postgres/schema/migrations.generated.ts'
 import { adyenAccount, razorpayAccount } from '../providers/payments/example-accounts.ts'

@@ -9,7 +9,7 @@ import { createHookledger, handle, standardWebhooks, stripe, type Source } from 
 import { createWorker, perRequest } from 'hookledger/cloudflare'
 import { webhookRoute } from 'hookledger/next'
 import * as providers from 'hookledger/providers'
-import { signStripe } from '../../src/dev/testing/sign.ts'
+import { signStripe } from '../../src/simulators/sign.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import { createExpressHandler } from '../../src/http/express.ts'
 import { createFastifyPlugin } from '../../src/http/fastify.ts'

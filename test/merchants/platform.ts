@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, onTestFinished } from 'vitest'
 import { createHookledger, stripe, type HookledgerOptions } from 'hookledger'
 import { perAccount } from 'hookledger/providers'
-import { simulateStripe } from '../../src/dev/testing/stripe/simulate-stripe.ts'
+import { simulateStripe } from '../../src/simulators/stripe/simulate-stripe.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import type { RunOptions } from '../../src/reconciliation/report.ts'
 import { shopTables } from '../orders/own-shop.ts'

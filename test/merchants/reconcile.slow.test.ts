@@ -2,7 +2,7 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { handle } from 'hookledger'
 import { reconciliationStatus } from '../../src/operator/findings/reconciliation.ts'
-import { serveStripeDouble } from '../../src/dev/testing/stripe/double/serve.ts'
+import { serveStripeDouble } from '../../src/simulators/stripe/serve.ts'
 import { usePlatform, ways } from './platform.ts'
 
 const open = usePlatform()

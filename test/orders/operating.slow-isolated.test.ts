@@ -10,9 +10,9 @@ import {
   stripe,
 } from 'hookledger'
 import { kysely } from '../../src/adapters/kysely.ts'
-import { signStripe } from '../../src/dev/testing/sign.ts'
-import { serveStripeDouble } from '../../src/dev/testing/stripe/double/serve.ts'
-import { createStripeDouble } from '../../src/dev/testing/stripe/double/stripe-double.ts'
+import { signStripe } from '../../src/simulators/sign.ts'
+import { serveStripeDouble } from '../../src/simulators/stripe/serve.ts'
+import { createStripeDouble } from '../../src/simulators/stripe/stripe-double.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import { importBilling } from '../../src/billing/import/import.ts'
 import { appOrderChecks } from '../../src/orders/schema/audit.ts'

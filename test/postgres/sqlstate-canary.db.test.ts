@@ -10,12 +10,12 @@ import { logSignals } from '../../src/observe/log.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import { migrate } from '../../src/postgres/schema/migrate.ts'
 import { createDatabase } from '../../src/postgres/connection/pool.ts'
-import { signStripe } from '../../src/dev/testing/sign.ts'
+import { signStripe } from '../../src/simulators/sign.ts'
 import {
   checkoutSessionCompleted,
   customerUpdated,
   stripeBody,
-} from '../../src/dev/testing/stripe/stripe-events.ts'
+} from '../../src/simulators/stripe/builders/stripe-events.ts'
 import { startPostgresForCrashTest, type CrashPostgres } from '../support/crash-postgres.ts'
 import { shopOptions, shopSecret } from '../support/shop.ts'
 import pgDriver from 'pg'

@@ -2,7 +2,7 @@
 import { defineWorkflow } from 'hookledger'
 import pg from 'pg'
 import { expect, onTestFinished } from 'vitest'
-import { serveStripeDouble } from '../../src/dev/testing/stripe/double/serve.ts'
+import { serveStripeDouble } from '../../src/simulators/stripe/serve.ts'
 import { diagnose } from '../../src/postgres/schema/doctor.ts'
 import { migrate } from '../../src/postgres/schema/migrate.ts'
 import { createDatabase } from '../../src/postgres/connection/pool.ts'

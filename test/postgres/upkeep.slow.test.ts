@@ -9,7 +9,7 @@ import { partsOf } from '../../src/hookledger.ts'
 import {
   checkoutSessionCompleted,
   stripeEvent,
-} from '../../src/dev/testing/stripe/stripe-events.ts'
+} from '../../src/simulators/stripe/builders/stripe-events.ts'
 import { createShop, type Shop } from '../support/shop.ts'
 
 let shop: Shop

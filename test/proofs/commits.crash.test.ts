@@ -7,8 +7,8 @@ import { installFailpoints, type Step } from '../../src/core/failpoints.ts'
 import { createDatabase } from '../../src/postgres/connection/pool.ts'
 import { migrate } from '../../src/postgres/schema/migrate.ts'
 import { partsOf } from '../../src/hookledger.ts'
-import { signStripe } from '../../src/dev/testing/sign.ts'
-import { stripeBody } from '../../src/dev/testing/stripe/stripe-events.ts'
+import { signStripe } from '../../src/simulators/sign.ts'
+import { stripeBody } from '../../src/simulators/stripe/builders/stripe-events.ts'
 import {
   createCommitProxy,
   type CommitFaultMode,

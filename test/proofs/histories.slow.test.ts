@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { createHookledger, stripe, type Hookledger } from 'hookledger'
 import { partsOf } from '../../src/hookledger.ts'
-import { signStripe } from '../../src/dev/testing/sign.ts'
+import { signStripe } from '../../src/simulators/sign.ts'
 import {
   chargeDisputeClosed,
   chargeDisputeCreated,
@@ -12,8 +12,8 @@ import {
   refundCreated,
   refundFailed,
   stripeBody,
-} from '../../src/dev/testing/stripe/stripe-events.ts'
-import { paymentIntentId } from '../../src/dev/testing/stripe/stripe-ids.ts'
+} from '../../src/simulators/stripe/builders/stripe-events.ts'
+import { paymentIntentId } from '../../src/simulators/stripe/builders/stripe-ids.ts'
 import { factWorkflow } from '../support/fact-workflow.ts'
 import {
   bodiesOf,

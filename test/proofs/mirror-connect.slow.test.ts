@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { createRandom } from '../../src/dev/testing/stripe/double/random.ts'
+import { createRandom } from '../../src/simulators/stripe/state/random.ts'
 import { mostCalls } from '../support/call-budgets.ts'
 import { wrongAfterPlay } from '../support/subscription-judging.ts'
 import {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { createRandom } from '../../src/dev/testing/stripe/double/random.ts'
+import { createRandom } from '../../src/simulators/stripe/state/random.ts'
 import { naiveErrors, swapNeighbors } from '../support/naive-replay.ts'
 import { makeSubscriptionWorld } from '../support/subscription-world.ts'
 import { arrivals } from '../support/subscription-campaign.ts'

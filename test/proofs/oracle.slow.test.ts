@@ -8,7 +8,7 @@ import {
   paymentIntentSucceeded,
   refundCreated,
   refundFailed,
-} from '../../src/dev/testing/stripe/stripe-events.ts'
+} from '../../src/simulators/stripe/builders/stripe-events.ts'
 import {
   findViolations,
   invariants,

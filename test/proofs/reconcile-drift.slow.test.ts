@@ -1,8 +1,5 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
-import {
-  createStripeDouble,
-  type StripeDouble,
-} from '../../src/dev/testing/stripe/double/stripe-double.ts'
+import { createStripeDouble, type StripeDouble } from '../../src/simulators/stripe/stripe-double.ts'
 import { emptyTables } from '../support/probe.ts'
 import { createReconcileProof, type ReconcileProof } from '../support/reconcile-proof.ts'
 import { reconcileViolations } from '../support/reconcile-tables.ts'

@@ -8,8 +8,8 @@ import {
   paymentIntentSucceeded,
   refundCreated,
   refundFailed,
-} from '../../src/dev/testing/stripe/stripe-events.ts'
-import { paymentIntentId } from '../../src/dev/testing/stripe/stripe-ids.ts'
+} from '../../src/simulators/stripe/builders/stripe-events.ts'
+import { paymentIntentId } from '../../src/simulators/stripe/builders/stripe-ids.ts'
 import { expireDeferrals } from '../../src/engine/upkeep/sweep.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import { emptyTables } from '../support/probe.ts'

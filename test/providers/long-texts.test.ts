@@ -10,7 +10,7 @@ import { httpDate, retryAfterMs } from '../../src/outbox/destinations/retry-afte
 import { standardWebhooks } from '../../src/providers/standard-webhooks.ts'
 import { stripe } from '../../src/providers/stripe/stripe.ts'
 import { exactJson } from '../../src/operator/shared/row-values.ts'
-import { signStandardWebhook, signStripe } from '../../src/dev/testing/sign.ts'
+import { signStandardWebhook, signStripe } from '../../src/simulators/sign.ts'
 import { delivery, now, nowMs, sharedSecret } from './deliveries.ts'
 
 const parts = [

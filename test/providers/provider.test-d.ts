@@ -8,8 +8,8 @@ import type { StandardWebhooksSource } from '../../src/providers/standard-webhoo
 import { standardWebhooks } from '../../src/providers/standard-webhooks.ts'
 import type { StripeSource } from '../../src/providers/stripe/stripe.ts'
 import { stripe } from '../../src/providers/stripe/stripe.ts'
-import { refund } from '../../src/dev/testing/stripe/stripe-charge-objects.ts'
-import { stripeEvent } from '../../src/dev/testing/stripe/stripe-events.ts'
+import { refund } from '../../src/simulators/stripe/builders/stripe-charge-objects.ts'
+import { stripeEvent } from '../../src/simulators/stripe/builders/stripe-events.ts'
 import type { UntypedBody } from '../../src/workflow/event.ts'
 
 // A Stripe source types each event with Stripe's own types.

@@ -3,7 +3,7 @@ import { handle, http } from 'hookledger'
 import { license } from '../../examples/shop/license.ts'
 import { migrate } from '../../src/postgres/schema/migrate.ts'
 import { createDatabase } from '../../src/postgres/connection/pool.ts'
-import { stripeApiVersion } from '../../src/dev/testing/stripe/stripe-events.ts'
+import { stripeApiVersion } from '../../src/simulators/stripe/builders/stripe-events.ts'
 import { useStripeScene } from '../support/stripe-scene.ts'
 
 const open = useStripeScene()

@@ -5,7 +5,7 @@
 import { request } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect } from 'vitest'
-import { signStripe } from '../../src/dev/testing/sign.ts'
+import { signStripe } from '../../src/simulators/sign.ts'
 import {
   checkoutSessionCompleted,
   customerUpdated,
@@ -13,7 +13,7 @@ import {
   paymentIntentSucceeded,
   refundCreated,
   stripeBody,
-} from '../../src/dev/testing/stripe/stripe-events.ts'
+} from '../../src/simulators/stripe/builders/stripe-events.ts'
 import type { FaultAction } from '../../src/dev/testing/fault-plan.ts'
 import { startDriver, type Driver, type DriverSettings } from './failpoint-process.ts'
 import { findViolations, type AskedEffect, type SentDelivery } from './oracle.ts'

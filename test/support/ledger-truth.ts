@@ -7,7 +7,7 @@ import {
   expectedOutcomes,
   type ExpectedOutcome,
 } from '../../src/dev/demo/simulation/expected-outcome.ts'
-import type { StripeVerbs } from '../../src/dev/testing/stripe/double/verbs.ts'
+import type { StripeVerbs } from '../../src/simulators/stripe/verbs.ts'
 
 /** What the ledger must say of an order when all is known and mended. */
 export interface LedgerOrder {

@@ -13,7 +13,7 @@ import {
 import { createDatabase } from '../../src/postgres/connection/pool.ts'
 import type { Database } from '../../src/postgres/executor.ts'
 import { partsOf } from '../../src/hookledger.ts'
-import { signStripe } from '../../src/dev/testing/sign.ts'
+import { signStripe } from '../../src/simulators/sign.ts'
 import type { Decision } from '../../src/workflow/decision.ts'
 import { defer, effect, fulfill, move } from '../../src/workflow/decision.ts'
 import { defineUntypedWorkflow } from '../../src/workflow/define-workflow.ts'

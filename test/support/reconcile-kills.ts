@@ -8,11 +8,8 @@ import { expect } from 'vitest'
 import { stripe } from 'hookledger'
 import type { HookledgerOptions } from 'hookledger'
 import type { FaultAction } from '../../src/dev/testing/fault-plan.ts'
-import { serveStripeDouble } from '../../src/dev/testing/stripe/double/serve.ts'
-import {
-  createStripeDouble,
-  type StripeDouble,
-} from '../../src/dev/testing/stripe/double/stripe-double.ts'
+import { serveStripeDouble } from '../../src/simulators/stripe/serve.ts'
+import { createStripeDouble, type StripeDouble } from '../../src/simulators/stripe/stripe-double.ts'
 import { startScript, type Driver } from './failpoint-process.ts'
 import {
   changesBetween,

@@ -14,9 +14,9 @@ import {
   type HookledgerOptions,
 } from 'hookledger'
 import { partsOf } from '../../src/hookledger.ts'
-import { signStripe } from '../../src/dev/testing/sign.ts'
-import type { StripeDouble } from '../../src/dev/testing/stripe/double/stripe-double.ts'
-import { stripeBody } from '../../src/dev/testing/stripe/stripe-events.ts'
+import { signStripe } from '../../src/simulators/sign.ts'
+import type { StripeDouble } from '../../src/simulators/stripe/stripe-double.ts'
+import { stripeBody } from '../../src/simulators/stripe/builders/stripe-events.ts'
 import { skip } from '../../src/workflow/decision.ts'
 import type { Records } from '../../src/workflow/records.ts'
 import type { AnyHandler, DecideInput, Workflow } from '../../src/workflow/workflow.ts'

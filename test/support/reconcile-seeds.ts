@@ -7,9 +7,9 @@ import type Stripe from 'stripe'
 import type { Step } from '../../src/dev/demo/simulation/order-life.ts'
 import type { SimulatedOrder } from '../../src/dev/demo/simulation/simulated-order.ts'
 import { listPrice } from '../../src/dev/demo/simulation/simulated-order.ts'
-import type { Random } from '../../src/dev/testing/stripe/double/random.ts'
-import type { StripeDouble } from '../../src/dev/testing/stripe/double/stripe-double.ts'
-import { paymentIntentSucceeded } from '../../src/dev/testing/stripe/stripe-events.ts'
+import type { Random } from '../../src/simulators/stripe/state/random.ts'
+import type { StripeDouble } from '../../src/simulators/stripe/stripe-double.ts'
+import { paymentIntentSucceeded } from '../../src/simulators/stripe/builders/stripe-events.ts'
 
 /** What a seed works with, once the world has been delivered and decided. */
 export interface SeedContext {

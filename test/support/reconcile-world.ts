@@ -13,11 +13,8 @@ import {
   planSubscription,
   prepareCatalog,
 } from '../../src/dev/demo/simulation/subscription-lives.ts'
-import { createRandom, type Random } from '../../src/dev/testing/stripe/double/random.ts'
-import {
-  createStripeDouble,
-  type StripeDouble,
-} from '../../src/dev/testing/stripe/double/stripe-double.ts'
+import { createRandom, type Random } from '../../src/simulators/stripe/state/random.ts'
+import { createStripeDouble, type StripeDouble } from '../../src/simulators/stripe/stripe-double.ts'
 import { planSeed, type Seed } from './reconcile-seeds.ts'
 import { shopSecret } from './shop.ts'
 

@@ -11,8 +11,8 @@ import type { Repairs } from '../../src/repair/findings/repairs.ts'
 import {
   checkoutSessionCompleted,
   refundCreated,
-} from '../../src/dev/testing/stripe/stripe-events.ts'
-import { paymentIntentId } from '../../src/dev/testing/stripe/stripe-ids.ts'
+} from '../../src/simulators/stripe/builders/stripe-events.ts'
+import { paymentIntentId } from '../../src/simulators/stripe/builders/stripe-ids.ts'
 import {
   RecordsError,
   type Fact,

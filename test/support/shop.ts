@@ -4,8 +4,8 @@ import { credits } from '../../examples/shop/credits.ts'
 import { license } from '../../examples/shop/license.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import { custom } from '../../src/outbox/destinations/custom.ts'
-import { signStripe } from '../../src/dev/testing/sign.ts'
-import { stripeBody } from '../../src/dev/testing/stripe/stripe-events.ts'
+import { signStripe } from '../../src/simulators/sign.ts'
+import { stripeBody } from '../../src/simulators/stripe/builders/stripe-events.ts'
 import { createBench, type Bench } from './hookledger-database.ts'
 
 /** The secret that the shop of the tests signs with. */

@@ -8,12 +8,12 @@ import { license } from '../../examples/shop/license.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import type { StripeOptions } from '../../src/providers/stripe/stripe.ts'
 import type { RunOptions } from '../../src/reconciliation/report.ts'
-import { signStripe } from '../../src/dev/testing/sign.ts'
-import { serveStripeDouble } from '../../src/dev/testing/stripe/double/serve.ts'
+import { signStripe } from '../../src/simulators/sign.ts'
+import { serveStripeDouble } from '../../src/simulators/stripe/serve.ts'
 import {
   createStripeDouble,
   type StripeDoubleOptions,
-} from '../../src/dev/testing/stripe/double/stripe-double.ts'
+} from '../../src/simulators/stripe/stripe-double.ts'
 import { createBench, type Bench } from './hookledger-database.ts'
 import { emptyTables } from './probe.ts'
 import { shopOptions, shopSecret } from './shop.ts'

@@ -5,7 +5,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { installFailpoints } from '../../src/core/failpoints.ts'
-import { createRandom, type Random } from '../../src/dev/testing/stripe/double/random.ts'
+import { createRandom, type Random } from '../../src/simulators/stripe/state/random.ts'
 import { explainFailure } from './subscription-explaining.ts'
 import {
   unlistedLives,

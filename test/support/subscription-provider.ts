@@ -4,7 +4,7 @@
  * and answering. It writes down every call, and knows nothing of whoever asks.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Random } from '../../src/dev/testing/stripe/double/random.ts'
+import type { Random } from '../../src/simulators/stripe/state/random.ts'
 import type { ProviderApi } from '../../src/workflow/provider-api.ts'
 import type { SubscriptionObject } from './subscription-living.ts'
 

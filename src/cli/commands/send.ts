@@ -4,8 +4,8 @@
  */
 import type { CommandDef } from 'citty'
 import { nearest } from '../../core/nearest.ts'
-import { signStripe } from '../../dev/testing/sign.ts'
-import * as factories from '../../dev/testing/stripe/stripe-events.ts'
+import { signStripe } from '../../simulators/sign.ts'
+import * as factories from '../../simulators/stripe/builders/stripe-events.ts'
 import type { Source } from '../../providers/provider.ts'
 import { option, positional } from '../args.ts'
 import { command, usageError } from '../command.ts'

@@ -19,8 +19,8 @@ import type {
 import type { SimulatedOrder } from '../../dev/demo/simulation/simulated-order.ts'
 import { tamperWith } from '../../dev/demo/simulation/tampering.ts'
 import { openCarts, reportTickets } from '../../dev/demo/simulation/ticket-lives.ts'
-import { createRandom } from '../../dev/testing/stripe/double/random.ts'
-import type { WebhookSender } from '../../dev/testing/stripe/double/webhook-sender.ts'
+import { createRandom } from '../../simulators/stripe/state/random.ts'
+import type { WebhookSender } from '../../simulators/stripe/webhook-sender.ts'
 import { usageError, type CommandWorld } from '../command.ts'
 import type { Output } from '../format/output.ts'
 import type { Project } from '../project.ts'
@@ -36,7 +36,7 @@ import {
 } from '../../dev/demo/simulate-reconciliation.ts'
 import { simulationSummary } from './simulate-summary.ts'
 import { simulationText, type SimulationReport } from './simulate-text.ts'
-import { simulatedSources } from '../../dev/testing/stripe/simulated-sources.ts'
+import { simulatedSources } from '../../simulators/stripe/simulated-sources.ts'
 
 /** What a simulation needs. */
 export interface SimulateOptions {

@@ -33,7 +33,7 @@ import { openProvider } from './provider.ts'
 import { serve, type Serving } from '../serve.ts'
 import { listenForShutdown, type Shutdown } from '../shutdown.ts'
 import { requireDemoShop, simulate } from '../demo/simulate.ts'
-import { simulatedSources } from '../../dev/testing/stripe/simulated-sources.ts'
+import { simulatedSources } from '../../simulators/stripe/simulated-sources.ts'
 import { joinLines } from '../format/table.ts'
 
 /** The port where none is asked for; another one when it is taken. */

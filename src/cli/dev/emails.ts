@@ -4,7 +4,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { json } from 'node:stream/consumers'
 import { format } from 'node:util'
 import { html } from 'hono/html'
-import { servePage, type Markup } from '../../dev/testing/stripe/double/page-frame.ts'
+import { servePage, type Markup } from '../../simulators/stripe/pages/page-frame.ts'
 import { printable } from '../../observe/printable.ts'
 
 type Email = Partial<Record<'to' | 'subject' | 'text' | 'html', string>>

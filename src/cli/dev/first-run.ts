@@ -1,6 +1,6 @@
 /** What `dev` does so that its first run ends in no warning and no unexplained error. */
 import { HookledgerError } from '../../core/errors.ts'
-import { sourceAt } from '../../dev/testing/stripe/simulate-stripe.ts'
+import { sourceAt } from '../../simulators/stripe/simulate-stripe.ts'
 import { sqlstateOf } from '../../postgres/sqlstate.ts'
 import type { Closing } from '../closing.ts'
 import { tellFailure } from '../failure.ts'

@@ -1,9 +1,9 @@
 /** Gives each merchant of a `perAccount(stripe)` source an account in the simulated Stripe of `dev`. */
 import type { ResolvedConfig } from '../../config/options.ts'
 import type { ConfiguredSource } from '../../providers/known-source.ts'
-import type { StripeDouble } from '../../dev/testing/stripe/double/stripe-double.ts'
-import type { StripeVerbs } from '../../dev/testing/stripe/double/verbs.ts'
-import type { Redirect } from '../../dev/testing/stripe/double/webhook-sender.ts'
+import type { StripeDouble } from '../../simulators/stripe/stripe-double.ts'
+import type { StripeVerbs } from '../../simulators/stripe/verbs.ts'
+import type { Redirect } from '../../simulators/stripe/webhook-sender.ts'
 import type { StripeSource } from '../../providers/stripe/stripe.ts'
 
 /** The account's id holds the merchant's, so that its events find their route after a restart. */

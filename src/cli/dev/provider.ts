@@ -6,21 +6,18 @@
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { drillConfigOf } from '../../dev/drill/drill-config.ts'
-import { stockCatalogue } from '../../dev/testing/stripe/catalogue-prices.ts'
-import { presentedKey } from '../../dev/testing/stripe/double/api-request.ts'
-import { servePage } from '../../dev/testing/stripe/double/page-frame.ts'
-import { serveStripeDouble } from '../../dev/testing/stripe/double/serve.ts'
-import {
-  createStripeDouble,
-  type StripeDouble,
-} from '../../dev/testing/stripe/double/stripe-double.ts'
+import { stockCatalogue } from '../../simulators/stripe/catalog/catalogue-prices.ts'
+import { presentedKey } from '../../simulators/stripe/api/api-request.ts'
+import { servePage } from '../../simulators/stripe/pages/page-frame.ts'
+import { serveStripeDouble } from '../../simulators/stripe/serve.ts'
+import { createStripeDouble, type StripeDouble } from '../../simulators/stripe/stripe-double.ts'
 import {
   deliverEvents,
   HttpWebhookSender,
   type WebhookSender,
-} from '../../dev/testing/stripe/double/webhook-sender.ts'
-import { SharedClock } from '../../dev/testing/stripe/shared-clock.ts'
-import { sourceAt } from '../../dev/testing/stripe/simulate-stripe.ts'
+} from '../../simulators/stripe/webhook-sender.ts'
+import { SharedClock } from '../../simulators/stripe/clocks/shared-clock.ts'
+import { sourceAt } from '../../simulators/stripe/simulate-stripe.ts'
 import type { Project } from '../project.ts'
 import { DevEmails } from './emails.ts'
 import { SimulatedMerchants } from './merchants.ts'

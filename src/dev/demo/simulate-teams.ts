@@ -4,7 +4,7 @@
  */
 import type { Database } from '../../postgres/executor.ts'
 import { expectedTeams, type ExpectedTeam } from './simulation/expected-teams.ts'
-import type { StripeVerbs } from '../testing/stripe/double/verbs.ts'
+import type { StripeVerbs } from '../../simulators/stripe/verbs.ts'
 import { sum } from './simulation/mail-comparison.ts'
 
 /** What became of them; the keys are what `--json` prints. */

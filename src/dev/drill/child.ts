@@ -22,7 +22,7 @@ import { userFunctionsOf } from '../../runtime/user-functions.ts'
 import { withHistories } from './played-history.ts'
 import { startLimitMs } from './start-limit.ts'
 import { checkInMemory } from './pure/check-in-memory.ts'
-import { simulatedSources } from '../testing/stripe/simulated-sources.ts'
+import { simulatedSources } from '../../simulators/stripe/simulated-sources.ts'
 
 /** How long what is in hand may take at the end of a case, in milliseconds. */
 const stopMs = 3000

@@ -17,7 +17,7 @@ import {
 import type { SellerHistory } from './seller-histories.ts'
 import type { Signed } from './world/sender.ts'
 import { listsEvents } from './world/stand-in-records.ts'
-import { simulatedSources } from '../testing/stripe/simulated-sources.ts'
+import { simulatedSources } from '../../simulators/stripe/simulated-sources.ts'
 
 /** A history with the workflow that it is of. */
 export interface PlayedHistory {

@@ -2,9 +2,9 @@
 import qs from 'qs'
 import type Stripe from 'stripe'
 import { isRecord } from '../../core/json-values.ts'
-import { serveStripeDouble } from '../testing/stripe/double/serve.ts'
-import type { StripeDouble } from '../testing/stripe/double/stripe-double.ts'
-import type { StripeVerbs } from '../testing/stripe/double/verbs.ts'
+import { serveStripeDouble } from '../../simulators/stripe/serve.ts'
+import type { StripeDouble } from '../../simulators/stripe/stripe-double.ts'
+import type { StripeVerbs } from '../../simulators/stripe/verbs.ts'
 
 /** A row's id, the parameters of a Checkout Session, or both. */
 export interface TestOrder extends Stripe.Checkout.SessionCreateParams {

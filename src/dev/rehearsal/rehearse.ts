@@ -3,8 +3,11 @@ import { randomUUID } from 'node:crypto'
 import type { DrillConfig } from '../drill/drill-config.ts'
 import { stockCheckout } from '../drill/test-checkout.ts'
 import { openScratch } from '../drill/world/scratch.ts'
-import { stockCatalogue, type SimulatedPrices } from '../testing/stripe/catalogue-prices.ts'
-import type { StripeDouble } from '../testing/stripe/double/stripe-double.ts'
+import {
+  stockCatalogue,
+  type SimulatedPrices,
+} from '../../simulators/stripe/catalog/catalogue-prices.ts'
+import type { StripeDouble } from '../../simulators/stripe/stripe-double.ts'
 import { createBuiltIn } from './built-in.ts'
 import { hour } from './buyer.ts'
 import { orderLives, ownCheckout } from './order-lives.ts'

@@ -4,10 +4,10 @@
  */
 import type { Hookledger } from '../../hookledger.ts'
 import { seededRandom, shuffled } from '../../workflow/orderings.ts'
-import { signStandardWebhook, signStripe } from './sign.ts'
+import { signStandardWebhook, signStripe } from '../../simulators/sign.ts'
 import { standardWebhookBody, standardWebhookId } from './standard-webhook-events.ts'
-import { defined } from './stripe/double/parameter-readers.ts'
-import { stripeBody } from './stripe/stripe-events.ts'
+import { defined } from '../../simulators/stripe/api/parameter-readers.ts'
+import { stripeBody } from '../../simulators/stripe/builders/stripe-events.ts'
 import { warnUnknown } from '../../core/unknown-options.ts'
 
 /** What `hookledger.ingest` takes, whole: also the `{ headers, body }` of a request that a test makes itself. */

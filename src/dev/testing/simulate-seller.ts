@@ -4,9 +4,9 @@ import { json } from 'node:stream/consumers'
 import type { SellerSimulator } from '../../billing/rules/simulator.ts'
 import { invalid } from '../../core/config-problem.ts'
 import type { SignedRequest, Source } from '../../providers/provider.ts'
-import { Rejection } from '../../providers/seller/simulated-account.ts'
+import { Rejection } from '../../simulators/simulated-account.ts'
 import type { MockSeller } from './conformance-shop.ts'
-import { serveLocally } from './local-server.ts'
+import { serveLocally } from '../../simulators/local-server.ts'
 
 /** A running simulator. Its `source` is the given one, pointed at it. */
 export interface SimulatedSeller extends MockSeller, SellerSimulator {

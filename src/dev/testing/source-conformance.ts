@@ -2,7 +2,7 @@
 import { deepEqual, equal, ok } from 'node:assert/strict'
 import { warnUnknown } from '../../core/unknown-options.ts'
 import type { NamedEvent, RawRequest, SignedRequest, Source } from '../../providers/provider.ts'
-import { createRandom } from './stripe/double/random.ts'
+import { createRandom } from '../../simulators/stripe/state/random.ts'
 
 /** A source, and one delivery as its provider would send it. */
 export interface SourceExample {

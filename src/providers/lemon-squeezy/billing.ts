@@ -77,7 +77,8 @@ export const lemonSqueezyBilling: BillingAdapter<RestApi> = {
   kindOf: lemonSqueezyEventKind,
   records: { sales: ['order', 'subscription-invoice'], subscription: 'subscription' },
   trialBelongsToPrice: true,
-  simulate: async () => new (await import('./simulator.ts')).LemonSqueezySimulator(),
+  simulate: async () =>
+    new (await import('../../simulators/lemon-squeezy/simulator.ts')).LemonSqueezySimulator(),
   actions: lemonSqueezyActions,
   outlook: lemonSqueezyOutlook,
   checkout,

@@ -82,7 +82,8 @@ export const paddleBilling: BillingAdapter<RestApi> = {
     write: ['customer.write', 'customer_portal_session.write', 'transaction.write'],
   },
   trialBelongsToPrice: true,
-  simulate: async () => new (await import('./simulator.ts')).PaddleSimulator(),
+  simulate: async () =>
+    new (await import('../../simulators/paddle/simulator.ts')).PaddleSimulator(),
   actions: paddleActions,
   outlook: paddleOutlook,
   checkout,

@@ -154,7 +154,7 @@ export const polarBilling: BillingAdapter<RestApi> = {
     ),
     write: ['checkouts:write', 'customer_sessions:write', 'customers:write', 'members:read'],
   },
-  simulate: async () => new (await import('./simulator.ts')).PolarSimulator(),
+  simulate: async () => new (await import('../../simulators/polar/simulator.ts')).PolarSimulator(),
   actions: polarActions,
   outlook: polarOutlook,
   usage: polarUsage,

@@ -5,7 +5,7 @@ import {
   serveWithClient,
   paidSession,
   type ServedClient,
-} from '../../dev/testing/stripe/double/stripe-client.ts'
+} from '../../simulators/stripe/stripe-client.ts'
 import { emptyTables } from '../../support/probe.ts'
 import { createShop, shopSecret, type Shop } from '../../support/shop.ts'
 

@@ -7,7 +7,7 @@ import { audit } from '../../../src/operator/audit/audit.ts'
 import {
   createStripeDouble,
   type StripeDouble,
-} from '../../../src/dev/testing/stripe/double/stripe-double.ts'
+} from '../../../src/simulators/stripe/stripe-double.ts'
 import { createReconcileProof, type ReconcileProof } from '../../support/reconcile-proof.ts'
 import { shopSecret } from '../../support/shop.ts'
 import { writeTemporary } from '../../support/temporary-file.ts'

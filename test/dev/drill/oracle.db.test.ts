@@ -13,7 +13,7 @@ import {
   checkoutSessionExpired,
   refundCreated,
   stripeBody,
-} from '../../../src/dev/testing/stripe/stripe-events.ts'
+} from '../../../src/simulators/stripe/builders/stripe-events.ts'
 import { createShop, type Shop } from '../../support/shop.ts'
 
 const events = [

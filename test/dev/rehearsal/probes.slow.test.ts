@@ -5,9 +5,9 @@ import { questionTable } from '../../../src/dev/rehearsal/question-table.ts'
 import { apiTarget, failure, openRelay } from '../../../src/dev/rehearsal/relay.ts'
 import { runProbe } from '../../../src/dev/rehearsal/run-probe.ts'
 import { saleProbes } from '../../../src/dev/rehearsal/sale-probes.ts'
-import { simulatedQuestions } from '../../../src/dev/testing/stripe/questions/answers.ts'
-import { questions } from '../../../src/dev/testing/stripe/questions/questions.ts'
-import { serveWithClient } from '../testing/stripe/double/stripe-client.ts'
+import { simulatedQuestions } from '../../../src/simulators/stripe/questions/answers.ts'
+import { questions } from '../../../src/simulators/stripe/questions/questions.ts'
+import { serveWithClient } from '../../simulators/stripe/stripe-client.ts'
 
 /** The simulator's time stands still until a probe repeats a request for a list, so no result depends on speed. */
 async function ask(name, options = {}, change = (_request, reply) => reply) {

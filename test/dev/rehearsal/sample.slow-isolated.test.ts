@@ -3,7 +3,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { questionTable } from '../../../src/dev/rehearsal/question-table.ts'
 import { parseRecording } from '../../../src/dev/rehearsal/recording.ts'
-import { drawStripeAnswers } from '../../../src/dev/testing/stripe/questions/answers.ts'
+import { drawStripeAnswers } from '../../../src/simulators/stripe/questions/answers.ts'
 import { openShop, play, troubles } from './sandbox.ts'
 
 /** What is wrong in a replay: steps that do not hold, and answers that contradict the table. */

@@ -6,10 +6,10 @@ import {
   type RehearsalOptions,
 } from '../../../src/dev/rehearsal/rehearse.ts'
 import type { Rehearsal, RehearsedCatalogue } from '../../../src/dev/rehearsal/report.ts'
-import { stockCatalogue } from '../../../src/dev/testing/stripe/catalogue-prices.ts'
-import type { StripeDoubleOptions } from '../../../src/dev/testing/stripe/double/stripe-double.ts'
+import { stockCatalogue } from '../../../src/simulators/stripe/catalog/catalogue-prices.ts'
+import type { StripeDoubleOptions } from '../../../src/simulators/stripe/stripe-double.ts'
 import { createTestDatabase } from '../../support/test-database.ts'
-import { serveWithClient } from '../testing/stripe/double/stripe-client.ts'
+import { serveWithClient } from '../../simulators/stripe/stripe-client.ts'
 
 export async function openSandbox(
   catalogue: RehearsedCatalogue,

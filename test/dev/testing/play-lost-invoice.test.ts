@@ -3,8 +3,8 @@ import type Stripe from 'stripe'
 import { saas } from '../../../examples/saas/saas.ts'
 import { play, type Play } from '../../../src/dev/testing/index.ts'
 import { prepareTeamCatalog, TeamLife } from '../../../src/dev/demo/simulation/team-life.ts'
-import { createRandom } from '../../../src/dev/testing/stripe/double/random.ts'
-import { createStripeDouble } from '../../../src/dev/testing/stripe/double/stripe-double.ts'
+import { createRandom } from '../../../src/simulators/stripe/state/random.ts'
+import { createStripeDouble } from '../../../src/simulators/stripe/stripe-double.ts'
 
 const day = 86_400_000
 

@@ -3,7 +3,7 @@ import { runBatch } from '../../../src/engine/recover-batch.ts'
 import type { RunReport } from '../../../src/engine/batch-report.ts'
 import type { WorkContext } from '../../../src/engine/batch.ts'
 import { partsOf } from '../../../src/hookledger.ts'
-import { stripeApiVersion } from '../../../src/dev/testing/stripe/stripe-events.ts'
+import { stripeApiVersion } from '../../../src/simulators/stripe/builders/stripe-events.ts'
 import {
   clearHooks,
   createProbe,

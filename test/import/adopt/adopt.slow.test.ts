@@ -13,7 +13,7 @@ import {
   customerUpdated,
   paymentIntentSucceeded,
   refundCreated,
-} from '../../../src/dev/testing/stripe/stripe-events.ts'
+} from '../../../src/simulators/stripe/builders/stripe-events.ts'
 import { createShop, shopOptions, type Shop } from '../../support/shop.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'adopt-'))

@@ -1,7 +1,7 @@
 /** Small things that tests of infrastructure share: waiting, adding lives up, and what acknowledged events a cluster lacks. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { SimulationResult } from '../../../src/dev/demo/simulation/simulation-report.ts'
-import { isSuccess } from '../../../src/dev/testing/stripe/double/provider-log.ts'
+import { isSuccess } from '../../../src/simulators/stripe/state/provider-log.ts'
 import type { Cluster } from './cluster.ts'
 import type { ShopOn } from './shop-on.ts'
 

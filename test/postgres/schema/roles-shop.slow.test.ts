@@ -13,7 +13,7 @@ import { listDead } from '../../../src/operator/events/failures.ts'
 import { explain } from '../../../src/operator/explain/explain.ts'
 import { listFindings } from '../../../src/operator/findings/list.ts'
 import { status } from '../../../src/operator/status/status.ts'
-import { signStripe } from '../../../src/dev/testing/sign.ts'
+import { signStripe } from '../../../src/simulators/sign.ts'
 import {
   chargeDisputeClosed,
   chargeDisputeCreated,
@@ -23,7 +23,7 @@ import {
   paymentIntentSucceeded,
   refundCreated,
   stripeBody,
-} from '../../../src/dev/testing/stripe/stripe-events.ts'
+} from '../../../src/simulators/stripe/builders/stripe-events.ts'
 import { shopOptions, shopSecret } from '../../support/shop.ts'
 import { createRoleBench, refusal, type RoleBench } from './role-logins.ts'
 

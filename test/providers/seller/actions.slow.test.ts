@@ -1,6 +1,6 @@
 /** What is special about the actions of Paddle, Polar and Lemon Squeezy. The conformance suite has the rest. */
 import { expect, it, vi } from 'vitest'
-import { Rejection } from '../../../src/providers/seller/simulated-account.ts'
+import { Rejection } from '../../../src/simulators/simulated-account.ts'
 import { later } from '../../billing/later.ts'
 import { mockLemonSqueezy, mockPaddle, mockPolar } from './mocks.ts'
 import { sellerShop } from './seller-shop.ts'

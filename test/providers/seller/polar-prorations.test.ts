@@ -2,7 +2,7 @@
 import fc from 'fast-check'
 import { beforeEach, expect, it, vi } from 'vitest'
 import { saleOf } from '../../../src/providers/polar/orders.ts'
-import { PolarSimulator } from '../../../src/providers/polar/simulator.ts'
+import { PolarSimulator } from '../../../src/simulators/polar/simulator.ts'
 import { Vocabulary } from '../../../src/providers/vocabulary.ts'
 
 const tiers = (seat_tier_type, first, rest) => ({

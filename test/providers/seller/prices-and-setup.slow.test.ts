@@ -3,7 +3,7 @@ import { expect, it } from 'vitest'
 import { catalogueProblems } from '../../../src/billing/calls/check-ids.ts'
 import { partsOf } from '../../../src/hookledger.ts'
 import { sourceNeeds } from '../../../src/operator/status/source-needs.ts'
-import { Rejection } from '../../../src/providers/seller/simulated-account.ts'
+import { Rejection } from '../../../src/simulators/simulated-account.ts'
 import { actingShop, ids } from './acting-shop.ts'
 
 const subject = 'ada'

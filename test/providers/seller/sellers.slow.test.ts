@@ -1,7 +1,7 @@
 import { expect, it, vi } from 'vitest'
 import { importBilling } from '../../../src/billing/import/import.ts'
 import { partsOf } from '../../../src/hookledger.ts'
-import { now } from '../../../src/providers/seller/simulated-account.ts'
+import { now } from '../../../src/simulators/simulated-account.ts'
 import { mockLemonSqueezy, mockPaddle, mockPolar } from './mocks.ts'
 import { sellerShop } from './seller-shop.ts'
 

@@ -6,10 +6,7 @@ import { fetchSubscription } from '../../../src/providers/stripe/subscription/lo
 import type { StripeOptions } from '../../../src/providers/stripe/stripe.ts'
 import type { ProviderApi } from '../../../src/workflow/provider-api.ts'
 import { RecordsError } from '../../../src/workflow/records.ts'
-import {
-  serveWithClient,
-  type ServedClient,
-} from '../../dev/testing/stripe/double/stripe-client.ts'
+import { serveWithClient, type ServedClient } from '../../simulators/stripe/stripe-client.ts'
 
 const secret = 'whsec_0123456789abcdef'
 const going = new AbortController().signal

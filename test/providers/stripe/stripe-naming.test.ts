@@ -6,7 +6,7 @@ import { stripe } from '../../../src/providers/stripe/stripe.ts'
 import {
   checkoutSessionCompleted,
   stripeBody,
-} from '../../../src/dev/testing/stripe/stripe-events.ts'
+} from '../../../src/simulators/stripe/builders/stripe-events.ts'
 import { delivery, stripeSecret } from '../deliveries.ts'
 
 const source = stripe({ signingSecrets: [stripeSecret] })

@@ -6,8 +6,8 @@ import { partsOf } from '../../../src/hookledger.ts'
 import type { DryRunDifference } from '../../../src/repair/dry-run/dry-run-compare.ts'
 import { demoChances } from '../../../src/dev/demo/simulation/delivery-plan.ts'
 import { runSimulation } from '../../../src/dev/demo/simulation/run-simulation.ts'
-import { createStripeDouble } from '../../../src/dev/testing/stripe/double/stripe-double.ts'
-import type { WebhookSender } from '../../../src/dev/testing/stripe/double/webhook-sender.ts'
+import { createStripeDouble } from '../../../src/simulators/stripe/stripe-double.ts'
+import type { WebhookSender } from '../../../src/simulators/stripe/webhook-sender.ts'
 import { createShop, shopSecret } from '../../support/shop.ts'
 
 it('finds nothing in the demo shop’s simulation under the shop’s own code', async () => {

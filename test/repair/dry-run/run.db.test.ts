@@ -11,7 +11,7 @@ import {
   checkoutSessionCompleted,
   paymentIntentSucceeded,
   refundCreated,
-} from '../../../src/dev/testing/stripe/stripe-events.ts'
+} from '../../../src/simulators/stripe/builders/stripe-events.ts'
 import { createRepairBench, type RepairBench } from '../../support/repair-bench.ts'
 
 const by = { reason: 'the customer wrote in', actor: 'ada' }

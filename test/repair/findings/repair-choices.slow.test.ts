@@ -5,7 +5,7 @@ import { audit } from '../../../src/operator/audit/audit.ts'
 import {
   checkoutSessionCompleted,
   checkoutSessionExpired,
-} from '../../../src/dev/testing/stripe/stripe-events.ts'
+} from '../../../src/simulators/stripe/builders/stripe-events.ts'
 import { license } from '../../../examples/shop/license.ts'
 import { createRepairBench, type RepairBench } from '../../support/repair-bench.ts'
 import { shopOptions } from '../../support/shop.ts'

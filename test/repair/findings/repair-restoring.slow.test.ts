@@ -7,7 +7,7 @@ import { audit } from '../../../src/operator/audit/audit.ts'
 import {
   checkoutSessionCompleted,
   refundCreated,
-} from '../../../src/dev/testing/stripe/stripe-events.ts'
+} from '../../../src/simulators/stripe/builders/stripe-events.ts'
 import { createRepairBench, type RepairBench } from '../../support/repair-bench.ts'
 import { shopOptions } from '../../support/shop.ts'
 

@@ -5,8 +5,8 @@ import { partsOf } from '../../../src/hookledger.ts'
 import {
   checkoutSessionCompleted,
   stripeBody,
-} from '../../../src/dev/testing/stripe/stripe-events.ts'
-import { signStripe } from '../../../src/dev/testing/sign.ts'
+} from '../../../src/simulators/stripe/builders/stripe-events.ts'
+import { signStripe } from '../../../src/simulators/sign.ts'
 import { createRoleBench, type RoleBench } from '../../postgres/schema/role-logins.ts'
 import { PaymentProvider, repairOptions } from '../../support/repair-bench.ts'
 import { shopSecret } from '../../support/shop.ts'

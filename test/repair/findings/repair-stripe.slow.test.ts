@@ -6,14 +6,11 @@ import { license } from '../../../examples/shop/license.ts'
 import { partsOf } from '../../../src/hookledger.ts'
 import { audit } from '../../../src/operator/audit/audit.ts'
 import { explain } from '../../../src/operator/explain/explain.ts'
-import {
-  serveStripeDouble,
-  type ServedDouble,
-} from '../../../src/dev/testing/stripe/double/serve.ts'
+import { serveStripeDouble, type ServedDouble } from '../../../src/simulators/stripe/serve.ts'
 import {
   createStripeDouble,
   type StripeDouble,
-} from '../../../src/dev/testing/stripe/double/stripe-double.ts'
+} from '../../../src/simulators/stripe/stripe-double.ts'
 import type { RecordReference } from '../../../src/workflow/records.ts'
 import type { Workflow } from '../../../src/workflow/workflow.ts'
 import { createShop, shopOptions, shopSecret, type Shop } from '../../support/shop.ts'

@@ -3,7 +3,7 @@ import { audit } from '../../../src/operator/audit/audit.ts'
 import {
   checkoutSessionCompleted,
   refundCreated,
-} from '../../../src/dev/testing/stripe/stripe-events.ts'
+} from '../../../src/simulators/stripe/builders/stripe-events.ts'
 import { createRepairBench, type RepairBench } from '../../support/repair-bench.ts'
 
 const by = { reason: 'the customer wrote in', actor: 'ada' }

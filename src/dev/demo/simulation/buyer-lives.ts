@@ -1,7 +1,10 @@
 /** Buyers of the demo's catalogue, and what each must have in the end. */
-import { runAction, type CheckoutAction } from '../../testing/stripe/double/checkout-actions.ts'
-import type { Random } from '../../testing/stripe/double/random.ts'
-import type { StripeVerbs } from '../../testing/stripe/double/verbs.ts'
+import {
+  runAction,
+  type CheckoutAction,
+} from '../../../simulators/stripe/checkout/checkout-actions.ts'
+import type { Random } from '../../../simulators/stripe/state/random.ts'
+import type { StripeVerbs } from '../../../simulators/stripe/verbs.ts'
 import type { Step } from './order-life.ts'
 
 /** A purchase of two units and its expected result, which is stated here rather than computed. */

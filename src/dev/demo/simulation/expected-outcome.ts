@@ -3,7 +3,7 @@
  * shares nothing with the engine that it is compared with: no event, no workflow, no table.
  */
 import type Stripe from 'stripe'
-import type { StripeVerbs } from '../../testing/stripe/double/verbs.ts'
+import type { StripeVerbs } from '../../../simulators/stripe/verbs.ts'
 import { listPrice } from './simulated-order.ts'
 import { groupBy } from '../../../core/group-by.ts'
 

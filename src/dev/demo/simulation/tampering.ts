@@ -3,7 +3,7 @@
  * switched off, access given away. Each leaves the decisions as they are, so that they no longer explain the order.
  */
 import type { Database } from '../../../postgres/executor.ts'
-import type { Random } from '../../testing/stripe/double/random.ts'
+import type { Random } from '../../../simulators/stripe/state/random.ts'
 import type { SimulationResult } from './simulation-report.ts'
 
 /** How an order was tampered with. */

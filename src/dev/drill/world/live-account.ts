@@ -3,9 +3,9 @@ import { request, type RequestListener } from 'node:http'
 import type { Source } from '../../../providers/provider.ts'
 import { simulateSeller } from '../../testing/simulate-seller.ts'
 import { eventsOf } from '../../testing/source-conformance.ts'
-import { stockCatalogue } from '../../testing/stripe/catalogue-prices.ts'
-import { serveStripeDouble } from '../../testing/stripe/double/serve.ts'
-import { createStripeDouble } from '../../testing/stripe/double/stripe-double.ts'
+import { stockCatalogue } from '../../../simulators/stripe/catalog/catalogue-prices.ts'
+import { serveStripeDouble } from '../../../simulators/stripe/serve.ts'
+import { createStripeDouble } from '../../../simulators/stripe/stripe-double.ts'
 
 /** What a history buys, and the calls of the app that can be drilled after it. */
 export interface Purchase {

@@ -12,7 +12,7 @@ import type { SellerHistory } from '../seller-histories.ts'
 import { embeddedPrices, readFixed, type Fields } from './fixed-objects.ts'
 import type { Signed } from './sender.ts'
 import type { ServedRecords } from './stand-in-records.ts'
-import { serveLocally, type LocalServer } from '../../testing/local-server.ts'
+import { serveLocally, type LocalServer } from '../../../simulators/local-server.ts'
 
 /** How the API fails: an error of its own, too many requests, or a connection that is cut. */
 export type ProviderFault = 'error' | 'limit' | 'drop'

@@ -11,11 +11,11 @@ import type { SimulationProgress } from '../../../../src/dev/demo/simulation/sim
 import {
   createStripeDouble,
   type StripeDouble,
-} from '../../../../src/dev/testing/stripe/double/stripe-double.ts'
+} from '../../../../src/simulators/stripe/stripe-double.ts'
 import {
   createWebhookSender,
   type WebhookSender,
-} from '../../../../src/dev/testing/stripe/double/webhook-sender.ts'
+} from '../../../../src/simulators/stripe/webhook-sender.ts'
 import { receiveWebhooks } from './webhook-receiver.ts'
 import { creditsOfRun } from '../../../support/expected-credits.ts'
 

@@ -5,11 +5,11 @@ import {
 } from '../../../../src/dev/demo/simulation/delivery-plan.ts'
 import { expectedOutcomes } from '../../../../src/dev/demo/simulation/expected-outcome.ts'
 import { Timeline } from '../../../../src/dev/demo/simulation/timeline.ts'
-import { createRandom } from '../../../../src/dev/testing/stripe/double/random.ts'
+import { createRandom } from '../../../../src/simulators/stripe/state/random.ts'
 import {
   createStripeDouble,
   type StripeDouble,
-} from '../../../../src/dev/testing/stripe/double/stripe-double.ts'
+} from '../../../../src/simulators/stripe/stripe-double.ts'
 import { expectedCredits } from '../../../support/expected-credits.ts'
 
 function newDouble(): StripeDouble {

@@ -7,12 +7,12 @@ import {
   teamScenario,
   teamScenarios,
 } from '../../../../src/dev/demo/simulation/team-scenarios.ts'
-import { createRandom } from '../../../../src/dev/testing/stripe/double/random.ts'
+import { createRandom } from '../../../../src/simulators/stripe/state/random.ts'
 import {
   createStripeDouble,
   type StripeDouble,
-} from '../../../../src/dev/testing/stripe/double/stripe-double.ts'
-import { createWebhookSender } from '../../../../src/dev/testing/stripe/double/webhook-sender.ts'
+} from '../../../../src/simulators/stripe/stripe-double.ts'
+import { createWebhookSender } from '../../../../src/simulators/stripe/webhook-sender.ts'
 import { receiveWebhooks } from './webhook-receiver.ts'
 import { creditsOfRun } from '../../../support/expected-credits.ts'
 

@@ -7,13 +7,13 @@ import {
   stripeCalls,
   type StripeCallsOptions,
 } from '../../../../src/providers/stripe/destination/stripe.ts'
-import type { StripeDoubleOptions } from '../../../../src/dev/testing/stripe/double/stripe-double.ts'
+import type { StripeDoubleOptions } from '../../../../src/simulators/stripe/stripe-double.ts'
 import {
   manualClock,
   paidSession,
   serveWithClient,
   type ServedClient,
-} from '../../../dev/testing/stripe/double/stripe-client.ts'
+} from '../../../simulators/stripe/stripe-client.ts'
 import {
   callWith,
   lookUpWith,

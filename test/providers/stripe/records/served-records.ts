@@ -2,13 +2,13 @@ import {
   stripeRecords,
   type StripeRecordsOptions,
 } from '../../../../src/providers/stripe/records/stripe-records.ts'
-import type { StripeDoubleOptions } from '../../../../src/dev/testing/stripe/double/stripe-double.ts'
+import type { StripeDoubleOptions } from '../../../../src/simulators/stripe/stripe-double.ts'
 import type { ProviderRecord, Records, RecordsError } from '../../../../src/workflow/records.ts'
 import {
   manualClock,
   serveWithClient,
   type ServedClient,
-} from '../../../dev/testing/stripe/double/stripe-client.ts'
+} from '../../../simulators/stripe/stripe-client.ts'
 
 /** Never aborted. */
 export const going: AbortSignal = new AbortController().signal

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { requireShape } from '../../../../src/providers/stripe/records/stripe-shapes.ts'
 import { RecordsError } from '../../../../src/workflow/records.ts'
-import { paidSession } from '../../../dev/testing/stripe/double/stripe-client.ts'
+import { paidSession } from '../../../simulators/stripe/stripe-client.ts'
 import { going, serveRecords, troubleOf } from './served-records.ts'
 
 const money = { amount: 4900, currency: 'usd' }

@@ -1,0 +1,59 @@
+/**
+ * Subscription items as Stripe's API writes them since 2025: each has its own period.
+ */
+import type Stripe from 'stripe'
+import { defaults } from '../state/object-defaults.ts'
+import type { Transaction } from '../state/transaction.ts'
+
+/** A period of a subscription, in seconds since 1970. */
+export interface Period {
+  start: number
+  end: number
+}
+
+/** A price and how many of it. */
+export interface ItemInput {
+  price: Stripe.Price
+  quantity: number
+}
+
+/** A new item of a subscription. */
+export function buildSubscriptionItem(
+  tx: Transaction,
+  subscription: string,
+  { price, quantity }: ItemInput,
+  period: Period,
+): Stripe.SubscriptionItem {
+  const { quantity: _, ...item } = defaults.item
+  return {
+    ...item,
+    id: tx.id('subscription_item'),
+    created: tx.billingNow,
+    current_period_end: period.end,
+    current_period_start: period.start,
+    ...itemPrice(price),
+    ...(price.recurring?.usage_type !== 'metered' && { quantity }),
+    subscription,
+  }
+}
+
+/** The fields of an item that its price fills. `plan` is the older form of a recurring price, which items still carry. */
+export function itemPrice(price: Stripe.Price): Pick<Stripe.SubscriptionItem, 'plan' | 'price'> {
+  const plan: Stripe.Plan = {
+    ...defaults.item.plan,
+    id: price.id,
+    active: price.active,
+    amount: price.unit_amount,
+    amount_decimal: price.unit_amount_decimal,
+    created: price.created,
+    currency: price.currency,
+    interval: price.recurring?.interval ?? 'month',
+    interval_count: price.recurring?.interval_count ?? 1,
+    livemode: price.livemode,
+    meter: price.recurring?.meter ?? null,
+    nickname: price.nickname,
+    product: price.product as string,
+    usage_type: price.recurring?.usage_type ?? 'licensed',
+  }
+  return { plan, price }
+}
