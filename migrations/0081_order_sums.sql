@@ -1,0 +1,1 @@
+-- What the rules of orders and billing store about sums and debts.

@@ -1,0 +1,1 @@
+-- What takings store to check sums, and to count the payments of every provider.

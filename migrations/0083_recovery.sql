@@ -1,0 +1,1 @@
+-- What reconciliation stores to recover lost webhooks and late changes.

@@ -1,0 +1,1 @@
+-- What health stores about causes and the owner's answers.

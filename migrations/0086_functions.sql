@@ -1,0 +1,1 @@
+-- The functions and views that change with migrations 81 to 85.
