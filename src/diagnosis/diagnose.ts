@@ -2,12 +2,7 @@
 import type { ResolvedConfig } from '../config/options.ts'
 import type { Database } from '../postgres/executor.ts'
 import { takingsSummary } from '../takings/counts.ts'
-import {
-  isAllServed,
-  notCountedAfter,
-  restsOnEvents,
-  takingsHeadline,
-} from '../takings/headline.ts'
+import { takingsStanding, type TakingsStanding } from '../takings/headline.ts'
 import type { Cause, FoundCause } from './cause.ts'
 import { causesOf } from './causes.ts'
 import { readFacts } from './facts.ts'
@@ -33,11 +28,7 @@ export interface DiagnosisReport {
   readonly causes: Cause[]
   readonly host: { readonly kind: Host['kind']; readonly seen_at: string | null }
   /** Null if no source sells. A declined sale and an unread period are told here, and are no causes. */
-  readonly takings: {
-    readonly headline: string
-    readonly all_served: boolean
-    readonly notes: string[]
-  } | null
+  readonly takings: TakingsStanding | null
   readonly never_run: string[]
 }
 
@@ -54,26 +45,8 @@ export async function diagnoseCauses(
       kind: host?.kind ?? null,
       seen_at: host?.seenAt ? new Date(host.seenAt).toISOString() : null,
     },
-    takings: host && (await takingsOf(db, config)),
+    takings: host && takingsStanding(await takingsSummary(db, config)),
     never_run: unchecked,
   }
   return { found, report }
-}
-
-async function takingsOf(
-  db: Database,
-  config: ResolvedConfig,
-): Promise<DiagnosisReport['takings']> {
-  const summary = await takingsSummary(db, config)
-  const { isOn, uncovered, notes, readThrough } = summary
-  const end = readThrough && notCountedAfter(readThrough)
-  if (isOn)
-    return {
-      headline: [takingsHeadline(summary), end].filter(Boolean).join(' '),
-      all_served: isAllServed(summary),
-      notes: [...notes],
-    }
-  return uncovered.length === 0
-    ? null
-    : { headline: restsOnEvents(uncovered), all_served: true, notes: [] }
 }

@@ -1,5 +1,5 @@
 /** The sentence that an owner can check against Stripe. It never claims more than was read. */
-import type { Takings } from './counts.ts'
+import type { Takings, TakingsSummary } from './counts.ts'
 import { outcomes, type TakingsOutcome } from './outcomes.ts'
 
 /** The outcomes with which a buyer may have paid for nothing, although no open finding says so. */
@@ -26,8 +26,33 @@ const phrases: Readonly<Partial<Record<TakingsOutcome, string>>> = {
 }
 
 /** Whether takings allow the claim that every paid customer is served. Open findings must allow it too. */
-export function isAllServed({ complete, counts }: Takings): boolean {
-  return complete && doubtful.every((each) => counts.payment[each] + counts.sale[each] === 0)
+export function isAllServed({ complete, counts, uncovered }: Takings): boolean {
+  return (
+    complete &&
+    uncovered.length === 0 &&
+    doubtful.every((each) => counts.payment[each] + counts.sale[each] === 0)
+  )
+}
+
+/** What `status`, `doctor` and the overview say about takings. */
+export interface TakingsStanding {
+  readonly headline: string
+  readonly all_served: boolean
+  readonly notes: string[]
+}
+
+/** Null if no source sells. */
+export function takingsStanding(summary: TakingsSummary): TakingsStanding | null {
+  const { isOn, uncovered, notes, readThrough } = summary
+  if (!isOn && uncovered.length === 0) return null
+  const end = readThrough && notCountedAfter(readThrough)
+  return {
+    headline: isOn
+      ? [takingsHeadline(summary), end].filter(Boolean).join(' ')
+      : restsOnEvents(uncovered),
+    all_served: isAllServed(summary),
+    notes: isOn ? [...notes] : [],
+  }
 }
 
 /** For example, "Stripe took 54 payments: 53 were served, and your code declined 1." */
