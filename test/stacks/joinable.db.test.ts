@@ -166,8 +166,13 @@ const cases = {
     [],
   ],
   'refuses a released transaction': [
-    () => pool.query('begin').then(() => add(1)),
+    () => pool.connect().then((client) => client.query('begin').then(() => client.release())),
     dead('release()'),
+    [],
+  ],
+  "refuses BEGIN through the pool's query": [
+    () => pool.query('begin').catch(() => add(1)),
+    dead('pool.connect()'),
     [],
   ],
 }
@@ -315,6 +320,21 @@ it.each(['database', 'search path'])('refuses a pool with another %s', async (wh
     dead('but Hookledger uses'),
   )
   expect(await teams()).toEqual([])
+})
+
+it('is a pg.Pool, which Drizzle before 0.45 requires for a transaction', () => {
+  expect(pool).toBeInstanceOf(pg.Pool)
+})
+
+it("refuses BEGIN through the pool's query outside a function, unless it stays on one connection", async () => {
+  const refusal = { code: 'HKL_CLIENT_UNSUPPORTED' }
+  for (const query of ['BEGIN;', { text: '/* a */ start transaction read write' }])
+    await expect(pool.query(query)).rejects.toMatchObject(refusal)
+  expect(await new Promise((resolve) => pool.query('begin', resolve))).toMatchObject(refusal)
+  await pool.query('begin; insert into teams values (1); commit')
+  const only = joinable(scene.bench.database.pool({ options, max: 1 }))
+  for (const text of ['begin', 'insert into teams values (2)', 'rollback']) await only.query(text)
+  expect(await teams()).toEqual([1])
 })
 
 it('refuses unknown clients, and a joinable pool in PrismaPg', async () => {

@@ -1,7 +1,7 @@
 /** Wraps a `pg.Pool`, so that inside a handler or hook its connections are that function's `db`. */
-import { unsupportedClient } from '../../core/errors.ts'
 import { currentScope, withoutScope } from '../../runtime/call-scope.ts'
 import type { Pool, PoolClient } from '../../workflow/transaction-client.ts'
+import { isPrismaListener, prismaRefusal, queryRefusal } from './pool-misuse.ts'
 import { adaptToPrisma8 } from './prisma-8.ts'
 import { lend, watchSetup } from './real-connections.ts'
 
@@ -20,19 +20,14 @@ export function realPool<T>(pool: T): T {
   return (Reflect.get(Object(pool), originalKey) as T | undefined) ?? pool
 }
 
-/** It is no `pg.Pool`, because Prisma would accept one and then mix up the transactions. */
-const prototype = {
-  /** Drizzle looks for "Pool" in this name. A minifier would change that of a class. */
-  constructor: { name: 'JoinablePool' },
-  /** pg reads this when Prisma passes the pool on as connection options. */
-  get password(): never {
-    throw unsupportedClient(
-      'a joinable pool was used as connection options: for Prisma 6 and 7, give PrismaPg an ordinary pool, and write joinable(new PrismaClient({ adapter }))',
-    )
-  },
+/** Drizzle takes a connection for a transaction only from an `instanceof Pool`, or since 0.45 from a class with that name. */
+function prototypeFor(pool: Pool): object {
+  const constructor = { value: { name: 'JoinablePool' } }
+  return Object.create(Reflect.getPrototypeOf(pool), { constructor }) as object
 }
 
-export function joinPool(pool: Pool, waits = false): Pool {
+/** `isPrismas` is true for the pool inside a joinable Prisma client, whose statements wait for their turn. */
+export function joinPool(pool: Pool, isPrismas = false): Pool {
   // A pool calls back in the context of the code that freed a connection, which may be a hook.
   const outside = (method: 'connect' | 'query', args: unknown[]): unknown =>
     (pool[method] as Method)(...args.map((each) => wrapCallback(each, withoutScope)))
@@ -43,30 +38,53 @@ export function joinPool(pool: Pool, waits = false): Pool {
     return outside('connect', [lending])
   }
   watchSetup(pool)
-  const members = Object.assign(Object.create(prototype) as object, {
+  const members = {
     [originalKey]: pool,
     connect(callback?: Method): unknown {
       const scope = currentScope()
       if (scope === undefined) return connectOutside(callback)
-      const client = scope.connect(pool, waits)
+      const client = scope.connect(pool, isPrismas)
       adaptToPrisma8(client, pool, scope)
       if (callback === undefined) return Promise.resolve(client)
       return queueMicrotask(() => callback(undefined, client, client.release.bind(client)))
     },
     query(...args: unknown[]): unknown {
-      const client = currentScope()?.connect(pool, waits)
+      const refusal = isPrismas ? undefined : queryRefusal(pool, args)
+      if (refusal !== undefined) return refuse(refusal, args.at(-1))
+      const client = currentScope()?.connect(pool, isPrismas)
       if (client === undefined) return outside('query', args)
       const result = (client.query as Method)(...args)
       client.release()
       return result
     },
+    on(event: 'error', listener: Method): unknown {
+      if (!isPrismas && isPrismaListener(listener)) throw prismaRefusal()
+      pool.on(event, listener)
+      return this
+    },
+  }
+  // pg reads this when Prisma passes the pool on as connection options.
+  Object.defineProperty(members, 'password', {
+    get(): never {
+      throw prismaRefusal()
+    },
   })
-  const holderOf = (key: string | symbol): object => (key in members ? members : pool)
+  const prototype = prototypeFor(pool)
+  const holderOf = (key: string | symbol): object =>
+    key === 'constructor' ? prototype : Object.hasOwn(members, key) ? members : pool
   return new Proxy(members, {
+    getPrototypeOf: () => prototype,
     has: (_, key) => key in holderOf(key),
     get: (_, key) => Reflect.get(holderOf(key), key) as unknown,
     set: (_, key, value) => Reflect.set(holderOf(key), key, value),
   }) as unknown as Pool
+}
+
+/** Reports an error as `query` does. Inside a function it also fails the event. */
+function refuse(error: Error, callback: unknown): unknown {
+  currentScope()?.call.fail(error)
+  if (typeof callback === 'function') return queueMicrotask(() => (callback as Method)(error))
+  return Promise.reject(error)
 }
 
 /** If an argument is a function, makes it run through `around`. */
