@@ -2,60 +2,30 @@
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 
-/**
- * The first matching pattern decides. A file that matches none is in `default`, so it always runs.
- * So do the files of `npm test`, whatever they match.
- */
-export const groupPatterns: Readonly<Record<string, readonly RegExp[]>> = {
-  billing: [
-    /^test\/(billing|providers)\/.*(\.long\.|\/lives\.)/,
-    /^test\/billing\/(losses|checks\/(billing\.slow|planted-faults)|top-up\/(interrupted|rules)|usage\/kills)\./,
-    /^test\/billing\/(any-order|commands|import|restore|runbook)\./,
-    /^test\/billing\/(checks\/changes\.|import\/|repairs\/)/,
-    /^test\/buyer\/(disclosure|statement)\.slow/,
-    /^test\/cases\/(polar-lives|variations)\./,
-    /^test\/lives\/lives\./,
-  ],
-  orders: [
-    /^test\/orders\/(operating|races|requests\/(interrupted|lives)|sales\/kills)\./,
-    /^test\/merchants\/(per-account|reconcile|rivals)\./,
-  ],
-  releases: [
-    /^test\/compatibility\/(files|reads|created-orders|harmed-customers|(actions|billing|debts|orders|requests|sales|takings|usage|years)-upgrade)\./,
-  ],
-  default: [
-    // These guard money and access.
-    /^test\/(billing|providers)\/(?!seller\/conformance)/,
-    /^test\/(api\/handler\.slow|console\/cross-site\.e2e)/,
-    // Samples of the other groups.
-    /^test\/cli\/first-(order|sale)\./,
-    /^test\/dev\/rehearsal\/sample\./,
-    /^test\/stacks\/(differential|serverless)\.slow/,
-    /^test\/proofs\/failpoints\.crash/,
-  ],
-  patroni: [/\.patroni\./],
-  tools: [
-    /^test\/(cli|dev|examples|simulators)\/(?!.*\.(e2e|infra|long)\.)/,
-    /\/seller\/conformance\.slow/,
-    /^test\/docs\/moving-in\.crash/,
-  ],
-  console: [
-    /^test\/diagnosis\//,
-    /\.(e2e|prom)\./,
-    /^test\/(api|operator)\/(?!.*(\.(crash|infra)|plans\.slow)\.)/,
-  ],
-  stacks: [/^test\/stacks\/.*\.(infra|slow)\b/, /^test\/cases\/packed\./, /\/nats\.slow/],
+/** The folders of `test/` that belong to each group. A folder that is not listed is in `default`. */
+export const groupFolders: Readonly<Record<string, readonly string[]>> = {
+  default: [],
+  billing: ['lives'],
+  releases: ['compatibility'],
+  tools: ['cli', 'dev', 'examples', 'simulators'],
+  console: ['api', 'console', 'diagnosis', 'observe', 'operator'],
+  stacks: ['stacks'],
   faults: [
-    /\.(infra|long)\./,
-    /^test\/campaign\/judge\.slow/,
-    /^test\/(import|maintenance|outbox|postgres|proofs|reconciliation|repair)\//,
-    /^test\/app\//,
-    /^test\/engine\/(claim\/suspects\.crash|kept-plans|many-workers\.crash)\./,
-    /^test\/(inbox|operator|runtime)\/.*\.crash\./,
-    /^test\/(roles-killed|workflow\/confluence\.property)\./,
-    /^test\/operator\/lists\/plans\.slow/,
+    'app',
+    'campaign',
+    'import',
+    'infrastructure',
+    'maintenance',
+    'postgres',
+    'proofs',
+    'reconciliation',
+    'repair',
   ],
+  patroni: [],
 }
+
+/** The `.long` tests of these folders are in `billing`, and all others in `faults`. */
+const billingFolders: readonly string[] = ['billing', 'buyer', 'cases', 'providers']
 
 /** Every test file, relative to the checkout. */
 export function testFiles(): string[] {
@@ -65,9 +35,15 @@ export function testFiles(): string[] {
     .sort()
 }
 
+/** A suffix decides before the folder. The files of `npm test` run in `default`, whatever this returns. */
 export function groupOf(file: string): string {
-  const matches = (group: string): boolean => groupPatterns[group]!.some((each) => each.test(file))
-  return Object.keys(groupPatterns).find(matches) ?? 'default'
+  const [, folder = ''] = file.split('/')
+  if (file.includes('.core.')) return 'default'
+  if (file.includes('.patroni.')) return 'patroni'
+  if (file.includes('.long.')) return billingFolders.includes(folder) ? 'billing' : 'faults'
+  return (
+    Object.keys(groupFolders).find((group) => groupFolders[group]!.includes(folder)) ?? 'default'
+  )
 }
 
 if (process.argv[1] === import.meta.filename)

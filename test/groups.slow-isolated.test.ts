@@ -1,10 +1,10 @@
 /** No test file can drop out of CI unnoticed. */
 import { execFileSync } from 'node:child_process'
-import { readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { relative } from 'node:path'
 import { expect, it } from 'vitest'
 import { parse } from 'yaml'
-import { groupOf, groupPatterns, testFiles } from '../scripts/test-groups.ts'
+import { groupFolders, groupOf, testFiles } from '../scripts/test-groups.ts'
 
 const read = (path) => readFileSync(path, 'utf8')
 
@@ -22,14 +22,32 @@ it('runs every test file in exactly one project that its group starts', () => {
   expect(run.map(([file]) => file).sort()).toEqual(testFiles())
 })
 
-it('has no pattern that matches nothing', () => {
-  const files = testFiles()
-  const patterns = Object.values(groupPatterns).flat()
-  expect(patterns.filter((pattern) => !files.some((file) => pattern.test(file)))).toEqual([])
+it('lists only folders that exist', () => {
+  const folders = Object.values(groupFolders).flat()
+  expect(folders.filter((folder) => !existsSync(`test/${folder}`))).toEqual([])
+})
+
+it.each([
+  'orders/races.crash',
+  'proofs/races.core.slow',
+  'inbox/receiver.crash',
+  'engine/many-workers.crash',
+  'orders/sales/kills.crash',
+  'outbox/dispatch.crash',
+  'proofs/outbox-kills.core.crash',
+])('always runs %s, which guards exactly once', (name) => {
+  expect(testFiles().filter((file) => groupOf(file) === 'default')).toContain(
+    `test/${name}.test.ts`,
+  )
+})
+
+it('publishes only after every group', () => {
+  const { jobs } = parse(read('.github/workflows/publish.yml'))
+  expect(jobs[jobs.publish.needs].uses).toBe('./.github/workflows/ci.yml')
 })
 
 it('names every group in .ci/run and in the hosted workflow', () => {
-  const groups = Object.keys(groupPatterns)
-  expect(read('.ci/run')).toContain(`known=(${groups.join(' ')})`)
+  const groups = Object.keys(groupFolders)
+  expect(read('.ci/groups.sh')).toContain(`known=(${groups.join(' ')})`)
   expect(parse(read('.github/workflows/ci.yml')).jobs.group.strategy.matrix.group).toEqual(groups)
 })

@@ -5,6 +5,7 @@ on:
   push:
     branches: [main]
   pull_request:
+  workflow_call:
 
 permissions:
   contents: read
@@ -17,11 +18,11 @@ jobs:
   group:
     name: ${{ matrix.group }}
     runs-on: ubuntu-latest
-    timeout-minutes: 60
+    timeout-minutes: 120
     strategy:
       fail-fast: false
       matrix:
-        group: [billing, orders, releases, default, patroni, tools, console, stacks, faults]
+        group: [default, billing, releases, tools, console, stacks, faults, patroni]
     container:
       image: node:20-bookworm
       # The tests leave orphans for init to reap, keep databases in memory and mount a small disk.
@@ -38,9 +39,27 @@ jobs:
           micromamba-binary-path: /usr/local/bin/micromamba
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/run ${{ matrix.group }}
+        env:
+          CHECKED_TARBALL: hookledger.tgz
+      - if: matrix.group == 'default' && github.ref_type == 'tag'
+        uses: actions/upload-artifact@v4
+        with:
+          name: tarball
+          path: hookledger.tgz
+          if-no-files-found: error
 
-  macos:
-    runs-on: macos-latest
+  # The README's commands, as an ordinary user and with the npm of each Node.
+  readme:
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [ubuntu-latest]
+        node: ['20.19', '22', '24']
+        include:
+          - { os: macos-latest, node: '20' }
+    runs-on: ${{ matrix.os }}
+    env:
+      TZ: Pacific/Auckland
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v4
@@ -48,6 +67,6 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v4
         with:
-          node-version: 20
+          node-version: ${{ matrix.node }}
       - run: npm ci
       - run: npm test

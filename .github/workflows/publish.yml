@@ -9,18 +9,11 @@ permissions:
   contents: read
 
 jobs:
-  check:
+  tag:
     runs-on: ubuntu-latest
-    timeout-minutes: 60
-    container:
-      image: node:20-bookworm
-      # The tests leave orphans for init to reap, keep databases in memory and mount a small disk.
-      options: --init --shm-size 8g --privileged
     steps:
       - uses: actions/checkout@v4
         with:
-          # The compatibility tests check out the released commits.
-          fetch-depth: 0
           persist-credentials: false
       - name: Compare the tag and the repository with package.json
         shell: bash
@@ -31,19 +24,10 @@ jobs:
             { echo "The tag is $GITHUB_REF_NAME, but the version is $version."; exit 1; }
           [[ "${url%.git}" = *"github.com/$GITHUB_REPOSITORY" ]] ||
             { echo "Provenance needs repository.url in package.json to name $GITHUB_REPOSITORY."; exit 1; }
-      - uses: mamba-org/setup-micromamba@v2
-        with:
-          init-shell: none
-          micromamba-binary-path: /usr/local/bin/micromamba
-      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: .ci/run
-        env:
-          CHECKED_TARBALL: hookledger.tgz
-      - uses: actions/upload-artifact@v4
-        with:
-          name: tarball
-          path: hookledger.tgz
-          if-no-files-found: error
+
+  check:
+    needs: tag
+    uses: ./.github/workflows/ci.yml
 
   # Only this job can get npm's short-lived credential, and it runs none of the dependencies' code.
   publish:

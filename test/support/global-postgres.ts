@@ -63,7 +63,9 @@ async function start(): Promise<Shared> {
   const first = await startEmbeddedPostgres({ dataDir: template })
   await first.stop()
   copyDataDir(template, main)
-  const server = await startEmbeddedPostgres({ dataDir: main, settings: { max_wal_size: '256MB' } })
+  // JIT is the only planner setting in which the development server differs from PostgreSQL's defaults.
+  const settings = { max_wal_size: '256MB', jit: process.env['HOOKLEDGER_TEST_JIT'] ?? 'off' }
+  const server = await startEmbeddedPostgres({ dataDir: main, settings })
   return {
     server,
     template,

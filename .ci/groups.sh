@@ -1,0 +1,20 @@
+# Shared by .ci/run and .ci/setup: reads the groups from their arguments, and says where programs are installed.
+
+fail() { echo "$0: $*" >&2; exit 2; }
+
+known=(default billing releases tools console stacks faults patroni)
+groups=("${@:-default}")
+[ "${groups[*]}" != all ] || groups=("${known[@]}")
+for group in "${groups[@]}"; do
+  [[ " ${known[*]} " = *" $group "* ]] || fail "unknown group '$group'. Use all, or any of: ${known[*]}"
+done
+runs() { [[ " ${groups[*]} " = *" $1 "* ]]; }
+
+for program in node npm git; do
+  command -v "$program" > /dev/null || fail "$program is not on PATH."
+done
+git rev-parse --git-dir > /dev/null 2>&1 || fail 'run it in a git clone, because the compatibility tests check out releases.'
+
+# Under root, PostgreSQL runs as another user, who cannot read root's home. test/support/tools.ts has the same rule.
+if [ "$EUID" = 0 ]; then tools=/opt/hookledger; else tools=$HOME/.cache/hookledger; fi
+tools=${HOOKLEDGER_TOOLS:-$tools}
