@@ -30,12 +30,28 @@ language sql set search_path = pg_catalog, pg_temp as $$
   on conflict (event_key) do nothing
 $$;
 
--- The summary of an order's sale, or null if it has none.
+-- The summary of an order's sale, or null if it has none. `event_sale` opens every partition, so the type is checked first.
 create or replace function /* schema */order_items(asked text) returns jsonb
 language sql stable security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set jit = off as $$
   select summary from (
     select d.event_key, coalesce((select k.summary from /* schema */sale_items k where k.event_key = d.event_key),
-      /* schema */sale_summary(/* schema */event_sale(d.event_key))) as summary
+      (select /* schema */sale_summary(/* schema */event_sale(e.event_key)) from /* schema */inbox_events e
+        where e.event_key = d.event_key and e.event_type = 'hookledger.sale')) as summary
     from /* schema */ledger_decisions d where d.order_id = asked offset 0) s
   where summary is not null order by event_key limit 1
+$$;
+
+-- `order_items` for every order that was opened since then, read as ranges.
+create or replace function /* schema */order_items_since(since timestamptz) returns table (order_id text, summary jsonb)
+language sql stable security definer set search_path = pg_catalog, pg_temp set enable_nestloop = off set jit = off as $$
+  with decided as materialized (
+    select d.order_id, d.event_key from /* schema */ledger_decisions d where d.decided_at >= since and d.workflow = 'app-orders'),
+  sales as materialized (
+    select k.event_key, k.summary from /* schema */sale_items k where k.event_key >= (select min(event_key) from decided)
+    union all
+    select e.event_key, /* schema */sale_summary(/* schema */event_sale(e.event_key)) from /* schema */inbox_events e
+    where e.event_key between coalesce((select event_key from /* schema */customer_index_progress), 0) and (select max(event_key) from decided)
+      and e.event_type = 'hookledger.sale' and not exists (select from /* schema */sale_items k where k.event_key = e.event_key offset 0))
+  select distinct on (d.order_id) d.order_id, s.summary from decided d join sales s using (event_key)
+  where s.summary is not null order by d.order_id, d.event_key
 $$;

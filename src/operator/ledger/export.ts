@@ -4,7 +4,7 @@ import { formatMoney } from '../../core/money.ts'
 import type { Database, Executor, Row, Value } from '../../postgres/executor.ts'
 import { presentSubject } from '../../postgres/present-subject.ts'
 import { cardPurchasesSql } from '../customers/top-ups.ts'
-import { itemNameSql, saleSummarySql } from '../orders/bought.ts'
+import { itemNameSql, mayReportItems, saleSummarySql } from '../orders/bought.ts'
 import { writeCsv, type CsvSink } from '../shared/csv.ts'
 import { paidAtSql, soldSql } from './products.ts'
 
@@ -148,7 +148,8 @@ export async function exportCsv(
   write: CsvSink,
   reader?: Identity,
 ): Promise<number> {
-  const { columns, rows, order } = definitions(db.schema, await saleSummarySql(db, reader))[name]
+  const summary = saleSummarySql(db.schema, await mayReportItems(db, reader))
+  const { columns, rows, order } = definitions(db.schema, summary)[name]
   const values: Value[] = []
   const where = Object.entries(conditions)
     .filter(([key]) => filter[key] !== undefined)

@@ -41,9 +41,10 @@ export const isRunningSql = `o.workflow like 'billing-%-subscription' and o.stat
  * time that it was recorded. Nothing is recorded before it is paid, so that time also bounds a clock that is ahead.
  */
 export function paidAtSql(s: string): string {
+  const workflow = `(select w.workflow from ${s}orders w where w.order_id = p.order_id)`
   return `least(p.recorded_at, (select min(case e.effect_type when 'captured' then to_timestamp((e.data ->> 'madeMs')::numeric / 1000)
       else (e.data ->> 'paidAt')::timestamptz end)
-    from ${s}fulfillment_effects e join ${s}orders w on w.order_id = e.order_id
-    where e.order_id = p.order_id and case e.effect_type when 'sale' then p.applied and starts_with(w.workflow, 'billing-')
-      when 'captured' then w.workflow = 'app-orders' and e.data ->> 'payment' = p.payment_id end))`
+    from ${s}fulfillment_effects e
+    where e.order_id = p.order_id and case e.effect_type when 'sale' then p.applied and starts_with(${workflow}, 'billing-')
+      when 'captured' then ${workflow} = 'app-orders' and e.data ->> 'payment' = p.payment_id end))`
 }

@@ -11,6 +11,7 @@ import { readRoute, type ApiRoute } from '../shared/route.ts'
 import { isEstimated } from '../shared/sampled.ts'
 import { actList } from './acts.ts'
 import { exportCsv, exportNames, type ExportName } from './export.ts'
+import { figuresRoute } from './figures.ts'
 import { decisionList, effectList, orderList, paymentFilters, paymentList } from './lists.ts'
 import { salesRoutes } from './sales.ts'
 import { countOrders, readWorkflow, workflowView } from './workflows.ts'
@@ -43,6 +44,7 @@ export const ledgerRoutes: readonly ApiRoute[] = [
   ...paymentList,
   ...actList,
   ...salesRoutes,
+  figuresRoute,
   ...exportNames.map((name) =>
     readRoute({
       path: `/export/${name}.csv`,

@@ -2,13 +2,14 @@
 import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
 import { presentSubject } from '../../postgres/present-subject.ts'
-import { itemNameSql, saleSummarySql } from '../orders/bought.ts'
+import { itemNameSql, mayReportItems, saleSummarySql } from '../orders/bought.ts'
 import { cached } from '../shared/cached.ts'
 import { count, digits, queryView, text, time, type View } from '../shared/columns.ts'
 import { period } from '../shared/inputs.ts'
 import { readRoute, type ApiRoute } from '../shared/route.ts'
 import { refundsSql } from './export.ts'
-import { isRunningSql, joinedSql, paidAtSql, planProductsSql, soldProductsSql } from './products.ts'
+import { isRunningSql, joinedSql, planProductsSql, soldProductsSql } from './products.ts'
+import { rangePlans, recentPaymentsSql, recordedFromSql } from './recent-payments.ts'
 import { invalidInput } from '../shared/errors.ts'
 
 const salesDay = z.strictObject({
@@ -41,26 +42,30 @@ function salesByDay(
   db: Database,
   from: string,
   to: string,
-  summary: string,
+  withItems: boolean,
 ): Promise<View<typeof salesDay>[]> {
   const s = db.schema
-  // Nothing is recorded before it is paid, so this bound serves the index. It allows for clocks that differ.
-  const mayBeInPeriod = `p.recorded_at >= $1::timestamptz - (${s}billing_time() - now()) - interval '1 day'`
-  const products = `${soldProductsSql(s, 'p.order_id')} || array(select ${itemNameSql} from jsonb_array_elements(${summary} -> 'items') item) as products`
-  return report(db, salesDay, {
-    text: `select day::text, ${joinedSql('unnest(products)')} as product, currency, sum(payments)::bigint as payments,
-        sum(sales)::text as sales, sum(refunds)::text as refunds
-      from (
-        select (paid_at at time zone 'UTC')::date as day, ${products}, currency,
-          count(*) as payments, sum(amount) as sales, 0 as refunds
-        from (select p.*, ${paidAtSql(s)} as paid_at from ${s}ledger_payments p where p.applied and ${mayBeInPeriod} offset 0) p
-        where paid_at >= $1::timestamptz and paid_at < $2::timestamptz group by 1, 2, 3
-        union all
-        select (refunded_at at time zone 'UTC')::date, ${products}, currency, 0, 0, sum(amount)
-        from (select * from (${refundsSql(s)}) p where ${mayBeInPeriod} offset 0) p
-        where not reversed and refunded_at >= $1::timestamptz and refunded_at < $2::timestamptz group by 1, 2, 3) t
-      group by t.day, product, currency order by t.day, product, currency`,
-    values: [from, to],
+  const names = (summary: string): string =>
+    `array(select ${itemNameSql} from jsonb_array_elements(${summary} -> 'items') item)`
+  const products = `${soldProductsSql(s, 'p.order_id')} || ${names(saleSummarySql(s, withItems))}`
+  const summaries = withItems
+    ? `${s}order_items_since(${recordedFromSql(s)})`
+    : '(select null::text as order_id, null::jsonb as summary)'
+  const text = `select day::text, ${joinedSql('unnest(products)')} as product, currency, sum(payments)::bigint as payments,
+      sum(sales)::text as sales, sum(refunds)::text as refunds
+    from (
+      select (paid_at at time zone 'UTC')::date as day,
+        case when recent_workflow = 'app-orders' then ${names('k.summary')} else ${products} end as products, currency,
+        count(*) as payments, sum(amount) as sales, 0 as refunds
+      from (${recentPaymentsSql(s)}) p left join ${summaries} k on k.order_id = p.order_id
+      where applied and paid_at >= $1::timestamptz and paid_at < $2::timestamptz group by 1, 2, 3
+      union all
+      select (refunded_at at time zone 'UTC')::date, ${products}, currency, 0, 0, sum(amount)
+      from (${refundsSql(s)} and f.recorded_at >= ${recordedFromSql(s)} offset 0) p
+      where not reversed and refunded_at >= $1::timestamptz and refunded_at < $2::timestamptz group by 1, 2, 3) t
+    group by t.day, product, currency order by t.day, product, currency`
+  return db.transaction((tx) => queryView(tx, salesDay, { text, values: [from, to] }), {
+    setup: rangePlans,
   })
 }
 
@@ -118,7 +123,7 @@ export const salesRoutes: readonly ApiRoute[] = [
       const from = query.from ?? new Date(end - 30 * dayMs).toISOString()
       if (Date.parse(from) >= end) throw invalidInput('"from" must be before "to"')
       const iso = (moment: string): string => new Date(moment).toISOString()
-      const days = await salesByDay(db, from, to, await saleSummarySql(db, identity))
+      const days = await salesByDay(db, from, to, await mayReportItems(db, identity))
       return { from: iso(from), to: iso(to), days }
     },
   }),

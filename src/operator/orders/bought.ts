@@ -69,17 +69,18 @@ function maySeeItems(identity: Identity): boolean {
   return may(identity, 'operate') || may(identity, 'reveal')
 }
 
-/**
- * SQL for the summary of the sale of `p.order_id`, for reports. It is null for a reader or a database role that
- * may not see items. The CLI has no `identity`.
- */
-export async function saleSummarySql(db: Database, identity?: Identity): Promise<string> {
-  if (identity !== undefined && !maySeeItems(identity)) return 'null::jsonb'
-  const s = db.schema
-  const text = `select where has_function_privilege('${s}order_items(text)', 'execute')`
-  return (await db.query({ text })).length === 0
-    ? 'null::jsonb'
-    : `(select ${s}order_items(o.order_id) from ${s}orders o where o.order_id = p.order_id and o.workflow = 'app-orders')`
+/** Whether the reader and the database role may see items. The CLI has no `identity`. */
+export async function mayReportItems(db: Database, identity?: Identity): Promise<boolean> {
+  if (identity !== undefined && !maySeeItems(identity)) return false
+  const text = `select where has_function_privilege('${db.schema}order_items_since(timestamptz)', 'execute')`
+  return (await db.query({ text })).length > 0
+}
+
+/** SQL for the summary of the sale of `p.order_id`, for reports. */
+export function saleSummarySql(s: string, withItems: boolean): string {
+  return withItems
+    ? `(select ${s}order_items(o.order_id) from ${s}orders o where o.order_id = p.order_id and o.workflow = 'app-orders')`
+    : 'null::jsonb'
 }
 
 /** SQL for the name of `item`, which is an element of a summary's items. */

@@ -6,7 +6,7 @@ import type { Database } from '../../postgres/executor.ts'
  * the same.
  */
 export function cached<T, Rest extends unknown[] = []>(
-  keepMs: number,
+  keepMs: number | ((made: T) => number),
   make: (db: Database, ...rest: Rest) => Promise<T>,
 ): (db: Database, ...rest: Rest) => Promise<T> {
   const kept = new WeakMap<Database, { until: number; readonly answer: Promise<T> }>()
@@ -18,7 +18,7 @@ export function cached<T, Rest extends unknown[] = []>(
     kept.set(db, entry)
     try {
       const made = await answer
-      entry.until = performance.now() + keepMs
+      entry.until = performance.now() + (typeof keepMs === 'number' ? keepMs : keepMs(made))
       return made
     } catch (error) {
       // what failed is tried again by whoever asks next

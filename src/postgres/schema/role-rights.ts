@@ -104,6 +104,7 @@ const worker: readonly Right[] = [
   ...usageReads,
   ...usageWrites,
   ...execute('subject_address(text)', 'order_sale(text, text)', 'order_items(text)'),
+  ...execute('order_items_since(timestamptz)'),
   ...onTables({
     inbox_ready: 'insert, delete, update (overdue, priority)',
     inbox_delayed: 'insert, delete, update (overdue)',
