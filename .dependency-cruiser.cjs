@@ -8,7 +8,7 @@ const layers = [
   ['billing/rules', 'orders/rules', 'providers', 'maintenance', 'engine'],
   // Library
   ['reconciliation', 'repair', 'app', 'import', 'config', 'billing', 'orders', 'takings'],
-  ['features', 'diagnosis', 'parts.ts', 'hookledger.ts'],
+  ['features', 'health', 'parts.ts', 'hookledger.ts'],
   // Interfaces
   ['operator', 'http', 'api', 'buyer', 'server', 'simulators', 'dev', 'cli'],
 ].flat()

@@ -8,7 +8,7 @@ export const groupFolders: Readonly<Record<string, readonly string[]>> = {
   billing: ['lives'],
   releases: ['compatibility'],
   tools: ['cli', 'dev', 'examples', 'simulators'],
-  console: ['api', 'console', 'diagnosis', 'observe', 'operator'],
+  console: ['api', 'console', 'health', 'observe', 'operator'],
   stacks: ['stacks'],
   faults: [
     'app',

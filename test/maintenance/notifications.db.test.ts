@@ -7,7 +7,7 @@ import { planReplay, replayMany } from '../../src/repair/replay/replay-many.ts'
 import { resolveNotifications } from '../../src/config/notification-options.ts'
 import { PermanentError } from '../../src/core/errors.ts'
 import { partsOf } from '../../src/hookledger.ts'
-import { notifyChanges } from '../../src/diagnosis/notify.ts'
+import { notifyChanges } from '../../src/health/notify/changes.ts'
 import {
   createProbe,
   probe,

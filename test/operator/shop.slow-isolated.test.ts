@@ -210,7 +210,7 @@ it('books a payment whose webhook is late at the time that it was paid', async (
   await shop.deliver()
   const ids = async (...flags) => {
     const variables = { DATABASE_URL: shop.url }
-    const config = join(import.meta.dirname, '../diagnosis/shop.config.ts')
+    const config = join(import.meta.dirname, '../health/shop.config.ts')
     const line = ['export', 'payments', '--config', config, '--until', '30m', ...flags]
     const { code, stdout } = await run(line, { variables })
     expect(code).toBe(0)

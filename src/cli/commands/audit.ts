@@ -7,7 +7,7 @@ import { usageError } from '../command.ts'
 import type { Style } from '../format/output.ts'
 import { databaseCommand } from '../project.ts'
 import { duration, plural } from '../format/table.ts'
-import { findCauses } from '../../diagnosis/diagnose.ts'
+import { findCauses } from '../../health/diagnose.ts'
 import { withNeverRun } from '../format/diagnosis-text.ts'
 
 /** The command. */

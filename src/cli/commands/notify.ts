@@ -2,7 +2,7 @@
 import type { CommandDef } from 'citty'
 import { invalid } from '../../core/config-problem.ts'
 import type { Notification } from '../../config/notification-options.ts'
-import { callChannel } from '../../diagnosis/messengers.ts'
+import { callChannel } from '../../health/notify/messengers.ts'
 import { command, commandGroup } from '../command.ts'
 import { openProject } from '../project.ts'
 

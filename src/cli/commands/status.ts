@@ -11,7 +11,7 @@ import { command } from '../command.ts'
 import { openProject, requireCurrent, withConnection } from '../project.ts'
 import { reconciliationText } from '../format/status-reconciliation.ts'
 import { columns, duration, joinLines, moment, plural, relative } from '../format/table.ts'
-import { diagnoseCauses, type DiagnosisReport } from '../../diagnosis/diagnose.ts'
+import { diagnoseCauses, type DiagnosisReport } from '../../health/diagnose.ts'
 import { causesText, takingsText, withNeverRun } from '../format/diagnosis-text.ts'
 
 /** The command. */

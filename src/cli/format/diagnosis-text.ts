@@ -1,6 +1,6 @@
 /** The diagnosis, as `status`, `doctor` and `audit` print it. */
-import type { Cause } from '../../diagnosis/cause.ts'
-import type { DiagnosisReport } from '../../diagnosis/diagnose.ts'
+import type { Cause } from '../../health/causes/cause.ts'
+import type { DiagnosisReport } from '../../health/diagnose.ts'
 import { printable } from '../../observe/printable.ts'
 import type { Style } from './output.ts'
 

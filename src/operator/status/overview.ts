@@ -4,7 +4,7 @@
  */
 import { z } from 'zod'
 import type { ResolvedConfig } from '../../config/options.ts'
-import { diagnoseCauses, type DiagnosisReport } from '../../diagnosis/diagnose.ts'
+import { diagnoseCauses, type DiagnosisReport } from '../../health/diagnose.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { newestMigration } from '../../postgres/schema/migrate.ts'
 import { gatheringStatus, gatheringView } from '../events/looks.ts'

@@ -9,7 +9,7 @@ import {
 import * as providers from 'hookledger/providers'
 import { expect, it } from 'vitest'
 import { partsOf } from '../../../src/hookledger.ts'
-import { sourceNeeds } from '../../../src/operator/status/source-needs.ts'
+import { sourceNeeds } from '../../../src/health/setup/source-needs.ts'
 import { decimalMoney, decimalText } from '../../../src/providers/decimal-amounts.ts'
 import { translate } from '../../../src/providers/mollie/translate.ts'
 import { refundDestination } from '../../../src/repair/findings/refund.ts'

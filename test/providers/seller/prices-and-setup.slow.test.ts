@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest'
 import { catalogueProblems } from '../../../src/billing/calls/check-ids.ts'
 import { partsOf } from '../../../src/hookledger.ts'
-import { sourceNeeds } from '../../../src/operator/status/source-needs.ts'
+import { sourceNeeds } from '../../../src/health/setup/source-needs.ts'
 import { Rejection } from '../../../src/simulators/simulated-account.ts'
 import { actingShop, ids } from './acting-shop.ts'
 

@@ -8,7 +8,7 @@ import { removedIn, writeEndpoints } from '../../../src/simulators/stripe/api/ap
 import { findLostPayment } from '../../../src/billing/jobs/lost-payments.ts'
 import { importBilling } from '../../../src/billing/import/import.ts'
 import { syncBilling } from '../../../src/billing/import/sync.ts'
-import { sourceNeeds } from '../../../src/operator/status/source-needs.ts'
+import { sourceNeeds } from '../../../src/health/setup/source-needs.ts'
 import { useStore, type Store } from '../../billing/store.ts'
 import { failure, withCard } from '../../billing/top-up/shop.ts'
 import { products, UsageShop } from '../../billing/usage/shop.ts'

@@ -1,13 +1,13 @@
 /** How the owner hears of a problem when the worker, the cron route or the outbox is what has failed. */
 import { randomUUID } from 'node:crypto'
-import { resolveNotifications, type Notification } from '../config/notification-options.ts'
-import type { Destination } from '../outbox/destination.ts'
-import { registerDestinations } from '../outbox/destination-row.ts'
-import { createDispatcher } from '../outbox/dispatcher.ts'
-import { cannotStart } from './host.ts'
-import { notifyChanges, type NotifyContext } from './notify.ts'
-import type { OutboxParts } from '../outbox/outbox.ts'
-import type { HookledgerOptions } from '../config/options.ts'
+import { resolveNotifications, type Notification } from '../../config/notification-options.ts'
+import type { Destination } from '../../outbox/destination.ts'
+import { registerDestinations } from '../../outbox/destination-row.ts'
+import { createDispatcher } from '../../outbox/dispatcher.ts'
+import { cannotStart } from '../causes/host.ts'
+import { notifyChanges, type NotifyContext } from './changes.ts'
+import type { OutboxParts } from '../../outbox/outbox.ts'
+import type { HookledgerOptions } from '../../config/options.ts'
 
 const callMs = 10_000
 

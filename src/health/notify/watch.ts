@@ -2,17 +2,17 @@
  * Records who runs the background work, and raises the alarm when that one cannot. Nothing here fails the call
  * that it watches. The diagnosis itself loads only when a channel is configured and a check is due.
  */
-import type { HookledgerOptions } from '../config/options.ts'
-import { areStepsPlanned } from '../core/failpoints.ts'
-import type { Signals } from '../core/signals.ts'
-import type { OutboxParts } from '../outbox/outbox.ts'
-import { describeDatabaseError, sqlstateOf } from '../postgres/sqlstate.ts'
-import { storable } from '../postgres/storable-text.ts'
-import type { Job } from '../runtime/jobs.ts'
-import { lazily } from '../runtime/load.ts'
-import type { NotifyContext } from './notify.ts'
+import type { HookledgerOptions } from '../../config/options.ts'
+import { areStepsPlanned } from '../../core/failpoints.ts'
+import type { Signals } from '../../core/signals.ts'
+import type { OutboxParts } from '../../outbox/outbox.ts'
+import { describeDatabaseError, sqlstateOf } from '../../postgres/sqlstate.ts'
+import { storable } from '../../postgres/storable-text.ts'
+import type { Job } from '../../runtime/jobs.ts'
+import { lazily } from '../../runtime/load.ts'
+import type { NotifyContext } from './changes.ts'
 
-const { notifyChanges } = lazily(() => import('./notify.ts'))
+const { notifyChanges } = lazily(() => import('./changes.ts'))
 const { alarmDirectly, checkAndSend, requestHeartbeat } = lazily(() => import('./messengers.ts'))
 
 export interface WatchParts extends NotifyContext {

@@ -2,7 +2,7 @@
  * Whether a source's webhooks get through. Anybody can send a request that is refused, and any webhook can be lost
  * once. So both count only since the last stored webhook, and neither is a cause alone.
  */
-import { rejectionReasons } from '../inbox/rejection-reasons.ts'
+import { rejectionReasons } from '../../inbox/rejection-reasons.ts'
 import { capitalized, cause, type FoundCause } from './cause.ts'
 
 export interface WebhookFacts {

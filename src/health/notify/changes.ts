@@ -6,13 +6,13 @@
  * a cause that has none of them. A person reads Slack, so it gets each cause once, and not what the cause explains.
  */
 import { randomUUID } from 'node:crypto'
-import type { Notification } from '../config/notification-options.ts'
-import type { ResolvedConfig } from '../config/options.ts'
-import { groupBy } from '../core/group-by.ts'
-import type { Database, Executor, Statement } from '../postgres/executor.ts'
-import type { AppOperation } from '../workflow/outbox-port.ts'
-import type { FoundCause } from './cause.ts'
-import { findCauses } from './diagnose.ts'
+import type { Notification } from '../../config/notification-options.ts'
+import type { ResolvedConfig } from '../../config/options.ts'
+import { groupBy } from '../../core/group-by.ts'
+import type { Database, Executor, Statement } from '../../postgres/executor.ts'
+import type { AppOperation } from '../../workflow/outbox-port.ts'
+import type { FoundCause } from '../causes/cause.ts'
+import { findCauses } from '../diagnose.ts'
 import { describeProblem, problemsSql, type ProblemType } from './problems.ts'
 
 /** What notifying needs of a configured Hookledger. */

@@ -1,6 +1,6 @@
 /** The released types of notification: their conditions, and their words where no cause explains them. */
-import type { Notification } from '../config/notification-options.ts'
-import { plural } from './cause.ts'
+import type { Notification } from '../../config/notification-options.ts'
+import { plural } from '../causes/cause.ts'
 
 /** A type of problem. */
 export type ProblemType = Exclude<Notification['type'], 'test' | 'problem'>

@@ -1,6 +1,6 @@
 /** What runs the background work, and whether it does. The host decides the wording of every other cause. */
 import { are, cause, minuteMs, moment, quoting, type FoundCause } from './cause.ts'
-import type { Facts } from './facts.ts'
+import type { Facts } from '../snapshot.ts'
 
 export interface Host {
   /** Null without any evidence. */

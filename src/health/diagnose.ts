@@ -3,10 +3,10 @@ import type { ResolvedConfig } from '../config/options.ts'
 import type { Database } from '../postgres/executor.ts'
 import { takingsSummary } from '../takings/counts.ts'
 import { takingsStanding, type TakingsStanding } from '../takings/headline.ts'
-import type { Cause, FoundCause } from './cause.ts'
-import { causesOf } from './causes.ts'
-import { readFacts } from './facts.ts'
-import { cannotStart, hostOf, neverRun, type Host } from './host.ts'
+import type { Cause, FoundCause } from './causes/cause.ts'
+import { causesOf } from './causes/rank.ts'
+import { readFacts } from './snapshot.ts'
+import { cannotStart, hostOf, neverRun, type Host } from './causes/host.ts'
 
 export interface Diagnosed {
   readonly found: readonly FoundCause[]

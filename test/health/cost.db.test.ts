@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished } from 'vitest'
 import { fillLedger } from '../../bench/console-data.ts'
-import { diagnoseCauses } from '../../src/diagnosis/diagnose.ts'
+import { diagnoseCauses } from '../../src/health/diagnose.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import { createBench } from '../support/hookledger-database.ts'
 import { shopOptions } from '../support/shop.ts'

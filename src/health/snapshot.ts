@@ -5,7 +5,7 @@ import { newerMessage, newestMigration, readVersions } from '../postgres/schema/
 import { describeSchema } from '../postgres/schema-name.ts'
 import { errorGroupSql } from '../repair/replay/replay-lookup.ts'
 import type { Evidence } from '../workflow/kinds/kind.ts'
-import { webhookFactsSql, type WebhookFacts } from './webhooks.ts'
+import { webhookFactsSql, type WebhookFacts } from './causes/webhooks.ts'
 
 /** A row of `invocations`. Like every time in the facts, its times are milliseconds by the database's clock. */
 export interface Invocation {

@@ -2,12 +2,12 @@
  * Names what is wrong, the root cause first. A cause hides the symptoms that it explains: while the cron route is
  * not called, late reconciliation and waiting events are not worth a line. Pure.
  */
-import { moneyFindingKinds } from '../billing/checks/money/kinds.ts'
-import { hookDestinationName } from '../billing/rules/hooks.ts'
-import { adviceFor, allKinds, causeOf, labelOf } from '../features/finding-kinds.ts'
-import { ordersWorkflowName } from '../orders/rules/options/options.ts'
-import { recordOf } from '../workflow/kinds/kind.ts'
-import { isBodyGone, originOf } from '../workflow/kinds/operation.ts'
+import { moneyFindingKinds } from '../../billing/checks/money/kinds.ts'
+import { hookDestinationName } from '../../billing/rules/hooks.ts'
+import { adviceFor, allKinds, causeOf, labelOf } from '../../features/finding-kinds.ts'
+import { ordersWorkflowName } from '../../orders/rules/options/options.ts'
+import { recordOf } from '../../workflow/kinds/kind.ts'
+import { isBodyGone, originOf } from '../../workflow/kinds/operation.ts'
 import {
   are,
   capitalized,
@@ -19,7 +19,7 @@ import {
   statusIn,
   type FoundCause,
 } from './cause.ts'
-import type { Facts, FindingFacts, SourceFacts } from './facts.ts'
+import type { Facts, FindingFacts, SourceFacts } from '../snapshot.ts'
 import { hostOf, notRunning, startCause } from './host.ts'
 import { failedJob, lateWork, otherCauses } from './symptoms.ts'
 import { webhookCause } from './webhooks.ts'

@@ -1,7 +1,7 @@
 /** The causes of last resort: work that is late for no known reason, and upkeep. Pure. */
-import { outOfTime } from '../reconciliation/provider/client.ts'
+import { outOfTime } from '../../reconciliation/provider/client.ts'
 import { are, cause, minuteMs, moment, plural, quoting, type FoundCause } from './cause.ts'
-import type { Facts } from './facts.ts'
+import type { Facts } from '../snapshot.ts'
 import type { Host } from './host.ts'
 
 const hourMs = 60 * minuteMs

@@ -1,7 +1,7 @@
 /** Incidents in shops that have rows or handlers instead of sales. */
 import { handle } from 'hookledger'
 import { expect, it, onTestFinished } from 'vitest'
-import { diagnoseCauses } from '../../src/diagnosis/diagnose.ts'
+import { diagnoseCauses } from '../../src/health/diagnose.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import { paid, useOwnShop } from '../orders/own-scene.ts'
 import { createProbe, probe } from '../support/probe.ts'
