@@ -218,7 +218,17 @@ cross join lateral (select
     when not c.is_rows and not c.is_billings and (s.creates_from is null or t.app is not null or l.payments[1] = l.id) then 'unclaimed'
   end as verdict offset 0) j;
 
+-- The planner prices a verdict so highly that JIT would compile for seconds, even for two lines. A function with
+-- `set jit = off` would need a grant for every reader. So the verdict follows a branch that promises many rows and
+-- never runs: under `limit 1`, only a tiny share of the cost then counts.
 create or replace view /* schema */takings as
-select source, account, kind, id, payment, sale, order_id, amount, currency, occurred_at,
-  coalesce(verdict, case when is_young then 'waiting' else 'unexplained' end) as outcome, finding_id
-from /* schema */takings_verdicts;
+select a.source, a.account, l.kind, l.id, v.payment, v.sale, v.order_id, l.amount, l.currency, l.occurred_at, v.outcome, v.finding_id
+from /* schema */takings_lines l
+join /* schema */takings_accounts a on a.source_id = l.source_id
+cross join lateral (
+  select null as payment, null as sale, null as order_id, null as outcome, null as finding_id
+  from generate_series(1, 1000000000) where (select false)
+  union all (
+    select x.payment, x.sale, x.order_id, coalesce(x.verdict, case when x.is_young then 'waiting' else 'unexplained' end), x.finding_id
+    from /* schema */takings_verdicts x where x.source_id = l.source_id and x.id = l.id offset 0)
+  limit 1) v;
