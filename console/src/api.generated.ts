@@ -2599,6 +2599,7 @@ interface Responses {
       takings: {
         headline: string
         all_served: boolean
+        doubtful: boolean
         notes: string[]
       } | null
       first: {

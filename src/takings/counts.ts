@@ -3,7 +3,7 @@ import { HookledgerError } from '../core/errors.ts'
 import { warnUnknown } from '../core/unknown-options.ts'
 import type { Database } from '../postgres/executor.ts'
 import { readOnlySetup } from '../postgres/keyed-plans.ts'
-import { coverageOf, type TakingsConfig } from './coverage.ts'
+import { coverageOf, displayNames, type TakingsConfig } from './coverage.ts'
 import {
   countsOf,
   hourMs,
@@ -38,6 +38,12 @@ export interface Takings {
 export interface TakingsSummary extends Takings {
   /** False if no source is covered, so that there is nothing to show. */
   readonly isOn: boolean
+  /** False until a run has stored its counts. */
+  readonly hasRun: boolean
+  /** The ledger has a payment from after `readThrough`. */
+  readonly hasNewer: boolean
+  /** The selling sources as a sentence names them, such as `PayPal`. */
+  readonly names: Readonly<Record<'covered' | 'uncovered', readonly string[]>>
   /** Up to when payments and sales were read, as an ISO time. */
   readonly readThrough: string | null
 }
@@ -94,6 +100,7 @@ interface SourceState {
   readonly since: string | null
   readonly read_through: string | null
   readonly has_unreadable: boolean
+  readonly has_newer: boolean
   readonly gap: string | null
 }
 
@@ -129,6 +136,10 @@ export async function takingsSummary(
         text: `select n.source, t.counts::text, t.problem, own.*,
               exists (select from ${s}findings f where f.kind = 'account_unreadable' and f.state in ('open', 'repairing')
                 and f.evidence ->> 'source' = n.source and $7) as has_unreadable,
+              $2::timestamptz is null and exists (
+                select from (select * from ${s}ledger_payments order by decision_id desc limit 1000) x
+                join ${s}takings_accounts a using (source_id)
+                where a.source = n.source and x.recorded_at >= coalesce(own.read_through::timestamptz, t.counted_at)) as has_newer,
               (select to_jsonb(g)::text from (
                 select a.account, k.kind, p.problem, ${iso('p.read_from')} as read_from, ${iso(through)} as through, w.starts_late
                 from ${s}takings_accounts a cross join unnest($4::text[]) with ordinality k(kind, place)
@@ -164,6 +175,12 @@ export async function takingsSummary(
     states.flatMap((each) => each[column] ?? []).sort()
   return {
     ...{ isOn, complete: notes.length === 0, notes, uncovered },
+    hasRun: states.some(({ counts }) => counts !== null),
+    hasNewer: states.some((each) => each.has_newer),
+    names: {
+      covered: displayNames(config, covered),
+      uncovered: displayNames(config, uncovered, covered),
+    },
     counts: countsOf(states.flatMap(({ counts }) => JSON.parse(counts ?? '[]') as CountRow[])),
     since: times('since').at(-1) ?? null,
     readThrough: times('read_through')[0] ?? null,

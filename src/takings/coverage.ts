@@ -32,6 +32,31 @@ export function coverageOf(config: TakingsConfig): { covered: string[]; uncovere
   return { covered: names(true), uncovered: names(false) }
 }
 
+const brands = new Map([
+  ['paypal', 'PayPal'],
+  ['lemonsqueezy', 'Lemon Squeezy'],
+  ['gocardless', 'GoCardless'],
+])
+
+/** What a sentence calls these sources: their provider, unless it is generic or one of the `others` has it too. */
+export function displayNames(
+  { sources }: TakingsConfig,
+  names: readonly string[],
+  others: readonly string[] = [],
+): string[] {
+  const providerOf = (name: string): string =>
+    sources.get(name)?.source.provider.split('@')[0] ?? name
+  const shown = names.map((name) => {
+    const provider = providerOf(name)
+    if (others.map(providerOf).includes(provider)) return `Source ${name}`
+    const word = /^(?:hmac|standard)/.test(provider) ? name : provider
+    return (
+      brands.get(word.replace(/[-_]/, '')) ?? word.replace(/^./, (first) => first.toUpperCase())
+    )
+  })
+  return [...new Set(shown)]
+}
+
 export function ownershipOf({ orders, billing }: TakingsConfig, source: string): Ownership {
   const options = orders?.sources.has(source) ? orders.options : undefined
   const listed = billing?.catalogue.byId.get(source)

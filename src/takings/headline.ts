@@ -1,4 +1,4 @@
-/** The sentence that an owner can check against Stripe. It never claims more than was read. */
+/** The sentence that an owner can check against the provider. It never claims more than was read. */
 import type { Takings, TakingsSummary } from './counts.ts'
 import { outcomes, type TakingsOutcome } from './outcomes.ts'
 
@@ -20,66 +20,95 @@ const phrases: Readonly<Partial<Record<TakingsOutcome, string>>> = {
   dismissed: '# was|were dismissed',
   other_app: '# belongs|belong to another app',
   too_early: '# came before Hookledger took over',
-  declined: 'your code declined #',
+  declined: '# was|were skipped by your code',
   unclaimed: '# is|are unclaimed',
   unexplained: '# is|are unexplained',
 }
 
 /** Whether takings allow the claim that every paid customer is served. Open findings must allow it too. */
-export function isAllServed({ complete, counts, uncovered }: Takings): boolean {
-  return (
-    complete &&
-    uncovered.length === 0 &&
-    doubtful.every((each) => counts.payment[each] + counts.sale[each] === 0)
-  )
+export function isAllServed(summary: TakingsSummary): boolean {
+  const { complete, uncovered } = summary
+  return complete && uncovered.length === 0 && isCounted(summary) && !hasDoubtful(summary)
+}
+
+function hasDoubtful({ counts }: Takings): boolean {
+  return doubtful.some((each) => counts.payment[each] + counts.sale[each] > 0)
+}
+
+function totalOf({ counts }: Takings): number {
+  return outcomes.reduce((sum, each) => sum + counts.payment[each], 0)
+}
+
+/** A count of zero says nothing if a list was not read, or if the ledger already has a newer payment. */
+function isCounted(summary: TakingsSummary): boolean {
+  return totalOf(summary) > 0 || (summary.complete && !summary.hasNewer)
 }
 
 /** What `status`, `doctor` and the overview say about takings. */
 export interface TakingsStanding {
   readonly headline: string
   readonly all_served: boolean
+  /** A line may be unserved, or a count has failed. False if payments are merely not counted. */
+  readonly doubtful: boolean
   readonly notes: string[]
 }
 
 /** Null if no source sells. */
 export function takingsStanding(summary: TakingsSummary): TakingsStanding | null {
-  const { isOn, uncovered, notes, readThrough } = summary
+  const { isOn, hasRun, complete, uncovered, notes, readThrough } = summary
   if (!isOn && uncovered.length === 0) return null
-  const end = readThrough && notCountedAfter(readThrough)
+  const end = readThrough && isCounted(summary) && notCountedAfter(readThrough)
   return {
-    headline: isOn
-      ? [takingsHeadline(summary), end].filter(Boolean).join(' ')
-      : restsOnEvents(uncovered),
+    headline: [takingsHeadline(summary), end].filter(Boolean).join(' '),
     all_served: isAllServed(summary),
+    doubtful: hasDoubtful(summary) || (hasRun && !complete),
     notes: isOn ? [...notes] : [],
   }
 }
 
-/** For example, "Stripe took 54 payments: 53 were served, and your code declined 1." */
-export function takingsHeadline({ complete, counts, since, uncovered }: Takings): string {
+/** The overview's verdict if nothing else needs attention. */
+export function quietVerdict(takings: TakingsStanding | null): string {
+  if (takings === null) return 'No problems found.'
+  if (takings.all_served) return 'Every paid customer is served.'
+  return takings.doubtful ? takings.headline : `No problems found. ${takings.headline}`
+}
+
+/** For example, "Stripe took 54 payments: 53 were served, and 1 was skipped by your code." */
+export function takingsHeadline(summary: TakingsSummary): string {
+  const { isOn, counts, since, names } = summary
   const { payment, sale } = counts
-  const total = outcomes.reduce((sum, each) => sum + payment[each], 0)
-  const number = `${total === 0 ? 'no' : total.toLocaleString('en-US')} ${total === 1 ? 'payment' : 'payments'}`
-  const start = `${complete ? '' : 'In the part that was read, '}Stripe took ${number}`
   // A sale that credit or a coupon paid has no payment, and one with a payment would only repeat its outcome.
   const ofSales = listed(sale, (each) => doubtful.includes(each) && sale[each] > payment[each])
   return [
-    total === 0 ? `${start}.` : `${start}: ${listed(payment, (each) => payment[each] > 0)}.`,
+    isOn && paymentsSentence(summary),
     ofSales && `Of its checkouts and invoices, ${ofSales}.`,
-    since && `The count begins at ${since.slice(0, 16).replace('T', ' ')} UTC.`,
-    uncovered.length > 0 && restsOnEvents(uncovered),
+    since &&
+      isCounted(summary) &&
+      `The count begins at ${since.slice(0, 16).replace('T', ' ')} UTC.`,
+    names.uncovered.length > 0 && `${paymentsOf(names.uncovered)} are not counted.`,
   ]
     .filter(Boolean)
     .join(' ')
 }
 
-/** Stripe's list is read hourly, so the count can lack a sale that the owner has just seen. */
+function paymentsSentence(summary: TakingsSummary): string {
+  const { complete, counts, names } = summary
+  if (!isCounted(summary)) return `${paymentsOf(names.covered)} have not been counted yet.`
+  const total = totalOf(summary)
+  const start = `${complete ? '' : 'In the part that was read, '}${joined(names.covered)} took`
+  if (total === 0) return `${start} no payments.`
+  const number = `${total.toLocaleString('en-US')} ${total === 1 ? 'payment' : 'payments'}`
+  return `${start} ${number}: ${listed(counts.payment, (each) => counts.payment[each] > 0)}.`
+}
+
+const joined = (names: readonly string[]): string => new Intl.ListFormat('en-US').format(names)
+
+const paymentsOf = (names: readonly string[]): string =>
+  `${joined(names.map((name) => `${name}'s`))} payments`
+
+/** A provider's list is read hourly, so the count can lack a sale that the owner has just seen. */
 export const notCountedAfter = (time: string): string =>
   `Payments after ${time.slice(0, 16).replace('T', ' ')} UTC are not counted yet.`
-
-export function restsOnEvents(sources: readonly string[]): string {
-  return `What is known of ${new Intl.ListFormat('en-US').format(sources)} rests on the events alone.`
-}
 
 function listed(
   counts: Readonly<Record<TakingsOutcome, number>>,

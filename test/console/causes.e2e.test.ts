@@ -18,7 +18,9 @@ it('shows a shop with a cron route its causes as text, and leads to all failures
   const capture = async (name: string) =>
     folder && page.screenshot({ path: `${folder}/causes-${name}.png`, fullPage: true })
   await go('/')
-  expect(await page.locator('.verdict').innerText()).toMatch(/^Stripe took 2 payments.+declined 1/)
+  expect(await page.locator('.verdict').innerText()).toMatch(
+    /^Stripe took 2 payments.+1 was skipped/,
+  )
   await capture('declined')
 
   site.broken.fulfill = () => {

@@ -187,7 +187,7 @@ describe('one night', () => {
     await page.getByRole('button', { name: 'Check now' }).click()
     await page.getByText('all passed', { exact: true }).waitFor()
     await open('/')
-    await expect.poll(verdict).toContain('Every paid customer is served.')
+    await expect.poll(verdict).toContain('No problems found.')
     expect((await runProcess(['audit', ...config], env)).code).toBe(0)
   })
 })

@@ -25,7 +25,7 @@ it('shows what became of each payment, and serves the declined ones', async () =
     await go('/payments')
     const text = await page.locator('main').innerText()
     expect(text).toContain(
-      'Stripe took 8 payments: 1 was served, 1 is waiting, your code declined 5, and 1 is unexplained.',
+      'Stripe took 8 payments: 1 was served, 1 is waiting, 5 were skipped by your code, and 1 is unexplained.',
     )
     expect(text).toMatch(/1 × .+ \(price_ebook\)/)
     expect([await barriersOf(page), await overhangOf(page)]).toEqual([[], 0])

@@ -34,7 +34,7 @@ describe.each(['cron', 'worker'] as const)('with a %s', (host) => {
     await site.sell()
     await site.sell(true, { metadata: { declined: 'yes' } })
     await site.keepRunning(90)
-    const headline = 'Stripe took 2 payments: 1 was served, and your code declined 1.'
+    const headline = 'Stripe took 2 payments: 1 was served, and 1 was skipped by your code.'
     expect((await site.overview()).verdict).toMatch(/Payments after .+ UTC are not counted yet/)
     expect(await site.overview()).toMatchObject({
       verdict: expect.stringContaining(headline),

@@ -33,7 +33,7 @@ it('finds declined sales, explains them, and serves one or all', async () => {
   expect(await cli('takings')).toMatchObject({
     code: 0,
     stdout: expect.stringContaining(
-      'Stripe took 4 payments: 1 was served, and your code declined 3.',
+      'Stripe took 4 payments: 1 was served, and 3 were skipped by your code.',
     ),
   })
   for (const command of ['count', 'list'])

@@ -32,10 +32,10 @@ const countCommand: CommandDef = databaseCommand(
   periodArgs,
   async ({ args, out, db, parts }) => {
     const { since: from, until: to } = timeRange(args)
-    const { readThrough } = await takingsSummary(db, parts.config)
+    const summary = await takingsSummary(db, parts.config, { from, to })
     const takings = await countTakings(db, parts.config, { from, to })
-    out.result(takings, takingsText)
-    if (!to && readThrough) out.note(notCountedAfter(readThrough))
+    out.result(takings, (_, style) => takingsText({ ...summary, ...takings }, style))
+    if (!to && summary.readThrough) out.note(notCountedAfter(summary.readThrough))
     const isUnexplained = lineKinds.some((kind) => takings.counts[kind].unexplained > 0)
     return isUnexplained ? 3 : takings.complete ? 0 : 1
   },

@@ -24,6 +24,7 @@ import {
   writeDevFile,
 } from './dev-file.ts'
 import { keepPostgres, type KeptPostgres } from './embedded.ts'
+import { keepCounting } from './count-payments.ts'
 import { explainMissingTable, reconcileOnce } from './first-run.ts'
 import type { ExitCode } from '../exit-codes.ts'
 import { openMail } from '../demo/mail.ts'
@@ -180,6 +181,7 @@ export class DevSession {
       )
     else if (options.worker) reconcileOnce(project, provider.url, this.#closing, this.#out)
     else this.#out.note('no worker: events wait until your app calls hookledger.start()')
+    keepCounting(project, provider.url, this.#closing, this.#out)
     serving.setLogLevel(this.#logLevel(false))
     await this.#shutdown.requested
     this.#out.note('stopping: finishing current work')

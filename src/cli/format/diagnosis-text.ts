@@ -25,9 +25,9 @@ export function causesText(causes: readonly Cause[], style: Style): string[] {
 /** What Stripe took in 30 days, and why that may not be all. */
 export function takingsText(takings: DiagnosisReport['takings'], style: Style): string[] {
   if (takings === null) return []
-  const { headline, all_served: isAllServed, notes } = takings
+  const { headline, doubtful, notes } = takings
   return [
-    isAllServed ? headline : `${style.warning(headline)} See: hookledger takings`,
+    doubtful ? `${style.warning(headline)} See: hookledger takings` : headline,
     ...notes.map((note) => `${style.faint('note')} ${printable(note)}`),
     '',
   ]

@@ -1,14 +1,14 @@
 /** Takings as text. */
 import { formatMoney } from '../../core/money.ts'
 import { meanings, type TakingsLine, type TakingsStory } from '../../operator/takings/lines.ts'
-import type { Takings } from '../../takings/counts.ts'
-import { restsOnEvents, takingsHeadline } from '../../takings/headline.ts'
+import type { TakingsSummary } from '../../takings/counts.ts'
+import { takingsHeadline } from '../../takings/headline.ts'
 import { lineKinds, outcomes } from '../../takings/outcomes.ts'
 import type { Style } from './output.ts'
 import { columns, joinLines, moment, tableOf } from './table.ts'
 
-export function takingsText(takings: Takings, style: Style): string {
-  const { counts, notes, uncovered } = takings
+export function takingsText(takings: TakingsSummary, style: Style): string {
+  const { counts, notes, isOn, uncovered } = takings
   const rows = outcomes
     .filter((outcome) => lineKinds.some((kind) => counts[kind][outcome] > 0))
     .map((outcome) => [
@@ -18,9 +18,7 @@ export function takingsText(takings: Takings, style: Style): string {
     ])
   const head = ['outcome', ...lineKinds.map((kind) => `${kind}s`), 'meaning']
   return joinLines([
-    (rows.length > 0 || takings.complete) &&
-      style.strong(takingsHeadline({ ...takings, uncovered: [] })),
-    uncovered.length > 0 && restsOnEvents(uncovered),
+    (isOn || uncovered.length > 0) && style.strong(takingsHeadline(takings)),
     ...notes.map((note) => `${style.warning('incomplete:')} ${note}`),
     rows.length > 0 && `\n${columns([head, ...rows], [1, 2, 3, 4])}`,
     rows.length > 0 && '\nlist them: hookledger takings list --outcome OUTCOME',

@@ -7,6 +7,7 @@ import type { ResolvedConfig } from '../../config/options.ts'
 import { diagnoseCauses, type DiagnosisReport } from '../../health/diagnose.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { newestMigration } from '../../postgres/schema/migrate.ts'
+import { quietVerdict } from '../../takings/headline.ts'
 import { gatheringStatus, gatheringView } from '../events/looks.ts'
 import {
   frequentCheckpoints,
@@ -70,7 +71,9 @@ export const overviewView = reconciliationView.extend({
   /** What runs the background work, and when it last did. */
   host: z.strictObject({ kind: z.enum(['worker', 'cron']).nullable(), seen_at: time.nullable() }),
   /** What Stripe took in 30 days. `notes` say why that may not be all. Null if no source sells. */
-  takings: z.strictObject({ headline: text, all_served: flag, notes: z.array(text) }).nullable(),
+  takings: z
+    .strictObject({ headline: text, all_served: flag, doubtful: flag, notes: z.array(text) })
+    .nullable(),
   first: adviceView.nullable(),
   /** The causes with their actions, and then the checks that have never run. */
   todo: z.array(adviceView),
@@ -193,7 +196,7 @@ function verdictOf(
       return 'Some paid customers may not be served.'
     if (todo.length > 0)
       return 'No paid customer is known to be waiting, but something needs attention.'
-    return takings?.all_served === false ? takings.headline : 'Every paid customer is served.'
+    return quietVerdict(takings)
   }
   const parts = [
     orders !== 0 && `${orders} ${orders === 1 ? 'order' : 'orders'}`,

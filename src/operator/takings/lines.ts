@@ -44,7 +44,7 @@ export const meanings: Readonly<Record<TakingsOutcome, string>> = {
   dismissed: 'an operator has dismissed its finding, or chosen keep',
   waiting: 'it is pending or a deposit, or was read only a short time ago',
   other_app: "it has another app's tag",
-  declined: 'it was paid, but creates declined it',
+  declined: 'it was paid, but skipped by creates',
   too_early: 'it was paid before Hookledger took over',
   unclaimed: 'neither orders nor billing gets it, so only your own code can have served it',
   unexplained: 'nothing in the ledger explains it',

@@ -18,7 +18,7 @@ export function Verdict({ overview }: { overview: Overview }): ReactNode {
   const tone =
     served === 'no' || grave.includes(todo[0]?.code ?? '')
       ? 'bad'
-      : todo.length === 0 && takings?.all_served !== false
+      : todo.length === 0 && takings?.doubtful !== true
         ? 'good'
         : 'warn'
   return (
@@ -43,9 +43,9 @@ export function Verdict({ overview }: { overview: Overview }): ReactNode {
           )}
           {takings !== null && (
             <p className="muted">
-              {takings.headline !== verdict && `${takings.headline} `}
+              {!verdict.endsWith(takings.headline) && `${takings.headline} `}
               {visibleText(takings.notes.map((note) => `Not read: ${note}. `).join(''))}
-              {takings.headline.includes('Stripe took') && (
+              {takings.headline.includes(' took ') && (
                 <Link to={linkTo('payments')}>Payments of the last 30 days</Link>
               )}
             </p>
