@@ -1,197 +1,255 @@
 /**
- * The API reference, from the entry points' declarations and their doc comments. It only parses, because
- * a type check would take a minute. An export or a method without a comment is an error.
+ * The API reference, from the entry points' declarations, their doc comments and the examples in
+ * api-examples/. An export or a method without a comment is an error.
  */
-import { readFileSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import ts from 'typescript'
+import {
+  eitherOf,
+  exportedNames,
+  fieldsOf,
+  parse,
+  resolve,
+  signaturesOf,
+  type Field,
+} from './api-declarations.ts'
 
-type Declaration = ts.NamedDeclaration & { readonly name: ts.Identifier }
+type Entry = readonly [name: string, node: ts.Node]
+
+/** The call under which a page has first described a field. */
+type Described = Map<ts.Node, string>
 
 const root = join(import.meta.dirname, '..')
 
-/** The objects whose members get a table of their own. */
-const objects = ['Hookledger', 'Billing', 'SimulatedStripe']
+/** The objects whose methods are calls of the reference. */
+const objects = ['Hookledger', 'Billing', 'Orders', 'SimulatedStripe']
 
-const parsed = new Map<string, ts.SourceFile>()
+/** Arguments that a caller passes on and does not write, so that their fields are of no use. */
+const opaque =
+  /^(?:Hookledger|AppTransaction|TransactionClient|StripeDouble|WebhookSender|Source|Money|DataSourceLike|HttpWorld|InvoiceLike|PaymentLike|SourceSettings)\b/
+
 const undocumented = new Set<string>()
 
-function parse(file: string): ts.SourceFile {
-  const source =
-    parsed.get(file) ??
-    ts.createSourceFile(file, readFileSync(file, 'utf8'), ts.ScriptTarget.Latest, true)
-  parsed.set(file, source)
-  return source
-}
-
-function target(from: ts.SourceFile, specifier: ts.Expression | undefined): ts.SourceFile {
-  if (specifier === undefined) return from
-  return parse(join(dirname(from.fileName), (specifier as ts.StringLiteral).text))
-}
-
-function declarationsOf(statement: ts.Statement): readonly Declaration[] {
-  const nodes = ts.isVariableStatement(statement)
-    ? statement.declarationList.declarations
-    : [statement]
-  return (nodes as readonly ts.NamedDeclaration[]).filter(
-    (node): node is Declaration => node.name !== undefined && ts.isIdentifier(node.name),
-  )
-}
-
-/** The declaration that a name means in a file, through imports and re-exports. */
-function resolve(source: ts.SourceFile, name: string): Declaration | undefined {
-  const own = source.statements.flatMap(declarationsOf).find((each) => each.name.text === name)
-  if (own !== undefined) return own
-  for (const each of source.statements) {
-    if (!ts.isImportDeclaration(each) && !ts.isExportDeclaration(each)) continue
-    const { moduleSpecifier } = each
-    if (moduleSpecifier?.getText().startsWith("'.") === false) continue
-    const clause = ts.isImportDeclaration(each)
-      ? each.importClause?.namedBindings
-      : each.exportClause
-    const elements = clause !== undefined && 'elements' in clause ? clause.elements : []
-    const element = elements.find((named) => named.name.text === name)
-    const original = element?.propertyName?.text ?? name
-    const isAll = ts.isExportDeclaration(each) && clause === undefined
-    const isOther = moduleSpecifier !== undefined || original !== name
-    const found =
-      (element !== undefined || isAll) &&
-      isOther &&
-      resolve(target(source, moduleSpecifier), original)
-    if (found) return found
-  }
-  return undefined
-}
-
-function exportedNames(source: ts.SourceFile): string[] {
-  return source.statements.flatMap((each) => {
-    if (!ts.isExportDeclaration(each))
-      return declarationsOf(each)
-        .filter((node) => ts.getCombinedModifierFlags(node) & ts.ModifierFlags.Export)
-        .map((node) => node.name.text)
-    const { exportClause: clause, moduleSpecifier } = each
-    if (clause === undefined) return exportedNames(target(source, moduleSpecifier))
-    return ts.isNamedExports(clause) ? clause.elements.map(({ name }) => name.text) : []
-  })
-}
-
-/** An interface's members, with those that it inherits from other interfaces. */
-function membersOf(node: Declaration | undefined): readonly Declaration[] {
-  if (node === undefined || !ts.isInterfaceDeclaration(node)) return []
-  const inherited = (node.heritageClauses ?? [])
-    .flatMap(({ types }) => types)
-    .flatMap(({ expression }) => membersOf(resolve(node.getSourceFile(), expression.getText())))
-  const all = [...node.members, ...inherited].filter(({ name }) => name !== undefined)
-  const names = all.map(({ name }) => name!.getText())
-  return all.filter((_, index) => names.indexOf(names[index]!) === index) as Declaration[]
-}
-
 const oneLine = (text: string): string => text.replace(/\s+/g, ' ').trim()
+const code = (text: string): string => `\`${text.replaceAll('`', "'")}\``
 
-/** The first paragraph of the doc comment, and what it throws. */
-function describe(node: Declaration): string {
+/** The first paragraph of the doc comment, its default, and what it throws. */
+function commentOf(node: ts.Node): string {
   const comment = ts.getJSDocCommentsAndTags(node).findLast(ts.isJSDoc)?.getText() ?? ''
   const text = comment
     .slice(3, -2)
     .replace(/^ *\* ?/gm, '')
     .replace(/\{@link (\S+)\}/g, '`$1`')
   const [summary = ''] = text.trim().split(/\n\n|(?:^|\s)@[a-z]+\b/)
-  if (summary === '')
-    undocumented.add(`${node.name.getText()} in ${relative(root, node.getSourceFile().fileName)}`)
+  const fallback = /@default (.+)/.exec(text)?.[1]?.trim()
   const thrown = /@throws(.*?)(?=\n\n|\n@|$)/s.exec(text)?.[1] ?? ''
-  const codes = [...new Set(thrown.match(/HKL_\w+/g))].map((code) => `\`${code}\``)
-  return (
-    oneLine(summary) +
-    (codes.length === 0
-      ? ''
-      : ` Throws ${new Intl.ListFormat('en', { type: 'disjunction' }).format(codes)}.`)
+  const codes = [...new Set(thrown.match(/HKL_\w+/g))].map(code)
+  const either = new Intl.ListFormat('en', { type: 'disjunction' }).format(codes)
+  return oneLine(
+    [summary, fallback && `Default: ${fallback}.`, either && `Throws ${either}.`].join(' '),
   )
+}
+
+function describe([name, node]: Entry): string {
+  const comment = commentOf(node)
+  if (comment === '')
+    undocumented.add(`${name} in ${relative(root, node.getSourceFile().fileName)}`)
+  return comment
 }
 
 const printer = ts.createPrinter({ removeComments: true })
 
-/** A type annotation on one line. */
+/** A type on one line. One that would fill a table's cell is cut down to its kind. */
 function typeOf(type: ts.TypeNode | undefined): string {
   if (type === undefined) return ''
-  const text = oneLine(printer.printNode(ts.EmitHint.Unspecified, type, type.getSourceFile()))
-  return `: ${text.replace(/\breadonly (?=\w+\??:)|;(?= \})/g, '')}`
+  const text = oneLine(
+    printer.printNode(ts.EmitHint.Unspecified, type, type.getSourceFile()),
+  ).replace(/\breadonly |;(?= \})| \| undefined(?=;|$)/g, '')
+  // A name for a few strings, such as `When`, tells the reader less than the strings do.
+  const alias = resolve(type.getSourceFile(), text)
+  if (alias && ts.isTypeAliasDeclaration(alias) && /^'[\w' |]+$/.test(alias.type.getText()))
+    return code(alias.type.getText())
+  if (text.length <= 80) return code(text)
+  if (ts.isTypeReferenceNode(type)) return code(`${type.typeName.getText()}<…>`)
+  return /^\(.*=>/.test(text) ? 'function' : code(text)
 }
 
-function signatureOf(name: string, node: Declaration): string {
-  if (ts.isClassDeclaration(node)) return `class ${name}`
-  if (ts.isInterfaceDeclaration(node) || ts.isTypeAliasDeclaration(node)) return name
-  const { type, initializer } = node as Partial<
-    Pick<ts.VariableDeclaration, 'type' | 'initializer'>
-  >
-  const candidates: (ts.Node | undefined)[] = [node, type, initializer]
-  const callable = candidates.find((each) => ts.isFunctionLike(each))
-  if (callable === undefined) return name + typeOf(type)
-  const parameters = callable.parameters.map((each) => {
-    const label = ts.isIdentifier(each.name) ? each.name.text : '{ … }'
-    const optional = (each.questionToken ?? each.initializer) ? '?' : ''
-    return `${each.dotDotDotToken ? '...' : ''}${label}${optional}${typeOf(each.type)}`
+function table(heads: readonly string[], rows: readonly (readonly string[])[]): string {
+  if (rows.length === 0) return ''
+  const line = (cells: readonly string[]): string =>
+    `| ${cells.map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |\n`
+  return `\n${line(heads)}|${'-|'.repeat(heads.length)}\n${rows.map(line).join('')}`
+}
+
+/** The body of each method in api-examples/, by its name. `npm run types` compiles them. */
+function readExamples(): Map<string, string> {
+  const folder = join(import.meta.dirname, 'api-examples')
+  const methods = readdirSync(folder).flatMap((file) => {
+    const { initializer } = resolve(parse(join(folder, file)), 'examples') as ts.VariableDeclaration
+    return (initializer as ts.ObjectLiteralExpression).properties.filter(ts.isMethodDeclaration)
   })
-  return `${name}(${parameters.join(', ')})${typeOf(callable.type)}`
+  return new Map(
+    methods.map(({ name, body }) => [
+      name.getText().replaceAll("'", ''),
+      body!.getText().slice(1, -1).replace(/^ {4}/gm, '').trim(),
+    ]),
+  )
+}
+
+const examples = readExamples()
+
+/** Required fields come first. Five or more optional ones that an earlier call has described share a row. */
+function fieldRows(
+  call: string,
+  fields: readonly Field[],
+  prefix: string,
+  described: Described,
+): string[][] {
+  const label = ({ name, isOptional }: Field): string =>
+    code(prefix + name + (isOptional ? '?' : ''))
+  for (const { node } of fields) if (!described.has(node)) described.set(node, call)
+  const sorted = fields.toSorted((a, b) => Number(a.isOptional) - Number(b.isOptional))
+  return sorted.flatMap((field) => {
+    const { node } = field
+    const first = described.get(node)!
+    const shared = sorted.filter((each) => each.isOptional && described.get(each.node) === first)
+    if (first === call || shared.length < 5 || !field.isOptional)
+      return [
+        [
+          label(field),
+          ts.isMethodSignature(node) ? 'function' : typeOf(node.type),
+          commentOf(node),
+        ],
+      ]
+    const link = `[${code(first)}](#${first.toLowerCase().replaceAll('.', '')})`
+    return field === shared[0] ? [[shared.map(label).join(', '), '', `As for ${link}.`]] : []
+  })
+}
+
+/** The result's type, with its fields if it is a promise of a named object. */
+function resultOf({ type }: ts.SignatureDeclaration): string {
+  const promised = /^Promise<\w/.test(type?.getText() ?? '')
+    ? (type as ts.TypeReferenceNode).typeArguments?.[0]
+    : undefined
+  const names = fieldsOf(promised).map(({ name, isOptional }) =>
+    code(isOptional ? `${name}?` : name),
+  )
+  return typeOf(type) + (names.length === 0 ? '' : `, with ${names.join(', ')}`)
+}
+
+function callSection(entry: Entry, described: Described): string {
+  const [name, node] = entry
+  const signatures = signaturesOf(node)
+  const { parameters } = signatures[0]!
+  const labels = parameters.map((each) => {
+    const label = ts.isIdentifier(each.name) ? each.name.text : 'options'
+    return `${each.dotDotDotToken ? '...' : ''}${label}${(each.questionToken ?? each.initializer) ? '?' : ''}`
+  })
+  const rows = parameters.flatMap((parameter, index) => {
+    const types = signatures.flatMap((each) => each.parameters[index]?.type ?? [])
+    const fields = opaque.test(parameter.type?.getText() ?? '') ? [] : eitherOf(types)
+    const prefix = parameters.length === 1 ? '' : `${labels[index]!.replace('?', '')}.`
+    if (fields.length > 0) return fieldRows(name, fields, prefix, described)
+    const fallback = parameter.initializer && `Default: ${code(parameter.initializer.getText())}.`
+    return [[code(labels[index]!), [...new Set(types.map(typeOf))].join(' or '), fallback ?? '']]
+  })
+  const columns = rows.some(([, , comment]) => comment !== '') ? 3 : 2
+  const result = [...new Set(signatures.map(resultOf))].join(' or ')
+  const example = examples.get(name)
+  return [
+    `\n### ${name}\n\n${describe(entry)}\n`,
+    example === undefined ? '' : `\n\`\`\`ts\n${example}\n\`\`\`\n`,
+    `\n${code(`${name}(${labels.join(', ')})`)}${result && ` returns ${result}`}.\n`,
+    table(
+      ['Name', 'Type', 'Description'].slice(0, columns),
+      rows.map((row) => row.slice(0, columns)),
+    ),
+  ].join('')
 }
 
 /** The simulator inherits a method for each export of a module, which its declaration does not show. */
-function memberNames(name: string, node: Declaration): readonly string[] {
-  const own = membersOf(node).map((each) => each.name.getText())
+function memberNames([name, node]: Entry): readonly string[] {
+  const own = fieldsOf(node).map((each) => each.name)
   if (name !== 'StripeVerbs' && name !== 'StripeDouble') return own
   const list = parse(join(dirname(node.getSourceFile().fileName), 'verb-list.ts'))
   return [...own, ...exportedNames(list)]
 }
 
-function row(name: string, node: Declaration): string {
-  const signature = signatureOf(name, node)
-  const fields = objects.includes(name) ? [] : memberNames(name, node)
-  const members = fields.length === 0 ? '' : ` Members: \`${fields.join('`, `')}\`.`
-  const cells = [`\`${signature.replaceAll('`', "'")}\``, describe(node) + members]
-  return `| ${cells.map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |\n`
+function row(entry: Entry): string[] {
+  const [name, node] = entry
+  const fields = objects.includes(name) || name === 'AppTransaction' ? [] : memberNames(entry)
+  const members = fields.length === 0 ? '' : ` Members: ${fields.map(code).join(', ')}.`
+  return [code(ts.isClassDeclaration(node) ? `class ${name}` : name), describe(entry) + members]
 }
 
-function table(title: string, entries: readonly (readonly [string, Declaration])[]): string {
-  if (entries.length === 0) return ''
-  const rows = entries.map(([name, node]) => row(name, node)).join('')
-  return `\n| ${title} | Description |\n|-|-|\n${rows}`
+function section(title: string, entries: readonly Entry[], described: Described): string {
+  const types = entries.filter(
+    ([, node]) => ts.isInterfaceDeclaration(node) || ts.isTypeAliasDeclaration(node),
+  )
+  const values = entries.filter((each) => !types.includes(each))
+  const calls = values.filter(([, node]) => signaturesOf(node).length > 0)
+  const others = values.filter((each) => !calls.includes(each))
+  return [
+    `## ${title}\n`,
+    table(['Value', 'Description'], others.map(row)),
+    ...calls.map((each) => callSection(each, described)),
+    types.length === 0 ? '' : `\n### Types of ${title}\n`,
+    table(['Type', 'Description'], types.map(row)),
+  ].join('')
 }
 
-function section(entry: string, file: string): string {
+function exportsOf(file: string): Entry[] {
   const source = parse(join(root, file))
-  const exported = [...new Set(exportedNames(source))]
+  return [...new Set(exportedNames(source))]
     .sort((a, b) => a.localeCompare(b, 'en'))
     .map((name) => {
       const node = resolve(source, name)
       if (node === undefined) throw new Error(`the declaration of ${name} in ${file} was not found`)
-      return [name, node] as const
+      return [name, node]
     })
-  const isType = ([, node]: readonly [string, Declaration]): boolean =>
-    ts.isInterfaceDeclaration(node) || ts.isTypeAliasDeclaration(node)
-  const details = objects.flatMap((name) => {
-    const members = membersOf(exported.find(([each]) => each === name)?.[1])
-    const named = members.map((member) => [member.name.getText(), member] as const)
-    return members.length === 0 ? [] : `\n### The ${name} object\n${table('Member', named)}`
-  })
-  const values = table(
-    'Function or value',
-    exported.filter((each) => !isType(each)),
-  )
-  const types = table('Type', exported.filter(isType))
-  const typeSection = details.length === 0 ? types : `\n### Types of ${entry}\n${types}`
-  return `## ${entry}\n${values}${details.join('')}${typeSection}`
 }
 
-/** The page's generated part. @throws Error that lists the exports without a doc comment */
-export function apiReference(): string {
+function page(sections: Record<string, readonly Entry[]>): string {
+  const described: Described = new Map()
+  return Object.entries(sections)
+    .map(([title, entries]) => section(title, entries, described))
+    .join('\n')
+}
+
+/** The generated part of each page, by file name. @throws Error that lists the exports without a doc comment */
+export function apiReference(): Record<string, string> {
   const { exports } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as {
     exports: Record<string, { default?: string }>
   }
-  const sections = Object.entries(exports).flatMap(([path, { default: built }]) =>
-    built === undefined
-      ? []
-      : section(`hookledger${path.slice(1)}`, built.replace('dist', 'src').replace(/js$/, 'ts')),
-  )
+  const entryPoints: Record<string, Entry[]> = {}
+  for (const [path, { default: built }] of Object.entries(exports))
+    if (built !== undefined)
+      entryPoints[`hookledger${path.slice(1)}`] = exportsOf(
+        built.replace('dist', 'src').replace(/js$/, 'ts'),
+      )
+  const exported = new Map(Object.values(entryPoints).flat())
+  const members = (owner: string, type: ts.Node | undefined): Entry[] =>
+    fieldsOf(type).map(({ name, node }) => [`${owner}.${name}`, node])
+  const hookledger = exported.get('Hookledger')
+  const outbox = fieldsOf(hookledger).find(({ name }) => name === 'outbox')?.node.type
+  const { 'hookledger/testing': testing = [], ...core } = entryPoints
+  const pages = {
+    'api.md': page({
+      'The Hookledger object': [
+        ...members('hookledger', hookledger),
+        ...members('hookledger.outbox', outbox),
+      ],
+      ...core,
+    }),
+    'api-orders.md': page({ 'The Orders object': members('orders', exported.get('Orders')) }),
+    'api-billing.md': page({ 'The Billing object': members('billing', exported.get('Billing')) }),
+    'api-testing.md': page({
+      'The SimulatedStripe object': members('simulated', exported.get('SimulatedStripe')),
+      'hookledger/testing': testing,
+    }),
+  }
   if (undocumented.size > 0)
     throw new Error(`these exports need a doc comment:\n${[...undocumented].join('\n')}`)
-  return sections.join('\n')
+  return pages
 }

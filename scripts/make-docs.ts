@@ -47,4 +47,4 @@ update(
   `${questionTable('Questions that the simulation answers each way', true)}\n${questionTable('Other questions', false)}`,
 )
 update('docs/reference/cli.md', await cliReference())
-update('docs/reference/api.md', apiReference())
+for (const [file, text] of Object.entries(apiReference())) update(`docs/reference/${file}`, text)

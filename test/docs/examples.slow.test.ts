@@ -5,7 +5,8 @@ import { configFile } from '../../src/cli/commands/init-files.ts'
 import { writeExamples, type ExampleProject } from './example-project.ts'
 import { blocks, pages, root } from './pages.ts'
 
-const documents = pages()
+// The API reference prints parts of scripts/api-examples, which `npm run types` compiles.
+const documents = pages().filter(({ path }) => !path.startsWith('docs/reference/api'))
 const examples = documents
   .flatMap(blocks)
   .filter((block) => block.language === 'ts')
