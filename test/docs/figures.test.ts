@@ -16,9 +16,9 @@ function row(path, heading, label) {
 
 const defaultOf = (heading, option) => row('docs/reference/configuration.md', heading, option)[0]
 
-/** Every distinct capture of the pattern. The changelog describes earlier releases too. */
+/** Every distinct capture of the pattern. The changelog and the upgrade pages describe earlier releases. */
 function stated(pattern) {
-  const current = pages().filter(({ path }) => path !== 'CHANGELOG.md')
+  const current = pages().filter(({ path }) => !/^CHANGELOG|\/upgrades\//.test(path))
   const found = current.flatMap(({ text }) => [...text.matchAll(pattern)].map(([, each]) => each))
   return [...new Set(found)]
 }
