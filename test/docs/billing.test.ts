@@ -1,11 +1,12 @@
-/** The billing reference names everything that the source declares. */
+/** The pages on billing name everything that the source declares. */
 import { expect, it } from 'vitest'
 import { resolveOptions } from '../../src/config/resolve-options.ts'
 import { stripe } from '../../src/providers/stripe/stripe.ts'
 import { membersOf } from './interfaces.ts'
 import { firstColumn, page, section, tableRows } from './pages.ts'
 
-const reference = page('docs/reference/billing.md').text
+const guide = (name) => page(`docs/guides/${name}.md`).text
+const reference = guide('billing')
 const options = 'src/billing/rules/options.ts'
 
 /** The text under a heading, without its subsections. */
@@ -14,11 +15,11 @@ const under = (text: string, heading: string) => section(text, heading).split(/^
 it.each([
   ['billing', reference, options, ['BillingOptions', 'Hooks']],
   ['A product', reference, options, ['Product', 'Hooks']],
-  ['A credit rule', reference, 'src/billing/rules/credits/line-lots.ts', ['CreditRule']],
-  ['free', reference, options, ['FreePlan']],
-  ['An allowance', reference, options, ['Allowance']],
+  ['A credit rule', guide('credits'), 'src/billing/rules/credits/line-lots.ts', ['CreditRule']],
+  ['The free plan', guide('entitlements'), options, ['FreePlan']],
+  ['Free allowances', guide('credits'), options, ['Allowance']],
   ['Hooks', reference, options, ['Hook']],
-  ['The overview', reference, 'src/billing/rules/overview.ts', ['BillingOverview']],
+  ['The overview', guide('entitlements'), 'src/billing/rules/overview.ts', ['BillingOverview']],
 ])('lists under "%s" everything that there is, and nothing else', (heading, text, file, types) => {
   const declared = types.flatMap((type) => membersOf(file, type))
   expect(firstColumn(under(text, heading)).sort()).toEqual([...new Set(declared)].sort())

@@ -90,6 +90,8 @@ it('lists every workflow of the manual', () => {
   const found = pages()
     .flatMap(blocks)
     .filter(({ text }) => text.includes('defineWorkflow('))
+    // The API reference shows only a declaration, which has no events to play.
+    .filter((each) => each.page !== 'docs/reference/api.md')
   expect(found.map((each) => `${each.page} ${each.file}`).sort()).toEqual(
     printed.map(([path, file]) => `${path} ${file}.ts`).sort(),
   )

@@ -55,7 +55,7 @@ export const billingFindingKinds: KindTable<FindingKind> = {
   money_forfeited: {
     ...contradiction('medium'),
     meaning:
-      'An action [lost](actions.md#losses) usage or deferred prorations, a purchase was too small for Stripe to charge, or a subscription ended in the last 35 days with an upgrade that no invoice collected. It is low unless the amount is known to be 500 minor units or more. It closes if the cancellation is withdrawn, the provider bills it after all, or `usage_mismatch` reports the same units. Dismiss an upgrade that you gave without proration in a dashboard: only Stripe shows that, for 29 days.',
+      'An action [lost](../guides/actions.md#losses) usage or deferred prorations, a purchase was too small for Stripe to charge, or a subscription ended in the last 35 days with an upgrade that no invoice collected. It is low unless the amount is known to be 500 minor units or more. It closes if the cancellation is withdrawn, the provider bills it after all, or `usage_mismatch` reports the same units. Dismiss an upgrade that you gave without proration in a dashboard: only Stripe shows that, for 29 days.',
     cause: 'A change or cancellation left usage or prorations uncollected.',
     advice: 'Collect the amount at the provider or write it off, and then dismiss this.',
   },
@@ -70,7 +70,7 @@ export const billingFindingKinds: KindTable<FindingKind> = {
   usage_mismatch: {
     ...contradiction('high'),
     meaning:
-      "The provider's meter or invoice has other [usage](usage.md#when-usage-is-not-billed) than the app reported, or nothing collects that invoice. A small loss is low.",
+      "The provider's meter or invoice has other [usage](../guides/usage.md#when-usage-is-not-billed) than the app reported, or nothing collects that invoice. A small loss is low.",
     cause:
       'The app reported {reported} {meter}, but the provider’s {compared_with} has {provider}.',
     advice:
@@ -95,7 +95,7 @@ export const billingFindingKinds: KindTable<FindingKind> = {
   usage_deducted: {
     ...contradiction('high'),
     meaning:
-      'After a restore, [usage was left out](usage.md#after-a-restore) because the provider had as many units from the lost period. Only you know whether it repeated those. The evidence names the latest batch.',
+      'After a restore, [usage was left out](../guides/usage.md#after-a-restore) because the provider had as many units from the lost period. Only you know whether it repeated those. The evidence names the latest batch.',
     cause:
       'After a restore, usage was not sent again because the provider already had as many units, most recently {units} {meter}. That is correct if the app has repeated its lost reports.',
     advice:
@@ -104,7 +104,7 @@ export const billingFindingKinds: KindTable<FindingKind> = {
   subject_differs: {
     ...contradiction('high'),
     meaning:
-      'A subscription got its [subject](billing.md#subjects) before the provider showed its checkout, which names another subject or app.',
+      'A subscription got its [subject](../guides/entitlements.md#subjects) before the provider showed its checkout, which names another subject or app.',
     cause: 'A subscription went to another subject than its checkout names.',
     advice:
       'Move the subscription to the subject in the evidence, or cancel it if it belongs to another app. Then dismiss this.',

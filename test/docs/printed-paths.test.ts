@@ -1,0 +1,29 @@
+/** Released versions print these paths, and users have copied them into alert rules. None may go. */
+import { expect, it } from 'vitest'
+import { errorCodes } from '../../src/core/errors.ts'
+import { headings, page } from './pages.ts'
+
+const guides = ['billing-page', 'checkout', 'handlers', 'moving-in', 'orders', 'other-languages']
+const runbooks = `contradictions database-went-back dead-events destination-paused findings-overdue
+  inbox-stuck loop-failures no-worker nothing-to-read outbox-needs-person outbox-stuck
+  provider-unasked reconciliation-late repairs-unverified retention-failing retries-high
+  signatures-refused unresolved-too-long usage-unsent waits-overdue waits-rescued`.split(/\s+/)
+
+const anchorsOf = (path) => headings(page(`docs/${path}.md`).text).map(({ anchor }) => anchor)
+
+it.each(guides)('keeps the guide %s, which init or add prints', (name) => {
+  expect(anchorsOf(`guides/${name}`)).not.toEqual([])
+})
+
+it.each(runbooks)('keeps the runbook %s, which an alert names', (name) => {
+  expect(anchorsOf(`runbooks/${name}`)).not.toEqual([])
+})
+
+it('keeps the section to which audit sends the reader for a reused key', () => {
+  expect(anchorsOf('operations/database')).toContain('events-with-a-reused-key')
+})
+
+it('keeps an anchor for each error code', () => {
+  const codes = Object.keys(errorCodes).map((code) => code.toLowerCase())
+  expect(anchorsOf('reference/errors')).toEqual(expect.arrayContaining(codes))
+})
