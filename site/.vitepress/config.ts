@@ -1,4 +1,4 @@
-/** The manual as a site. Its pages are the repository's Markdown, and its navigation is the table in docs/README.md. */
+/** The manual as a site. Its pages are the repository's Markdown, and its navigation is docs/README.md. */
 import { existsSync, readFileSync } from 'node:fs'
 import { join, posix } from 'node:path'
 import { defineConfig, type DefaultTheme, type MarkdownRenderer } from 'vitepress'
@@ -11,20 +11,17 @@ const isPage = (path: string): boolean =>
   /^(?:(?:docs\/.+|bench\/|campaign\/)?[\w.-]+)\.md$/.test(path)
 const toIndex = (path: string): string => path.replace(/README\.md/, 'index.md')
 
-/** One group for each row of the index, with the title of each page that it links to. */
+/** One group for each section of the table of contents, with the pages that it lists. */
 function sidebar(): DefaultTheme.SidebarItem[] {
-  const rows = readFileSync(join(root, 'docs/README.md'), 'utf8').match(/^\| .*\]\(.*$/gm) ?? []
-  const groups = rows.map((row) => {
-    const paths = [...row.matchAll(/\]\(([^)#]+\.md)/g)].map(([, to = '']) =>
-      posix.join('docs', to),
-    )
-    const items = [...new Set(paths)].map((path) => ({
-      text:
-        /^# (.+)/m.exec(readFileSync(join(root, path), 'utf8'))?.[1]?.replaceAll('`', '') ?? path,
-      link: `/${toIndex(path)}`,
-    }))
-    return { text: row.split('|')[1]?.trim() ?? '', collapsed: true, items }
-  })
+  const [, ...sections] = readFileSync(join(root, 'docs/README.md'), 'utf8').split('\n## ')
+  const groups = sections.map((section) => ({
+    text: section.slice(0, section.indexOf('\n')),
+    collapsed: true,
+    items: [...section.matchAll(/^- \[(.+?)\]\((.+?)\)/gm)].map(([, text = '', to = '']) => ({
+      text,
+      link: `/${toIndex(posix.join('docs', to))}`,
+    })),
+  }))
   return [{ text: 'All pages', link: '/docs/' }, ...groups]
 }
 

@@ -9,7 +9,7 @@ import { products as metered, useUsageShop } from './usage/shop.ts'
 
 const open = useUsageShop()
 const billing = { products: { ...metered, pack: usual.pack }, afterCommit: {} }
-const runbook = readFileSync('docs/runbooks/database-went-back.md', 'utf8').split('\n')
+const runbook = readFileSync('docs/operations/restore.md', 'utf8').split('\n## ')
 
 test('every step is safe for purchases, top-ups and usage', async () => {
   const shop = await open({ billing })
@@ -19,9 +19,9 @@ test('every step is safe for purchases, top-ups and usage', async () => {
   onTestFinished(() => void vi.unstubAllEnvs())
   /** Runs the commands of the line that starts so, and returns the last one's output. */
   const follow = async (start: string, id = '') => {
-    const line = runbook.find((each) => each.startsWith(start))!
+    const step = runbook.find((each) => each.startsWith(start))!
     let printed: string | undefined
-    for (const [, command] of line.matchAll(/`hookledger ([^`]+)`/g)) {
+    for (const [, command] of step.matchAll(/^npx hookledger (.+)/gm)) {
       const { code, stdout, stderr } = await run(
         [...command.replace('ID', id).split(' '), '--config', 'test/billing/runbook.config.ts'],
         { variables: { DATABASE_URL: store.bench.database.url, USER: 'grace' } },
@@ -75,31 +75,31 @@ test('every step is safe for purchases, top-ups and usage', async () => {
   expect(charged).toEqual({ invoices: Array(5).fill('paid'), units: 157 })
 
   await restore()
-  await follow('If you use automatic top-up')
+  await follow('1. ')
   // The app is running again, and Bob's rule is back.
   await bob.spend(350, { key: 'new' })
   await shop.report(30, { key: 'new' })
   await work()
   const { id } = await finding('database_went_back')
-  expect(await follow('1. ', id)).toMatch(/known_until[^]*noticed_at|noticed_at[^]*known_until/)
+  expect(await follow('2. ', id)).toMatch(/known_until[^]*noticed_at|noticed_at[^]*known_until/)
   await vi.waitFor(
     async () => {
-      await follow('4. ')
+      await follow('3. ')
       expect((await finding('database_went_back')).evidence.provider_events).toBe('recovered')
     },
     { timeout: 20_000 },
   )
-  await follow('6. ')
+  await follow('5. ')
   await removeRule()
   expect(await jobs()).toEqual(['pending', 'pending'])
-  await follow('7. ')
+  await follow('6. ')
   await work()
   expect(await jobs()).toEqual(['done', 'done'])
-  await follow('10. ', id)
+  await follow('8. ', id)
   const deducted = await finding('usage_deducted')
-  expect(await follow('11. ')).toContain(deducted.id.slice(0, 6))
-  await follow('10. ', deducted.id)
-  await follow('4. ')
+  expect(await follow('9. ')).toContain(deducted.id.slice(0, 6))
+  await follow('8. ', deducted.id)
+  await follow('3. ')
 
   // Ada's lost top-up has used her limit for the month.
   await ada.spend(1000)

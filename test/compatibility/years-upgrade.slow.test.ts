@@ -52,7 +52,7 @@ it('finds and recovers swallowed events, drops leftovers and finishes an erasure
       ({ check }) => check === 'event_key_reused',
     ).violations
   expect(await reused()).toBe(2)
-  const [, recover] = /```sql\n([^`]*)```/.exec(page('docs/operations/database.md').text)
+  const [, recover] = /```sql\n([^`]*)```/.exec(page('docs/operations/upgrades/0.7.0.md').text)
   expect(await column(recover)).toEqual([expired.id])
   await rewind()
   await work(expired, paid(5))

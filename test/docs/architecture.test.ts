@@ -19,10 +19,11 @@ it('ARCHITECTURE.md names the file that has the constraint behind each invariant
   }
 })
 
-it('docs/internals/failpoints.md lists every failpoint', () => {
+it('docs/internals/fault-matrix.md lists every failpoint', () => {
   const counts = { R: 11, W: 8, D: 7, C: 8, G: 8, B: 4, P: 7 }
   const steps = Object.entries(counts).flatMap(([role, length]) =>
     Array.from({ length }, (_, step) => `${role}${step}`),
   )
-  expect(firstColumn(page('docs/internals/failpoints.md').text).sort()).toEqual(steps.sort())
+  const listed = section(page('docs/internals/fault-matrix.md').text, 'Failpoints')
+  expect(firstColumn(listed).sort()).toEqual(steps.sort())
 })

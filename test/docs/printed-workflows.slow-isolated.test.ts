@@ -81,7 +81,7 @@ const reported = ['', 'has', 'has refunded_there', 'has', 'has dispute_unseen']
 const printed = [
   ['docs/guides/subscriptions.md', 'saas', 'subscription', reported],
   ['docs/guides/subscriptions.md', 'identity', 'session', ['', '', '', '', '']],
-  ['docs/reference/testing.md', 'sale', 'session', reported.with(2, '')],
+  ['docs/guides/testing.md', 'sale', 'session', reported.with(2, '')],
   ['docs/guides/workflows.md', 'sale', 'session', ['', 'has', '', 'has', '']],
   ['docs/guides/workflows.md', 'credits', 'invoice', reported],
 ] as const
