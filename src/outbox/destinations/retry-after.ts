@@ -35,6 +35,14 @@ export function retryAfterMs(
   return Math.min(Math.max(0, at - (from ?? nowMs)), capMs)
 }
 
+/** The wait that a provider's API asks for, at most an hour. Null if it asks for none. */
+export function requestedWaitMs(
+  header: (name: string) => string | null | undefined,
+): number | null {
+  const [retryAfter, date] = ['retry-after', 'date'].map((name) => header(name) ?? undefined)
+  return retryAfterMs({ retryAfter, date }, Date.now(), 3_600_000) ?? null
+}
+
 /**
  * Milliseconds since 1970 of an HTTP date: IMF-fixdate, RFC 850 (two digits of the year, at most 50
  * years ahead of `nowMs`) or asctime; undefined for anything else, and for a day that does not exist.

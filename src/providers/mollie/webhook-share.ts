@@ -1,5 +1,6 @@
 /** Mollie limits each merchant, and anyone can cause a webhook's fetch. So those fetches get only a share. */
 import { setTimeout as sleep } from 'node:timers/promises'
+import { requestedWaitMs } from '../../outbox/destinations/retry-after.ts'
 import { VerificationFailure } from '../../inbox/source.ts'
 
 /** Further requests get 503 at once, so that a flood cannot pile up behind the rate limit. */
@@ -20,8 +21,8 @@ export class WebhookShare {
     const field = (name: string): number =>
       Number(new RegExp(`;\\s*${name}=(\\d+)`).exec(headers.get('ratelimit') ?? '')?.[1])
     if (status !== 429 && !(field('r') < (field('mollie-burst') || 15) / 3)) return
-    const seconds = Number(headers.get('retry-after')) || field('t') || 1
-    const until = performance.now() + Math.min(seconds, 60) * 1000
+    const waitMs = requestedWaitMs((name) => headers.get(name)) || field('t') * 1000 || 1000
+    const until = performance.now() + Math.min(waitMs, 60_000)
     this.#pausedUntil = Math.max(this.#pausedUntil, until)
   }
 

@@ -1,5 +1,6 @@
 /** A JSON API with a bearer token, paced below the provider's rate limit. */
 import { setTimeout as sleep } from 'node:timers/promises'
+import { requestedWaitMs } from '../../outbox/destinations/retry-after.ts'
 import { priority, type Priority } from '../../core/priority.ts'
 import type { ProviderApi, VersionInUse } from '../../workflow/provider-api.ts'
 import { fieldOf, parseJson } from '../define-source.ts'
@@ -62,7 +63,7 @@ export class RestError extends Error {
     this.reason = reason
     this.detail = detailOf(body)
     this.status = status
-    this.retryAfterMs = Number(response?.headers.get('retry-after')) * 1000 || null
+    this.retryAfterMs = requestedWaitMs((name) => response?.headers.get(name)) || null
   }
 }
 

@@ -4,6 +4,7 @@
  * deletes counts as `gone` only if the key's account is verified.
  */
 import type Stripe from 'stripe'
+import { requestedWaitMs } from '../../outbox/destinations/retry-after.ts'
 import type { Priority } from '../../core/priority.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import type { ProviderApi } from '../../workflow/provider-api.ts'
@@ -17,7 +18,6 @@ import {
   invalidKeyFix,
   lineOf,
   permissionFix,
-  retryAfterMs,
 } from './records/stripe-trouble.ts'
 
 /** How to call Stripe. */
@@ -80,7 +80,7 @@ function ofStatus(error: StripeErrorLike, status: number, isKeyVerified: boolean
   if (isThrottled || status === 408 || status === 409 || status === 425 || status >= 500) {
     // a lock that another request holds says nothing about how much is asked
     const isRateLimit = isThrottled && code !== 'lock_timeout'
-    return { kind: 'later', isRateLimit, retryAfterMs: retryAfterMs({ headers }), text }
+    return { kind: 'later', isRateLimit, retryAfterMs: requestedWaitMs((name) => headers[name]), text }
   }
   if (status === 401) return { kind: 'refused', text: `${text}: ${invalidKeyFix}` }
   if (status === 403)

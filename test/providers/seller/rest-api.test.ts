@@ -55,8 +55,11 @@ it.each([
   })
 })
 
-it("passes a rate limit's Retry-After on to fetches and reconciliation", async () => {
-  respondWith({}, { status: 429, headers: { 'retry-after': '60' } })
+it.each([
+  { 'retry-after': '60' },
+  { 'retry-after': 'Mon, 30 Nov 2026 12:01:00 GMT', date: 'Mon, 30 Nov 2026 12:00:00 GMT' },
+])("passes a rate limit's Retry-After on to fetches and reconciliation: %j", async (headers) => {
+  respondWith({}, { status: 429, headers })
   const source = paddle(options)
   const failure = source.calls.failureOf(await get(source).catch((error) => error))
   expect(failure).toMatchObject({ kind: 'later', isRateLimit: true, retryAfterMs: 60_000 })

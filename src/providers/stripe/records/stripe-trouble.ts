@@ -2,13 +2,11 @@
  * Why a request to Stripe came to nothing, in the words that reconciliation acts by. The messages name
  * what was asked, Stripe's codes and its request id, and nothing of any body, header or key.
  */
+import { requestedWaitMs } from '../../../outbox/destinations/retry-after.ts'
 import { isRecord } from '../../../core/json-values.ts'
 import { KeyRefused, RecordsError, type RecordsTrouble } from '../../../workflow/records.ts'
 import { fieldOf } from '../../define-source.ts'
 import { largestAnswerBytes, TooLong, type SeenAnswer } from './stripe-sdk.ts'
-
-/** No provider is asked to be patient for longer than this, in milliseconds. */
-const longestWaitMs = 3_600_000
 
 /** What was asked for. */
 export interface Asked {
@@ -65,7 +63,7 @@ export function stripeTrouble(
     new RecordsError(trouble, `Stripe, ${asked.what}: ${said}`, {
       // what Stripe said in its own words may quote what was sent to it
       ...(status === undefined && { cause: error }),
-      retryAfterMs: trouble === 'unavailable' ? retryAfterMs(seen) : null,
+      retryAfterMs: trouble === 'unavailable' ? requestedWaitMs((name) => seen.headers[name]) : null,
     })
   if (seen.failure?.error instanceof TooLong && !asked.signal.aborted) {
     return make('garbage', `the response is larger than ${largestAnswerBytes / 1024 / 1024} MiB`)
@@ -120,14 +118,4 @@ export function fieldsOf(error: unknown): Record<'type' | 'code' | 'param', stri
     return typeof value === 'string' && /^[\w.[\]-]{1,80}$/.test(value) ? value : undefined
   }
   return { type: word('type'), code: word('code'), param: word('param') }
-}
-
-/** How long the answer asks to wait, in milliseconds; null where it does not say. */
-export function retryAfterMs({ headers }: Pick<SeenAnswer, 'headers'>): number | null {
-  const text = headers['retry-after']?.trim() ?? ''
-  if (/^\d{1,9}$/.test(text)) return Math.min(Number(text) * 1000, longestWaitMs)
-  const at = Date.parse(text)
-  if (text === '' || Number.isNaN(at)) return null
-  const from = Date.parse(headers['date'] ?? '')
-  return Math.min(Math.max(0, at - (Number.isNaN(from) ? Date.now() : from)), longestWaitMs)
 }
