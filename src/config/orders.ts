@@ -134,7 +134,7 @@ function refundDestination(refund: NonNullable<Payments['refund']>): Destination
     call: ({ body, key, signal }) =>
       refund.call({ id: body.payment, amount: money(body.amount, body.currency), key, signal }),
   })
-  return { ...destination, isOnDemand: true }
+  return { ...destination, isOnDemand: true, isUnrepeatable: true }
 }
 
 const optionNames = [

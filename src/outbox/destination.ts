@@ -111,6 +111,10 @@ export interface Destination<Body = unknown> {
   readonly assumesIdempotency?: boolean | undefined
   /** True if only its first operation registers it. Until then, dispatchers must not lock its row. */
   readonly isOnDemand?: boolean | undefined
+  /** True if a 429 is retried beyond `maxAttempts`, for as long as a key lasts, because a quota can take hours to return. */
+  readonly outlastsRateLimit?: boolean | undefined
+  /** True if only an operator may repeat an uncertain call that has no idempotency key, as for a refund. */
+  readonly isUnrepeatable?: boolean | undefined
   /** Why it cannot be used as configured; the start refuses it with this line. */
   readonly problem?: string | undefined
   /**

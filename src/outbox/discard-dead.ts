@@ -1,4 +1,5 @@
-/** Discards dead operations for the feature that made them, in its own transaction. */
+/** Discards failed operations for the feature that made them, in its own transaction. */
+import type { ActReason } from '../core/recorded-text.ts'
 import { closedPart, findingId } from '../ledger/findings.ts'
 import { recordAction } from '../ledger/operator-actions.ts'
 import type { Executor } from '../postgres/executor.ts'
@@ -11,24 +12,33 @@ export async function discardDead(
   tx: Executor,
   operationIds: readonly string[],
 ): Promise<boolean> {
-  for (const id of operationIds) {
-    const [row] = await tx.query<{ destination: string; order_id: string; installation: string }>({
-      text: `update ${s}outbox_operations set state = 'discarded', finished_at = now(), flagged = false
-        where operation_id = $1::uuid and state = 'dead'
-        returning destination, order_id, (select installation_id::text from ${s}installation) as installation`,
-      values: [id],
-    })
-    if (row === undefined) return false
-    const target = `operation:${id}`
-    const closed = closedPart(s, [findingId(row.installation, 'operation_dead', 'outbox', target)])
-    await runParts(tx, closed === null ? [] : [closed])
-    await recordAction(s, tx, {
-      action: 'outbox discard',
-      target,
-      by: { actor: 'hookledger', reason: 'its request has ended' },
-      details: { from: 'dead', to: 'discarded' },
-    })
-    await unparkOrders(s, tx, row.destination, [row.order_id])
-  }
+  const by = { actor: 'hookledger', reason: 'its request has ended' }
+  for (const id of operationIds) if (!(await discardFrom(s, tx, id, 'dead', by))) return false
+  return true
+}
+
+/** Discards an order's operation and closes its findings. Returns false if it has left the state `from`. */
+export async function discardFrom(
+  s: string,
+  tx: Executor,
+  id: string,
+  from: 'dead' | 'uncertain' | 'pending',
+  by: ActReason,
+): Promise<boolean> {
+  const [row] = await tx.query<{ destination: string; order_id: string; installation: string }>({
+    text: `update ${s}outbox_operations set state = 'discarded', finished_at = now(), flagged = false,
+        next_attempt_at = null, uncertain_since = null
+      where operation_id = $1::uuid and state = $2
+      returning destination, order_id, (select installation_id::text from ${s}installation) as installation`,
+    values: [id, from],
+  })
+  if (row === undefined) return false
+  const target = `operation:${id}`
+  const kind = from === 'dead' ? 'operation_dead' : 'operation_uncertain'
+  const closed = closedPart(s, [findingId(row.installation, kind, 'outbox', target)])
+  await runParts(tx, closed === null ? [] : [closed])
+  const details = { from, to: 'discarded' }
+  await recordAction(s, tx, { action: 'outbox discard', target, by, details })
+  await unparkOrders(s, tx, row.destination, [row.order_id])
   return true
 }

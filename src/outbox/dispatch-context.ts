@@ -13,7 +13,7 @@ export interface OutboxParts extends FindingsContext {
   readonly destinations: Destinations
   readonly limits: Limits
   readonly signals: Signals
-  /** Whether to log the messages of a function's errors, which may quote secrets or buyers' data. */
+  /** Whether to log every message of a function's errors unchanged. They may quote secrets or buyers' data. */
   readonly logsMessages?: boolean
   readonly functions?: UserFunctions
   /** Absent or null: traces are off. */
@@ -34,7 +34,8 @@ export interface DispatchContext extends OutboxParts {
 
 /** What the pure rules need of a destination. */
 export function traitsOf(destination: Destination): DestinationTraits {
-  return { contract: destination.contract, canLookUp: destination.lookup !== undefined }
+  const { contract, outlastsRateLimit, isUnrepeatable } = destination
+  return { contract, outlastsRateLimit, isUnrepeatable, canLookUp: destination.lookup !== undefined }
 }
 
 /** An operation in this dispatcher's hands. */

@@ -143,7 +143,8 @@ function postponedParts(s: string, postponed: readonly Postponed[]): WritePart[]
       sql: `postponed_steps as materialized (select :1::text::jsonb as all_steps),
       postponed as (
         update ${s}outbox_operations o set (next_attempt_at, last_error, flagged) = (
-          select clock_timestamp() + n.next_ms * interval '1 millisecond', coalesce(n.reason, o.last_error),
+          select clock_timestamp() + n.next_ms * interval '1 millisecond',
+            nullif(left(concat_ws(': ', n.reason, o.last_error), 500), ''),
             o.flagged or n.next_ms is null
           from jsonb_to_record((select all_steps from postponed_steps) -> o.operation_id::text) as n(next_ms double precision, reason text))
         where o.operation_id = any (:2::uuid[]) returning 1)`,

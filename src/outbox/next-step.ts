@@ -3,7 +3,7 @@
  * maps an attempt's outcome to the next state. An operation that may have happened never counts as failed.
  */
 import { backoffMs } from '../core/backoff.ts'
-import type { CallOutcome, DestinationContract, LookupOutcome, Receipt } from './destination.ts'
+import type { CallOutcome, Destination, DestinationContract, LookupOutcome, Receipt } from './destination.ts'
 import { marginMsOf, windowMsOf } from './promise.ts'
 
 /** The facts about an operation that decide its next step. */
@@ -29,7 +29,7 @@ export type Plan =
   | { readonly act: 'ask'; readonly reason: string }
 
 /** The facts about a destination that decide a plan. */
-export interface DestinationTraits {
+export interface DestinationTraits extends Pick<Destination, 'outlastsRateLimit' | 'isUnrepeatable'> {
   readonly contract: DestinationContract
   readonly canLookUp: boolean
 }
@@ -45,7 +45,7 @@ function graceMsOf(contract: DestinationContract): number {
 /** The action for a due operation. */
 export function planOf(
   { uncertain, keyAgeMs, calls, lookups }: OperationStanding,
-  { contract, canLookUp }: DestinationTraits,
+  { contract, canLookUp, isUnrepeatable }: DestinationTraits,
 ): Plan {
   const age = keyAgeMs ?? 0
   const windowMs = windowMsOf(contract)
@@ -56,6 +56,10 @@ export function planOf(
       : { act: 'ask', reason: `the outcome is still unknown after ${lookups} lookups` }
   const exhausted = calls >= contract.maxAttempts
   if (contract.idempotency === 'none') {
+    if (isUnrepeatable === true)
+      return canLookUp
+        ? { act: 'lookup' }
+        : { act: 'ask', reason: 'it has no idempotency key, and there is no lookup' }
     // Without a key, another call can repeat the effect, so a lookup comes first.
     if (canLookUp) return lookup
     if (!exhausted) return { act: 'call', newWindow: true }
@@ -128,8 +132,6 @@ function stepOf(
   traits: DestinationTraits,
   random: number,
 ): Step {
-  const { calls } = standing
-  const { contract } = traits
   switch (outcome.kind) {
     case 'sent':
     case 'present':
@@ -140,11 +142,13 @@ function stepOf(
       return deadStep(outcome.error)
     case 'retry':
       if (standing.uncertain) return uncertainStep(standing, outcome, traits, random)
-      // The call certainly had no effect, so it is retried up to `maxAttempts`.
-      if (calls >= contract.maxAttempts)
-        return deadStep(`gave up after ${calls} calls: ${outcome.error}`)
-      return pendingStep(delayOf(calls, outcome, contract, random), outcome.error)
+      return retryStep(standing, outcome, traits, random)
     case 'absent':
+      // The destination may still be working on the call, and no key would stop a second one.
+      if (onlyLooksUp(traits)) {
+        const error = 'the lookup has not found it, and without an idempotency key it is not repeated'
+        return uncertainStep(standing, { kind: 'no_answer', error }, traits, random)
+      }
       return absentStep(standing, traits)
     case 'uncertain':
     case 'died':
@@ -181,7 +185,27 @@ interface Failure {
   readonly kind: string
   readonly error: string
   readonly retryAfterMs?: number
+  readonly status?: number
   readonly needsOperator?: boolean
+}
+
+/** The call certainly had no effect, so it is retried up to `maxAttempts`. */
+function retryStep(
+  { calls, keyAgeMs }: OperationStanding,
+  failure: Failure,
+  { contract, outlastsRateLimit }: DestinationTraits,
+  random: number,
+): Step {
+  const pause = delayOf(calls, failure, contract, random)
+  const awaitsQuota =
+    outlastsRateLimit === true && failure.status === 429 && (keyAgeMs ?? 0) + pause < windowMsOf(contract)
+  return calls < contract.maxAttempts || awaitsQuota
+    ? pendingStep(pause, failure.error)
+    : deadStep(`gave up after ${calls} calls: ${failure.error}`)
+}
+
+function onlyLooksUp({ contract, isUnrepeatable }: DestinationTraits): boolean {
+  return isUnrepeatable === true && contract.idempotency === 'none'
 }
 
 /** Whether the destination would answer a used key with the failure that it stored. */
@@ -219,6 +243,12 @@ function uncertainStep(
     return { ...step, error: `${plan.reason}: ${failure.error}`, finding: 'operation_uncertain' }
   if (plan.act === 'wait')
     return { ...step, nextInMs: pause + plan.forMs, finding: 'operation_uncertain' }
+  if (onlyLooksUp(traits)) {
+    const graceLeftMs = longestGraceMs - (standing.keyAgeMs ?? longestGraceMs)
+    return graceLeftMs > 0
+      ? { ...step, nextInMs: Math.min(pause, graceLeftMs) }
+      : { ...step, nextInMs: pause, finding: 'operation_uncertain' }
+  }
   // Retries continue, but a refusal such as 401, or many failures, also needs an operator.
   const opensFinding = isRefused || standing.calls >= contract.maxAttempts
   return { ...step, nextInMs: pause, finding: opensFinding ? 'operation_uncertain' : null }

@@ -2,6 +2,7 @@
 import type { DispatchContext } from './dispatch-context.ts'
 import type { RoundReport } from './round-report.ts'
 import { errorOf, statusOf, type SettledAttempt } from './settle.ts'
+import { withThrownMessage } from './thrown-message.ts'
 
 /** Emits the signals of one round, and returns the operations that ended in it. */
 export function tellRound(ctx: DispatchContext, report: RoundReport): { orderId: string | null }[] {
@@ -54,10 +55,11 @@ export function tellRound(ctx: DispatchContext, report: RoundReport): { orderId:
 }
 
 function tellAttempt(
-  { signals, name, logsMessages }: DispatchContext,
+  ctx: DispatchContext,
   { operation, outcome, step, held, lateProof, finishedAt }: SettledAttempt,
   hasEnded: boolean,
 ): void {
+  const { signals, name } = ctx
   const { operationId, orderId, number: attempts } = operation
   const about = { operationId, destination: name, orderId, attempts }
   const common = { ...about, status: statusOf(outcome) }
@@ -67,7 +69,7 @@ function tellAttempt(
       ...common,
       outcome: lateProof || step.state === 'sent' ? 'sent' : 'dead',
       ageMs: operation.ageMs + (finishedAt - operation.leasedAt),
-      reason: step.state === 'dead' && !lateProof ? step.error : null,
+      reason: step.state === 'dead' && !lateProof ? withThrownMessage(ctx, outcome, step.error) : null,
     })
     return
   }
@@ -78,10 +80,7 @@ function tellAttempt(
     ...common,
     kind: operation.kind,
     outcome: kind,
-    error:
-      logsMessages === true && 'logOnly' in outcome
-        ? `${errorOf(outcome)}: ${String(outcome.logOnly)}`
-        : errorOf(outcome),
+    error: withThrownMessage(ctx, outcome, errorOf(outcome)),
     nextInMs: step.nextInMs,
   })
   if (step.nextInMs === null && step.finding !== null) {

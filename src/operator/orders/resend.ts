@@ -15,11 +15,13 @@ import { saleToFetch } from '../../orders/rules/sales/for-fulfill.ts'
 import { readAppCode } from '../../postgres/app-code.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
 import { describeDatabaseError } from '../../postgres/sqlstate.ts'
+import type { AppOperation } from '../../workflow/outbox-port.ts'
 import type { EndListener } from '../../workflow/transaction-client.ts'
 import { may } from '../shared/access.ts'
 import { orderParams, reasonText } from '../shared/inputs.ts'
 import { actionRoute, type ApiContext, type ApiRoute } from '../shared/route.ts'
 import { hasRows } from '../shared/row-values.ts'
+import { replaceFailed } from './replace-failed.ts'
 
 const body = z.strictObject({
   /** Chosen by the caller. A request that repeats it sends nothing more. */
@@ -77,11 +79,11 @@ async function resend(
     await tx.query({ text, values: [id] })
     const order = await requireResendable(orders, tx, id)
     const answers: string[] = []
-    let calls = 0
+    const added: AppOperation[] = []
     await readAppCode(ctx.functions, tx)
     await callFunction({ ctx, tx, listeners }, 0n, 'orders.resend', async (db) => {
       const add: OrderResendContext['outbox']['add'] = async (operation) => {
-        const again = { ...operation, key: `${prefix}:${++calls}`, order: id }
+        const again = { ...operation, key: `${prefix}:${added.push(operation)}`, order: id }
         const answer = await db.guarded((own) => ctx.addOperation(own, again, ['paid']))
         answers.push(answer)
         return answer
@@ -96,6 +98,7 @@ async function resend(
     })
     if (answers.length === 0) throw refused('orders.resend added nothing to the outbox')
     if (!answers.includes('added')) return 'existed'
+    await replaceFailed(orders.schema, tx, id, added, context.identity.actor)
     const words = reason.split(/(\s+)/)
     const isAddress = (word: string): boolean =>
       to !== undefined && word.toLowerCase().includes(to.toLowerCase())

@@ -79,6 +79,7 @@ function destinationOf(sender: Sender): Destination {
     }),
     ...first,
     isOnDemand: true,
+    isUnrepeatable: kind === 'refund',
     call: (request, signal) => (request.isUncertain === true ? again : first).call(request, signal),
   }
 }

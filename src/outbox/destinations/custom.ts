@@ -39,7 +39,7 @@ export interface CustomOptions<Body = unknown> {
   /**
    * Does the operation and gives ids and figures for its receipt. Throw `NotDone` where it certainly
    * did nothing, `PermanentError` where it will never be accepted; anything else thrown is uncertain,
-   * except an error with the `status` 401 or 403 if there is no `lookup`.
+   * except, without a `lookup`, an error whose `status` is 401, 403 or 429 (retried) or 422 (refused).
    * A result with an `error` and no `data`, or a `Response` that is not `ok`, counts as a throw.
    */
   readonly call: (call: CustomCall<Body>) => Promise<object | null | void>
@@ -64,6 +64,7 @@ export function custom<Body = unknown>(options: CustomOptions<Body>): Destinatio
     return Object.freeze<Destination<Body>>({
       kind: 'function',
       contract,
+      outlastsRateLimit: options.contract.maxAttempts === undefined,
       encode: (send) => requestBytes(jsonBody(send.body, bigintsAsText)),
       call: (request, signal) =>
         withDeadline(signal, contract.callMs, (until) => callOnce(options, request, until)),
@@ -127,6 +128,14 @@ async function callOnce<Body>(
   }
 }
 
+/** A service checks rights, quota and input before it acts. 400 is missing because some use it for throttling. */
+const beforeActing: ReadonlyMap<unknown, 'retry' | 'refused'> = new Map([
+  [401, 'retry'],
+  [403, 'retry'],
+  [422, 'refused'],
+  [429, 'retry'],
+])
+
 function thrown(error: unknown, canLookUp: boolean): CallOutcome {
   if (isNotDone(error)) {
     const said = `not done: ${messageOf(error)}`
@@ -138,13 +147,17 @@ function thrown(error: unknown, canLookUp: boolean): CallOutcome {
   // Any other message is not ours, and may quote what must not be stored.
   const name = error instanceof Error && /^\w{1,60}$/.test(error.name) ? error.name : 'something'
   const { delayMs, statusCode, status = statusCode } = Object(error) as Record<string, unknown>
-  const http = Number.isInteger(status) ? ` with status ${status as number}` : ''
-  const outcome: CallOutcome = {
-    // A service checks the caller's rights before it acts. Only a lookup can tell whether an earlier step was done.
-    kind: (status === 401 || status === 403) && !canLookUp ? 'retry' : 'uncertain',
-    error: `the function threw ${name}${http}`,
-    ...delayOf(delayMs),
+  const code = Number.isInteger(status) ? (status as number) : undefined
+  const failure = {
+    error: `the function threw ${name}${code === undefined ? '' : ` with status ${code}`}`,
+    ...(code !== undefined && { status: code }),
   }
+  // The function may have several steps. With a lookup, that decides whether an earlier one was done.
+  const kind = (canLookUp ? undefined : beforeActing.get(code)) ?? 'uncertain'
+  const outcome: CallOutcome =
+    kind === 'refused'
+      ? { kind, ...failure, settlesEarlier: false }
+      : { kind, ...failure, ...delayOf(delayMs) }
   // The message is only for the log. It is not enumerable, so code that serializes the outcome omits it.
   return Object.defineProperty(outcome, 'logOnly', { value: messageOf(Object(error)) })
 }

@@ -37,7 +37,7 @@ describe('what a function throws', () => {
     ['a text', 'sk_live_leaked', 'the function threw something'],
     ['nothing', undefined, 'the function threw something'],
   ])('is uncertain, and its words are not kept: %s', async (_, error, expected) => {
-    expect(await callWith(throwing(error), {})).toEqual({ kind: 'uncertain', error: expected })
+    expect(await callWith(throwing(error), {})).toEqual({ kind: 'uncertain', error: expected, status: error?.['statusCode'] })
   })
 
   it('is uncertain where it asks for a wait, which is kept', async () => {
@@ -47,10 +47,10 @@ describe('what a function throws', () => {
     })
   })
 
-  it('is a retry for a 403, unless a lookup can find what an earlier step did', async () => {
-    const call = () => Promise.reject(Object.assign(new Error('x'), { status: 403 }))
+  it.each([['retry', 403], ['retry', 429], ['refused', 422]])('is %s for a %i, unless a lookup can find what an earlier step did', async (kind, status) => {
+    const call = () => Promise.reject(Object.assign(new Error('x'), { status }))
     const lookup = async () => ({ kind: 'absent' }) as const
-    expect((await callWith(custom({ contract, call }), {})).kind).toBe('retry')
+    expect((await callWith(custom({ contract, call }), {})).kind).toBe(kind)
     expect((await callWith(custom({ contract, call, lookup }), {})).kind).toBe('uncertain')
   })
 
@@ -178,7 +178,7 @@ describe('a bad option of custom()', () => {
 })
 
 it.each([
-  [{ data: null, error: { statusCode: 429 } }, 'uncertain'],
+  [{ data: null, error: { statusCode: 429 } }, 'retry'],
   [{ ok: false, error: 'channel_not_found' }, 'uncertain'],
   [new Response('', { status: 503 }), 'uncertain'],
   [{ error: new PermanentError('no such address') }, 'refused'],
@@ -198,7 +198,7 @@ it.each([
 it.each([
   [
     { data: null, error: { statusCode: 429 } },
-    { kind: 'uncertain', error: 'the function threw FailedResult with status 429' },
+    { kind: 'retry', status: 429, error: 'the function threw FailedResult with status 429' },
   ],
   [{ email: 'buyer@example.com' }, { kind: 'sent', receipt: {} }],
 ])("checks an afterCommit hook's result %j, and stores none of it", async (result, outcome) => {
