@@ -1,6 +1,7 @@
 /**
  * Adyen's payments for `orders`. Adyen signs a payment's `reference`
  * but not its metadata, so set `reference` to `hookledger.orders.tag(id).hookledger_order`.
+ * `idOf` receives any other reference as `metadata.merchantReference`.
  */
 import {
   NotDone,
@@ -55,7 +56,8 @@ function translate(item: Notification, manualCapture: boolean): ProviderPayment 
   const isSuccess = item.success === 'true'
   const id = item.originalReference || pspReference
   if (eventCode === 'AUTHORISATION') {
-    const payment = { id: pspReference, metadata: { hookledger_order: merchantReference } }
+    const tag = /^[\w.-]+:./.test(merchantReference) && { hookledger_order: merchantReference }
+    const payment = { id: pspReference, metadata: { merchantReference, ...tag } }
     if (!isSuccess) return { ...payment, status: 'failed' }
     return manualCapture
       ? { ...payment, status: 'processing', authorized: amount }
@@ -74,6 +76,11 @@ function translate(item: Notification, manualCapture: boolean): ProviderPayment 
     return { id, refunds: [{ id: pspReference, amount, status, operationId: merchantReference }] }
   }
   if (!isSuccess) return null
+  // Adyen often captures again by itself, but no signed field tells that capture from a repeat of the failed one.
+  if (eventCode === 'CAPTURE_FAILED')
+    throw new PermanentError(
+      'The capture failed, and Adyen may retry it: check the payment in the Customer Area, and take the order back if the money does not arrive',
+    )
   const verdict = disputeStatuses[eventCode]
   // All stages of a payment's chargeback count as one dispute, so that the latest one decides.
   if (verdict) return { id, disputes: [{ id: 'chargeback', status: verdict, amount }] }

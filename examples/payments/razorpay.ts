@@ -1,8 +1,12 @@
-/** Razorpay's payments for `orders`. Put `hookledger.orders.tag(id)` in the `notes` of the payment. */
+/**
+ * Razorpay's payments for `orders`. Put `hookledger.orders.tag(id)` in the `notes` of the payment, or find the order
+ * with `idOf`, which receives the id of Razorpay's order as `metadata.order_id`.
+ */
 import {
   NotDone,
   PermanentError,
   RecordsError,
+  type PaymentQuery,
   type PaymentRequest,
   type Payments,
   type ProviderPayment,
@@ -17,6 +21,7 @@ interface Entity {
   status: string
   created_at: number
   payment_id?: string
+  order_id?: string | null
   captured?: boolean
   amount_refunded?: number
   phase?: string
@@ -68,11 +73,14 @@ function statusOf<Status>({ status }: Entity, known: Record<string, Status>): St
 }
 
 function translate(payment: Entity, refunds: Entity[], disputes: Entity[]): ProviderPayment {
+  // If your buyers bear Razorpay's fee, `amount` can include it, and every sale opens `overpaid`. Check that with a
+  // test purchase, and subtract the payment's `fee` here.
   const amount = toMoney(payment.amount, payment.currency)
+  // The buyer's browser can set notes, so none may pose as Razorpay's order. Empty notes arrive as an array.
+  const { order_id: _, ...notes } = payment.notes ?? {}
   return {
     id: payment.id,
-    // Empty notes arrive as an array.
-    metadata: { ...payment.notes },
+    metadata: { ...notes, ...(payment.order_id && { order_id: payment.order_id }) },
     status: payment.captured ? 'paid' : statusOf(payment, uncapturedStatuses),
     amount,
     authorized: payment.status === 'authorized' ? amount : undefined,
@@ -128,23 +136,10 @@ export function razorpayPayments(
       translate(payment.entity, refund ? [refund.entity] : [], dispute ? [dispute.entity] : []),
     async fetch(id, signal) {
       const payment = await api.payment(id, signal)
-      return payment && api.complete(payment, await api.all('disputes?', signal), signal)
+      if (payment === null) return null
+      return translate(payment, await api.refunds(id, signal), await api.all('disputes?', signal))
     },
-    async list({ from, to, signal }) {
-      const window = `from=${Math.floor(+from / 1000)}&to=${Math.ceil(+to / 1000)}`
-      const created = await api.all(`payments?${window}`, signal)
-      const refunds = await api.all(`refunds?${window}`, signal)
-      // Disputes have no time filter, and a verdict can come months later.
-      const disputes = await api.all('disputes?', signal)
-      const recent = disputes.filter((each) => each.created_at > +from / 1000 - 180 * 86_400)
-      const payments = new Map<string, ProviderPayment>()
-      for (const each of [...created, ...refunds, ...recent]) {
-        if (payments.has(each.payment_id ?? each.id)) continue
-        const payment = each.payment_id ? await api.payment(each.payment_id, signal) : each
-        if (payment) payments.set(payment.id, await api.complete(payment, disputes, signal))
-      }
-      return { payments: [...payments.values()], next: null }
-    },
+    list: (query) => listPayments(api, query),
     refund: {
       contract,
       async call(request) {
@@ -152,7 +147,7 @@ export function razorpayPayments(
         return post('refund', request, { amount: toValue(request.amount), notes })
       },
       async lookup({ id, operationId, signal }) {
-        const refunds = await api.all(`payments/${encodeURIComponent(id)}/refunds?`, signal)
+        const refunds = await api.refunds(id, signal)
         const own = refunds.find(({ notes }) => notes?.['hookledger_operation'] === operationId)
         return own ? { kind: 'present', receipt: { id: own.id } } : { kind: 'absent' }
       },
@@ -174,6 +169,31 @@ export function razorpayPayments(
     },
   }
 }
+
+    async function listPayments(api: ReturnType<typeof reader>, { from, to, signal }: PaymentQuery) {
+      const window = `from=${Math.floor(+from / 1000)}&to=${Math.ceil(+to / 1000)}`
+      const created = await api.all(`payments?${window}`, signal)
+      const refunds = await api.all(`refunds?${window}`, signal)
+      // Disputes have no time filter, and a verdict can come months later.
+      const disputes = await api.all('disputes?', signal)
+      const recent = disputes.filter((each) => each.created_at > +from / 1000 - 180 * 86_400)
+      const payments = new Map<string, ProviderPayment>()
+      const unreadable = []
+      for (const each of [...refunds, ...recent, ...created]) {
+        if (payments.has(each.payment_id ?? each.id)) continue
+        const payment = each.payment_id ? await api.payment(each.payment_id, signal) : each
+        if (payment === null) continue
+        // A failed refund is not part of `amount_refunded`, but it is in the list of refunds.
+        const own = each.payment_id || payment.amount_refunded ? await api.refunds(payment.id, signal) : []
+        try {
+          payments.set(payment.id, translate(payment, own, disputes))
+        } catch (error) {
+          if (!(error instanceof PermanentError)) throw error
+          unreadable.push({ id: payment.id, reason: error.message })
+        }
+      }
+      return { payments: [...payments.values()], unreadable, next: null }
+    }
 
 function reader(apiBase: string, headers: Record<string, string>) {
   async function get(path: string, signal: AbortSignal): Promise<unknown> {
@@ -200,11 +220,6 @@ function reader(apiBase: string, headers: Record<string, string>) {
     // The id can come from the buyer's browser, so it must not change the path.
     payment: async (id: string, signal: AbortSignal) =>
       /^pay_\w+$/.test(id) ? ((await get(`payments/${id}`, signal)) as Entity | null) : null,
-    async complete(payment: Entity, disputes: Entity[], signal: AbortSignal) {
-      const refunds = payment.amount_refunded
-        ? await all(`payments/${payment.id}/refunds?`, signal)
-        : []
-      return translate(payment, refunds, disputes)
-    },
+    refunds: (id: string, signal: AbortSignal) => all(`payments/${encodeURIComponent(id)}/refunds?`, signal),
   }
 }

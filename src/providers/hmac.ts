@@ -144,10 +144,20 @@ function keyOf(secret: string, encoding: BufferEncoding): Buffer {
   throw invalid('source', 'signingSecrets', `must be ${encoding}: copy the whole secret again`)
 }
 
-/** Compares in constant time. `expected` holds one signature per secret. */
-export function matchSignature(given: readonly string[], expected: readonly string[]): Verdict {
+/**
+ * Compares signatures in constant time, and returns the result for `verify`. `given` is what the request has, and
+ * `expected` has one signature for each secret. A missing or empty signature never matches.
+ *
+ * @example verify: ({ headers }) => matchSignature(headers('x-token'), secrets)
+ */
+export function matchSignature(
+  given: string | readonly string[] | null | undefined,
+  expected: readonly string[],
+): Verdict {
+  if (!given) return { ok: false, reason: 'missing' }
+  const texts = [given].flat().filter((text) => typeof text === 'string' && text !== '')
   const secret = expected.findIndex((signature) =>
-    given.some((text) => equalDigest(Buffer.from(text), Buffer.from(signature))),
+    texts.some((text) => equalDigest(Buffer.from(text), Buffer.from(signature))),
   )
   return secret === -1 ? { ok: false, reason: 'mismatch' } : { ok: true, secret }
 }

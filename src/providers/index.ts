@@ -16,7 +16,7 @@ export type {
 } from './define-source.ts'
 export { github } from './github.ts'
 export { gocardless } from './gocardless.ts'
-export { hmac, hmacSigning, type HmacOptions, type HmacScheme } from './hmac.ts'
+export { hmac, hmacSigning, matchSignature, type HmacOptions, type HmacScheme } from './hmac.ts'
 export { lemonSqueezy, type LemonSqueezyOptions } from './lemon-squeezy/lemon-squeezy.ts'
 export { mollie, type MollieOptions } from './mollie/mollie.ts'
 export type { MollieEvent } from './mollie/payments.ts'

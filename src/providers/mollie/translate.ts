@@ -34,6 +34,7 @@ export interface MolliePayment {
   readonly captureBefore?: string | null
   readonly expiresAt?: string | null
   readonly captureMode?: string | null
+  readonly description?: string | null
   readonly metadata?: unknown
   readonly createdAt: string
   readonly authorizedAt?: string | null
@@ -48,10 +49,12 @@ export interface MolliePayment {
 
 export function translate(payment: MolliePayment): ProviderPayment {
   const { refunds = [], chargebacks = [] } = payment['_embedded'] ?? {}
+  const { description } = payment
   const capture = captureOf(payment)
   return {
     id: payment.id,
-    metadata: metadataOf(payment.metadata),
+    // A payment from a payment link has no metadata, so only its description can name the order.
+    metadata: { ...(description && { description }), ...metadataOf(payment.metadata) },
     createdAt: dateOfText(payment.createdAt),
     ...capture,
     unrefundable: capture.amount && unrefundableOf(payment, capture.amount),

@@ -2,9 +2,9 @@
 import { adyen, razorpay } from 'hookledger/providers'
 import { adyenPayments } from '../../../examples/payments/adyen.ts'
 import { razorpayPayments } from '../../../examples/payments/razorpay.ts'
-import { ago, idempotent, serveApi, signed, Status, tag, type Account } from './account.ts'
+import { ago, idempotent, serveApi, signed, Status, tag } from './account.ts'
 
-export async function razorpayAccount(currency = 'EUR'): Promise<Account> {
+export async function razorpayAccount(currency = 'EUR') {
   const [entities, webhooks] = [[], []]
   const once = idempotent()
   const find = (id: string) => entities.find((each) => each.id === id)
@@ -60,7 +60,7 @@ export async function razorpayAccount(currency = 'EUR'): Promise<Account> {
   })
   const statuses = { paid: 'captured', processing: 'authorized', failed: 'failed' }
   return {
-    ...{ source, webhooks, refund },
+    ...{ source, webhooks, refund, change },
     pay: (outcome = 'paid') =>
       add('payment', { notes: tag, status: statuses[outcome], captured: outcome === 'paid' }),
     settle: (id) => change(id, { status: 'captured', captured: true }),
@@ -71,7 +71,7 @@ export async function razorpayAccount(currency = 'EUR'): Promise<Account> {
   }
 }
 
-export async function adyenAccount(currency = 'EUR', manualCapture = false): Promise<Account> {
+export async function adyenAccount(currency = 'EUR', manualCapture = false) {
   const [items, webhooks] = [[], []]
   const once = idempotent()
   const notify = (eventCode: string, fields: object = {}) => {
@@ -118,7 +118,7 @@ export async function adyenAccount(currency = 'EUR', manualCapture = false): Pro
   })
   const source = adyen({ signingSecrets: ['abcd'], payments })
   return {
-    ...{ source, webhooks, refund },
+    ...{ source, webhooks, refund, notify },
     pay: (outcome) =>
       notify(outcome === 'processing' ? 'PENDING' : 'AUTHORISATION', {
         success: String(outcome !== 'failed'),
