@@ -170,30 +170,31 @@ export function razorpayPayments(
   }
 }
 
-    async function listPayments(api: ReturnType<typeof reader>, { from, to, signal }: PaymentQuery) {
-      const window = `from=${Math.floor(+from / 1000)}&to=${Math.ceil(+to / 1000)}`
-      const created = await api.all(`payments?${window}`, signal)
-      const refunds = await api.all(`refunds?${window}`, signal)
-      // Disputes have no time filter, and a verdict can come months later.
-      const disputes = await api.all('disputes?', signal)
-      const recent = disputes.filter((each) => each.created_at > +from / 1000 - 180 * 86_400)
-      const payments = new Map<string, ProviderPayment>()
-      const unreadable = []
-      for (const each of [...refunds, ...recent, ...created]) {
-        if (payments.has(each.payment_id ?? each.id)) continue
-        const payment = each.payment_id ? await api.payment(each.payment_id, signal) : each
-        if (payment === null) continue
-        // A failed refund is not part of `amount_refunded`, but it is in the list of refunds.
-        const own = each.payment_id || payment.amount_refunded ? await api.refunds(payment.id, signal) : []
-        try {
-          payments.set(payment.id, translate(payment, own, disputes))
-        } catch (error) {
-          if (!(error instanceof PermanentError)) throw error
-          unreadable.push({ id: payment.id, reason: error.message })
-        }
-      }
-      return { payments: [...payments.values()], unreadable, next: null }
+async function listPayments(api: ReturnType<typeof reader>, { from, to, signal }: PaymentQuery) {
+  const window = `from=${Math.floor(+from / 1000)}&to=${Math.ceil(+to / 1000)}`
+  const created = await api.all(`payments?${window}`, signal)
+  const refunds = await api.all(`refunds?${window}`, signal)
+  // Disputes have no time filter, and a verdict can come months later.
+  const disputes = await api.all('disputes?', signal)
+  const recent = disputes.filter((each) => each.created_at > +from / 1000 - 180 * 86_400)
+  const payments = new Map<string, ProviderPayment>()
+  const unreadable = []
+  for (const each of [...refunds, ...recent, ...created]) {
+    if (payments.has(each.payment_id ?? each.id)) continue
+    const payment = each.payment_id ? await api.payment(each.payment_id, signal) : each
+    if (payment === null) continue
+    // A failed refund is not part of `amount_refunded`, but it is in the list of refunds.
+    const own =
+      each.payment_id || payment.amount_refunded ? await api.refunds(payment.id, signal) : []
+    try {
+      payments.set(payment.id, translate(payment, own, disputes))
+    } catch (error) {
+      if (!(error instanceof PermanentError)) throw error
+      unreadable.push({ id: payment.id, reason: error.message })
     }
+  }
+  return { payments: [...payments.values()], unreadable, next: null }
+}
 
 function reader(apiBase: string, headers: Record<string, string>) {
   async function get(path: string, signal: AbortSignal): Promise<unknown> {
@@ -220,6 +221,7 @@ function reader(apiBase: string, headers: Record<string, string>) {
     // The id can come from the buyer's browser, so it must not change the path.
     payment: async (id: string, signal: AbortSignal) =>
       /^pay_\w+$/.test(id) ? ((await get(`payments/${id}`, signal)) as Entity | null) : null,
-    refunds: (id: string, signal: AbortSignal) => all(`payments/${encodeURIComponent(id)}/refunds?`, signal),
+    refunds: (id: string, signal: AbortSignal) =>
+      all(`payments/${encodeURIComponent(id)}/refunds?`, signal),
   }
 }

@@ -9,6 +9,7 @@ import {
   hmac,
   hmacSigning,
   lemonSqueezy,
+  matchSignature,
   mollie,
   paddle,
   paypal,
@@ -88,6 +89,12 @@ export const examples = {
   },
   hmacSigning() {
     hmacSigning(settings, { header: 'acme-signature', encoding: 'base64' })
+  },
+  matchSignature() {
+    defineSource('acme', { signingSecrets: [secret] }, ({ secrets }) => ({
+      verify: ({ headers }) => matchSignature(headers('acme-token'), secrets),
+      describe: ({ field }) => ({ id: field('id'), type: field('type') }),
+    }))
   },
   defineSource() {
     defineSource('acme', { signingSecrets: [secret] }, (settings) => ({

@@ -1,5 +1,6 @@
 /** Checks the options of `createHookledger` and resolves them, once. Nothing is connected here. */
 import { isAbsolute } from 'node:path'
+import type { Source } from '../providers/provider.ts'
 import { resolveConsoleOptions } from './console-options.ts'
 import { defaultLimits, type Limits } from '../core/limits.ts'
 import { warnUnknown } from '../core/unknown-options.ts'
@@ -182,9 +183,10 @@ function resolveSources(
       throw invalid(`source "${name}" is not a source: use stripe(…) or standardWebhooks(…)`)
     if (name === 'hookledger') throw invalid('the source name "hookledger" is reserved')
     const { apiIn, configure } = given
-    const source =
+    const whole =
       configure?.(name, environment) ??
       (apiIn && environment === 'live' ? { ...given, ...apiIn(environment) } : given)
+    const source = withoutUnusedEvents(name, whole, options)
     if (source.forAccount) checkMerchantUse(name, source, options)
     sources.set(name, {
       name,
@@ -194,6 +196,16 @@ function resolveSources(
     })
   }
   return sources
+}
+
+/** `orders` lists the payments of PayPal and Mollie, so their events are listed only for the app's own code. */
+function withoutUnusedEvents(name: string, source: Source, options: HookledgerOptions): Source {
+  const { records } = source
+  if (records?.isForHandlers !== true) return source
+  const isUsed =
+    options.handlers?.some((each) => each.source === name) === true ||
+    options.workflows?.some(({ sources }) => sources.includes(name)) === true
+  return isUsed ? source : { ...source, records: { ...records, kinds: [] } }
 }
 
 function resolveDestinations(

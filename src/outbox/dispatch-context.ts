@@ -35,7 +35,12 @@ export interface DispatchContext extends OutboxParts {
 /** What the pure rules need of a destination. */
 export function traitsOf(destination: Destination): DestinationTraits {
   const { contract, outlastsRateLimit, isUnrepeatable } = destination
-  return { contract, outlastsRateLimit, isUnrepeatable, canLookUp: destination.lookup !== undefined }
+  return {
+    contract,
+    outlastsRateLimit,
+    isUnrepeatable,
+    canLookUp: destination.lookup !== undefined,
+  }
 }
 
 /** An operation in this dispatcher's hands. */

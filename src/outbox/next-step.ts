@@ -3,7 +3,13 @@
  * maps an attempt's outcome to the next state. An operation that may have happened never counts as failed.
  */
 import { backoffMs } from '../core/backoff.ts'
-import type { CallOutcome, Destination, DestinationContract, LookupOutcome, Receipt } from './destination.ts'
+import type {
+  CallOutcome,
+  Destination,
+  DestinationContract,
+  LookupOutcome,
+  Receipt,
+} from './destination.ts'
 import { marginMsOf, windowMsOf } from './promise.ts'
 
 /** The facts about an operation that decide its next step. */
@@ -29,7 +35,10 @@ export type Plan =
   | { readonly act: 'ask'; readonly reason: string }
 
 /** The facts about a destination that decide a plan. */
-export interface DestinationTraits extends Pick<Destination, 'outlastsRateLimit' | 'isUnrepeatable'> {
+export interface DestinationTraits extends Pick<
+  Destination,
+  'outlastsRateLimit' | 'isUnrepeatable'
+> {
   readonly contract: DestinationContract
   readonly canLookUp: boolean
 }
@@ -146,7 +155,8 @@ function stepOf(
     case 'absent':
       // The destination may still be working on the call, and no key would stop a second one.
       if (onlyLooksUp(traits)) {
-        const error = 'the lookup has not found it, and without an idempotency key it is not repeated'
+        const error =
+          'the lookup has not found it, and without an idempotency key it is not repeated'
         return uncertainStep(standing, { kind: 'no_answer', error }, traits, random)
       }
       return absentStep(standing, traits)
@@ -198,7 +208,9 @@ function retryStep(
 ): Step {
   const pause = delayOf(calls, failure, contract, random)
   const awaitsQuota =
-    outlastsRateLimit === true && failure.status === 429 && (keyAgeMs ?? 0) + pause < windowMsOf(contract)
+    outlastsRateLimit === true &&
+    failure.status === 429 &&
+    (keyAgeMs ?? 0) + pause < windowMsOf(contract)
   return calls < contract.maxAttempts || awaitsQuota
     ? pendingStep(pause, failure.error)
     : deadStep(`gave up after ${calls} calls: ${failure.error}`)

@@ -69,7 +69,8 @@ function tellAttempt(
       ...common,
       outcome: lateProof || step.state === 'sent' ? 'sent' : 'dead',
       ageMs: operation.ageMs + (finishedAt - operation.leasedAt),
-      reason: step.state === 'dead' && !lateProof ? withThrownMessage(ctx, outcome, step.error) : null,
+      reason:
+        step.state === 'dead' && !lateProof ? withThrownMessage(ctx, outcome, step.error) : null,
     })
     return
   }

@@ -33,5 +33,9 @@ function masked(message: string): string {
   )
   return createRedactor(secrets)
     .text(message)
-    .replaceAll(/\S+@\S+|\b(?:[rs]k_|whsec_)\w+|(?=[\w-]*\d)[\w-]{20,}/g, '[redacted]')
+    .replaceAll(/\S+/g, (word) => (isPrivate(word) ? '[redacted]' : word))
+}
+
+function isPrivate(word: string): boolean {
+  return /@|\b(?:[rs]k|whsec)_/.test(word) || (/[\w-]{20}/.test(word) && /\d/.test(word))
 }

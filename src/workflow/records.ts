@@ -48,6 +48,8 @@ export interface RecordQuery {
   readonly cursor: string | null
   /** Most records of the page; 100. The same for every page of a slice. */
   readonly limit?: number | undefined
+  /** Set in a deep run and for a range. A list that is sorted by creation can then look for changes to older records. */
+  readonly isDeep?: true
   readonly signal: AbortSignal
 }
 
@@ -176,6 +178,13 @@ export interface Records {
   readonly needs?: ((handled: readonly string[]) => KeyNeeds) | undefined
   /** Reads Stripe's API for takings, and returns null for a missing object. Only Stripe's records have it. */
   readonly readForTakings?: ((read: TakingsRead) => Promise<object | null>) | undefined
+  /** True if only the app's own handlers and workflows need its list of events, because `orders` lists payments. */
+  readonly isForHandlers?: boolean | undefined
+  /**
+   * Set if the provider keeps no events, so that an event is a copy of an object, with the id `OBJECT:STATE`. Returns
+   * the changes in it for which a webhook is sent. A listed event may be partial, and is fetched before it is stored.
+   */
+  readonly changesOf?: ((event: MadeEvent) => readonly AnnouncedChange[]) | undefined
   /** Converts a listed event to the API version that handlers expect, reading objects through `fetch`. */
   readonly upgradeEvent?:
     | ((
@@ -183,6 +192,15 @@ export interface Records {
         fetch: (kind: string, id: string) => Promise<ProviderRecord | null>,
       ) => Promise<MadeEvent>)
     | undefined
+}
+
+/** An object, or a part of it such as a refund, has reached a status. */
+export interface AnnouncedChange {
+  readonly id: string
+  /** Null for a part that has none. */
+  readonly status: string | null
+  /** When it happened, or the earliest time at which it can have. */
+  readonly at: Date
 }
 
 /** One request of takings: a list, or with `id` one object. */

@@ -32,7 +32,14 @@ const double = testing.createStripeDouble({ signingSecret: 'whsec_a' })
 const settings = { secrets: signingSecrets, toleranceSeconds: 1 }
 const tried = (call) => (async () => call())().catch((error) => error)
 
-const { defineSource: _, hmacSigning: __, sellerApi: ___, perAccount: ____, ...sources } = providers
+const {
+  defineSource: _,
+  hmacSigning: __,
+  sellerApi: ___,
+  perAccount: ____,
+  matchSignature: _____,
+  ...sources
+} = providers
 it.each(Object.entries({ ...sources, stripe: library.stripe }))(
   '%s() warns once of a misspelled option, and of nothing else',
   (name, source) => {

@@ -19,7 +19,8 @@ const mail = ({ order, outbox, sale, to = sale.buyer.email }) =>
 
 async function sell(orders = {}, statuses = {}) {
   const sent = []
-  const call = async ({ body }) => statuses[body.to] ? { error: { statusCode: statuses[body.to] } } : void sent.push(body.to)
+  const call = async ({ body }) =>
+    statuses[body.to] ? { error: { statusCode: statuses[body.to] } } : void sent.push(body.to)
   const destinations = { email: custom({ contract: { idempotency: 'key' }, call }) }
   const shop = await openShop({ fulfill: mail, resend: mail, ...orders }, { destinations })
   const product = shop.stripe.createProduct({ name: '=Mug' }).id
@@ -71,21 +72,31 @@ async function sell(orders = {}, statuses = {}) {
   return { shop, id, paymentIntent, sent, ask, post, resend, exported, expire, erase }
 }
 
-it.each([422, 429, 500])("replaces the buyer's emails that failed with %i, and no other", async (status) => {
-  const seller = 'seller@example.com'
-  const fulfill = async (input) => {
-    await mail(input)
-    await input.outbox.add({ to: 'email', key: 'seller', body: { to: seller } })
-  }
-  const { shop, sent, resend } = await sell({ fulfill }, { [email]: status, [seller]: 422 })
-  await resend('operator')
-  await resend('admin', { key: 'b', to: other })
-  expect(sent).toEqual([other])
-  expect(await shop.rows(`select state, name = 'seller' as seller from outbox_operations order by 1`)).toMatchObject([
-    { state: 'dead', seller: true }, { state: 'discarded' }, { state: 'discarded' }, { state: 'sent' },
-  ])
-  expect(await shop.rows(`select kind from findings where state = 'open'`)).toEqual([{ kind: 'operation_dead' }])
-})
+it.each([422, 429, 500])(
+  "replaces the buyer's emails that failed with %i, and no other",
+  async (status) => {
+    const seller = 'seller@example.com'
+    const fulfill = async (input) => {
+      await mail(input)
+      await input.outbox.add({ to: 'email', key: 'seller', body: { to: seller } })
+    }
+    const { shop, sent, resend } = await sell({ fulfill }, { [email]: status, [seller]: 422 })
+    await resend('operator')
+    await resend('admin', { key: 'b', to: other })
+    expect(sent).toEqual([other])
+    expect(
+      await shop.rows(`select state, name = 'seller' as seller from outbox_operations order by 1`),
+    ).toMatchObject([
+      { state: 'dead', seller: true },
+      { state: 'discarded' },
+      { state: 'discarded' },
+      { state: 'sent' },
+    ])
+    expect(await shop.rows(`select kind from findings where state = 'open'`)).toEqual([
+      { kind: 'operation_dead' },
+    ])
+  },
+)
 
 it('sends the email again once per key, at any age, and keeps another address out of the audit log', async () => {
   const { shop, sent, resend, expire } = await sell()

@@ -45,6 +45,7 @@ export async function checkAppRows(deps: OrdersCheckSetup, run: SourceRun): Prom
   await visitDecided(check, start.decided)
   await visitInRotation(check, start.rotated)
   await waiting.fetchProcessing()
+  await waiting.fetchUnsettled()
   await waiting.settle()
   await closeFindings(check)
   if (start.has_requests) await checkOldRequests(deps, run)

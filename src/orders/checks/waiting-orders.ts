@@ -19,6 +19,7 @@ import { RecoveredEvents } from '../../reconciliation/recover/recovered-events.t
 import type { SourceRun } from '../../reconciliation/schedule/source-run.ts'
 import { payingAccounts, type PayingAccount } from './paying-accounts.ts'
 import { timesNotLost } from './planned-moves.ts'
+import { UnsettledOrders } from './unsettled-orders.ts'
 import type { OrdersCheckSetup } from '../with-orders.ts'
 
 const fetchesPerRun = 200
@@ -30,6 +31,7 @@ export class WaitingOrders {
   readonly #recovered: RecoveredEvents
   /** By source id. */
   #accounts = new Map<number, PayingAccount>()
+  #unsettled: UnsettledOrders | undefined
   readonly #listed = new Set<string>()
   readonly #underWay = new Map<string, readonly PaymentKey[]>()
 
@@ -43,6 +45,14 @@ export class WaitingOrders {
   async load(): Promise<string[]> {
     const { db } = this.#deps
     this.#accounts = await payingAccounts(this.#deps)
+    // Stripe's list of events has every change, and its reads are metered.
+    const metered = this.#deps.sources.flatMap(({ source }) =>
+      source.records?.isMetered ? source.payments : [],
+    )
+    const ids = [...this.#accounts].flatMap(([id, { payments }]) =>
+      payments.fetch === undefined || metered.includes(payments) ? [] : id,
+    )
+    this.#unsettled = new UnsettledOrders(this.#deps, this.#run, new Set(ids))
     const rows = await db.query<{ order_id: string }>({
       text: `select order_id from ${db.schema}waiting_orders`,
     })
@@ -59,6 +69,7 @@ export class WaitingOrders {
   /** Keeps the list up to date, and has the orders decided again whose rows have changed. */
   async track(inspected: readonly InspectedOrder[]): Promise<void> {
     const { db, orders } = this.#deps
+    await this.#unsettled?.track(inspected)
     const changed = inspected.filter(({ id, isWaiting }) => isWaiting !== this.#listed.has(id))
     // An order that was decided since the inspection keeps its entry until the next one.
     if (changed.length > 0)
@@ -112,7 +123,7 @@ export class WaitingOrders {
     })
     for (const { order_id: id } of due) {
       await throttle()
-      const failure = await this.#fetch(id)
+      const failure = await this.#fetch(this.#underWay.get(id) ?? [], true)
       signal.throwIfAborted()
       await db.query({
         text: `update ${db.schema}waiting_orders set fetched_at = now() where order_id = $1`,
@@ -121,6 +132,10 @@ export class WaitingOrders {
       if (failure !== null)
         return void steps.problems.push(`fetching the payment of order ${id}: ${failure.message}`)
     }
+  }
+
+  async fetchUnsettled(): Promise<void> {
+    await this.#unsettled?.fetchDue((payment) => this.#fetch([payment], false))
   }
 
   async settle(): Promise<void> {
@@ -132,12 +147,16 @@ export class WaitingOrders {
       )
   }
 
-  async #fetch(orderId: string): Promise<RecordsError | null> {
+  async #fetch(keys: readonly PaymentKey[], wasProcessing: boolean): Promise<RecordsError | null> {
     try {
-      for (const { source: sourceId, payment: id } of this.#underWay.get(orderId) ?? []) {
+      for (const { source: sourceId, payment: id } of keys) {
         const signal = AbortSignal.any([this.#run.signal, AbortSignal.timeout(fetchMs)])
         const payment = await this.#fetchPayment(sourceId, id, signal)
-        if (payment === null || (payment.status === 'processing' && !payment.authorized)) continue
+        if (
+          payment === null ||
+          (wasProcessing && payment.status === 'processing' && !payment.authorized)
+        )
+          continue
         // The tag may have been on a checkout, and then the payment's id finds the order.
         const metadata = payment.metadata?.[tagKey] ? payment.metadata : undefined
         await this.#recovered.store([{ sourceId, event: fetchedEvent({ ...payment, metadata }) }])

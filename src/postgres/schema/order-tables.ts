@@ -3,6 +3,7 @@ export const orderTables: Readonly<Record<string, string>> = {
   creates_answers:
     'select, insert (source_id, object_id, sale, accepted, items), update (accepted, answered_at), delete',
   earlier_paid_rows: 'select, insert (bucket, hashes)',
+  unsettled_orders: 'select, insert, delete, update (fetched_at)',
   waiting_orders: 'select, insert, delete, update (fetched_at)',
   order_requests:
     'select, insert (order_id, key, kind, amount, payment, origin, retries), update (operations, due_at, looks)',

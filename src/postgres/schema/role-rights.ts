@@ -137,6 +137,7 @@ const worker: readonly Right[] = [
       'insert (order_id, source_id, kind, object_id, number, workflow, event_key, order_version, is_found, is_late, requested_at, fetched_at, body_sha256, body_bytes, body), update (is_late)',
   }),
   ...execute('newest_answers(bigint[], bigint)', 'gathered_payloads(bigint[])'),
+  ...execute('is_change_stored(integer, text, text, text, timestamptz)'),
   ...onTables({
     rejections: 'delete',
     command_events: 'select, insert, update, delete',

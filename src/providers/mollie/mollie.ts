@@ -3,7 +3,6 @@
  * is the copy that Mollie's API returns.
  */
 import { Buffer } from 'node:buffer'
-import { hash } from 'node:crypto'
 import { VerificationFailure } from '../../inbox/source.ts'
 import type { ProviderApi } from '../../workflow/provider-api.ts'
 import { withDeferredProblem } from '../deferred-problem.ts'
@@ -19,6 +18,7 @@ import {
   type SourceOptions,
   apiOptions,
 } from '../source-options.ts'
+import { eventOf, lastChange, mollieEvents } from './events.ts'
 import { fetchPayment, molliePaymentEvents, molliePayments, type MollieEvent } from './payments.ts'
 import type { MolliePayment } from './translate.ts'
 import { WebhookShare } from './webhook-share.ts'
@@ -32,13 +32,25 @@ export interface MollieOptions extends Omit<SourceOptions, 'toleranceSeconds'> {
   readonly apiBase?: string | undefined
   /** The most fetches that webhooks can cause in each process. Other reads have the same limit. Default: 1,200. */
   readonly callsPerMinute?: number | undefined
+  /**
+   * Set it if other apps share the profile. Handlers then get lost webhooks only for payments with this `webhookUrl`,
+   * whatever its query. Default: for every payment that has one.
+   */
+  readonly webhookUrl?: string | undefined
 }
 
 type MollieSource = Source<'mollie', { 'payment.updated': MollieEvent }>
 
 /** Mollie's payment webhooks. An invalid option is reported at startup. */
 export function mollie(options: MollieOptions): MollieSource {
-  warnUnknown('mollie()', options, [...apiOptions, 'account', 'environment', 'payments', 'records'])
+  warnUnknown('mollie()', options, [
+    ...apiOptions,
+    'account',
+    'environment',
+    'payments',
+    'records',
+    'webhookUrl',
+  ])
   const kept = { payments: molliePaymentEvents, ...givenMembers(options) }
   return withDeferredProblem<MollieSource>('mollie', () => makeMollie(options), kept)
 }
@@ -50,7 +62,7 @@ function makeMollie(options: MollieOptions): MollieSource {
   const environment = environmentOf(apiKey.slice(0, 5), 'live_', 'test_')
   if (environment === undefined || environment !== (expected ?? environment))
     throw badSecret('mollie', 'apiKey', `must start with ${expected ?? 'live_ or test'}_`)
-  const { callsPerMinute = 1200 } = options
+  const { callsPerMinute = 1200, webhookUrl } = options
   const share = new WebhookShare()
   const settings = {
     base: options.apiBase || 'https://api.mollie.com',
@@ -60,6 +72,9 @@ function makeMollie(options: MollieOptions): MollieSource {
   if (!URL.canParse(settings.base) || !/^https?:/.test(settings.base))
     throw invalid('mollie', 'apiBase', 'must be an http or https URL')
   if (!(callsPerMinute > 0)) throw invalid('mollie', 'callsPerMinute', 'must be a positive number')
+  if (webhookUrl !== undefined && !URL.canParse(webhookUrl))
+    throw invalid('mollie', 'webhookUrl', 'must be a URL')
+  const reads = restCalls(apiKey, settings)
   return Object.freeze<MollieSource>({
     provider: 'mollie',
     account,
@@ -77,7 +92,8 @@ function makeMollie(options: MollieOptions): MollieSource {
         environment: environmentOf(field('data.mode'), 'live', 'test'),
       })),
     ],
-    payments: molliePayments(apiKey, settings),
+    payments: molliePayments(apiKey, settings, reads),
+    records: mollieEvents(reads, webhookUrl),
     ...givenMembers(options),
   })
 }
@@ -98,27 +114,4 @@ function unpacker(calls: ProviderApi, share: WebhookShare): Source['unpack'] {
       throw new VerificationFailure(kind === 'refused' ? 'api_key_refused' : 'verify_failed', text)
     }
   }
-}
-
-/** The id covers only the facts, so a repeated request is a duplicate even if a link or a settlement has changed. */
-function eventOf(data: MolliePayment): MollieEvent {
-  const { refunds = [], chargebacks = [] } = data['_embedded'] ?? {}
-  const returns = [...refunds, ...chargebacks].map(({ id, status, reversedAt }) =>
-    [id, status, reversedAt].join(),
-  )
-  const facts = [data.status, data.amount, data.amountCaptured, data.metadata, returns.sort()]
-  return {
-    id: `${data.id}:${hash('sha256', JSON.stringify(facts)).slice(0, 24)}`,
-    type: 'payment.updated',
-    data,
-  }
-}
-
-/** Orders two copies of a payment that were stored in the wrong sequence. Mollie's times are all in UTC. */
-function lastChange(payment: MolliePayment): string | undefined {
-  const { refunds = [], chargebacks = [] } = payment['_embedded'] ?? {}
-  const times = [...refunds, ...chargebacks].map(
-    ({ reversedAt, createdAt }) => reversedAt ?? createdAt,
-  )
-  return [payment.paidAt ?? payment.createdAt, ...times].sort().at(-1)
 }

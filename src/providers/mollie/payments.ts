@@ -8,7 +8,7 @@ import type {
 } from '../../orders/rules/options/payments.ts'
 import type { ProviderApi } from '../../workflow/provider-api.ts'
 import { pageOf, readDeadline, readFailure } from '../payment-calls.ts'
-import { restCalls, RestError, type RestApi, type RestSettings } from '../seller/rest-api.ts'
+import { RestError, type RestApi, type RestSettings } from '../seller/rest-api.ts'
 import { mollieRequests } from './requests.ts'
 import { isPositive, translate, type MolliePayment, type MollieReturn } from './translate.ts'
 
@@ -44,8 +44,11 @@ interface ListPage {
   readonly _links: { readonly next?: { readonly href: string } | null }
 }
 
-export function molliePayments(apiKey: string, settings: RestSettings): Payments<MollieEvent> {
-  const calls = restCalls(apiKey, settings)
+export function molliePayments(
+  apiKey: string,
+  settings: RestSettings,
+  calls: ProviderApi,
+): Payments<MollieEvent> {
   const failed = (error: unknown): never => {
     throw readFailure(calls, error)
   }
@@ -82,16 +85,28 @@ export async function fetchPayment(
 }
 
 /** The cursor is the list's index and the id at which its page starts. */
-async function listPage(
+export async function readLists(
   calls: ProviderApi,
   { from, to, cursor, signal }: PaymentQuery,
-): Promise<PaymentPage> {
+  isDeep: boolean = +to - +from >= dayMs,
+): Promise<{ name: string; items: readonly Listed[]; oldestMs: number; next: string | null }> {
   const [index = '0', start] = cursor?.split(':') ?? []
   const { name, limit, rescanDays } = lists[Number(index)] ?? lists[0]
   const api = calls.client('', readDeadline(signal), priority.background) as RestApi
   const page = await api.get<ListPage>(`/v2/${name}`, { from: start, limit })
   const items = page['_embedded']?.[name] ?? []
-  const oldestMs = +from - (+to - +from >= dayMs ? rescanDays * dayMs : 0)
+  const oldestMs = +from - (isDeep ? rescanDays * dayMs : 0)
+  const link = page['_links'].next
+  const nextList = Number(index) + 1 < lists.length ? String(Number(index) + 1) : null
+  const isPast = Date.parse(items.at(-1)?.createdAt ?? '') < oldestMs
+  const next =
+    link && !isPast ? `${index}:${new URL(link.href).searchParams.get('from')}` : nextList
+  return { name, items, oldestMs, next }
+}
+
+async function listPage(calls: ProviderApi, query: PaymentQuery): Promise<PaymentPage> {
+  const { from, to, signal } = query
+  const { name, items, oldestMs, next } = await readLists(calls, query)
   // A refund has no time of change, so every rescanned one counts.
   const sinceMs = name === 'refunds' ? oldestMs : +from
   const changed = items.filter((item) => {
@@ -106,11 +121,8 @@ async function listPage(
       : await fetchPayment(calls, item.paymentId ?? item.id, signal, priority.background)
     return payment && translate(payment)
   }
-  const { next } = page['_links']
-  const nextList = Number(index) + 1 < lists.length ? String(Number(index) + 1) : null
-  const isPast = Date.parse(items.at(-1)?.createdAt ?? '') < oldestMs
   return pageOf(
     changed.map((item) => [item.paymentId ?? item.id, () => read(item)]),
-    next && !isPast ? `${index}:${new URL(next.href).searchParams.get('from')}` : nextList,
+    next,
   )
 }

@@ -1,10 +1,12 @@
-/** PayPal's `payments`: its reads and requests, behind one login. */
+/** PayPal's `payments` and `records`: its reads and requests, behind one login. */
 import { VerificationFailure } from '../../inbox/source.ts'
 import type { PaymentRequest, Payments } from '../../orders/rules/options/payments.ts'
 import { NotDone } from '../../outbox/destinations/not-done.ts'
-import { KeyRefused, RecordsError } from '../../workflow/records.ts'
+import { KeyRefused, RecordsError, type Records } from '../../workflow/records.ts'
+import { eventRecords } from '../event-records.ts'
 import { readDeadline, readFailure } from '../payment-calls.ts'
 import { restCalls, RestError, type RestApi } from '../seller/rest-api.ts'
+import { fetchEvent, listEvents } from './events.ts'
 import type { PayPalLogin } from './login.ts'
 import { fetchOperation, fetchPayment, fetchWebhooks, listPage, type Reader } from './reads.ts'
 import { paypalRequests, type Writer } from './requests.ts'
@@ -19,12 +21,12 @@ export function paypalPaymentEvents(merchantId: string | undefined): Payments<Pa
   }
 }
 
-export function paypalPayments(
+export function paypalApi(
   login: PayPalLogin,
   base: string,
   merchantId: string | undefined,
   webhookIds: readonly string[],
-): Payments<PayPalEvent> {
+): { payments: Payments<PayPalEvent>; records: Records } {
   // PayPal publishes no rate limit. Reconciliation reads one object at a time, and backs off after a 429.
   const settings = { base: new URL(base).origin, callsPerMinute: Infinity }
   const failures = restCalls('', settings)
@@ -63,7 +65,7 @@ export function paypalPayments(
       throw new KeyRefused('request', 'the login failed', error.message)
     throw new RecordsError('unavailable', error.message)
   }
-  return {
+  const payments: Payments<PayPalEvent> = {
     ...paypalPaymentEvents(merchantId),
     fetch: (id, signal) => fetchPayment(reader(signal), id).catch(failed),
     operationOf: (refund, signal) => fetchOperation(reader(signal), refund).catch(failed),
@@ -71,6 +73,13 @@ export function paypalPayments(
     endpoints: (signal) => fetchWebhooks(reader(signal), webhookIds).catch(failed),
     ...paypalRequests(failures, writer),
   }
+  const records = eventRecords({
+    typeField: 'event_type',
+    list: (query) => listEvents(reader(query.signal), query).catch(failed),
+    fetch: (id, signal) => fetchEvent(reader(signal), id).catch(failed),
+    endpoints: (_, signal) => fetchWebhooks(reader(signal), webhookIds).catch(failed),
+  })
+  return { payments, records }
 }
 
 /** Without a token, this call has sent nothing. */

@@ -15,10 +15,10 @@ import {
 } from '../define-source.ts'
 import type { RawRequest, Source, Verdict } from '../provider.ts'
 import { invalid, signedOptions } from '../source-options.ts'
+import { addPayee } from './events.ts'
 import { download, PayPalLogin } from './login.ts'
-import { paypalPaymentEvents, paypalPayments } from './payments.ts'
-import { unitOf, withPayee } from './reads.ts'
-import { resourceKinds, type PayPalEvent } from './translate.ts'
+import { paypalApi, paypalPaymentEvents } from './payments.ts'
+import type { PayPalEvent } from './translate.ts'
 import { warnUnknown } from '../../core/unknown-options.ts'
 
 /** Options of `paypal()`. `signingSecrets` holds the webhook's id. */
@@ -56,11 +56,8 @@ export function paypal(options: PayPalOptions): Source<'paypal'> {
     const login = apiKey ? new PayPalLogin(apiKey) : undefined
     const baseOf = (isLive: boolean): string =>
       apiBase || `https://api-m${isLive ? '' : '.sandbox'}.paypal.com`
-    const apiIn = (environment: Environment | undefined): Pick<Source, 'payments'> => ({
-      payments: login
-        ? paypalPayments(login, baseOf(environment === 'live'), merchantId, secrets)
-        : payments,
-    })
+    const apiIn = (environment: Environment | undefined): Pick<Source, 'payments' | 'records'> =>
+      login ? paypalApi(login, baseOf(environment === 'live'), merchantId, secrets) : { payments }
     return {
       ...apiIn(options.environment),
       apiIn,
@@ -87,7 +84,9 @@ export function paypal(options: PayPalOptions): Source<'paypal'> {
         const get = (to: string): Promise<Buffer> =>
           login.get(baseOf(!isSandbox(request)), to, signal)
         const event = await get(`/v1/notifications/webhooks-events/${id}`)
-        return [merchantId === undefined ? event : await addPayee(event, get)]
+        const api = { merchantId, get: async <T>(to: string) => parseJson(await get(to)) as T }
+        const completed = await addPayee(api, parseJson(event) as PayPalEvent | undefined)
+        return [completed ? Buffer.from(JSON.stringify(completed)) : event]
       },
       describe(delivery) {
         const { field } = delivery
@@ -133,18 +132,4 @@ function verifyDelivery(
   return nowMs <= Date.parse(certificate.validTo)
     ? { ok: true, secret }
     : { ok: false, reason: 'too_old' }
-}
-
-/** `payments.read` checks the payee and cannot fetch, so an event that lacks it is stored with its order's. */
-async function addPayee(body: Buffer, get: (path: string) => Promise<Buffer>): Promise<Buffer> {
-  const event = parseJson(body) as PayPalEvent | undefined
-  const kind = resourceKinds[event?.event_type ?? '']
-  if (kind !== 'capture' && kind !== 'authorization') return body
-  if (!event?.resource || event.resource.payee?.merchant_id !== undefined) return body
-  const unit = await unitOf(
-    { get: async <T>(to: string) => parseJson(await get(to)) as T },
-    event.resource,
-  )
-  if (unit === undefined) return body
-  return Buffer.from(JSON.stringify({ ...event, resource: withPayee(event.resource, unit) }))
 }

@@ -162,11 +162,10 @@ async function fetchDisputes(api: Reader, capture: string): Promise<Dispute[]> {
   )
 }
 
-/** Reads the list of events, because the list of transactions is up to three hours behind. */
-export async function listPage(
+export async function readEvents(
   api: Reader,
   { from, to, cursor }: PaymentQuery,
-): Promise<PaymentPage> {
+): Promise<{ events: PayPalEvent[]; next: string | null }> {
   const query =
     cursor === null
       ? { page_size: '100', start_time: secondOf(from), end_time: secondOf(to) }
@@ -175,6 +174,14 @@ export async function listPage(
     '/v1/notifications/webhooks-events',
     query,
   )
+  // Only the link's query is used, so the token never goes to a host that a response names.
+  const next = events.length > 0 ? links.find(({ rel }) => rel === 'next') : undefined
+  return { events, next: next ? new URL(next.href).search : null }
+}
+
+/** Reads the list of events, because the list of transactions is up to three hours behind. */
+export async function listPage(api: Reader, query: PaymentQuery): Promise<PaymentPage> {
+  const { events, next } = await readEvents(api, query)
   const isBeforeCapture = ({ event_type: type }: PayPalEvent): boolean =>
     resourceKinds[type] === 'order' || resourceKinds[type] === 'authorization'
   // These orders and authorizations need no fetch, because their capture is on this page.
@@ -196,11 +203,9 @@ export async function listPage(
     )
     return fetchCapture(api, id, refunds.map(eventRefund).toReversed())
   }
-  // Only the link's query is used, so the token never goes to a host that a response names.
-  const next = events.length > 0 ? links.find(({ rel }) => rel === 'next') : undefined
   return pageOf(
     events.flatMap(paymentIds).map((id) => [id, () => read(id)]),
-    next ? new URL(next.href).search : null,
+    next,
   )
 }
 

@@ -38,7 +38,7 @@ function unavailable(error: LookupFailed): never {
   throw new RecordsError('unavailable', error.message)
 }
 
-/** Without a template, the records have only accounts. `orders` then adds the payments of Mollie or PayPal. */
+/** Without a template, the records have only accounts. `orders` adds the payments of Mollie or PayPal. */
 export function merchantRecords(
   template: Records | undefined,
   merchants: Merchants,
@@ -62,6 +62,8 @@ export function merchantRecords(
       return template?.kinds ?? []
     },
     isMetered: template?.isMetered,
+    isForHandlers: template?.isForHandlers,
+    changesOf: template?.changesOf,
     needs: template?.needs,
     upgradeEvent: template?.upgradeEvent,
     accounts: () => callApp('list', listMs, list, checkedIds).catch(unavailable),

@@ -6,7 +6,7 @@ import { VerificationFailure } from '../../inbox/source.ts'
 import type { Environment } from '../../workflow/event.ts'
 import { withDeferredProblem } from '../deferred-problem.ts'
 import { parseJson, unknownShape } from '../define-source.ts'
-import type { NamedEvent, RawRequest, Source } from '../provider.ts'
+import type { NamedEvent, Source } from '../provider.ts'
 import { invalid } from '../source-options.ts'
 import { merchantPayments } from './merchant-payments.ts'
 import { merchantRecords } from './merchant-records.ts'
@@ -142,19 +142,30 @@ const otherPayeeReason =
 function checkingPayee(template: Source, source: Source): Source {
   const [shared, own] = [template.payments, source.payments]
   if (!shared || !own || template.provider !== 'paypal') return source
-  const name = (request: RawRequest): NamedEvent[] =>
-    source.name(request).map((event) => {
-      const isRefusedBy = (payments: typeof own): boolean => {
-        try {
-          payments.read(parseJson(request.rawBody) as never)
-          return false
-        } catch (error) {
-          return isPermanent(error)
-        }
+  const checked = <Event extends Pick<NamedEvent, 'eventId' | 'eventType'>>(
+    event: Event,
+    body: unknown,
+  ): Event => {
+    const isRefusedBy = (payments: typeof own): boolean => {
+      try {
+        payments.read(body as never)
+        return false
+      } catch (error) {
+        return isPermanent(error)
       }
-      return own.types.includes(event.eventType) && isRefusedBy(own) && !isRefusedBy(shared)
-        ? { ...event, eventId: `${otherPayee}:${event.eventId}`, eventType: otherPayee }
-        : event
-    })
-  return { ...source, name }
+    }
+    return own.types.includes(event.eventType) && isRefusedBy(own) && !isRefusedBy(shared)
+      ? { ...event, eventId: `${otherPayee}:${event.eventId}`, eventType: otherPayee }
+      : event
+  }
+  const { records } = source
+  return {
+    ...source,
+    name: (request) =>
+      source.name(request).map((event) => checked(event, parseJson(request.rawBody))),
+    records: records && {
+      ...records,
+      eventsOf: (record) => records.eventsOf(record).map((event) => checked(event, event.body)),
+    },
+  }
 }

@@ -13,12 +13,7 @@ import { cleanReason } from '../provider-reason.ts'
 import { headerAccount, type ConnectOptions } from './records/connected.ts'
 import { KeyAccount } from './records/stripe-key.ts'
 import { createStripeClient, NotStripes, type StripeReach } from './records/stripe-sdk.ts'
-import {
-  fieldsOf,
-  invalidKeyFix,
-  lineOf,
-  permissionFix,
-} from './records/stripe-trouble.ts'
+import { fieldsOf, invalidKeyFix, lineOf, permissionFix } from './records/stripe-trouble.ts'
 
 /** How to call Stripe. */
 export type StripeCallsApiOptions = ConnectOptions &
@@ -80,7 +75,12 @@ function ofStatus(error: StripeErrorLike, status: number, isKeyVerified: boolean
   if (isThrottled || status === 408 || status === 409 || status === 425 || status >= 500) {
     // a lock that another request holds says nothing about how much is asked
     const isRateLimit = isThrottled && code !== 'lock_timeout'
-    return { kind: 'later', isRateLimit, retryAfterMs: requestedWaitMs((name) => headers[name]), text }
+    return {
+      kind: 'later',
+      isRateLimit,
+      retryAfterMs: requestedWaitMs((name) => headers[name]),
+      text,
+    }
   }
   if (status === 401) return { kind: 'refused', text: `${text}: ${invalidKeyFix}` }
   if (status === 403)

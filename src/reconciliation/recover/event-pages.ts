@@ -7,6 +7,7 @@ import { knownEvents } from '../../inbox/inject.ts'
 import type { MadeEvent } from '../../workflow/records.ts'
 import type { PreparePage, RecordList } from '../scan/page.ts'
 import { type RecoveryFilter, eventMissing, type RecoveredEvents } from './recovered-events.ts'
+import { lostChanges } from './lost-changes.ts'
 import { requireStorable } from './storable-event.ts'
 import type { RunDeps } from '../run-deps.ts'
 
@@ -18,10 +19,11 @@ export interface PageTarget {
 
 export function eventPages(
   { db, registry, settings }: RunDeps,
-  { source, client }: SourceRun,
+  run: SourceRun,
   list: RecordList,
   target: PageTarget,
 ): PreparePage {
+  const { source, client } = run
   const { records: api } = source.source
   const isHandled = ({ eventType }: MadeEvent): boolean =>
     registry.candidates(source.name, eventType) !== null
@@ -40,7 +42,9 @@ export function eventPages(
     const ids = listed.map(({ eventId }) => eventId)
     const known = await knownEvents(db, db.schema, list.sourceId, ids)
     const absent: MadeEvent[] = []
-    for (const event of listed) if (!known.has(event.eventId)) absent.push(await upgrade(event))
+    const unknown = listed.filter(({ eventId }) => !known.has(eventId))
+    for (const event of await lostChanges({ db }, run, list, unknown))
+      absent.push(await upgrade(event))
     const notLost = new Set(await target.notLost(absent))
     const isLost = (event: MadeEvent): boolean => isHandled(event) && !notLost.has(event)
     return target.recovered.page(list, {

@@ -4,7 +4,6 @@
  */
 import { reach } from '../../core/failpoints.ts'
 import { RecordsError, type RecordPage } from '../../workflow/records.ts'
-import type { ProviderClient } from '../provider/client.ts'
 import { retryPause } from '../../runtime/retry.ts'
 import { isTransient, maxPauseMs, retryForMs, retryTransient } from '../retry-transient.ts'
 import type { RunDeps } from '../run-deps.ts'
@@ -32,7 +31,7 @@ export async function readList(
   for (let at = progress.position; at !== null; at = progress.position) {
     run.signal.throwIfAborted()
     run.progress({ account, step: 'listing', kind, reached: at.sliceFrom, to: at.to })
-    const page = await requestPage(run.client, list, at, pageSize)
+    const page = await requestPage(run, list, at, pageSize)
     await reach('C1')
     if (page === null) {
       if (++restarts > maxRestarts) throw cursorKeepsExpiring(kind)
@@ -53,14 +52,15 @@ export async function readList(
 
 /** Null if the provider no longer knows the cursor. */
 async function requestPage(
-  client: ProviderClient,
+  { client, options: { how } }: SourceRun,
   { kind, account }: RecordList,
   { sliceFrom: from, sliceTo: to, cursor }: Position,
   limit: number,
 ): Promise<RecordPage | null> {
+  const isDeep = how === 'deep' || how === 'range'
   let page: RecordPage
   try {
-    page = await client.list({ kind, account, from, to, cursor, limit })
+    page = await client.list({ kind, account, from, to, cursor, limit, ...(isDeep && { isDeep }) })
   } catch (error) {
     const isExpired = error instanceof RecordsError && error.trouble === 'cursor_lost'
     if (isExpired && cursor !== null) return null

@@ -12,6 +12,7 @@ import { openList } from './list-progress.ts'
 import { eachOvertaking } from './overtaking.ts'
 import type { PageHandler, RecordList } from './page.ts'
 import { readList } from './read-list.ts'
+import { withRecoveryStart } from './recovery-start.ts'
 import { allAccounts, selectAccounts, type SelectedAccount } from './select-accounts.ts'
 import type { RunDeps } from '../run-deps.ts'
 
@@ -71,9 +72,10 @@ async function scanAccount(
 async function scanList(
   deps: RunDeps,
   run: SourceRun,
-  list: RecordList,
+  given: RecordList,
   handler: PageHandler,
 ): Promise<void> {
+  const list = await withRecoveryStart(deps, run, given)
   const progress = await openList(deps, run, list)
   await reach('C0')
   run.count({ opened: await reportBeyondReach(deps, run, list, progress) })

@@ -136,7 +136,8 @@ async function selectAmong(
   const nowMs = now.getTime()
   const isScheduled = options.how === 'scheduled'
   // An account without an event has no new object either. Only a provider that lists events can prove that.
-  const listsEvents = source.source.records.kinds.some(({ holds }) => holds === 'events')
+  const { kinds, isForHandlers } = source.source.records
+  const listsEvents = isForHandlers !== true && kinds.some(({ holds }) => holds === 'events')
   const windowFromMs = isScheduled
     ? nowMs - Math.max(hourMs, settings.everyMs)
     : Math.min(nowMs - settings.deepMs, (history.deepMs ?? 0) - settings.overlapMs)

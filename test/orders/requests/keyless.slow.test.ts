@@ -21,8 +21,11 @@ it('replaces the repeat of an uncertain refund with lookups, until one finds it'
   }
   await shop.play(paid())
   await shop.ask('refund', { amount: 700 })
-  for (let round = 0; round < 4; round++) expect(await next()).toEqual([1, 'pending', 'paid fulfilled'])
-  await shop.rows(`update outbox_operations set first_attempt_at = now() - interval '10 minutes' where finished_at is null`)
+  for (let round = 0; round < 4; round++)
+    expect(await next()).toEqual([1, 'pending', 'paid fulfilled'])
+  await shop.rows(
+    `update outbox_operations set first_attempt_at = now() - interval '10 minutes' where finished_at is null`,
+  )
   expect(await next()).toEqual([1, 'pending', 'paid fulfilled operation_uncertain'])
   provider.change(refund(700))
   found = { kind: 'present', receipt: { id: 'r700' } }

@@ -37,7 +37,11 @@ describe('what a function throws', () => {
     ['a text', 'sk_live_leaked', 'the function threw something'],
     ['nothing', undefined, 'the function threw something'],
   ])('is uncertain, and its words are not kept: %s', async (_, error, expected) => {
-    expect(await callWith(throwing(error), {})).toEqual({ kind: 'uncertain', error: expected, status: error?.['statusCode'] })
+    expect(await callWith(throwing(error), {})).toEqual({
+      kind: 'uncertain',
+      error: expected,
+      status: error?.['statusCode'],
+    })
   })
 
   it('is uncertain where it asks for a wait, which is kept', async () => {
@@ -47,7 +51,11 @@ describe('what a function throws', () => {
     })
   })
 
-  it.each([['retry', 403], ['retry', 429], ['refused', 422]])('is %s for a %i, unless a lookup can find what an earlier step did', async (kind, status) => {
+  it.each([
+    ['retry', 403],
+    ['retry', 429],
+    ['refused', 422],
+  ])('is %s for a %i, unless a lookup can find what an earlier step did', async (kind, status) => {
     const call = () => Promise.reject(Object.assign(new Error('x'), { status }))
     const lookup = async () => ({ kind: 'absent' }) as const
     expect((await callWith(custom({ contract, call }), {})).kind).toBe(kind)

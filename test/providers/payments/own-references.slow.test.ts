@@ -31,10 +31,13 @@ it("passes Razorpay's order to idOf, and no note of that name", async () => {
   expect(await deliver()).toBe('paid fulfilled')
 })
 
-it.each([false, true])('reports a failed Adyen capture, and keeps the order (manual: %s)', async (isManual) => {
-  const { account, deliver, row } = await open(() => adyenAccount('EUR', isManual))
-  const originalReference = account.pay('paid')
-  account.notify('CAPTURE_FAILED', { originalReference })
-  account.notify('CAPTURE', { originalReference, reason: 'Transaction Recaptured' })
-  expect([await deliver(), await row()]).toEqual(['paid fulfilled dead_event', 'paid'])
-})
+it.each([false, true])(
+  'reports a failed Adyen capture, and keeps the order (manual: %s)',
+  async (isManual) => {
+    const { account, deliver, row } = await open(() => adyenAccount('EUR', isManual))
+    const originalReference = account.pay('paid')
+    account.notify('CAPTURE_FAILED', { originalReference })
+    account.notify('CAPTURE', { originalReference, reason: 'Transaction Recaptured' })
+    expect([await deliver(), await row()]).toEqual(['paid fulfilled dead_event', 'paid'])
+  },
+)

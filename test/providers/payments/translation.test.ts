@@ -22,7 +22,14 @@ const records = customRecords({
   list: () => ({ records: [], next: null }),
   fetch: () => null,
 })
-const { defineSource: _, hmacSigning: __, sellerApi: ___, perAccount: ____, ...presets } = providers
+const {
+  defineSource: _,
+  hmacSigning: __,
+  sellerApi: ___,
+  perAccount: ____,
+  matchSignature: _____,
+  ...presets
+} = providers
 const secrets = ['ab'.repeat(24)]
 const valid = {
   secrets,

@@ -63,7 +63,8 @@ export function stripeTrouble(
     new RecordsError(trouble, `Stripe, ${asked.what}: ${said}`, {
       // what Stripe said in its own words may quote what was sent to it
       ...(status === undefined && { cause: error }),
-      retryAfterMs: trouble === 'unavailable' ? requestedWaitMs((name) => seen.headers[name]) : null,
+      retryAfterMs:
+        trouble === 'unavailable' ? requestedWaitMs((name) => seen.headers[name]) : null,
     })
   if (seen.failure?.error instanceof TooLong && !asked.signal.aborted) {
     return make('garbage', `the response is larger than ${largestAnswerBytes / 1024 / 1024} MiB`)

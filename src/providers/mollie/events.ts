@@ -1,0 +1,100 @@
+/** Mollie keeps no events. An event is a copy of a payment, which a webhook or reconciliation has fetched. */
+import { hash } from 'node:crypto'
+import { priority } from '../../core/priority.ts'
+import type { ProviderApi } from '../../workflow/provider-api.ts'
+import type { AnnouncedChange, RecordQuery, Records } from '../../workflow/records.ts'
+import { dateOfText } from '../event-naming.ts'
+import { eventRecords, type EventPage, type ListedEvent } from '../event-records.ts'
+import { readFailure } from '../payment-calls.ts'
+import { fetchPayment, readLists, type MollieEvent } from './payments.ts'
+import type { MolliePayment } from './translate.ts'
+
+/** Mollie calls the webhook when a payment or a refund reaches one of these, and for a new chargeback. */
+const paymentStatuses = new Set<unknown>(['authorized', 'paid', 'failed', 'canceled', 'expired'])
+const refundStatuses = new Set<unknown>(['processing', 'refunded', 'failed'])
+
+export function mollieEvents(calls: ProviderApi, webhookUrl: string | undefined): Records {
+  const failed = (error: unknown): never => {
+    throw readFailure(calls, error)
+  }
+  return eventRecords({
+    typeField: 'type',
+    list: (query) => listChanged(calls, query, webhookUrl).catch(failed),
+    async fetch(eventId, signal) {
+      const [id = ''] = eventId.split(':')
+      const payment = await fetchPayment(calls, id, signal, priority.background).catch(failed)
+      return payment && callsWebhook(payment, webhookUrl) ? listed(payment) : null
+    },
+    changesOf: ({ body }) => changesOf(body['data'] as MolliePayment),
+  })
+}
+
+/** A listed refund or chargeback stands for its payment, which is fetched only if its webhook was lost. */
+async function listChanged(
+  calls: ProviderApi,
+  query: RecordQuery,
+  webhookUrl: string | undefined,
+): Promise<EventPage> {
+  const { name, items, oldestMs, next } = await readLists(calls, query, query.isDeep)
+  const payments =
+    name === 'payments'
+      ? items.filter((item) => callsWebhook(item, webhookUrl))
+      : items.map(
+          (item) =>
+            ({ id: item.paymentId, _embedded: { [name]: [item] } }) as unknown as MolliePayment,
+        )
+  const changed = payments.filter((each) =>
+    changesOf(each).some(({ at }) => +at >= oldestMs && at < query.to),
+  )
+  return { events: changed.map(listed), next }
+}
+
+/** A subscription holds the webhook's URL for its payments, so they need not show one. */
+function callsWebhook(
+  { webhookUrl: url, subscriptionId }: MolliePayment,
+  own: string | undefined,
+): boolean {
+  if (own === undefined) return Boolean(url ?? subscriptionId)
+  return typeof url === 'string' && url.split('?')[0] === own.split('?')[0]
+}
+
+function changesOf(payment: MolliePayment): AnnouncedChange[] {
+  const { refunds = [], chargebacks = [] } = payment['_embedded'] ?? {}
+  const reached = { ...payment, createdAt: payment[`${payment.status}At`] ?? payment.createdAt }
+  return [
+    ...(paymentStatuses.has(payment.status) ? [reached] : []),
+    ...refunds.filter(({ status }) => refundStatuses.has(status)),
+    ...chargebacks,
+  ].flatMap(({ id, status = null, createdAt }) => {
+    const at = dateOfText(createdAt)
+    return at ? { id, status, at } : []
+  })
+}
+
+function listed(payment: MolliePayment): ListedEvent {
+  const body = eventOf(payment)
+  return { id: body.id, time: dateOfText(lastChange(payment)) ?? new Date(), body }
+}
+
+/** The id covers only the facts, so a repeated request is a duplicate even if a link or a settlement has changed. */
+export function eventOf(data: MolliePayment): MollieEvent {
+  const { refunds = [], chargebacks = [] } = data['_embedded'] ?? {}
+  const returns = [...refunds, ...chargebacks].map(({ id, status, reversedAt }) =>
+    [id, status, reversedAt].join(),
+  )
+  const facts = [data.status, data.amount, data.amountCaptured, data.metadata, returns.sort()]
+  return {
+    id: `${data.id}:${hash('sha256', JSON.stringify(facts)).slice(0, 24)}`,
+    type: 'payment.updated',
+    data,
+  }
+}
+
+/** Orders two copies of a payment that were stored in the wrong sequence. Mollie's times are all in UTC. */
+export function lastChange(payment: MolliePayment): string | undefined {
+  const { refunds = [], chargebacks = [] } = payment['_embedded'] ?? {}
+  const times = [...refunds, ...chargebacks].map(
+    ({ reversedAt, createdAt }) => reversedAt ?? createdAt,
+  )
+  return [payment.paidAt ?? payment.createdAt, ...times].sort().at(-1)
+}

@@ -1,0 +1,46 @@
+/**
+ * Finds the lost webhooks of a provider whose events are copies of objects. An unknown id proves no loss there: the
+ * object also changes without a webhook, as when its metadata is edited.
+ */
+import type { MadeEvent } from '../../workflow/records.ts'
+import type { RunDeps } from '../run-deps.ts'
+import type { RecordList } from '../scan/page.ts'
+import type { SourceRun } from '../schedule/source-run.ts'
+
+/** Returns a fresh copy of each object that has an announced change which no stored event shows. */
+export async function lostChanges(
+  { db }: Pick<RunDeps, 'db'>,
+  { source, client, options }: SourceRun,
+  { kind, account, sourceId, notBefore }: RecordList,
+  absent: readonly MadeEvent[],
+): Promise<readonly MadeEvent[]> {
+  const { records } = source.source
+  const { changesOf } = records
+  if (changesOf === undefined || absent.length === 0) return absent
+  const from = (options.how === 'range' ? options.from : notBefore) ?? new Date(0)
+  const withUnseenChange = async (events: readonly MadeEvent[]): Promise<MadeEvent[]> => {
+    const changes = events.flatMap((event) =>
+      changesOf(event).flatMap((each) =>
+        each.at >= from ? { ...each, object: objectOf(event) } : [],
+      ),
+    )
+    if (changes.length === 0) return []
+    const rows = await db.query<{ object: string }>({
+      text: `select distinct object from jsonb_to_recordset($2::text::jsonb) c(object text, id text, status text, at timestamptz)
+        where not ${db.schema}is_change_stored($1, object, id, status, at)`,
+      values: [sourceId, JSON.stringify(changes)],
+    })
+    return rows.flatMap(({ object }) => events.find((each) => objectOf(each) === object) ?? [])
+  }
+  const fresh: MadeEvent[] = []
+  for (const { eventId: id } of await withUnseenChange(absent)) {
+    const record = await client.fetch({ kind, id, account })
+    if (record !== null) fresh.push(...records.eventsOf(record))
+  }
+  // The list can be behind the object, and a webhook can have arrived meanwhile.
+  return withUnseenChange(fresh)
+}
+
+function objectOf({ eventId }: MadeEvent): string {
+  return eventId.slice(0, eventId.indexOf(':'))
+}

@@ -1,0 +1,33 @@
+/**
+ * When handlers on PayPal and Mollie begin to get their lost webhooks. An older loss may have been served by hand or
+ * by other code, so only an operator's range reads it.
+ */
+import { retryTransient } from '../retry-transient.ts'
+import type { RunDeps } from '../run-deps.ts'
+import type { SourceRun } from '../schedule/source-run.ts'
+import type { RecordList } from './page.ts'
+
+/** The list begins at the installation, at the upgrade that brought this recovery, or when its source joined older ones. */
+export async function withRecoveryStart(
+  { db }: RunDeps,
+  { source }: SourceRun,
+  list: RecordList,
+): Promise<RecordList> {
+  if (list.holds !== 'events' || source.source.records.isForHandlers !== true) return list
+  const s = db.schema
+  const [row] = await retryTransient(() =>
+    db.query<{ ms: number }>({
+      text: `select floor(extract(epoch from greatest(created_at, $2::timestamptz,
+          (select to_timestamp(after_order::float8) from ${s}check_rotations where name = 'handler-recovery'),
+          (select n.created_at from ${s}sources n where n.source_id = $1
+            and n.created_at > (select min(created_at) from ${s}sources) + interval '1 hour'))))::float8 * 1000 as ms
+        from ${s}installation`,
+      // A merchant's list has its own start, because its row is made only when it is first seen.
+      values: [
+        list.account === source.account ? list.sourceId : null,
+        list.notBefore?.toISOString() ?? null,
+      ],
+    }),
+  )
+  return { ...list, notBefore: new Date(Number(row?.ms)) }
+}
