@@ -1,7 +1,7 @@
 /** Renders the CLI reference from the command definitions. */
 import type { ArgDef, ArgsDef, CommandDef } from 'citty'
 import { sharedArgs } from '../src/cli/command.ts'
-import { commands } from '../src/cli/commands.ts'
+import { commandAliases, commands } from '../src/cli/commands.ts'
 
 /** A command that users can run. A default subcommand has its group's name as `alias`. */
 export interface ListedCommand {
@@ -55,5 +55,8 @@ export async function cliReference(): Promise<string> {
     const short = alias === null ? '' : ` Short form: \`hookledger ${alias}\`.`
     return `\n### ${name}\n\n${description.replace(/\.$/, '')}.${short}\n${table(own)}`
   })
-  return `## Global options\n${table(Object.entries(sharedArgs))}\n## Commands\n${sections.join('')}`
+  const aliases = [...commandAliases].map(
+    ([alias, name]) => `\`${alias}\` is the same as \`${name}\`.`,
+  )
+  return `## Global options\n${table(Object.entries(sharedArgs))}\n## Commands\n\n${aliases.join(' ')}\n${sections.join('')}`
 }

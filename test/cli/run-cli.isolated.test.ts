@@ -28,6 +28,8 @@ describe('hookledger', () => {
 
   it.each([
     [['status', '--help'], 'hookledger status'],
+    [['payments', 'confirm', '--help'], 'payments confirm'],
+    [['problems', '--help'], 'hookledger problems'],
     [['help', 'status'], 'hookledger status'],
     [['dead', '--help'], 'list|show|replay'],
     [['dead', 'replay', '-h'], '--reason'],
@@ -39,6 +41,7 @@ describe('hookledger', () => {
 
   it.each([
     [['statu'], 'unknown command "statu", did you mean "status"?'],
+    [['repair', 'aply'], 'unknown command "aply", did you mean "apply"?'],
     [['dead', 'lst'], 'unknown command "lst", did you mean "list"?'],
     [['frobnicate'], 'unknown command "frobnicate"; expected one of: dev, start, console, init'],
     [['status', '--jsn'], 'unknown option --jsn, did you mean --json?'],

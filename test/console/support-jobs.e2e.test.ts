@@ -93,7 +93,7 @@ it('fixes a rejected payment in four steps: search, fix, reason, apply', async (
   await search('Buyer One <BUYER.ONE@example.com>')
   await shows('Payment rejected: 49.00 USD paid, which is not an accepted price.')
   await shows('No current access.')
-  await click('Accept payment and fulfill')
+  await click('Deliver now')
   await shows('order 1001: paid')
   await confirm()
   await shows('Current access: pro')

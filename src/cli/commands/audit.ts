@@ -23,8 +23,9 @@ export const auditCommand: CommandDef = databaseCommand(
     const bodies = args.bodies === undefined ? undefined : Number(args.bodies)
     if (bodies !== undefined && (!Number.isInteger(bodies) || bodies < 0))
       throw usageError(`--bodies must be a whole number, not "${args.bodies}"`)
-    const report = await auditFor(db, parts.config, bodies, (result) =>
-      out.progress(`audit: ${result.promise} ${result.check}`),
+    let done = 0
+    const report = await auditFor(db, parts.config, bodies, () =>
+      out.progress(`audit: ${plural(++done, 'check')} run so far`),
     )
     const warnings = (await findCauses(db, parts.config)).unchecked
     out.result({ ...report, never_run: warnings }, withNeverRun(auditText))

@@ -24,7 +24,10 @@ import { ChoiceNeeded } from '../../repair/findings/choices.ts'
 const findingArg = positional("The finding's id, or the first six characters or more")
 
 const choiceArgs = {
-  choice: option('Choose among the possible repairs, such as refund, compensate or keep', 'CHOICE'),
+  choice: option(
+    'Choose a repair, such as accept (deliver now), keep (already delivered), refund or compensate',
+    'CHOICE',
+  ),
   to: option('Move the order to this state, regardless of its transitions', 'STATE'),
 }
 

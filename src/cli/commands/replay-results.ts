@@ -37,7 +37,7 @@ const labels: Readonly<Record<keyof ReplayResults, string>> = {
   failed: 'failed again (see "hookledger dead errors")',
   deferred: 'waiting for another event',
   ignored: 'ignored',
-  pending: 'not processed yet (is a worker running?)',
+  pending: 'not processed yet (queued for a worker or the next cron call)',
 }
 
 /** A line to append to the report; empty if nothing was replayed. */

@@ -1,5 +1,6 @@
 /** Plans and repairs as a person reads them, and as `--json` prints them. */
 import type { ChoiceOffer, RepairPlan, RepairReport } from '../../repair/findings/create-repairs.ts'
+import { deliveryLabel } from '../../core/labels.ts'
 import { printableData } from '../../observe/printable.ts'
 import type { FindingView } from '../../operator/findings/findings.ts'
 import type { Style } from './output.ts'
@@ -37,7 +38,7 @@ export function planText(given: RepairPlan, finding: FindingView, style: Style):
     ...plan.summary.map((line) => `  ${line}`),
     plan.operations.length === 0 && '  sends nothing',
     others.length > 0 && 'other options:',
-    ...others.map(offerLine),
+    ...others.map((offer) => offerLine(offer, plan.choices)),
     `to apply: hookledger repair apply ${id}${chosen} --reason "…"`,
     `to apply only if nothing changes meanwhile: hookledger repair plan ${id}${chosen} --json > plan.json, then hookledger repair apply ${id} --plan plan.json --reason "…"`,
     style.faint(plan.id),
@@ -50,8 +51,9 @@ function chosenText({ choice }: RepairPlan): string {
   return ` --choice ${choice}`
 }
 
-function offerLine({ choice, does }: ChoiceOffer): string {
-  return `  ${choice === 'target' ? '--to STATE' : `--choice ${choice}`}  ${does}`
+function offerLine({ choice, does }: ChoiceOffer, offers: readonly ChoiceOffer[]): string {
+  const label = deliveryLabel(choice, offers)
+  return `  ${choice === 'target' ? '--to STATE' : `--choice ${choice}`}  ${label ? `${label}: ` : ''}${does}`
 }
 
 /** What a repair came to, for a person. */
@@ -89,5 +91,7 @@ function findingLine({ finding }: RepairReport, problem: string | null, style: S
 
 /** The choices for a person, a line each. */
 export function offersText(offers: readonly ChoiceOffer[]): string {
-  return printableData(offers).map(offerLine).join('\n')
+  return printableData(offers)
+    .map((offer) => offerLine(offer, offers))
+    .join('\n')
 }

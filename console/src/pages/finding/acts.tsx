@@ -1,6 +1,6 @@
 /** What can be done about a finding: repair it, give it to somebody, or say that it is fine. */
 import { useState, type ReactNode } from 'react'
-import { Acts } from '../../components/acts.tsx'
+import { Acts, type Act } from '../../components/acts.tsx'
 import { ConfirmDialog } from '../../components/confirm-dialog.tsx'
 import { Field } from '../../components/field.tsx'
 import { useMay } from '../../session.tsx'
@@ -10,6 +10,7 @@ import { RepairDialog } from './repair.tsx'
 /** A finding, as far as acts need it. */
 export interface ActedFinding {
   readonly finding_id: string
+  readonly kind: string
   readonly state: string
   readonly owner: string
 }
@@ -27,6 +28,14 @@ export function FindingActs({
 }): ReactNode {
   const mayOperate = useMay('operate')
   const can = (act: Open): boolean => mayOperate && allowed.includes(act)
+  const ofHold = (name: string, choice: string): Act | false =>
+    can('repair') &&
+    finding.kind === 'payment_held' && {
+      name,
+      open: (close) => (
+        <RepairDialog id={finding.finding_id} suggested={{ choice }} close={close} />
+      ),
+    }
   return (
     <Acts
       of={[
@@ -38,6 +47,8 @@ export function FindingActs({
           name: 'Dismiss',
           open: (close) => <DismissDialog finding={finding} close={close} />,
         },
+        ofHold('Already delivered', 'keep'),
+        ofHold('Deliver now', 'accept'),
         can('repair') && {
           name: 'Plan a repair',
           primary: true,

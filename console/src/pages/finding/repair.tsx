@@ -3,6 +3,7 @@
  * with a typed confirmation. Where something changed in between, nothing is done.
  */
 import { useState, type ReactNode } from 'react'
+import { deliveryLabel } from '../../../../src/core/labels.ts'
 import type { Answer } from '../../api.ts'
 import { ConfirmDialog, Dialog } from '../../components/confirm-dialog.tsx'
 import { DiffView } from '../../components/diff-view.tsx'
@@ -155,7 +156,6 @@ function isEvidence(line: string): boolean {
 const choiceLabels: Readonly<Record<string, string>> = {
   provider: 'Use the provider’s records',
   restore: 'Restore the order from its history',
-  accept: 'Accept payment and fulfill',
   refund: 'Refund payment',
   compensate: 'Run an effect again:',
   target: 'Set the order’s state',
@@ -194,9 +194,10 @@ function Choices({
           />
           <span>
             <strong>
-              {visibleText(
-                choice.replace(/^(\w+):?/, (_, name: string) => `${choiceLabels[name] ?? name} `),
-              )}
+              {deliveryLabel(choice, planned.choices) ??
+                visibleText(
+                  choice.replace(/^(\w+):?/, (_, name: string) => `${choiceLabels[name] ?? name} `),
+                )}
             </strong>
             {choice === 'target' && (
               <select

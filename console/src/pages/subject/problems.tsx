@@ -87,7 +87,7 @@ function actionOf({ fix, id, cause }: Problem, { access, sources }: Customer): A
   switch (fix) {
     case 'accept':
       return {
-        name: 'Accept payment and fulfill',
+        name: 'Deliver now',
         open: (close) => <RepairDialog id={id} suggested={{ choice: 'accept' }} close={close} />,
       }
     case 'repair':
