@@ -254,7 +254,7 @@ begin
       or not exists (select from /* schema */customer_index i where i.event_key = e.event_key offset 0)));
 end $$;
 
--- The items of an order's sale. With a reader it also returns the buyer's email address, and logs that as a read of
+-- The items of an order's sale. With a reader it also returns the buyer, and logs that as a read of
 -- the payload. An order whose hook fails has no decision yet, so its waiting events count too.
 create or replace function /* schema */order_sale(asked text, reader text) returns jsonb
 language plpgsql volatile security definer set search_path = pg_catalog, pg_temp
@@ -263,6 +263,8 @@ declare
   why constant text := 'see the buyer of order ' || asked;
   key bigint;
   sale jsonb;
+  shown jsonb;
+  buyer jsonb;
 begin
   for key in
     select d.event_key from /* schema */ledger_decisions d where d.order_id = asked and d.event_key is not null
@@ -271,15 +273,25 @@ begin
     order by 1
   loop
     sale := /* schema */event_sale(key);
-    continue when sale is null;
-    if reader is null then
-      return jsonb_build_object('email', null, 'items', sale -> 'items');
+    if sale is null then
+      select k.summary, k.buyer into shown, buyer from /* schema */sale_items k where k.event_key = key and k.buyer <> '{}';
+      continue when not found;
+    else
+      shown := /* schema */sale_summary(sale) || jsonb_build_object('items', sale -> 'items');
+      buyer := /* schema */sale_buyer(sale);
     end if;
+    if reader is null then return shown; end if;
     -- An open page is refreshed every few seconds, which counts as one read an hour.
-    perform /* schema */read_payload(key, why, reader) where not exists (
-      select from (select * from /* schema */payload_reads order by read_id desc limit 200) r
-      where r.event_key = key and r.actor = reader and r.reason = why and r.read_at > now() - interval '1 hour');
-    return jsonb_build_object('email', sale #> '{buyer,email}', 'items', sale -> 'items');
+    if not exists (select from (select * from /* schema */payload_reads order by read_id desc limit 200) r
+      where r.event_key = key and r.actor = reader and r.reason = why and r.read_at > now() - interval '1 hour') then
+      if sale is null then
+        -- A kept buyer outlasts the event, without which `read_payload` fails.
+        insert into /* schema */payload_reads (event_key, reason, actor) values (key, why, reader);
+      else
+        perform /* schema */read_payload(key, why, reader);
+      end if;
+    end if;
+    return shown || buyer;
   end loop;
   return null;
 end $$;

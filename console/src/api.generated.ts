@@ -32,6 +32,7 @@ interface Requests {
       actor?: string
       act?: string
       target?: string
+      buyer_views?: 'true' | 'false'
       from?: string
       to?: string
     }
@@ -167,6 +168,7 @@ interface Requests {
       actor?: string
       act?: string
       target?: string
+      buyer_views?: 'true' | 'false'
       from?: string
       to?: string
     }
@@ -456,6 +458,13 @@ interface Requests {
     query: Record<string, never>
     body: undefined
   }
+  'GET /orders/{order_id}/purchase': {
+    params: {
+      order_id: string
+    }
+    query: Record<string, never>
+    body: undefined
+  }
   'GET /overview': {
     params: Record<string, never>
     query: Record<string, never>
@@ -520,6 +529,11 @@ interface Requests {
     }
     body: undefined
   }
+  'GET /sales/figures': {
+    params: Record<string, never>
+    query: Record<string, never>
+    body: undefined
+  }
   'GET /sales/standing': {
     params: Record<string, never>
     query: Record<string, never>
@@ -557,6 +571,30 @@ interface Requests {
     body: undefined
   }
   'GET /takings': {
+    params: Record<string, never>
+    query: {
+      cursor?: string
+      limit?: number
+      kind?: 'payment' | 'sale' | 'refund' | 'dispute'
+      outcome?:
+        | 'reported'
+        | 'recorded'
+        | 'returned'
+        | 'served'
+        | 'dismissed'
+        | 'waiting'
+        | 'other_app'
+        | 'declined'
+        | 'too_early'
+        | 'unclaimed'
+        | 'unexplained'
+      id?: string
+      from?: string
+      to?: string
+    }
+    body: undefined
+  }
+  'GET /takings/purchases': {
     params: Record<string, never>
     query: {
       cursor?: string
@@ -1399,6 +1437,7 @@ interface Responses {
         received_at: string
         deadline_at: string | null
         next_attempt_at: string | null
+        passed_to_orders: boolean
       }[]
       next: string | null
     }
@@ -2343,6 +2382,10 @@ interface Responses {
         problems: string[]
         sale?: {
           email: string | null
+          name: string | null
+          country: string | null
+          invoice_number: string | null
+          discount: string | null
           items: {
             description: string
             quantity: number
@@ -2464,6 +2507,12 @@ interface Responses {
         } | null
       }[]
       omitted_steps: number
+    }
+  }
+  'GET /orders/{order_id}/purchase': {
+    answer: {
+      buyer: string | null
+      product: string | null
     }
   }
   'GET /overview': {
@@ -2769,6 +2818,18 @@ interface Responses {
       }[]
     }
   }
+  'GET /sales/figures': {
+    answer: {
+      today: string
+      days: {
+        day: string
+        currency: string
+        payments: number
+        served: number
+        sales: string
+      }[]
+    }
+  }
   'GET /sales/standing': {
     answer: {
       plans: {
@@ -2808,6 +2869,7 @@ interface Responses {
         'orders' | 'customers' | 'outbox' | 'reconciliation' | 'grant' | 'sales' | 'workflows' | 'payments'
       )[]
       is_shop: boolean
+      is_demo: boolean
       approval: {
         bulk_from: number | null
       }
@@ -3185,6 +3247,40 @@ interface Responses {
       next: string | null
     }
   }
+  'GET /takings/purchases': {
+    answer: {
+      items: {
+        source: string
+        account: string | null
+        namespace: string
+        kind: 'payment' | 'sale' | 'refund' | 'dispute'
+        id: string
+        payment: string | null
+        sale: string | null
+        order_id: string | null
+        amount: string
+        currency: string
+        occurred_at: string
+        outcome:
+          | 'reported'
+          | 'recorded'
+          | 'returned'
+          | 'served'
+          | 'dismissed'
+          | 'waiting'
+          | 'other_app'
+          | 'declined'
+          | 'too_early'
+          | 'unclaimed'
+          | 'unexplained'
+        finding_id: string | null
+        bought: string | null
+        buyer: string | null
+        product: string | null
+      }[]
+      next: string | null
+    }
+  }
   'GET /takings/summary': {
     answer: {
       unlisted: {
@@ -3194,6 +3290,7 @@ interface Responses {
       is_on: boolean
       complete: boolean
       all_served: boolean
+      doubtful: boolean
       headline: string
       notes: string[]
       read_through: string | null

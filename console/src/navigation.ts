@@ -13,6 +13,8 @@ export interface NavigationEntry {
   readonly within: readonly string[]
   /** Left out for those who have it not. */
   readonly needs?: Permission
+  /** Left out with another way of signing in. */
+  readonly door?: Answer<'GET /session'>['door']
   /** Left out if the session lists it as unused. */
   readonly page?: Answer<'GET /session'>['unused_pages'][number]
 }
@@ -108,6 +110,7 @@ export const navigationGroups: readonly {
         icon: 'session',
         within: ['/sessions'],
         needs: 'administer',
+        door: 'oidc',
       },
     ],
   },

@@ -34,7 +34,9 @@ language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
   insert into /* schema */erased_events (event_key, erasure_id) values (key, erasure) on conflict (event_key) do nothing;
   delete from /* schema */customer_index where event_key = key;
-  update /* schema */sale_items set summary = jsonb_build_object('tax', summary -> 'tax', 'items', '[]'::jsonb) where event_key = key;
+  -- The row must exist, or the indexer could make it from the payload before this commits.
+  perform /* schema */keep_sale_items(array[key]);
+  update /* schema */sale_items set summary = jsonb_build_object('tax', summary -> 'tax', 'items', '[]'::jsonb), buyer = '{}' where event_key = key;
   delete from /* schema */payloads where event_key = key;
   delete from /* schema */payloads_held where event_key = key;
   delete from /* schema */inbox_waits where event_key = key;

@@ -285,7 +285,7 @@ begin
   delete from /* schema */customer_index i where i.event_key = any (scope.event_keys);
   -- A product's name can name the buyer. The tax stays for the accounts.
   perform /* schema */keep_sale_items(scope.event_keys);
-  update /* schema */sale_items k set summary = jsonb_build_object('tax', summary -> 'tax', 'items', '[]'::jsonb) where k.event_key = any (scope.event_keys);
+  update /* schema */sale_items k set summary = jsonb_build_object('tax', summary -> 'tax', 'items', '[]'::jsonb), buyer = '{}' where k.event_key = any (scope.event_keys);
   delete from /* schema */payloads p where p.event_key = any (scope.event_keys);
   delete from /* schema */payloads_held h where h.event_key = any (scope.event_keys);
   update /* schema */evidence v set body = null where v.body is not null and v.evidence_id = any (scope.evidence_ids);

@@ -15,7 +15,7 @@ language sql stable set search_path = pg_catalog, pg_temp as $$
 $$;
 
 -- The stored events that name the person as their buyer, by an address or by an id with a prefix. Any other mention, such as
--- a referrer in metadata, must not make another guest's order theirs. Without a body, only an address in the index counts.
+-- a referrer in metadata, must not make another guest's order theirs. Without a body, only an indexed or kept address counts.
 -- The fields are those of Stripe, PayPal and Mollie, which have `orders`. Mollie's `consumerAccount` is the address of a
 -- buyer who pays with PayPal. PayPal's `payee` is the seller, whose address is in every order.
 create or replace function /* schema */erasure_named_events(mentions jsonb) returns bigint[]
@@ -27,6 +27,8 @@ language sql stable set search_path = pg_catalog, pg_temp as $$
     where b.event_key = any ((mentions ->> 'bodies')::bigint[]) and regexp_replace(/* schema */readable_text(b.body), '"payee":\s*\{[^}]*', '', 'g') ~ (
       select '"((customer_|receipt_|payer_)?email(_address)?|billingEmail|consumerAccount|customer(Id)?|client_reference_id)":\s*"('
         || string_agg(/* schema */regexp_quote(word), '|') || ')"' from named)
+    union select k.event_key from /* schema */sale_items k
+    where k.event_key = any ((mentions ->> 'bodies')::bigint[]) and k.buyer ->> 'email' in (select word from named)
     union select i.event_key from /* schema */customer_index i
     where i.terms && array(select /* schema */term_hash(n.secret, word) from /* schema */installation n, named where strpos(word, '@') > 0)
       and not exists (select from bodies b where b.event_key = i.event_key offset 0))
@@ -116,7 +118,7 @@ begin
     'bodies', ((known ->> 'bodies')::bigint[] || array(
       select event_key from /* schema */payloads where event_key > from_event and /* schema */holds_word(body, words)
       union select event_key from /* schema */payloads_held where /* schema */holds_word(body, words)
-      union select event_key from /* schema */sale_items where event_key > from_event and /* schema */holds_word(convert_to(summary::text, 'UTF8'), words)))::text,
+      union select event_key from /* schema */sale_items where event_key > from_event and /* schema */holds_word(convert_to(concat(summary, buyer), 'UTF8'), words)))::text,
     'evidence', ((known ->> 'evidence')::bigint[] || array(select evidence_id from /* schema */evidence
       where evidence_id > coalesce((known ->> 'last_evidence')::bigint - 1000, 0) and /* schema */holds_word(body, words)))::text,
     'requests', ((known ->> 'requests')::uuid[] || array(

@@ -4,6 +4,7 @@ import type { Role } from '../config/console-options.ts'
 import { permissionsOf, roles } from '../operator/shared/access.ts'
 import { count, flag, text, time } from '../operator/shared/columns.ts'
 import { idText } from '../operator/shared/inputs.ts'
+import { demoConfigs } from '../operator/shared/demo.ts'
 import { defineRoute, type ApiRoute } from '../operator/shared/route.ts'
 import { openApi } from './openapi.ts'
 import { isShop, optionalPage, unusedPages } from '../operator/status/unused-pages.ts'
@@ -27,6 +28,8 @@ const session = z.strictObject({
   unused_pages: z.array(optionalPage),
   /** True if the app only sells, through `orders`. The console then leads with its orders. */
   is_shop: z.boolean(),
+  /** True in the demo, whose problems were planted. */
+  is_demo: flag,
   /** The bulk acts that a second person must approve. */
   approval: z.strictObject({ bulk_from: count.nullable() }),
 })
@@ -67,6 +70,7 @@ export function sessionRoutes(
           // The console must open without the database too, and then offers every page.
           unused_pages: identity ? await unusedPages(parts).catch(() => []) : [],
           is_shop: identity !== null && isShop(parts.config),
+          is_demo: demoConfigs.has(parts.config),
           approval: { bulk_from: settings.approval.bulkFrom },
         }
       },

@@ -6,6 +6,8 @@ import type { GatherSettings } from '../workflow/gathering.ts'
 
 export interface AppConfig extends Omit<StartConfig, 'reconcile'>, ReconcileConfig, ShadowConfig {
   readonly prepare: (() => unknown) | undefined
+  /** Whether a sale's buyer outlasts its payload. */
+  readonly keepsBuyers: boolean
   readonly gather: GatherSettings
   /** `to` is the destination that is told of changes. With null, no operation is recorded. */
   readonly entitlementChanges: { readonly to: string | null }

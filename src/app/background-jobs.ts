@@ -51,7 +51,7 @@ export function backgroundJobs(
       condition: entitlementNewsCondition(s),
       turn: async () => (await tellEntitlementChanges({ db, to, signals, addOperation })) > 0,
     },
-    supportJob(db, parts),
+    supportJob(db, parts, parts.config.keepsBuyers),
     {
       name: 'upkeep',
       phase: 'periodic',

@@ -146,6 +146,7 @@ const optionNames = [
   'fulfill',
   'changed',
   'resend',
+  'keepBuyers',
   'idOf',
   'autoCapture',
   'acceptPaidRows',
@@ -166,7 +167,13 @@ function checkOptions(options: OrdersOptions): void {
     throw invalid(
       "orders.app must be a name of 1 to 40 letters, digits, dots, - or _, such as 'shop'",
     )
-  for (const flag of ['accounts', 'autoCapture', 'acceptPaidRows', 'fetchSale'] as const)
+  for (const flag of [
+    'accounts',
+    'autoCapture',
+    'acceptPaidRows',
+    'fetchSale',
+    'keepBuyers',
+  ] as const)
     if (typeof (options[flag] ?? false) !== 'boolean')
       throw invalid(`orders.${flag} must be true or false`)
   const { aliases = [], columns = {} } = options

@@ -134,6 +134,7 @@ export function resolveOptions(
     shadow: resolveShadow(options.shadow ?? [], workflows),
     appEntitlements: options.appEntitlements,
     entitlementRules: resolveRules(options.entitlements ?? {}),
+    keepsBuyers: options.orders?.keepBuyers === true,
     entitlementChanges: resolveEntitlementChanges(options.entitlementChanges, destinations.keys()),
     traces: options.traces === true,
     acceptDurability: options.acceptDurability,

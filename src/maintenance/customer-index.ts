@@ -4,10 +4,19 @@ import type { Database } from '../postgres/executor.ts'
 const batch = 500
 
 /** Indexes new events until none is left or `until` (by `performance.now()`) has passed. */
-export async function indexCustomers(db: Database, until: number): Promise<void> {
+export function indexCustomers(db: Database, until: number): Promise<void> {
+  return inBatches(db, 'index_customers', until)
+}
+
+/** Copies the buyers of the indexed sales from their payloads, in the same way. */
+export function keepBuyers(db: Database, until: number): Promise<void> {
+  return inBatches(db, 'keep_sale_buyers', until)
+}
+
+async function inBatches(db: Database, name: string, until: number): Promise<void> {
   do {
     const [row] = await db.query<{ events: number }>({
-      text: `select ${db.schema}index_customers(${batch}) as events`,
+      text: `select ${db.schema}${name}(${batch}) as events`,
     })
     if (row?.events !== batch) return
   } while (performance.now() < until)

@@ -1,7 +1,7 @@
 /** Periodic work for operators: the customer index and erasures. */
 import type { Database } from '../postgres/executor.ts'
 import type { Job } from '../runtime/jobs.ts'
-import { indexCustomers } from './customer-index.ts'
+import { indexCustomers, keepBuyers } from './customer-index.ts'
 import { continueErasures } from './erasures.ts'
 
 const indexEveryMs = 30_000
@@ -10,7 +10,7 @@ const indexBudgetMs = 5000
 const dueAt = new WeakMap<object, number>()
 
 /** A failure of the index does not stop the erasures. */
-export function supportJob(db: Database, instance: object): Job {
+export function supportJob(db: Database, instance: object, keepsBuyers: boolean): Job {
   return {
     name: 'customer index',
     phase: 'periodic',
@@ -21,6 +21,7 @@ export function supportJob(db: Database, instance: object): Job {
       dueAt.set(instance, now + indexEveryMs)
       const budgetMs = Math.min(indexBudgetMs, (until - now) / 2)
       await indexCustomers(db, now + budgetMs).finally(() => continueErasures(db, now + budgetMs))
+      if (keepsBuyers) await keepBuyers(db, now + budgetMs)
       return false
     },
   }

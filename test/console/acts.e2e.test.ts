@@ -153,7 +153,8 @@ describe('who sees which buttons', () => {
     }
     const entries = await seen.page.locator('nav a').allInnerTexts()
     expect(entries.includes('Grant')).toBe(can.includes('operate'))
-    expect(entries.includes('Sessions')).toBe(can.includes('administer'))
+    // The app signs these users in, so the console keeps no sessions.
+    expect(entries).not.toContain('Sessions')
     expect(entries.includes('Orders')).toBe(role !== null)
   })
 })

@@ -20,6 +20,7 @@ const filters: readonly Filter[] = [
   { kind: 'text', name: 'target', label: 'Target', hint: 'order:42' },
   { kind: 'time', name: 'from', label: 'From' },
   { kind: 'time', name: 'to', label: 'Until' },
+  { kind: 'flag', name: 'buyer_views', label: 'Include views of buyers' },
 ]
 
 const columns: readonly Column<Act>[] = [
@@ -51,6 +52,7 @@ export function AuditLogPage(): ReactNode {
         label="Actions"
         columns={columns}
         filters={filters}
+        query={{ buyer_views: false }}
         exported="acts"
         keyOf={(act) => act.act_id}
         empty={

@@ -33,6 +33,11 @@ const filters: readonly Filter[] = [
   { kind: 'time', name: 'to', label: 'Until' },
 ]
 
+function stateOf({ state, last_error: error, passed_to_orders: isPassed }: Event): string {
+  if (isPassed) return 'passed to orders'
+  return state === 'pending' && error !== null ? 'retrying' : state
+}
+
 const columns: readonly Column<Event>[] = [
   { head: 'Type', cell: (event) => event.event_type },
   {
@@ -42,12 +47,7 @@ const columns: readonly Column<Event>[] = [
   },
   {
     head: 'State',
-    cell: (event) => (
-      <StateBadge
-        quiet
-        state={event.state === 'pending' && event.last_error !== null ? 'retrying' : event.state}
-      />
-    ),
+    cell: (event) => <StateBadge quiet state={stateOf(event)} />,
   },
   {
     head: 'Error',

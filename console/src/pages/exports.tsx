@@ -5,6 +5,7 @@ import { FilterBar, useFilterValues, type Filter } from '../components/filters.t
 import { ExportLink } from '../components/list-view.tsx'
 import { Page } from '../components/page.tsx'
 import { Rows } from '../components/rows.tsx'
+import { useSession } from '../session.tsx'
 import { sentence } from '../words.ts'
 
 const filters: readonly Filter[] = [
@@ -23,6 +24,8 @@ const files = [
 /** The page. */
 export function ExportsPage(): ReactNode {
   const query = useFilterValues(filters)
+  const { is_shop: isShop, unused_pages: unused } = useSession()
+  const empty = [isShop && 'credits', isShop && 'usage', unused.includes('grant') && 'entitlements']
   return (
     <Page
       title="Exports"
@@ -36,7 +39,7 @@ export function ExportsPage(): ReactNode {
       <FilterBar filters={filters} />
       <Rows
         title="Files"
-        rows={files}
+        rows={files.filter(({ list }) => !empty.includes(list))}
         keyOf={({ list }) => list}
         columns={[
           { head: 'Export', cell: ({ list }) => sentence(list) },

@@ -8,13 +8,14 @@ import { useSession } from '../session.tsx'
 
 /** The list of pages; those that the reader may not use are left out. */
 export function Navigation({ follow }: { follow?: () => void }): ReactNode {
-  const { permissions, unused_pages: unused, is_shop: isShop } = useSession()
+  const { permissions, unused_pages: unused, is_shop: isShop, door: used } = useSession()
   const path = usePath()
   return (
     <div className="navigation">
       {(isShop ? shopGroups() : navigationGroups).map(({ name, entries }) => {
         const shown = entries.filter(
-          ({ needs, page }) =>
+          ({ needs, page, door = used }) =>
+            door === used &&
             (needs === undefined || permissions.includes(needs)) &&
             (page === undefined || !unused.includes(page)),
         )

@@ -4,6 +4,7 @@ import type { CommandDef } from 'citty'
 import { requireKnown } from '../../core/config-problem.ts'
 import { exportCsv, exportNames, type ExportName } from '../../operator/ledger/export.ts'
 import { requireSubject } from '../../operator/customers/find-customer.ts'
+import { actorOf } from '../actor.ts'
 import { flag, option, positional } from '../args.ts'
 import { command, usageError } from '../command.ts'
 import { plural } from '../format/table.ts'
@@ -45,9 +46,11 @@ export const exportCommand: CommandDef = command(
       }
       stream?.prependOnceListener('error', abort)
       try {
-        const rows = await exportCsv(db, args.list as ExportName, filter, async (text) => {
+        const write = async (text: string): Promise<void> => {
           if (world.stdout.write(text) === false && stream) await once(stream, 'drain')
-        })
+        }
+        const reader = { actor: actorOf(world), roles: ['admin'] } as const
+        const rows = await exportCsv(db, args.list as ExportName, filter, write, reader)
         out.note(`exported ${plural(rows, 'row')}`)
         return 0
       } catch (error) {

@@ -57,6 +57,8 @@ export function checkoutOptions(now: Date): string {
     // Takes every sale, so that none goes unnoticed. Narrow this if another app shares
     // your Stripe account, or if you add billing.
     creates: () => true,
+    // Keeps each buyer's email address, name and country for the console and the export, until you erase them.
+    keepBuyers: true,
     // Runs once per sale, in the transaction that records the payment. A hold waits for you in the console.
     async fulfill({ db, order, sale, outbox }) {
       if (sale.items.length === 0) throw hold('the sale has no items')

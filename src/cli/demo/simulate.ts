@@ -21,6 +21,7 @@ import { tamperWith } from '../../dev/demo/simulation/tampering.ts'
 import { openCarts, reportTickets } from '../../dev/demo/simulation/ticket-lives.ts'
 import { createRandom } from '../../simulators/stripe/state/random.ts'
 import type { WebhookSender } from '../../simulators/stripe/webhook-sender.ts'
+import { demoConfigs } from '../../operator/shared/demo.ts'
 import { usageError, type CommandWorld } from '../command.ts'
 import type { Output } from '../format/output.ts'
 import type { Project } from '../project.ts'
@@ -87,6 +88,7 @@ export function requireDemoShop(project: Project): void {
 export async function simulate(options: SimulateOptions): Promise<void> {
   const { out, provider, mail, sender, signal, db, world } = options
   const { double } = provider
+  demoConfigs.add(options.project.parts.config)
   const seed = `demo ${double.log.entries('event').length}`
   mail.double?.misbehave(seededMailFaults(seed, mailFaultShare))
   double.setListLag(listLagMs)

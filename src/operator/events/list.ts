@@ -2,7 +2,7 @@
 import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
 import { keyedPlans } from '../../postgres/keyed-plans.ts'
-import { count, digits, queryView, text, time } from '../shared/columns.ts'
+import { count, digits, flag, queryView, text, time } from '../shared/columns.ts'
 import { defineList } from '../shared/list.ts'
 import { pageOf } from '../shared/pager.ts'
 import { counted, type Count } from '../shared/row-values.ts'
@@ -24,6 +24,8 @@ const listedEvent = z.strictObject({
   received_at: time,
   deadline_at: time.nullable(),
   next_attempt_at: time.nullable(),
+  /** No workflow decides this ignored event itself, but `orders` has checked it for a sale. */
+  passed_to_orders: flag,
 })
 
 export const eventList = defineList({
@@ -38,7 +40,8 @@ export const eventList = defineList({
         const rows = await queryView(tx, listedEvent, {
           text: `select v.event_key, concat_ws(':', v.provider, v.provider_account, v.environment) as source, v.event_id,
             v.event_type, v.via, v.state, v.attempts, v.deliveries, v.order_id, v.last_error, v.waits_for, v.received_at,
-            v.deadline_at, v.next_attempt_at
+            v.deadline_at, v.next_attempt_at, v.state = 'ignored' and exists (select from ${db.schema}ledger_decisions d
+              where d.event_key = v.event_key and not d.final and d.evidence -> 'followed' = 'true' offset 0) as passed_to_orders
           from ${db.schema}webhook_inbox v where v.event_key = any ($1::bigint[]) order by v.event_key desc`,
           values: [keys],
         })

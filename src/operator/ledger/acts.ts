@@ -6,7 +6,7 @@
 import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
 import { fromRow, text, time, type View } from '../shared/columns.ts'
-import { period, textFilter } from '../shared/inputs.ts'
+import { flagFilter, period, textFilter } from '../shared/inputs.ts'
 import { defineList, type ListRequest } from '../shared/list.ts'
 import { cursorForms, readCursor, writeCursor, type Page } from '../shared/pager.ts'
 import { queryTexts } from '../shared/row-values.ts'
@@ -21,7 +21,14 @@ const listedAct = z.strictObject({
   acted_at: time,
 })
 
-const filters = { actor: textFilter, act: textFilter, target: textFilter, ...period }
+const filters = {
+  actor: textFilter,
+  act: textFilter,
+  target: textFilter,
+  /** False leaves out the reads that a list of orders or payments logs for each buyer. */
+  buyer_views: flagFilter,
+  ...period,
+}
 
 export const actList = defineList({
   name: 'acts',
@@ -64,6 +71,7 @@ async function listActs(
       filter.to ?? null,
       filter.limit + 1,
       repairId,
+      filter.buyer_views ?? true,
     ],
   })
   const shown = rows.slice(0, filter.limit)
@@ -107,7 +115,8 @@ function actsStatement(s: string): string {
   const bodies = `select r.read_id, r.read_id::text as position, case when r.evidence_id is null then 'read_payload' else 'read_evidence' end as act,
       'event:' || r.event_key as raw_target, coalesce(${event} r.event_key), 'event:' || r.event_key) as target,
       r.reason, r.actor, r.database_role, r.read_at as acted_at
-    from ${s}payload_reads r where $2::text is null or r.read_id < $2::text::bigint`
+    from ${s}payload_reads r where ($2::text is null or r.read_id < $2::text::bigint)
+      and ($12::boolean or not starts_with(r.reason, 'see the buyer of order '))`
   const requests = `select r.read_id, r.read_id::text as position, 'read_operation' as act, 'operation:' || r.operation_id as raw_target,
       'operation:' || r.operation_id as target, r.reason, r.actor, r.database_role, r.read_at as acted_at
     from ${s}operation_reads r where $3::text is null or r.read_id < $3::text::bigint`

@@ -1,11 +1,16 @@
 /** Finance exports. Each reads one snapshot through a cursor, so memory does not grow with the number of rows. */
 import type { Identity } from '../../config/console-options.ts'
 import { formatMoney } from '../../core/money.ts'
+import { recordAction } from '../../ledger/operator-actions.ts'
 import type { Database, Executor, Row, Value } from '../../postgres/executor.ts'
 import { presentSubject } from '../../postgres/present-subject.ts'
+import { sqlstateOf } from '../../postgres/sqlstate.ts'
 import { cardPurchasesSql } from '../customers/top-ups.ts'
 import { itemNameSql, mayReportItems, saleSummarySql } from '../orders/bought.ts'
+import { may } from '../shared/access.ts'
 import { writeCsv, type CsvSink } from '../shared/csv.ts'
+import { hasRows } from '../shared/row-values.ts'
+import { isCopiedPaymentSql, isCopiedRefundSql } from './copies.ts'
 import { paidAtSql, soldSql } from './products.ts'
 
 /** What can be exported. */
@@ -44,45 +49,56 @@ export function refundsSql(s: string): string {
         and r.effect_type = f.effect_type || ':reversed' and r.effect_reference = f.effect_reference offset 0) as reversed
     from ${s}fulfillment_effects f
     where f.amount is not null and (f.payment_id is not null or f.effect_type = 'refund') and f.effect_type not like '%:reversed'
-      and not (f.order_id like '%:sale:%' and f.effect_reference like 'finding:%')`
+      and not (f.order_id like '%:sale:%' and f.effect_reference like 'finding:%') and not ${isCopiedRefundSql(s)}`
 }
 
 /**
- * SQL for what the payment `p` has lost in disputes, by each dispute's last status. `orders` and billing number a
+ * SQL for what the payment `p` has lost in disputes, and when, by each dispute's last status. `orders` and billing number a
  * dispute's effects under different names. One without an amount in the payment's currency takes all of it.
  */
 function lostSql(s: string): string {
-  return `(select coalesce(sum(amount) filter (where status = 'lost'), 0) from (
+  return `(select coalesce(sum(amount), 0) as lost_in_disputes, max(at) as lost_at from (
     select distinct on (coalesce(e.data ->> 'dispute', e.data ->> 'id')) e.data ->> 'status' as status,
+      least(e.recorded_at, to_timestamp(nullif((e.data ->> 'atMs')::numeric, 0) / 1000)) as at,
       coalesce(e.amount, case when e.data ->> 'currency' = p.currency then (e.data ->> 'amount')::bigint end, p.amount) as amount
     from ${s}fulfillment_effects e join ${s}orders w on w.order_id = e.order_id
     where e.order_id = p.order_id and e.effect_type = 'dispute' and e.data ->> 'payment' = p.payment_id and w.workflow ~ '^(app-orders$|billing-)'
-    order by coalesce(e.data ->> 'dispute', e.data ->> 'id'), coalesce(e.data -> 'number', e.data -> 'turn') desc) d)`
+    order by coalesce(e.data ->> 'dispute', e.data ->> 'id'), coalesce(e.data -> 'number', e.data -> 'turn') desc) d where status = 'lost')`
 }
 
+/** What the reader may see of a sale. */
+type Shown = Readonly<Record<'items' | 'buyers', boolean>>
+
 /** A sale's items and tax stand beside its first payment alone, so that a column's sum counts them once. */
-function paymentsSql(s: string, summary: string): string {
+function paymentsSql(s: string, { items: withItems, buyers }: Shown): string {
+  const buyer = buyers
+    ? `case when b.summary is not null then ${s}order_buyer(p.order_id) end`
+    : 'null::jsonb'
   const items = `jsonb_array_elements(b.summary -> 'items') item`
   const isFirst = `p.applied and not exists (select from ${s}ledger_payments e where e.order_id = p.order_id and e.applied
-    and (e.decision_id, e.payment_id) < (p.decision_id, p.payment_id))`
+    and (e.decision_id, e.payment_id) < (p.decision_id, p.payment_id) and e.payment_id <> p.payment_id)`
   const refunded = `(select coalesce(sum(r.amount), 0) from (${refundsSql(s)} and f.order_id = p.order_id
     and coalesce(f.payment_id, f.data ->> 'payment') = p.payment_id) r where not r.reversed)`
   return `select p.*, ${ownerSql(s, 'p.order_id')} as customer, ${paidAtSql(s)} as paid_at,
       coalesce(${soldSql(s, 'p.order_id')}, (select string_agg(distinct ${itemNameSql}, ' + ') from ${items})) as product,
       case when b.is_first then (select string_agg(item ->> 'quantity' || ' x ' || ${itemNameSql}, '; ') from ${items}) end as items,
-      case when b.is_first then (b.summary #>> '{tax,amount}')::bigint end as tax, ${refunded} as refunded, ${lostSql(s)} as lost_in_disputes
-    from ${s}payments p, lateral (select ${summary} as summary, ${isFirst} as is_first offset 0) b`
+      case when b.is_first then (b.summary #>> '{tax,amount}')::bigint end as tax, ${refunded} as refunded, lost.*,
+      u.buyer ->> 'email' as buyer_email, u.buyer ->> 'name' as buyer_name, u.buyer ->> 'country' as country, b.summary ->> 'invoice_number' as invoice_number
+    from (select p.*, concat_ws(':', n.provider, n.provider_account, n.environment) as source
+        from ${s}ledger_payments p join ${s}sources n using (source_id) where not ${isCopiedPaymentSql(s)}) p,
+      lateral (select ${saleSummarySql(s, withItems)} as summary, ${isFirst} as is_first offset 0) b,
+      lateral (select ${buyer} as buyer offset 0) u, lateral ${lostSql(s)} lost`
 }
 
 function definitions(
   s: string,
-  summary: string,
+  shown: Shown,
 ): Record<ExportName, { columns: string; rows: string; order: string }> {
   return {
     payments: {
       columns:
-        'source,payment_id,order_id,amount,currency,applied,decision_id,recorded_at,customer,amount_decimal,product,paid_at,items,tax,refunded,lost_in_disputes',
-      rows: paymentsSql(s, summary),
+        'source,payment_id,order_id,amount,currency,applied,decision_id,recorded_at,customer,amount_decimal,product,paid_at,items,tax,refunded,lost_in_disputes,tax_decimal,refunded_decimal,lost_in_disputes_decimal,lost_at,buyer_email,buyer_name,country,invoice_number',
+      rows: paymentsSql(s, shown),
       order: 'decision_id desc, payment_id',
     },
     refunds: {
@@ -148,8 +164,9 @@ export async function exportCsv(
   write: CsvSink,
   reader?: Identity,
 ): Promise<number> {
-  const summary = saleSummarySql(db.schema, await mayReportItems(db, reader))
-  const { columns, rows, order } = definitions(db.schema, summary)[name]
+  const items = name === 'payments' && (await mayReportItems(db, reader))
+  const buyers = items && (await logBuyers(db, reader))
+  const { columns, rows, order } = definitions(db.schema, { items, buyers })[name]
   const values: Value[] = []
   const where = Object.entries(conditions)
     .filter(([key]) => filter[key] !== undefined)
@@ -157,7 +174,7 @@ export async function exportCsv(
   return db.transaction(
     async (tx) => {
       await tx.query({
-        text: `declare export no scroll cursor for select ${columns.replace(',amount_decimal', '')}
+        text: `declare export no scroll cursor for select ${columns.replaceAll(/,\w+_decimal/g, '')}
           from (${rows}) t where ${where.join(' and ') || 'true'} order by ${order}`,
         values,
       })
@@ -169,18 +186,41 @@ export async function exportCsv(
   )
 }
 
+/** Logs that the reader exports buyers. False if they may not, if there can be none, or if it cannot be logged. */
+async function logBuyers(db: Database, reader: Identity | undefined): Promise<boolean> {
+  if (reader === undefined || !may(reader, 'reveal')) return false
+  if (
+    !(await hasRows(db, `select from ${db.schema}workflow_states where workflow = $1`, [
+      'app-orders',
+    ]))
+  )
+    return false
+  const by = { actor: reader.actor, reason: 'the export of payments names their buyers' }
+  try {
+    await recordAction(db.schema, db, { action: 'export buyers', target: 'export:payments', by })
+    return true
+  } catch (error) {
+    if (['42501', '25006'].includes(sqlstateOf(error) ?? '')) return false
+    throw error
+  }
+}
+
+/** Each of these has a `_decimal` column in major units. */
+const amounts = ['amount', 'tax', 'refunded', 'lost_in_disputes']
+
 async function* fetchPages(tx: Executor): AsyncGenerator<Row[]> {
   for (;;) {
-    const rows = await tx.query<{ amount: string; currency?: string } & Row>({
+    const rows = await tx.query<{ currency?: string } & Row>({
       text: `fetch ${pageRows} from export`,
       withinMs: statementMs,
     })
     for (const row of rows)
-      if (row.currency !== undefined)
-        row['amount_decimal'] = formatMoney({
-          amount: BigInt(row.amount),
-          currency: row.currency,
-        }).split(' ')[0]
+      for (const name of amounts)
+        if (row.currency !== undefined && row[name] != null)
+          row[`${name}_decimal`] = formatMoney({
+            amount: BigInt(row[name] as string),
+            currency: row.currency,
+          }).split(' ')[0]
     yield rows
     if (rows.length < pageRows) return
   }

@@ -1,4 +1,5 @@
 /** The payments of a period, for reports. A busy shop has too many to look up each one's order and effects. */
+import { isCopiedPaymentSql } from './copies.ts'
 import { paidAtSql } from './products.ts'
 
 /** The settings for `recentPaymentsSql`. Its estimates are too rough to rule out a nested loop, and JIT takes longer than it saves. */
@@ -18,7 +19,7 @@ export function recentPaymentsSql(s: string): string {
   const since = recordedFromSql(s)
   const workflow = `coalesce(o.workflow, (select w.workflow from ${s}orders w where w.order_id = p.order_id))`
   const serves = `effect_type in ('fulfillment', 'item')`
-  return `with recent as materialized (select * from ${s}ledger_payments where recorded_at >= ${since}),
+  return `with recent as materialized (select * from ${s}ledger_payments p where recorded_at >= ${since} and not ${isCopiedPaymentSql(s)}),
     effects as materialized (
       select order_id, effect_type, data ->> 'payment' as payment, coalesce(data ->> 'madeMs', data ->> 'paidAt') as paid
       from ${s}fulfillment_effects where (${serves} or effect_type in ('captured', 'sale'))

@@ -2,6 +2,7 @@
 import { z } from 'zod'
 import { entitlementFilters } from '../customers/entitlements.ts'
 import { requireSubject } from '../customers/find-customer.ts'
+import { purchaseRoute } from '../orders/purchases.ts'
 import { cached } from '../shared/cached.ts'
 import { digits, flag, text } from '../shared/columns.ts'
 import { configuredWorkflow } from '../shared/config.ts'
@@ -39,6 +40,7 @@ const exportFilters: Partial<Record<ExportName, z.ZodRawShape>> = {
 
 export const ledgerRoutes: readonly ApiRoute[] = [
   ...orderList,
+  purchaseRoute,
   ...decisionList,
   ...effectList,
   ...paymentList,

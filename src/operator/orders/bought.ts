@@ -12,12 +12,17 @@ import { count, text, type View } from '../shared/columns.ts'
 
 export const saleView = z.strictObject({
   email: text.nullable(),
+  name: text.nullable(),
+  country: text.nullable(),
+  invoice_number: text.nullable(),
+  /** What coupons took off a checkout. */
+  discount: text.nullable(),
   items: z.array(z.strictObject({ description: text, quantity: count, total: text })),
 })
 export type SaleView = View<typeof saleView>
 
-interface StoredSale {
-  readonly email?: string | null
+interface StoredSale extends Partial<Omit<SaleView, 'items' | 'discount'>> {
+  readonly discount?: Money
   readonly items: {
     /** Absent once the payload is gone. */
     description?: string | null
@@ -30,7 +35,7 @@ interface StoredSale {
 }
 
 /**
- * The sales by order id. The buyer and a line's free text go with the payload, and the items stay.
+ * The sales by order id. The items outlast the payload, without a line's free text. The buyer does so with `keepBuyers`.
  * Viewers get none, and neither does a read-only database role.
  * The buyer needs the permission for payloads, and is logged as a read of one.
  */
@@ -60,7 +65,15 @@ export async function readSales(
       quantity,
       total: formatMoney(money(total.amount, total.currency)),
     }))
-    sales.set(id, { email: stored.email ?? null, items })
+    const {
+      email = null,
+      name = null,
+      country = null,
+      invoice_number = null,
+      discount: off,
+    } = stored
+    const discount = off ? formatMoney(money(off.amount, off.currency)) : null
+    sales.set(id, { email, name, country, invoice_number, discount, items })
   }
   return sales
 }
@@ -69,7 +82,7 @@ function maySeeItems(identity: Identity): boolean {
   return may(identity, 'operate') || may(identity, 'reveal')
 }
 
-/** Whether the reader and the database role may see items. The CLI has no `identity`. */
+/** Whether the reader and the database role may see items. */
 export async function mayReportItems(db: Database, identity?: Identity): Promise<boolean> {
   if (identity !== undefined && !maySeeItems(identity)) return false
   const text = `select where has_function_privilege('${db.schema}order_items_since(timestamptz)', 'execute')`

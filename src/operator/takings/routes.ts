@@ -1,8 +1,9 @@
 /** The routes of the console's page of payments. */
 import { z } from 'zod'
 import { takingsSummary } from '../../takings/counts.ts'
-import { isAllServed, takingsHeadline } from '../../takings/headline.ts'
+import { isAllServed, takingsHeadline, takingsStanding } from '../../takings/headline.ts'
 import { lineKinds, outcomes } from '../../takings/outcomes.ts'
+import { purchaseView, readPurchases } from '../orders/purchases.ts'
 import { count, flag, text, time } from '../shared/columns.ts'
 import { idText, reasonText, textFilter } from '../shared/inputs.ts'
 import { defineList } from '../shared/list.ts'
@@ -18,6 +19,19 @@ export const takingsRoutes: readonly ApiRoute[] = [
     item: takingsLine,
     page: listLines,
   }),
+  ...defineList({
+    name: 'takings/purchases',
+    summary: "List the same lines with each order's buyer and product.",
+    filters: lineFilters,
+    item: takingsLine.extend(purchaseView.shape),
+    hasOwnExport: true,
+    async page(db, request, parts, identity) {
+      const { items, next } = await listLines(db, request)
+      const ids = items.flatMap((line) => line.order_id ?? [])
+      const purchaseOf = await readPurchases(db, parts.config.orders, ids, identity)
+      return { items: items.map((line) => ({ ...line, ...purchaseOf(line.order_id) })), next }
+    },
+  }),
   readRoute({
     path: '/takings/summary',
     summary: 'Show the counts of 30 days that the last run of takings stored.',
@@ -29,6 +43,8 @@ export const takingsRoutes: readonly ApiRoute[] = [
         is_on: flag,
         complete: flag,
         all_served: flag,
+        /** A line may be unserved, or a count has failed. */
+        doubtful: flag,
         headline: text,
         notes: z.array(text),
         read_through: time.nullable(),
@@ -61,6 +77,7 @@ export const takingsRoutes: readonly ApiRoute[] = [
         is_on: summary.isOn,
         complete: summary.complete,
         all_served: isAllServed(summary),
+        doubtful: takingsStanding(summary)?.doubtful ?? false,
         headline: takingsHeadline(summary),
         notes: summary.notes,
         read_through: summary.readThrough,

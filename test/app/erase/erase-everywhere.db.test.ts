@@ -58,7 +58,7 @@ const planted: Readonly<Record<string, readonly string[]>> = {
   orders: ['subject'],
   outbox_answers: ['error', 'answer', 'receipt'],
   outbox_operations: ['receipt', 'last_error'],
-  sale_items: ['summary'],
+  sale_items: ['summary', 'buyer'],
   outbox_requests: ['request'],
   payload_reads: ['reason'],
   payloads: ['body'],

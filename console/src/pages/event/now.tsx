@@ -50,7 +50,14 @@ function told(record: EventRecord): Told {
       return {
         tone: 'calm',
         icon: 'check',
-        text: (
+        text: decisions.some(
+          ({ evidence }) => (evidence as { followed?: true } | null)?.followed,
+        ) ? (
+          <>
+            <strong>Passed to orders.</strong> A sale that this event completes is fetched and
+            decided as an event of its own, <code>hookledger.sale</code>.
+          </>
+        ) : (
           <>
             <strong>Ignored.</strong>{' '}
             {visibleText(final?.reason ?? 'No workflow handles this event type.')}

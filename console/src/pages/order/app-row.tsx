@@ -6,6 +6,10 @@ import { Facts, Section } from '../../components/page.tsx'
 import { visibleText } from '../../visible-text.ts'
 import type { OrderRecord } from '../types.ts'
 
+function ifKnown(text: string | null | undefined): string | undefined {
+  return text ? visibleText(text) : undefined
+}
+
 export function AppRow({
   of,
   order,
@@ -36,8 +40,13 @@ export function AppRow({
             'Buyer',
             buyer
               ? visibleText(buyer)
-              : of.from_sale && 'Shown to admins while the payload is kept',
+              : of.from_sale &&
+                'Shown to admins while the payload is kept, or with orders.keepBuyers',
           ],
+          ['Name', ifKnown(of.sale?.name)],
+          ['Country', ifKnown(of.sale?.country)],
+          ['Invoice', ifKnown(of.sale?.invoice_number)],
+          ['Discount', ifKnown(of.sale?.discount)],
           [
             'Items',
             of.sale?.items.map(({ quantity, description, total }, index) => (

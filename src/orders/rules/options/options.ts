@@ -158,6 +158,8 @@ export interface OrdersOptions {
    * for each request, so it can share the code of `fulfill`. It must not deliver anything new.
    */
   readonly resend?: ((input: OrderResendContext) => Promise<unknown>) | undefined
+  /** Keeps a sale's email address, name and country after its payload, until the buyer is erased. Default: false. */
+  readonly keepBuyers?: boolean | undefined
   /**
    * Captures an authorization or a PayPal approval that covers what is due on an open row, and releases the
    * authorizations of a closed one. Default: false.
