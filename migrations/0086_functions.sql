@@ -1,6 +1,41 @@
 -- The functions and views that change with migrations 81 to 85.
 -- Generated from sql/ by "npm run migration". Edit the definitions there.
 
+-- The customer index calls this for new events. A status that is not known to need no response counts as needing one.
+create or replace function /* schema */keep_dispute_turns(keys bigint[]) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  event record;
+begin
+  for event in
+    select e.source_id, coalesce(e.occurred_at, e.received_at) as at, /* schema */readable_json(/* schema */readable_text(p.body)) as body
+    from /* schema */inbox_events e, lateral (select body from /* schema */payloads
+      where event_key = e.event_key and received_on = (e.received_at at time zone 'UTC')::date offset 0) p
+    where e.event_key = any (keys) and (e.event_type like 'charge.dispute.%' or e.event_type like 'CUSTOMER.DISPUTE.%') order by e.event_key
+  loop
+    begin
+      insert into /* schema */dispute_turns as t (source_id, occurred_at, dispute_id, payment_id, is_inquiry, needs_response, due_at)
+      select event.source_id, event.at, d ->> 'id', coalesce(d ->> 'payment_intent', d ->> 'charge'), d ->> 'status' like 'warning\_%',
+        d ->> 'status' !~ 'under_review$|^(warning_closed|won|lost|prevented|charge_refunded)$',
+        -- Stripe gives 0 if the bank allows no response, which is a deadline in the past.
+        to_timestamp((d #>> '{evidence_details,due_by}')::bigint)
+      from jsonb_path_query(event.body, '$.data.object') d
+      union all
+      select event.source_id, event.at, d ->> 'dispute_id', d #>> '{disputed_transactions,0,seller_transaction_id}',
+        d ->> 'dispute_life_cycle_stage' is not distinct from 'INQUIRY', d ->> 'status' not in ('WAITING_FOR_BUYER_RESPONSE', 'UNDER_REVIEW', 'RESOLVED'),
+        (d ->> 'seller_response_due_date')::timestamptz
+      from jsonb_path_query(event.body, '$.resource') d
+      on conflict (source_id, dispute_id) do update
+      set (occurred_at, is_inquiry, needs_response, due_at) = (excluded.occurred_at, excluded.is_inquiry, excluded.needs_response, excluded.due_at)
+      where excluded.occurred_at >= t.occurred_at;
+    -- An unreadable body must not stop the index. The ledger's own record of the dispute still raises the alarm.
+    exception when data_exception or integrity_constraint_violation or program_limit_exceeded then null;
+    end;
+  end loop;
+  if found then delete from /* schema */dispute_turns where occurred_at < now() - interval '180 days'; end if;
+end $$;
+revoke execute on function /* schema */keep_dispute_turns from public;
+
 create or replace function /* schema */forget_event(key bigint, erasure uuid) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
@@ -376,6 +411,35 @@ language sql stable security definer set search_path = pg_catalog, pg_temp set e
   where buyer <> '{}' order by event_key limit 1
 $$;
 revoke execute on function /* schema */order_buyer from public;
+
+-- Indexes the next events and returns their number. Gives way to a backlog, an erasure and another indexer.
+create or replace function /* schema */index_customers(batch integer) returns integer
+language plpgsql volatile security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set jit = off as $$
+declare
+  done constant bigint := coalesce((select event_key from /* schema */customer_index_progress), 0);
+  keys bigint[];
+begin
+  if exists (select from /* schema */inbox_ready offset 1000) then return 0; end if;
+  begin
+    -- Without this lock a body could be indexed while it is being erased.
+    lock table /* schema */erasures in share update exclusive mode nowait;
+  exception when lock_not_available then
+    return 0;
+  end;
+  keys := array(select e.event_key from /* schema */inbox_events e where e.event_key > done
+    and not exists (select from /* schema */customer_index i where i.event_key = e.event_key and i.event_key > done) order by 1 limit batch);
+  insert into /* schema */customer_index select * from /* schema */event_terms(keys);
+  perform /* schema */keep_sale_items(keys);
+  perform /* schema */keep_dispute_turns(keys);
+  -- Keys can commit out of order, so recent ones are checked again.
+  insert into /* schema */customer_index_progress (event_key)
+  select e.event_key from /* schema */inbox_events e
+  where e.event_key > done and e.event_key <= coalesce(keys[batch], (select max(event_key) from /* schema */customer_index))
+    and e.received_at < now() - interval '15 minutes'
+  order by 1 desc limit 1
+  on conflict (one_row) do update set event_key = excluded.event_key;
+  return cardinality(keys);
+end $$;
 
 -- The items of an order's sale. With a reader it also returns the buyer, and logs that as a read of
 -- the payload. An order whose hook fails has no decision yet, so its waiting events count too.

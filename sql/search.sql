@@ -133,6 +133,7 @@ begin
     and not exists (select from /* schema */customer_index i where i.event_key = e.event_key and i.event_key > done) order by 1 limit batch);
   insert into /* schema */customer_index select * from /* schema */event_terms(keys);
   perform /* schema */keep_sale_items(keys);
+  perform /* schema */keep_dispute_turns(keys);
   -- Keys can commit out of order, so recent ones are checked again.
   insert into /* schema */customer_index_progress (event_key)
   select e.event_key from /* schema */inbox_events e

@@ -2631,15 +2631,28 @@ interface Responses {
       asking: number
       served: 'yes' | 'no'
       verdict: string
+      summary: {
+        text: string
+        tone: 'good' | 'calm' | 'warn' | 'bad'
+      }
       causes: {
         code: string
         text: string
         kind: ('order' | 'event' | 'operation' | 'finding' | 'subject' | 'workflow') | null
         id: string | null
         name: string
-        count: number
-        since: string | null
+        title: string
+        reason: string
         action: string
+        severity: 'bad' | 'warn'
+        count: number
+        money: {
+          amount: string
+          currency: string
+        }[]
+        since: string | null
+        order_id: string | null
+        link: string | null
       }[]
       host: {
         kind: ('worker' | 'cron') | null

@@ -123,7 +123,7 @@ tests:
   - name: HookledgerDeadEvents fires
     interval: 1m
     input_series:
-      - series: 'hookledger_inbox_backlog{state="dead"}'
+      - series: 'hookledger_inbox_dead_needing_action'
         values: '0 3x20'
       - series: 'hookledger_gauges_up'
         values: '1x300'
@@ -140,7 +140,7 @@ tests:
   - name: HookledgerDeadEvents is silent
     interval: 1m
     input_series:
-      - series: 'hookledger_inbox_backlog{state="dead"}'
+      - series: 'hookledger_inbox_dead_needing_action'
         values: '0 1 0x20'
       - series: 'hookledger_gauges_up'
         values: '1x300'

@@ -47,7 +47,7 @@ groups:
           description: '{{ $value | humanizePercentage }} of events fail and are retried.'
           runbook: docs/runbooks/retries-high.md
       - alert: HookledgerDeadEvents
-        expr: 'max(hookledger_inbox_backlog{state="dead"}) > 0'
+        expr: 'max(hookledger_inbox_dead_needing_action) > 0'
         for: 5m
         labels:
           severity: warning

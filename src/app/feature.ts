@@ -1,6 +1,7 @@
 /** The one way in which billing and orders reach the generic code, which imports neither. */
 import type { FeatureStart } from '../maintenance/registration.ts'
 import type { Destinations } from '../outbox/outbox-port.ts'
+import type { Database } from '../postgres/executor.ts'
 import type { ReconcileFeature } from '../reconciliation/setup.ts'
 import type { FeatureRepairs } from '../repair/findings/ports.ts'
 import type { Job } from '../runtime/jobs.ts'
@@ -13,6 +14,23 @@ export interface Feature extends ReconcileFeature {
   /** Destinations that need the database or other parts, which the configuration alone cannot make. */
   readonly destinations?: () => Destinations
   readonly repair?: () => Promise<FeatureRepairs>
+  /** Its checks in `doctor`. `db` is undefined if the schema does not fit this release. */
+  readonly setup?: (db: Database | undefined) => Promise<SetupNote[]>
+}
+
+/** One result of a check in `doctor`. Only a `problem` changes the exit code. */
+export interface SetupNote {
+  readonly area: 'catalogue' | 'connect' | 'destinations' | 'fence' | 'orders' | 'roles'
+  readonly severity: 'problem' | 'note'
+  readonly message: string
+}
+
+export function setupNotes(
+  area: SetupNote['area'],
+  severity: SetupNote['severity'],
+  messages: readonly string[],
+): SetupNote[] {
+  return messages.map((message) => ({ area, severity, message }))
 }
 
 /** What operators check of a feature's tables. Every schema has them, so this applies without the feature's option too. */

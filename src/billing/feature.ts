@@ -7,6 +7,7 @@ import { billingKinds, checkBillingOrders, isBillingFinding } from './checks/bil
 import { checkCatalogues } from './checks/catalogues.ts'
 import { checkCreditDebt } from './checks/credit-debt.ts'
 import { checkMoney } from './checks/money/money.ts'
+import { checkBillingSetup } from './checks/setup.ts'
 import { coveredEvents, readSubjectWaits } from './checks/subject-waits.ts'
 import { checkSubjects } from './checks/subjects.ts'
 import { compareUsage } from './checks/usage/compare-usage.ts'
@@ -27,6 +28,7 @@ export function billingFeature(parts: AttemptParts & { readonly isDev: boolean }
   const { billing } = config
   return {
     start: { register: async (inside) => billing && registerMeters(inside, billing) },
+    setup: (db) => checkBillingSetup(config, db),
     jobs: () => billingJobs(parts),
     destinations: () => allDestinations(parts),
     checks: {

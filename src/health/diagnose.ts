@@ -1,52 +1,97 @@
 /** The one diagnosis that `status`, the overview, `doctor` and notifications print. */
 import type { ResolvedConfig } from '../config/options.ts'
+import { HookledgerError } from '../core/errors.ts'
+import { runningOf } from '../maintenance/registration.ts'
+import { describeRollback } from '../maintenance/rollbacks.ts'
 import type { Database } from '../postgres/executor.ts'
+import { describeSchema } from '../postgres/schema-name.ts'
+import { newerMessage, newestMigration, readVersions } from '../postgres/schema/migrate.ts'
 import { takingsSummary } from '../takings/counts.ts'
 import { takingsStanding, type TakingsStanding } from '../takings/headline.ts'
-import type { Cause, FoundCause } from './causes/cause.ts'
+import { minuteMs, type Cause, type FoundCause } from './causes/cause.ts'
+import { databaseCause } from './causes/database.ts'
+import { causeSignals, type Facts } from './causes/facts.ts'
+import { cannotStart, hostOf, neverRun, type Host, type NeverRun } from './causes/host.ts'
 import { causesOf } from './causes/rank.ts'
-import { readFacts } from './snapshot.ts'
-import { cannotStart, hostOf, neverRun, type Host } from './causes/host.ts'
+import { readServer } from './signals/server.ts'
+import { isoOf } from './signals/signal.ts'
+import { readSnapshot, type SignalName, type Snapshot } from './snapshot.ts'
+import { summaryOf, type Summary } from './summary.ts'
 
-export interface Diagnosed {
+export interface Diagnosed<Also extends SignalName> {
   readonly found: readonly FoundCause[]
-  /** Null if the schema cannot be read. */
-  readonly host: Host | null
-  readonly unchecked: string[]
+  /** Undefined if the schema is locked, or does not fit this release. */
+  readonly facts?: Facts & Snapshot<Also>
+  /** Set if a lock would make any further read wait. Throw it instead of reading. */
+  readonly blocked?: HookledgerError
+  readonly unchecked: readonly NeverRun[]
 }
 
-export async function findCauses(db: Database, config: ResolvedConfig): Promise<Diagnosed> {
-  const facts = await readFacts(db, config)
-  if ('schemaError' in facts)
-    return { found: [cannotStart(facts.schemaError)], host: null, unchecked: [] }
-  const host = hostOf(facts)
-  return { found: causesOf(facts), host, unchecked: neverRun(facts, host) }
+/** @param also - Further signals that the caller needs from the same statement. */
+export async function findCauses<Also extends SignalName = never>(
+  db: Database,
+  config: ResolvedConfig,
+  also: readonly Also[] = [],
+): Promise<Diagnosed<Also>> {
+  const server = await readServer(db)
+  const lock = server.locks.some(({ stopsReads }) => stopsReads) && databaseCause(server, true)
+  if (lock) {
+    const blocked = new HookledgerError('HKL_DATABASE_UNREACHABLE', `${lock.text} ${lock.action}`)
+    return { found: [lock], blocked, unchecked: [] }
+  }
+  const unfit = await schemaCause(db)
+  if (unfit) return { found: [unfit], unchecked: [] }
+  const snapshot = await readSnapshot(db, [...causeSignals, ...also], config)
+  const rollback = isWaiting(snapshot) ? await describeRollback(runningOf(db, config)) : undefined
+  const facts = { ...snapshot, config, server, rollback }
+  return { found: causesOf(facts), facts, unchecked: neverRun(facts, hostOf(facts)) }
+}
+
+function isWaiting({ now, waiting }: Snapshot<'waiting'>): boolean {
+  return waiting !== null && now - waiting.since > minuteMs
+}
+
+async function schemaCause(db: Database): Promise<FoundCause | undefined> {
+  const { version, runsFrom } = await readVersions(db)
+  if (runsFrom > newestMigration)
+    return cannotStart(newerMessage(db, version), null, 'HKL_SCHEMA_NEWER')
+  if (version >= newestMigration) return undefined
+  const error = `${describeSchema(db)} is at migration ${version}, this code needs ${newestMigration}: run "hookledger migrate"`
+  return cannotStart(error, null, version === 0 ? 'HKL_SCHEMA_MISSING' : 'HKL_SCHEMA_OLDER')
 }
 
 /** What the commands and the API add to their JSON. */
 export interface DiagnosisReport {
+  readonly summary: Summary
   readonly causes: Cause[]
   readonly host: { readonly kind: Host['kind']; readonly seen_at: string | null }
-  /** Null if no source sells. A declined sale and an unread period are told here, and are no causes. */
+  /** Null if no source sells. An unread period is reported here, and is no cause. */
   readonly takings: TakingsStanding | null
   readonly never_run: string[]
 }
 
-export async function diagnoseCauses(
+export async function diagnoseCauses<Also extends SignalName = never>(
   db: Database,
   config: ResolvedConfig,
-): Promise<{ readonly found: readonly FoundCause[]; readonly report: DiagnosisReport }> {
-  const { found, host, unchecked } = await findCauses(db, config)
+  also: readonly Also[] = [],
+): Promise<Diagnosed<Also> & { readonly report: DiagnosisReport }> {
+  const diagnosed = await findCauses(db, config, also)
+  const { found, facts, unchecked } = diagnosed
+  const host = facts && hostOf(facts)
   const report = {
-    causes: found.map(({ code, name, count, since, text, action, kind, id }) => {
-      return { code, name, count, since, text, action, kind, id }
-    }),
-    host: {
-      kind: host?.kind ?? null,
-      seen_at: host?.seenAt ? new Date(host.seenAt).toISOString() : null,
-    },
-    takings: host && takingsStanding(await takingsSummary(db, config)),
-    never_run: unchecked,
+    causes: found.map(
+      ({
+        brief: _brief,
+        explains: _explains,
+        todoCode: _todoCode,
+        newestAt: _newestAt,
+        ...shown
+      }) => shown,
+    ),
+    host: { kind: host?.kind ?? null, seen_at: isoOf(host?.seenAt ?? null) },
+    takings: facts ? takingsStanding(await takingsSummary(db, config)) : null,
+    never_run: unchecked.map(({ text }) => text),
   }
-  return { found, report }
+  const summary = summaryOf(report, facts !== undefined && isWaiting(facts))
+  return { ...diagnosed, report: { summary, ...report } }
 }

@@ -13,6 +13,7 @@ import { recordEarlierRows, startOrders } from './start/first-start.ts'
 const { catchUpSales, doubtListedSales } = lazily(() => import('./checks/missed-sales.ts'))
 const { fetchReportedInvoices } = lazily(() => import('./checks/reported-invoices.ts'))
 const { checkForeignPayments } = lazily(() => import('./checks/foreign-payments.ts'))
+const { checkOrdersSetup } = lazily(() => import('./checks/setup.ts'))
 const { checkAppRows } = lazily(() => import('./checks/check-rows.ts'))
 
 /** Checks and repairs load when they run, because a sale needs neither. */
@@ -28,6 +29,7 @@ export function ordersFeature(
         startOrders(db, orders, isLazy)
       ),
     },
+    setup: (db) => checkOrdersSetup(parts.config, db),
     jobs: () => [requestsJob({ db: parts.database(), orders, sources: parts.config.sources })],
     destinations: () => requestDestinations(parts.database(), orders),
     checksWithoutApi: (source) => orders.sources.has(source),

@@ -86,6 +86,7 @@ function checkPayments(maker: string, payments: Payments): void {
   warnUnknown('payments', payments, [
     'types',
     'optionalTypes',
+    'writePermissions',
     'read',
     'fetch',
     'saleTypes',

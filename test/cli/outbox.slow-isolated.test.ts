@@ -141,9 +141,8 @@ describe('hookledger explain and status', () => {
   it('tells what of each destination is open, and what to do about it', async () => {
     const { stdout } = await hookledger('status')
     expect(stdout).toMatch(/email +1 +0 +2 +1/)
-    expect(stdout).toMatch(
-      /to email are failing: .+\n.+1 uncertain operation.+1 dead operation.+outbox show/,
-    )
+    for (const step of ['outbox resolve', '(outbox retry|Send again)'])
+      expect(stdout).toMatch(RegExp(`\\d emails? .+\\n.+\\n.+${step}.+outbox show`))
   })
 })
 

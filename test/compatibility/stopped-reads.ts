@@ -17,6 +17,7 @@ const varying = [
 
 /** Until release 0.7.0, the overview listed symptoms instead of causes, and a finding's advice ignored its evidence. */
 export const reworded = [
+  /^(GET \/api\/overview|status|doctor) \S+\.causes\[\d+\]\.(text|action): /,
   /^GET \/api\/overview \S+\.(todo\[\d+\]|first|verdict)/,
   /^GET \/api\/findings\/\S+ \S+\.summary\.(action|happened): /,
 ]

@@ -41,7 +41,7 @@ describe.each(['cron', 'worker'] as const)('with a %s', (host) => {
       causes: [],
     })
     for (const command of ['status', 'doctor'])
-      expect((await site.cli(command)).stdout.split('\n')[0]).toContain(headline)
+      expect((await site.cli(command)).stdout).toContain(headline)
     expect(site.notifications).toEqual([])
   })
 
@@ -53,7 +53,7 @@ describe.each(['cron', 'worker'] as const)('with a %s', (host) => {
       delete from order_names; delete from orders; delete from ledger_decisions where order_id is not null; commit`)
     for (let runs = 0; runs < 2; runs++) await site.keepRunning(90)
     await site.tick()
-    await site.expectFirst('unexplained_money', /^Unexplained money: 1 finding/)
+    await site.expectFirst('unexplained_money', /^Unexplained money/)
   })
 
   it('names a redirect before the endpoint', async () => {
@@ -75,7 +75,7 @@ describe.each(['cron', 'worker'] as const)('with a %s', (host) => {
     const due = new Date(dispute.evidence_details.due_by * 1000).toISOString().slice(0, 10)
     const { causes } = await site.expectFirst(
       'dispute_open',
-      RegExp(`^1 dispute is open, due ${due}`),
+      RegExp(`^1 dispute needs a response.+ due ${due}`),
     )
     expect(causes).toMatchObject([{ kind: 'order', id }])
     site.stripe.closeDispute(dispute.id, 'won')
@@ -134,7 +134,7 @@ describe.each(['cron', 'worker'] as const)('with a %s', (host) => {
     await site.sell()
     expect(await site.causes()).toEqual([])
     await site.keepRunning(6)
-    await site.expectFirst('destination_fails', /^1 message to email is failing.+403/)
+    await site.expectFirst('destination_fails', /^1 email is failing.+403/)
     expect(
       await site.rows(`select state from outbox_operations where destination = 'email'`),
     ).toEqual([{ state: 'pending' }])
@@ -188,7 +188,10 @@ it('names a cron route that was never set up, at the next sale', async () => {
   expect(await site.causes()).toEqual([])
   await site.pass(90)
   await site.sell()
-  const { causes } = await site.expectFirst('no_cron', /^The cron route was never called/)
+  const { causes } = await site.expectFirst(
+    'no_cron',
+    /^The cron route is not called. It was never called/,
+  )
   expect(causes).toHaveLength(1)
 
   expect((await site.callCron('the secret of another app')).status).toBe(401)
@@ -208,30 +211,30 @@ it('names the next deadline of several disputes, and announces each new one', as
     await site.tick()
     return { id, opened }
   }
-  const [answered, won] = [await dispute(), await dispute()]
+  const [missed, won, next] = [await dispute(), await dispute(), await dispute()]
   // A bank takes months to decide, so a dispute stays open long after its deadline.
-  await site.rows(`begin; set local session_replication_role = replica; update fulfillment_effects set data = data || '{"dueMs": 1}'
-    where order_id = '${answered.id}' and effect_type = 'dispute'; commit`)
+  await site.rows(
+    `update dispute_turns set due_at = now() where dispute_id = '${missed.opened.id}'`,
+  )
   await site.keepRunning(16)
   site.stripe.closeDispute(won.opened.id, 'won')
   await site.deliver()
   await site.keepRunning(16)
-  expect((await site.overview()).first.text).toMatch(/1 dispute is open.+Wait for the verdict/)
+  expect((await site.overview()).first.text).toMatch(/^1 dispute needs a response/)
   site.notifications.length = 0
-  const { id, opened } = await dispute()
-  const due = new Date(opened.evidence_details.due_by * 1000).toISOString().slice(0, 10)
+  await dispute()
   const { causes } = await site.expectFirst(
     'dispute_open',
-    RegExp(`^2 disputes are open, the next due ${due}`),
+    /^2 disputes need a response.+The next response is due/,
   )
-  expect(causes).toMatchObject([{ id }])
+  expect(causes).toMatchObject([{ id: next.id }])
 })
 
 it('does not take the success page for the cron route', async () => {
   const site = await open('cron')
   await site.pass(16)
   await site.invoke((hookledger) => hookledger.runOnce({ budgetMs: 10_000, checks: false }))
-  await site.expectFirst('no_cron', /^The cron route last ran at/)
+  await site.expectFirst('no_cron', /^The cron route is not called. It last ran at/)
 })
 
 it('names a worker that froze on an event, at the next sale', async () => {
@@ -245,7 +248,7 @@ it('names a worker that froze on an event, at the next sale', async () => {
   await site.sell()
   const { causes } = await site.expectFirst(
     'no_worker',
-    /^The worker stopped at .+ while it was processing an event/,
+    /^No worker is running. The worker stopped at .+ while it was processing an event/,
   )
   expect(causes).toMatchObject([{ kind: 'event' }])
   // The process that raised the alarm did none of the worker's other work.

@@ -72,7 +72,7 @@ it('tells Slack of a cause once, and a function also of the released type', asyn
   await minuteLater()
   await cron()
   expect(called).toEqual(['dead_events  resolved', 'problem hook_fails resolved'])
-  expect(slack).toEqual([expect.stringContaining('Resolved: hook fails.')])
+  expect(slack).toEqual([expect.stringContaining('Resolved: Processing fails for 1 event.')])
 })
 
 const openFinding = () =>
@@ -86,7 +86,9 @@ it('tells Slack of a new finding, although an earlier one was closed meanwhile',
     update announced_causes set notified_at = now() - interval '16 minutes'`)
   await openFinding()
   for (let calls = 0; calls < 2; calls++) await cron()
-  expect(slack).toEqual(Array(2).fill(expect.stringContaining('1 finding')))
+  expect(slack).toEqual(
+    Array(2).fill(expect.stringContaining('Underpaid. The payment is too small.')),
+  )
 })
 
 it('announces a cause once, wherever the process that checks it dies', async () => {

@@ -49,7 +49,7 @@ describe.each([
     const site = await open(host, { shop, mail: () => ({ error: { statusCode: 403 } }) })
     await site.sell()
     await site.keepRunning(6)
-    await site.expectFirst('destination_fails', /^1 message to email is failing.+403/)
+    await site.expectFirst('destination_fails', /^1 email is failing.+403/)
   })
 
   it('names a revoked key', async () => {
@@ -70,7 +70,7 @@ describe.each([
     await site.deliver()
     await site.tick()
     const due = new Date(dispute.evidence_details.due_by * 1000).toISOString().slice(0, 10)
-    await site.expectFirst('dispute_open', RegExp(`^1 dispute is open, due ${due}`))
+    await site.expectFirst('dispute_open', RegExp(`^1 dispute needs a response.+ due ${due}`))
     site.stripe.closeDispute(dispute.id, 'lost')
     await site.deliver()
     expect(await site.causes()).toEqual([])

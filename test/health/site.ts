@@ -63,7 +63,7 @@ class Site {
     const options = siteOptions(this.apiBase, this.broken)
     const call = (each) => void this.notifications.push(each)
     const notifications = { call, ...options.notifications }
-    return createHookledger({ log: silent, ...options, notifications, database: this.bench.pool })
+    return createHookledger({ log: silent, database: this.bench.pool, ...options, notifications })
   }
 
   async invoke(work) {
@@ -185,7 +185,7 @@ class Site {
   cli(...line: string[]) {
     const config = join(import.meta.dirname, `${this.broken.shop ?? 'shop'}.config.ts`)
     return run([...line, '--config', config], {
-      variables: { DATABASE_URL: this.bench.database.url },
+      variables: { DATABASE_URL: this.broken.options?.database ?? this.bench.database.url },
     })
   }
 
@@ -207,12 +207,17 @@ class Site {
         return busy.length === 0
       }, patiently)
     const [status, doctor] = [await this.cli('status', '--check'), await this.cli('doctor')]
-    const { causes, first, verdict } = await this.overview()
+    const { causes, first, verdict, summary } = await this.overview()
     expect(causes[0]).toMatchObject({ code, text: expect.stringMatching(text) })
     expect(first.text).toBe(`${causes[0].text} ${causes[0].action}`)
     expect(verdict).not.toContain('Every paid customer is served')
     expect(status.code).toBe(3)
-    for (const { stdout } of [status, doctor]) expect(stdout.split('\n')[0]).toBe(causes[0].text)
+    const [head, , ...lines] = status.stdout.split('\n')
+    expect(head).toBe(summary.text)
+    for (const shown of [lines, doctor.stdout.split('\n')])
+      expect(shown.slice(0, 3)).toEqual(
+        ['title', 'reason', 'action'].map((part) => expect.stringContaining(causes[0][part])),
+      )
     expect(doctor.stdout).not.toContain('no problems found')
     await expect.poll(() => this.notifications, patiently).not.toEqual([])
     expect(this.notifications[0].text).toMatch(notified)
@@ -220,6 +225,15 @@ class Site {
     if (this.host === 'cron')
       expect(all).not.toMatch(/start a worker|dispatcher|reconciler|no heartbeat/i)
     return { causes, all }
+  }
+
+  /** After the advice was followed: the next run ends the causes, and the one after it resolves every notification. */
+  async expectOver() {
+    await this.keepRunning(11)
+    expect(await this.causes()).toEqual([])
+    await this.keepRunning(1)
+    const last = new Map(this.notifications.map((each) => [`${each.type} ${each.name}`, each]))
+    expect([...last.values()].filter(({ status }) => status === 'firing')).toEqual([])
   }
 
   /** A day with one sale and some stray requests, after which nothing may be wrong. */

@@ -27,7 +27,7 @@ export const auditCommand: CommandDef = databaseCommand(
     const report = await auditFor(db, parts.config, bodies, () =>
       out.progress(`audit: ${plural(++done, 'check')} run so far`),
     )
-    const warnings = (await findCauses(db, parts.config)).unchecked
+    const warnings = (await findCauses(db, parts.config)).unchecked.map(({ text }) => text)
     out.result({ ...report, never_run: warnings }, withNeverRun(auditText))
     return report.holds ? 0 : 3
   },

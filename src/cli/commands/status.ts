@@ -4,7 +4,7 @@ import { runningOf } from '../../maintenance/registration.ts'
 import { allKinds } from '../../features/finding-kinds.ts'
 import { describeRollback } from '../../maintenance/rollbacks.ts'
 import { installation } from '../../postgres/schema/migrate.ts'
-import { status, type StatusReport } from '../../operator/status/status.ts'
+import { status, statusSignals, type StatusReport } from '../../operator/status/status.ts'
 import { flag } from '../args.ts'
 import type { Style } from '../format/output.ts'
 import { command } from '../command.ts'
@@ -22,22 +22,23 @@ export const statusCommand: CommandDef = command(
     const project = await openProject(world, args.config)
     const { config } = project.parts
     return withConnection(world, project, async (db) => {
-      const { report: diagnosis } = await diagnoseCauses(db, config)
+      const { report: diagnosis, facts, blocked } = await diagnoseCauses(db, config, statusSignals)
       const code = args.check === true && diagnosis.causes.length > 0 ? 3 : 0
       try {
+        if (blocked) throw blocked
         await installation(db)
         await requireCurrent(db)
       } catch (error) {
-        // Nothing else can be read from a schema that does not fit this release.
+        // Nothing else can be read from a schema that is locked, or does not fit this release.
         if (diagnosis.causes.length > 0)
-          out.result(diagnosis, ({ causes }, style) => joinLines(causesText(causes, style)))
+          out.result(diagnosis, (report, style) => joinLines(headText(report, style)))
         if (code === 3) return code
         throw error
       }
       const rollback = await describeRollback(runningOf(db, config))
       const report = {
         ...diagnosis,
-        ...(await status(db)),
+        ...(await status(db, facts)),
         ...(rollback !== undefined && { rollback }),
       }
       out.result(report, withNeverRun(statusText))
@@ -75,7 +76,7 @@ export function statusText(
       ? ''
       : `, the last new event ${relative(deliveries.last_new_event_at)}`
   return joinLines([
-    ...causesText(report.causes ?? [], style),
+    ...headText(report, style),
     ...takingsText(report.takings ?? null, style),
     style.strong(`${report.schema} (${report.environment}), migration ${report.migration}`),
     '',
@@ -100,6 +101,11 @@ export function statusText(
     ...table(['source', 'rejected in 24 h', 'times'], rejected),
     ...(report.rollback === undefined ? [] : ['', style.bad(report.rollback)]),
   ])
+}
+
+/** As on the overview, the verdict and the causes come first, then the payments, and the queues last. */
+function headText({ summary, causes = [] }: Partial<DiagnosisReport>, style: Style): string[] {
+  return summary === undefined ? [] : [style.strong(summary.text), '', ...causesText(causes, style)]
 }
 
 function idleText(host: DiagnosisReport['host'] | undefined): string {

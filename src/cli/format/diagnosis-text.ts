@@ -1,5 +1,5 @@
 /** The diagnosis, as `status`, `doctor` and `audit` print it. */
-import type { Cause } from '../../health/causes/cause.ts'
+import { moneyText, plural, titleWith, type Cause } from '../../health/causes/cause.ts'
 import type { DiagnosisReport } from '../../health/diagnose.ts'
 import { printable } from '../../observe/printable.ts'
 import type { Style } from './output.ts'
@@ -12,12 +12,23 @@ function commandFor({ code, kind, id }: Cause): string | null {
   return id === null ? null : `explain ${kind === 'event' ? id.slice(id.indexOf('/') + 1) : id}`
 }
 
-/** Two lines for each cause, and an empty one after the last. */
+/** Three lines for each cause, and an empty one after the last. */
 export function causesText(causes: readonly Cause[], style: Style): string[] {
   const lines = causes.flatMap((each) => {
     const command = commandFor(each)
-    const next = `  ${each.action}${command === null ? '' : ` See: hookledger ${command}`}`
-    return [style.bad(printable(each.text)), printable(next)]
+    const { title, reason, action, kind, count, money, severity } = each
+    const head = printable(
+      titleWith(title, [
+        kind === 'finding' && count > 1 && plural(count, 'case'),
+        moneyText(money),
+      ]),
+    )
+    const next = `  Next: ${action}${command === null ? '' : ` See: hookledger ${command}`}`
+    return [
+      severity === 'bad' ? style.bad(head) : style.warning(head),
+      printable(`  ${reason}`),
+      printable(next),
+    ]
   })
   return lines.length === 0 ? [] : [...lines, '']
 }

@@ -89,12 +89,13 @@ export function deadBatch(
   }
 }
 
-function findingsOf({ outcome }: Pick<Settled, 'outcome'>): FoundDiscrepancy[] {
+/** A dead event's decision was rolled back, but its finding still names the order that it was for. */
+function findingsOf({ outcome, undone }: Pick<Settled, 'outcome' | 'undone'>): FoundDiscrepancy[] {
   const { findings, event, orderId } = outcome
   return findings.map((draft) => ({
     draft,
     source: sourceText(event),
-    orderId,
+    orderId: orderId ?? undone?.orderId ?? null,
     eventKey: event.key,
   }))
 }

@@ -1,24 +1,38 @@
-/** One thing that is wrong, and the pieces of its sentence. */
+/** One thing that is wrong: a short title, its reason and one next step. */
+import { formatMoney } from '../../core/money.ts'
+import { isoOf, type Amount } from '../signals/signal.ts'
+import { classIn, statusIn } from '../stored-errors.ts'
 
 export interface Cause {
   /** A stable name, such as `hook_fails`. */
   readonly code: string
   /** The source, hook, destination or kind of finding. Empty if there is none. */
   readonly name: string
-  readonly count: number
-  readonly since: string | null
-  /** What is wrong. It can quote a stored error, and name a customer. */
-  readonly text: string
+  /** It has no id, no error text and no period. */
+  readonly title: string
+  /** It can quote a stored error, and name a customer. */
+  readonly reason: string
   /** What to do first. */
   readonly action: string
-  /** With `id`, what to open. */
+  /** `bad` if a buyer may be unserved, or money may be wrong. */
+  readonly severity: 'bad' | 'warn'
+  readonly count: number
+  /** What is at stake. Empty if that is not known. */
+  readonly money: readonly Amount[]
+  readonly since: string | null
+  /** What is wrong, for a reader that shows only one text. */
+  readonly text: string
+  /** With `id` and `order_id`, the first thing that it counts. */
   readonly kind: 'order' | 'event' | 'operation' | 'finding' | null
   readonly id: string | null
+  readonly order_id: string | null
+  /** The path of the console's page that lists them all. */
+  readonly link: string | null
 }
 
 /** A cause with what only Hookledger's own code needs. */
 export interface FoundCause extends Cause {
-  /** The sentence and the action for a notification, without error texts or ids. Null if none is sent. */
+  /** The text of its notification, without error texts or ids. Null if none is sent. */
   readonly brief: string | null
   /** The older notifications that it explains, as `type name`. */
   readonly explains: readonly string[]
@@ -28,40 +42,65 @@ export interface FoundCause extends Cause {
   readonly newestAt: number
 }
 
-type Draft = Partial<Omit<FoundCause, 'since'>> &
-  Pick<Cause, 'code' | 'text' | 'action'> & { readonly since?: number | null }
+/** The kind of reason, which names no buyer, and the step that ends it. */
+export type Advice = Pick<Cause, 'reason' | 'action'>
 
-export function cause({ since, ...draft }: Draft): FoundCause {
-  const defaults = { name: '', count: 1, kind: null, id: null, explains: [], todoCode: draft.code }
-  const brief = `${draft.text} ${draft.action}`
+type Draft = Partial<Omit<FoundCause, 'since'>> &
+  Pick<Cause, 'code' | 'title'> &
+  Advice & { readonly since?: number | null }
+
+export function cause({ since = null, ...draft }: Draft): FoundCause {
+  const { code, title, reason, action, money = [] } = draft
   return {
-    ...defaults,
-    brief,
-    newestAt: 0,
+    ...{
+      name: '',
+      count: 1,
+      severity: 'bad',
+      money,
+      kind: null,
+      id: null,
+      order_id: null,
+      link: null,
+    },
+    ...{ explains: [], todoCode: code, newestAt: 0 },
+    text: `${title}. ${reason}`,
+    brief: `${titleWith(title, [moneyText(money)])}. ${reason} ${action}`,
     ...draft,
-    since: since == null ? null : new Date(since).toISOString(),
+    since: isoOf(since),
   }
 }
 
-/** A cause that quotes an error. Its notification gets only the error's class and HTTP status, and `safeAction`. */
-export function quoting(
-  head: string,
-  error: string,
-  { safeAction, ...draft }: Omit<Draft, 'text'> & { readonly safeAction?: string },
-): FoundCause {
-  const name = /^[A-Z][A-Za-z]*Error(?=:)|SQLSTATE [0-9A-Z]{5}\b|(?<=\()HKL_[A-Z_]+(?=\)$)/.exec(
-    error,
-  )?.[0]
-  const safe = [name, statusIn(error)].filter(Boolean).join(', ')
-  const brief = `${head}${safe && ` (${safe})`}. ${safeAction ?? draft.action}`
-  return cause({ brief, ...draft, text: `${head}: ${error.replace(/\.$/, '')}.` })
+/** A cause that quotes an error. Its notification gets only the error's class and HTTP status. */
+export function quoting(error: string, draft: Draft): FoundCause {
+  const { title, reason, action } = draft
+  const quote = `${error.replace(/\.$/, '')}.`
+  return cause({
+    brief: `${titleWith(title, [classIn(error), statusIn(error)])}. ${reason} ${action}`,
+    ...draft,
+    reason: `${reason} The error: ${quote}`,
+    text: `${title}: ${quote}`,
+  })
 }
 
-export function statusIn(error: string): string | undefined {
-  return /\b(?:HTTP|status|returned|answered) ([1-5]\d\d)\b/.exec(error)?.[1]
+/** Adds the details that exist, in parentheses. */
+export function titleWith(
+  title: string,
+  details: readonly (string | number | false | undefined)[],
+): string {
+  const known = details.filter(Boolean)
+  return known.length === 0 ? title : `${title} (${known.join(', ')})`
+}
+
+export function moneyText(money: readonly Amount[]): string {
+  return money
+    .map(({ amount, currency }) => formatMoney({ amount: BigInt(amount), currency }))
+    .join(' and ')
 }
 
 export const minuteMs = 60_000
+
+/** A fetch or a run that fails for less than this is only having a bad moment. */
+export const failingMs: number = 5 * minuteMs
 
 export function plural(count: number, noun: string): string {
   return `${count.toLocaleString('en-US')} ${noun}${count === 1 ? '' : 's'}`

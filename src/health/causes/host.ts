@@ -1,6 +1,7 @@
 /** What runs the background work, and whether it does. The host decides the wording of every other cause. */
-import { are, cause, minuteMs, moment, quoting, type FoundCause } from './cause.ts'
-import type { Facts } from '../snapshot.ts'
+import { classIn, optionIn } from '../stored-errors.ts'
+import { are, cause, minuteMs, moment, quoting, type Advice, type FoundCause } from './cause.ts'
+import type { Facts } from './facts.ts'
 
 export interface Host {
   /** Null without any evidence. */
@@ -21,21 +22,65 @@ export function hostOf({ invocations: { worker, cron, webhook }, roles }: Facts)
   return { kind: 'cron', seenAt: cron?.completedAt ?? null, patienceMs }
 }
 
-export function cannotStart(error: string, since: number | null = null): FoundCause {
-  const isOlder = error.includes('run "hookledger migrate"')
-  return quoting('Nothing is processed', error, {
+const migrate: Advice = {
+  reason: 'The database lacks the migrations of this release.',
+  action: 'Run hookledger migrate.',
+}
+
+/** By the error's code. */
+const startAdvice: Readonly<Record<string, Advice>> = {
+  HKL_SCHEMA_MISSING: { ...migrate, reason: 'This database has no Hookledger schema.' },
+  HKL_SCHEMA_OLDER: migrate,
+  HKL_SCHEMA_NEWER: {
+    reason: 'A newer release has migrated the database.',
+    action: 'Deploy that release.',
+  },
+  HKL_SCHEMA_BROKEN: {
+    reason: 'An index, constraint or trigger of Hookledger’s schema is missing or changed.',
+    action: 'Restore what hookledger doctor names in the database.',
+  },
+  HKL_DATABASE_UNSAFE: {
+    reason: 'A setting of the database is not safe for payments.',
+    action: 'Change the setting that hookledger doctor names on the database server.',
+  },
+  HKL_CONFIG_ENVIRONMENT: {
+    reason: 'The API key and the database are of different modes, test and live.',
+    action: 'Set the key or the DATABASE_URL of the right mode, and deploy.',
+  },
+  HKL_CONFIG_SECRET: {
+    reason: 'A secret is missing or malformed.',
+    action: 'Set its environment variable, and deploy.',
+  },
+  'SQLSTATE 42501': {
+    reason: 'The app’s database role lacks a privilege.',
+    action: 'Grant it the roles of hookledger migrate --roles.',
+  },
+}
+
+export function cannotStart(
+  error: string,
+  since: number | null = null,
+  errorCode: string = /HKL_\w+(?=\)$)/.exec(error)?.[0] ?? classIn(error) ?? '',
+): FoundCause {
+  return quoting(error, {
     code: 'cannot_start',
-    todoCode: isOlder ? 'schema_older' : 'cannot_start',
+    todoCode: ['HKL_SCHEMA_MISSING', 'HKL_SCHEMA_OLDER'].includes(errorCode)
+      ? 'schema_older'
+      : 'cannot_start',
+    title: 'Nothing is processed',
+    reason: `The startup check of ${optionIn(error) ?? 'the configuration'} fails.`,
+    action: 'Correct what hookledger status quotes, and deploy.',
+    ...startAdvice[errorCode],
     since,
-    action: isOlder ? 'Run hookledger migrate.' : 'Correct this, and deploy again.',
-    ...(!isOlder && { safeAction: 'Run hookledger doctor, or read the log.' }),
     explains: ['reconciliation_stalled'],
   })
 }
 
 /** A failed start is over once anything has run since, such as the previous deploy's worker. */
 export function startCause({ invocations, roles }: Facts): FoundCause | undefined {
-  const calls = Object.values(invocations)
+  const calls = [invocations.worker, invocations.cron, invocations.webhook].filter(
+    (each) => each !== undefined,
+  )
   const ranAt = Math.max(roles['work']?.seenAt ?? 0, ...calls.map((each) => each.completedAt ?? 0))
   const failed = calls.find((each) => each.cannotStart && each.calledAt > ranAt)
   const isRunning = roles['work']?.aliveSince != null
@@ -58,7 +103,8 @@ export function notRunning(facts: Facts, host: Host): FoundCause | undefined {
     return cause({
       ...about,
       since: waiting?.since ?? null,
-      text: `${are(waiting?.count ?? 0, 'event')} waiting, and nothing processes events.`,
+      title: 'No worker is running',
+      reason: `${are(waiting?.count ?? 0, 'event')} waiting, and nothing processes events.`,
       action: `Start a worker (${start}), or call the cron route every minute.`,
     })
   // A function that blocks the process also stops its heartbeat.
@@ -66,10 +112,21 @@ export function notRunning(facts: Facts, host: Host): FoundCause | undefined {
   return cause({
     ...about,
     since: seenAt,
-    text: `The worker stopped at ${moment(seenAt)}${isFrozen ? ', while it was processing an event' : ''}.`,
+    title: 'No worker is running',
+    reason: `The worker stopped at ${moment(seenAt)}${isFrozen ? ', while it was processing an event' : ''}.`,
     action: `Restart the worker (${start}).`,
     ...(isFrozen && { kind: 'event', id: batch.id }),
   })
+}
+
+const wrongSecret: Advice = {
+  reason: 'The route refuses the scheduler, because the secret is wrong or not set.',
+  action: 'Give the route and the scheduler the same secret.',
+}
+
+const unfinishedCall: Advice = {
+  reason: 'The scheduler calls it, but the call fails or is cut off.',
+  action: 'Read the route’s log, and keep budgetMs below the platform’s time limit.',
 }
 
 function noCron({ now, invocations }: Facts, { seenAt, patienceMs }: Host): FoundCause | undefined {
@@ -83,41 +140,45 @@ function noCron({ now, invocations }: Facts, { seenAt, patienceMs }: Host): Foun
       each?.result != null && each.calledAt > (seenAt ?? 0) && now - each.calledAt <= patienceMs,
   )
   if (failed?.result != null)
-    return quoting(
-      `The cron route’s last call, at ${moment(failed.calledAt)}, failed`,
-      failed.result,
-      {
-        ...about,
-        action: 'Correct what that result names.',
-        safeAction: 'Check the scheduler’s log and its secret.',
-      },
-    )
+    return quoting(failed.result, {
+      ...about,
+      title: 'The cron route’s last call failed',
+      ...(failed === refused ? wrongSecret : unfinishedCall),
+    })
   return cause({
     ...about,
-    text: `The cron route ${seenAt === null ? 'was never called' : `last ran at ${moment(seenAt)}`}, so nothing is retried and no lost webhook is recovered.`,
+    title: 'The cron route is not called',
+    reason: `It ${seenAt === null ? 'was never called' : `last ran at ${moment(seenAt)}`}, so nothing is retried and no lost webhook is recovered.`,
     action: 'Have a scheduler call the cron route, or runOnce(), every minute.',
   })
 }
 
+export interface NeverRun {
+  readonly code: 'never_reconciled' | 'never_checked'
+  readonly text: string
+}
+
 /** The checks that have never run, so that the absence of findings is not mistaken for health. They are no causes. */
-export function neverRun(
-  { sources, reconcileMs, hasRestoreCheck }: Facts,
-  { kind }: Host,
-): string[] {
+export function neverRun({ sources, config, hasRestoreCheck }: Facts, { kind }: Host): NeverRun[] {
   const fix =
     kind === 'cron'
       ? 'call the cron route every minute'
       : 'start a worker, or call runOnce() on a schedule'
-  const scheduled = reconcileMs === null ? 'run hookledger reconcile' : fix
+  const scheduled = config.reconcile === null ? 'run hookledger reconcile' : fix
   return [
     ...sources
       .filter(({ completedAt }) => completedAt === null)
-      .map(
-        ({ name, hasRecords }) =>
-          `${name} has never been reconciled, so a lost webhook goes unnoticed: ${hasRecords ? scheduled : 'give the source an API key or `records`'}`,
-      ),
+      .map(({ name, hasRecords }): NeverRun => ({
+        code: 'never_reconciled',
+        text: `${name} has never been reconciled, so a lost webhook goes unnoticed: ${hasRecords ? scheduled : 'give the source an API key or `records`'}`,
+      })),
     ...(hasRestoreCheck
       ? []
-      : [`the restore check has never run, so lost commits go unnoticed: ${fix}`]),
+      : [
+          {
+            code: 'never_checked',
+            text: `the restore check has never run, so lost commits go unnoticed: ${fix}`,
+          } as const,
+        ]),
   ]
 }

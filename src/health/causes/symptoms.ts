@@ -1,14 +1,16 @@
 /** The causes of last resort: work that is late for no known reason, and upkeep. Pure. */
-import { outOfTime } from '../../reconciliation/provider/client.ts'
+import { hookDestinationName } from '../../billing/rules/hooks.ts'
+import { lateAfterMs } from '../signals/reconciliation.ts'
+import { runFailureOf } from '../stored-errors.ts'
 import { are, cause, minuteMs, moment, plural, quoting, type FoundCause } from './cause.ts'
-import type { Facts } from '../snapshot.ts'
+import type { Facts } from './facts.ts'
 import type { Host } from './host.ts'
 
 const hourMs = 60 * minuteMs
 
 /** What is late although the host runs. `known` are the causes that explain some of it. */
 export function lateWork(facts: Facts, host: Host, known: readonly FoundCause[]): FoundCause[] {
-  const { now, waiting, decidedAt, fetchDueAt, roles } = facts
+  const { now, waiting, decidedAt, fetches, roles, rollback } = facts
   const isCron = host.kind === 'cron'
   // A worker that has just started needs a moment for what piled up without it.
   const from = isCron ? 0 : (roles['work']?.aliveSince ?? 0)
@@ -25,21 +27,24 @@ export function lateWork(facts: Facts, host: Host, known: readonly FoundCause[])
     known.some((each) => each.code === code && each.name === (name ?? each.name))
   const late = [
     waiting !== null &&
+      rollback === undefined &&
       isLate(Math.max(waiting.since, decidedAt ?? 0)) &&
       cause({
         ...waiting,
         code: 'worker_stuck',
         kind: 'event',
-        text: `${are(waiting.count, 'event')} waiting, and nothing was processed lately.`,
-        action: check,
+        title: 'Events are not being processed',
+        reason: `${are(waiting.count, 'event')} waiting, and nothing was processed lately.`,
+        action: `End any long transaction that locks an order’s row. ${check}`,
       }),
-    isLate(fetchDueAt) &&
+    isLate(fetches.dueAt) &&
       !isExplained('provider_fails') &&
       !isExplained('api_key_refused') &&
       cause({
         code: 'no_gatherer',
-        since: fetchDueAt,
-        text: 'Fetches from providers are late.',
+        since: fetches.dueAt,
+        title: 'Fetches from providers are late',
+        reason: 'Events wait for data that nothing is fetching.',
         action: start('gather', 'gatherer'),
       }),
     ...facts.destinations.map(
@@ -52,8 +57,11 @@ export function lateWork(facts: Facts, host: Host, known: readonly FoundCause[])
           name,
           count: queued,
           since: dueAt,
-          text: `Operations to ${name} are late, with ${queued} queued.`,
-          action: `${start('dispatch', 'dispatcher')} The destination must be configured, and its rate limit must suffice.`,
+          title: `Messages to ${name} are late`,
+          reason: `${are(queued, 'message')} queued, and none has failed.`,
+          action: `${start('dispatch', 'dispatcher')} The destination’s rate limit must suffice.`,
+          ...(isUnconfigured(facts, name) && unconfigured),
+          link: `/outbox?destination=${encodeURIComponent(name)}`,
         }),
     ),
   ].filter((each) => each !== false)
@@ -67,67 +75,111 @@ export function lateWork(facts: Facts, host: Host, known: readonly FoundCause[])
   ]
 }
 
+const unconfigured = {
+  reason: 'The configuration has no destination of that name.',
+  action: 'Add the destination again, and deploy.',
+}
+
+/** The features add their own destinations at the start. */
+function isUnconfigured({ config }: Facts, name: string): boolean {
+  return !config.destinations.has(name) && !name.includes(':') && name !== hookDestinationName
+}
+
+export function rollbackCause({ rollback, waiting }: Facts): FoundCause | undefined {
+  if (rollback === undefined) return undefined
+  return quoting(rollback, {
+    ...waiting,
+    code: 'rolled_back',
+    kind: 'event',
+    title: 'Events wait for a newer configuration',
+    reason: 'A newer deploy has run on this database, and the present one leaves its events alone.',
+    action: 'Deploy it again, or retire it with the command that hookledger status quotes.',
+  })
+}
+
 /** `reconciliation_stalled` is their notification. */
-function lateRuns({ sources, now, reconcileMs }: Facts, host: Host, action: string): FoundCause[] {
-  const lateMs = Math.max(hourMs, 3 * (reconcileMs ?? Infinity), host.patienceMs)
+function lateRuns({ sources, now, config }: Facts, host: Host, action: string): FoundCause[] {
+  const lateMs = lateAfterMs(config.reconcile?.everyMs, host.patienceMs)
   return sources.flatMap(({ name, run, completedAt }) => {
-    const about = { name, brief: null, since: completedAt }
-    if (run?.error && run.error !== outOfTime)
-      return quoting(
-        `The last reconciliation of ${name} ${run.state === 'failed' ? 'failed' : 'is incomplete'}`,
-        run.error,
-        {
-          ...about,
-          code: 'pass_failed',
-          action: 'Correct the error if it lasts. The next run tries again.',
-        },
-      )
+    const about = {
+      name,
+      brief: null,
+      since: completedAt,
+      severity: 'warn',
+      link: '/reconciliation',
+    } as const
+    if (run?.error && runFailureOf(run.error) !== 'out_of_time')
+      return quoting(run.error, {
+        ...about,
+        code: 'pass_failed',
+        title: `The last reconciliation of ${name} ${run.state === 'failed' ? 'failed' : 'is incomplete'}`,
+        reason: 'A lost webhook may not have been recovered.',
+        action: 'Correct the error if it lasts. The next run tries again.',
+      })
     if (run?.state === 'running')
       return cause({
         ...about,
         code: 'pass_left',
-        text: `A reconciliation of ${name} was interrupted at ${moment(run.seenAt)}.`,
+        title: `A reconciliation of ${name} was interrupted`,
+        reason: `Its process was last seen at ${moment(run.seenAt)}.`,
         action: 'The next one resumes it, or run hookledger reconcile.',
       })
     if (completedAt === null || now - completedAt <= lateMs) return []
-    const text = `Reconciliation of ${name} last completed at ${moment(completedAt)}.`
-    return cause({ ...about, code: 'reconcile_late', text, action })
+    const title = `Reconciliation of ${name} is late`
+    const reason = `It last completed at ${moment(completedAt)}.`
+    return cause({ ...about, code: 'reconcile_late', title, reason, action })
   })
 }
 
 /** A background job that failed in the last scheduled call. A worker only logs those. */
 export function failedJob({ invocations: { cron } }: Facts, host: Host): FoundCause[] {
   if (host.kind !== 'cron' || !cron?.result || cron.completedAt !== cron.calledAt) return []
-  const head = 'A step of the last cron call failed'
-  const action = 'Correct the error if it lasts. The next call tries again.'
   return [
-    quoting(head, cron.result, { code: 'job_fails', since: cron.calledAt, action, brief: null }),
+    quoting(cron.result, {
+      code: 'job_fails',
+      severity: 'warn',
+      title: 'A step of the last cron call failed',
+      reason: 'Its other steps have run.',
+      action: 'Correct the error if it lasts. The next call tries again.',
+      since: cron.calledAt,
+      brief: null,
+    }),
   ]
 }
 
 export function otherCauses({
   destinations,
-  operations,
-  repairs,
-  retentionError,
+  failingOperations: operations,
+  unverifiedRepairs: repairs,
+  retention,
   now,
 }: Facts): FoundCause[] {
   return [
-    ...destinations.map(({ name, queued, pausedAt, closedUntil, failures }) => {
-      const about = { code: 'destination_paused', name, count: queued, brief: null }
+    ...destinations.map(({ name, queued, pausedAt, isBreakerOpen, failures }) => {
+      const link = `/outbox?destination=${encodeURIComponent(name)}`
+      const about = {
+        code: 'destination_paused',
+        name,
+        count: queued,
+        brief: null,
+        severity: 'warn',
+        link,
+      } as const
       if (pausedAt !== null)
         return cause({
           ...about,
           since: pausedAt,
-          text: `${name} is paused with ${queued} queued.`,
+          title: `${name} is paused with ${queued} queued`,
+          reason: 'An operator has paused this destination.',
           action: `Run hookledger outbox resume ${name}.`,
         })
       return (
-        (closedUntil ?? 0) > now &&
+        isBreakerOpen &&
         !operations.some(({ destination }) => destination === name) &&
         cause({
           ...about,
-          text: `${name} failed ${plural(failures, 'time')} in a row, so its circuit breaker is open.`,
+          title: `${name} failed ${plural(failures, 'time')} in a row`,
+          reason: 'Its circuit breaker is open, so messages are queued.',
           action: 'Check that service. It is retried.',
         })
       )
@@ -137,12 +189,17 @@ export function otherCauses({
       cause({
         ...repairs,
         code: 'repairs_unverified',
-        text: `${are(repairs.count, 'repair')} not verified.`,
+        severity: 'warn',
+        title: `${are(repairs.count, 'repair')} not verified`,
+        reason: 'No reconciliation has compared the result with the provider.',
         action: 'Run hookledger reconcile.',
         brief: null,
       }),
-    retentionError !== null &&
-      quoting('Retention failed', retentionError, {
+    retention?.error != null &&
+      quoting(retention.error, {
+        severity: 'warn',
+        title: 'Retention failed',
+        reason: 'Expired payloads are not being deleted.',
         code: 'retention_fails',
         action: 'Fix the cause, and then run hookledger prune.',
       }),

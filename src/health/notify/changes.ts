@@ -12,8 +12,19 @@ import { groupBy } from '../../core/group-by.ts'
 import type { Database, Executor, Statement } from '../../postgres/executor.ts'
 import type { AppOperation } from '../../workflow/outbox-port.ts'
 import type { FoundCause } from '../causes/cause.ts'
+import { disputeEnding } from '../causes/disputes.ts'
+import type { Facts } from '../causes/facts.ts'
+import { hostOf } from '../causes/host.ts'
 import { findCauses } from '../diagnose.ts'
-import { describeProblem, problemsSql, type ProblemType } from './problems.ts'
+import { ms, total } from '../signals/signal.ts'
+import { readSnapshot } from '../snapshot.ts'
+import {
+  describeProblem,
+  problemSignals,
+  problemsOf,
+  type Problem,
+  type ProblemFacts,
+} from './problems.ts'
 
 /** What notifying needs of a configured Hookledger. */
 export interface NotifyContext {
@@ -22,19 +33,18 @@ export interface NotifyContext {
   addOperation(tx: Executor, operation: AppOperation): Promise<unknown>
 }
 
-interface Problem {
-  readonly kind: ProblemType
-  readonly name: string
-  /** Null: recovered. */
-  readonly total: string | null
-  readonly newest_at: string | null
-  readonly has_changed: boolean
+/** A present or recovered problem, compared with what was sent about it. */
+interface Compared extends Problem {
+  readonly isOver: boolean
+  readonly hasChanged: boolean
 }
 
 interface Announced {
   readonly code: string
   readonly name: string
   readonly total: string
+  /** Null if release 0.8.0 announced it. */
+  readonly title: string | null
   /** Whether every channel got it, and not only Slack. */
   readonly is_problem: boolean
   readonly may_repeat: boolean
@@ -63,25 +73,31 @@ export async function notifyChanges(context: NotifyContext, isHost = false): Pro
   const { config } = context
   if (Object.keys(config.notifications.channels).length === 0) return 0
   const db = context.database()
-  const { found, host } = await findCauses(db, config)
+  const { found, facts, blocked } = await findCauses(db, config, problemSignals)
+  // The outbox cannot run either, so the caller raises the alarm directly.
+  if (facts === undefined || facts.server.locks.length > 0)
+    throw blocked ?? new Error(found[0]?.text)
   const causes = found.filter(
     ({ code, brief }) => brief !== null && !(isHost && notRunning.includes(code)),
   )
-  const read = async (on: Pick<Executor, 'query'>): Promise<Change[]> => {
-    const problems = await on.query<Problem>(
-      problemsStatement(db.schema, config, host?.patienceMs ?? 0),
-    )
+  const read = async (
+    on: Pick<Database, 'schema' | 'query'>,
+    seen: ProblemFacts,
+  ): Promise<Change[]> => {
+    const problems = await compare(on, problemsOf(seen, config, hostOf(facts).patienceMs))
     const announced = await on.query<Announced>({
-      text: `select code, name, total::text, is_problem, notified_at < now() - interval '15 minutes' as may_repeat,
+      text: `select code, name, total::text, title, is_problem, ${mayRepeat},
         (extract(epoch from notified_at) * 1000)::double precision as notified_ms,
         gone_at < now() - interval '50 seconds' as is_over from ${db.schema}announced_causes`,
     })
-    return changesOf(db.schema, causes, problems, announced)
+    return changesOf(db.schema, facts, causes, problems, announced)
   }
-  if ((await read(db)).length === 0) return 0
+  if ((await read(db, facts)).length === 0) return 0
   return db.transaction(
     async (tx) => {
-      const changes = await read(tx)
+      // Another process may have announced a newer state while this one waited for the lock.
+      const locked = { schema: db.schema, query: tx.query.bind(tx) }
+      const changes = await read(locked, await readSnapshot(locked, problemSignals, config))
       for (const change of changes) await announce(context, tx, change)
       return changes.filter(({ message }) => message !== undefined).length
     },
@@ -90,50 +106,77 @@ export async function notifyChanges(context: NotifyContext, isHost = false): Pro
 }
 
 /** A problem that keeps growing is repeated at most every 15 minutes. */
-function problemsStatement(
-  s: string,
-  { notifications, sources, reconcile }: ResolvedConfig,
-  patienceMs: number,
-): Statement {
-  const reconciled = [...sources.values()].filter(
-    ({ source }) => reconcile !== null && source.records !== undefined,
-  )
-  return {
-    text: `select kind, name, p.total::text, p.newest_at::text, (p.total is null or p.total > 0 and (n.total is null
-        or (p.total > n.total or p.newest_at > n.newest_at) and n.notified_at < now() - interval '15 minutes')) is true as has_changed
-      from (${problemsSql(s)}) p full join ${s}notified_problems n using (kind, name) order by kind, name`,
-    values: [
-      Object.keys(notifications.channels),
-      reconciled.map(({ name }) => name),
-      Math.max(3_600_000, 3 * (reconcile?.everyMs ?? 0), patienceMs),
-    ],
-  }
+const mayRepeat = `notified_at < now() - interval '15 minutes' as may_repeat`
+
+async function compare(
+  db: Pick<Database, 'schema' | 'query'>,
+  present: readonly Problem[],
+): Promise<Compared[]> {
+  const sent = await db.query<Problem & { may_repeat: boolean }>({
+    text: `select kind, name, total::float8 as count, ${ms('newest_at')}::float8 as "newestAt", ${mayRepeat} from ${db.schema}notified_problems`,
+  })
+  const keyOf = ({ kind, name }: Problem): string => `${kind} ${name}`
+  const left = new Map(sent.map((each) => [keyOf(each), each]))
+  const lasting = present.map((each) => {
+    const known = left.get(keyOf(each))
+    left.delete(keyOf(each))
+    const isNews =
+      !known ||
+      (known.may_repeat &&
+        (each.count > known.count || Number(each.newestAt) > (known.newestAt ?? Infinity)))
+    return { ...each, isOver: false, hasChanged: each.count > 0 && isNews }
+  })
+  const over = [...left.values()].map((each) => ({
+    ...each,
+    count: 0,
+    isOver: true,
+    hasChanged: true,
+  }))
+  return [...lasting, ...over].sort((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1))
 }
 
-function explains({ explains: keys }: FoundCause, { kind, name, total }: Problem): boolean {
-  return total !== null && (keys.includes(kind) || keys.includes(`${kind} ${name}`))
+function explains({ explains: keys }: FoundCause, { kind, name, isOver }: Compared): boolean {
+  return !isOver && (keys.includes(kind) || keys.includes(`${kind} ${name}`))
+}
+
+const mostReasons = 3
+
+/** Causes with one code and name share a message, which begins with the newest. */
+function merged(group: readonly FoundCause[]): FoundCause {
+  const sorted = group.toSorted((a, b) => b.newestAt - a.newestAt)
+  const briefs = [...new Set(sorted.map(({ brief }) => brief))].slice(0, mostReasons)
+  return {
+    ...(sorted[0] as FoundCause),
+    count: total(group, ({ count }) => count),
+    brief: briefs.join(' Also: '),
+  }
 }
 
 /** The causes come in their order, so that the first message names the root cause. */
 function changesOf(
   s: string,
-  causes: readonly FoundCause[],
-  problems: readonly Problem[],
+  facts: Facts,
+  found: readonly FoundCause[],
+  problems: readonly Compared[],
   announced: readonly Announced[],
 ): Change[] {
-  const changed = problems.filter((each) => each.has_changed)
-  const causeOf = (problem: Problem): FoundCause | undefined =>
+  const changed = problems.filter((each) => each.hasChanged)
+  const causeOf = (problem: Compared): FoundCause | undefined =>
     causes.find((each) => explains(each, problem))
   const keyOf = ({ code, name }: Announced | FoundCause): string => `${code} ${name}`
-  const groups = groupBy(causes, keyOf)
-  const current = [...groups].flatMap(([key, group]) => {
-    const [cause] = group as [FoundCause]
-    const count = group.reduce((sum, each) => sum + each.count, 0)
-    const newestAt = Math.max(...group.map((each) => each.newestAt))
-    const known = announced.find((each) => keyOf(each) === key)
-    const isProblem = known?.is_problem ?? !problems.some((each) => causeOf(each) === cause)
+  const groups = groupBy(found, keyOf)
+  const causes = [...groups.values()].map(merged)
+  const current = causes.flatMap((cause) => {
+    const known = announced.find((each) => keyOf(each) === keyOf(cause))
+    // A new error can join a cause without changing its released problem, as when a second email is still retried.
+    const isProblem =
+      known?.is_problem === true ||
+      !problems.some(
+        (each) =>
+          causeOf(each) === cause && (!known || each.hasChanged || each.count >= cause.count),
+      )
     return [
-      ...causeChange(s, { ...cause, count, newestAt }, known, isProblem),
+      ...causeChange(s, cause, known, isProblem),
       ...changed
         .filter((each) => causeOf(each) === cause)
         .map((each) => problemChange(s, each, cause, announced)),
@@ -149,21 +192,19 @@ function changesOf(
     ...changed
       .filter((each) => !causeOf(each))
       .map((each) => problemChange(s, each, undefined, announced)),
-    ...gone.flatMap((each) => goneChange(s, each)),
+    ...gone.flatMap((each) => goneChange(s, facts, each)),
   ]
 }
 
 function store(
   s: string,
-  code: string,
-  name: string,
-  total: number,
+  { code, name, count, title }: Pick<FoundCause, 'code' | 'name' | 'count' | 'title'>,
   isProblem: boolean,
 ): Statement {
   return {
-    text: `insert into ${s}announced_causes (code, name, total, is_problem) values ($1, $2, $3::bigint, $4::boolean)
-      on conflict (code, name) do update set total = excluded.total, notified_at = now(), gone_at = null`,
-    values: [code, name, total, isProblem],
+    text: `insert into ${s}announced_causes (code, name, total, is_problem, title) values ($1, $2, $3::bigint, $4::boolean, $5)
+      on conflict (code, name) do update set total = excluded.total, title = excluded.title, is_problem = excluded.is_problem, notified_at = now(), gone_at = null`,
+    values: [code, name, count, isProblem, title],
   }
 }
 
@@ -181,24 +222,25 @@ function causeChange(
   known: Announced | undefined,
   isProblem: boolean,
 ): Change[] {
-  const { code, name, count, brief, newestAt } = cause
+  const { code, count, brief, newestAt } = cause
   const hasGrown = count > Number(known?.total) || newestAt > Number(known?.notified_ms)
   if (known !== undefined && !(known.may_repeat && hasGrown))
     return known.is_over === null
       ? []
       : [{ writes: [onRow(`update ${s}announced_causes set gone_at = null`, known)] }]
   const message = causeMessage('firing', code, count, brief ?? '')
-  return [
-    { writes: [store(s, code, name, count, isProblem)], message, to: isProblem ? 'all' : 'slack' },
-  ]
+  return [{ writes: [store(s, cause, isProblem)], message, to: isProblem ? 'all' : 'slack' }]
 }
 
 /** A failing event has no stored error during its retry, so a cause must be gone at two checks. */
-function goneChange(s: string, known: Announced): Change[] {
+function goneChange(s: string, facts: Facts, known: Announced): Change[] {
   if (known.is_over === null)
     return [{ writes: [onRow(`update ${s}announced_causes set gone_at = now()`, known)] }]
   if (!known.is_over) return []
-  const text = `Resolved: ${known.code.replaceAll('_', ' ')}${known.name && ` (${known.name})`}.`
+  const title =
+    known.title ?? `${known.code.replaceAll('_', ' ')}${known.name && ` (${known.name})`}`
+  const text =
+    known.code === 'dispute_open' ? disputeEnding(facts, known.notified_ms) : `Resolved: ${title}.`
   const message = causeMessage('resolved', known.code, 0, text)
   const writes = [onRow(`delete from ${s}announced_causes`, known)]
   return [{ writes, message, to: known.is_problem ? 'all' : 'slack' }]
@@ -209,14 +251,13 @@ const explained = 'explained'
 
 function problemChange(
   s: string,
-  problem: Problem,
+  problem: Compared,
   cause: FoundCause | undefined,
   announced: readonly Announced[],
 ): Change {
-  const { kind, name, total, newest_at: newest } = problem
+  const { kind, name, count, newestAt, isOver } = problem
   const mark = { code: explained, name: `${kind} ${name}` }
-  const status = total === null ? 'resolved' : 'firing'
-  const count = Number(total)
+  const status = isOver ? 'resolved' : 'firing'
   const { path, [status]: text } = describeProblem(kind, name, count)
   const wasExplained = announced.some((each) => each.code === explained && each.name === mark.name)
   const writes = [
@@ -224,16 +265,17 @@ function problemChange(
       text: `delete from ${s}notified_problems where kind = $1 and name = $2`,
       values: [kind, name],
     },
-    total !== null && {
-      text: `insert into ${s}notified_problems (kind, name, total, newest_at) values ($1, $2, $3::bigint, $4::timestamptz)`,
-      values: [kind, name, total, newest],
+    !isOver && {
+      // A signal's time is rounded down, and release 0.8.0 compares microseconds.
+      text: `insert into ${s}notified_problems (kind, name, total, newest_at) values ($1, $2, $3::bigint, to_timestamp($4::float8 / 1000) + interval '999 microseconds')`,
+      values: [kind, name, count, newestAt],
     },
     cause
-      ? store(s, explained, mark.name, 0, false)
+      ? store(s, { ...mark, count: 0, title: '' }, false)
       : onRow(`delete from ${s}announced_causes`, mark),
   ].filter((each) => each !== false)
   const message = { type: kind, status, name, count, text: cause?.brief ?? text, path } as const
-  return { writes, message, to: cause || (wasExplained && total === null) ? 'others' : 'all' }
+  return { writes, message, to: cause || (wasExplained && isOver) ? 'others' : 'all' }
 }
 
 async function announce(

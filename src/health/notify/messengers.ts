@@ -4,7 +4,10 @@ import { resolveNotifications, type Notification } from '../../config/notificati
 import type { Destination } from '../../outbox/destination.ts'
 import { registerDestinations } from '../../outbox/destination-row.ts'
 import { createDispatcher } from '../../outbox/dispatcher.ts'
+import type { FoundCause } from '../causes/cause.ts'
+import { databaseCause, unreachable } from '../causes/database.ts'
 import { cannotStart } from '../causes/host.ts'
+import { readServer } from '../signals/server.ts'
 import { notifyChanges, type NotifyContext } from './changes.ts'
 import type { OutboxParts } from '../../outbox/outbox.ts'
 import type { HookledgerOptions } from '../../config/options.ts'
@@ -30,16 +33,25 @@ export async function checkAndSend(
   )
 }
 
-/** Reports a failed start without the outbox, which cannot run. With `isLimited`, a row limits that to once an hour. */
+/**
+ * Reports a state of the database, or else a failed start, without the outbox, which cannot run. Returns whether it did.
+ *
+ * @param isLimited - The database can be written, so a row limits the messages to one an hour.
+ */
 export async function alarmDirectly(
   parts: NotifyContext & { readonly options: HookledgerOptions },
-  error: string,
+  startError: string | null,
   isLimited: boolean,
-): Promise<void> {
+): Promise<boolean> {
   // The rest of the configuration may be what is invalid.
   const { channels, consoleUrl } = resolveNotifications(parts.options)
-  if (Object.keys(channels).length === 0 || (isLimited && !(await claimAlarm(parts)))) return
-  const { code, brief } = cannotStart(error)
+  if (Object.keys(channels).length === 0) return false
+  // With an invalid configuration there is no database to ask.
+  const found =
+    (await causeInDatabase(parts).catch(() => undefined)) ??
+    (startError !== null && cannotStart(startError))
+  if (!found || (isLimited && !(await claimAlarm(parts, found)))) return false
+  const { code, brief } = found
   const body: Notification = {
     type: 'problem',
     status: 'firing',
@@ -51,22 +63,33 @@ export async function alarmDirectly(
     timestamp: new Date().toISOString(),
   }
   const errors = await Promise.all(Object.values(channels).map((each) => callChannel(each, body)))
-  if (errors.includes(null)) return
+  if (errors.includes(null)) return true
   // No channel took it, so the next failed start tries again.
   const db = isLimited && parts.database()
   if (db)
-    await db.query({ text: `delete from ${db.schema}announced_causes where code = 'cannot_start'` })
+    await db.query({
+      text: `delete from ${db.schema}announced_causes where code = $1`,
+      values: [code],
+    })
   throw new Error(errors.join('; '))
 }
 
+async function causeInDatabase(parts: NotifyContext): Promise<FoundCause | undefined> {
+  return readServer(parts.database()).then(
+    (server) => databaseCause(server, true),
+    () => unreachable,
+  )
+}
+
 /** While the previous deploy still runs, a failed start stops nothing. The row also makes a later check announce the recovery. */
-async function claimAlarm(parts: NotifyContext): Promise<boolean> {
+async function claimAlarm(parts: NotifyContext, { code, title }: FoundCause): Promise<boolean> {
   const db = parts.database()
   const rows = await db.query({
-    text: `insert into ${db.schema}announced_causes as a (code, name, total, is_problem) select 'cannot_start', '', 1, true
-      where not exists (select from ${db.schema}invocations where caller in ('worker', 'cron') and completed_at > now() - interval '2 minutes')
+    text: `insert into ${db.schema}announced_causes as a (code, name, total, is_problem, title) select $1::text, '', 1, true, $2
+      where $1 <> 'cannot_start' or not exists (select from ${db.schema}invocations where caller in ('worker', 'cron') and completed_at > now() - interval '2 minutes')
       on conflict (code, name) do update set notified_at = now(), gone_at = null where a.notified_at < now() - interval '1 hour'
       returning 1`,
+    values: [code, title],
   })
   return rows.length > 0
 }

@@ -1,35 +1,76 @@
 /** The released types of notification: their conditions, and their words where no cause explains them. */
 import type { Notification } from '../../config/notification-options.ts'
+import type { ResolvedConfig } from '../../config/options.ts'
+import { groupBy } from '../../core/group-by.ts'
 import { plural } from '../causes/cause.ts'
+import { wordsFor } from '../causes/finding-words.ts'
+import { lateAfterMs } from '../signals/reconciliation.ts'
+import { total } from '../signals/signal.ts'
+import type { Snapshot } from '../snapshot.ts'
 
 /** A type of problem. */
-export type ProblemType = Exclude<Notification['type'], 'test' | 'problem'>
+type ProblemType = Exclude<Notification['type'], 'test' | 'problem'>
 
-/**
- * SQL for the current problems as (kind, name, total, newest_at). $1: the notification destinations, $2: the
- * reconciled sources, $3: milliseconds until reconciliation counts as stalled. A total of 0 only delays recovery.
- */
-export function problemsSql(s: string): string {
-  return `with open as (
-      select kind, first_seen_at, due_at from ${s}findings
-      where state in ('open', 'repairing')
-        -- a failed notification must not cause another one
-        and (evidence ->> 'destination' = any ($1::text[])) is not true)
-    select 'findings' as kind, kind as name, count(*) as total, max(first_seen_at) as newest_at
-      from open where kind <> 'dead_event' group by open.kind
-    union all select 'findings_overdue', '', count(*), max(due_at) from open where due_at <= now() having count(*) > 0
-    union all select 'dead_events', '', count(*), max(died_at) from ${s}inbox_dead
-      -- a replayed event has not recovered until its finding is closed
-      having count(*) > 0 or exists (select from open where kind = 'dead_event')
-    union all select 'circuit_breaker', destination, (paused_at is null)::integer, null from ${s}outbox_destinations
-      where closed_until is not null and destination <> all ($1::text[])
-    union all select 'provider_circuit_breaker', budget, 1, null from ${s}fetch_budgets
-      where closed_until is not null and budget like 'source:%'
-    union all select 'reconciliation_stalled', n.source, 1, null from unnest($2::text[]) n(source)
-      where coalesce(
-        (select r.finished_at from ${s}reconciliation_runs r where r.source = n.source and r.state = 'complete' order by r.started_at desc limit 1),
-        (select min(r.started_at) from ${s}reconciliation_runs r where r.source = n.source),
-        (select created_at from ${s}installation)) < now() - $3::double precision * interval '1 millisecond'`
+export const problemSignals = [
+  'findingCounts',
+  'deadNeedingAction',
+  'destinations',
+  'fetchBreakers',
+  'sources',
+] as const
+
+export type ProblemFacts = Snapshot<(typeof problemSignals)[number]>
+
+export interface Problem {
+  readonly kind: ProblemType
+  readonly name: string
+  /** Zero only delays the recovery. */
+  readonly count: number
+  readonly newestAt: number | null
+}
+
+/** @param patienceMs - How long the host may be silent. */
+export function problemsOf(
+  facts: ProblemFacts,
+  { notifications, reconcile }: ResolvedConfig,
+  patienceMs: number,
+): Problem[] {
+  const problems: Problem[] = []
+  const add = (kind: ProblemType, name: string, count = 1, times: (number | null)[] = []): void =>
+    void problems.push({ kind, name, count, newestAt: Math.max(0, ...times.map(Number)) || null })
+  // A failed notification must not cause another one.
+  const isChannel = (name: string | null): boolean =>
+    Object.hasOwn(notifications.channels, name ?? '')
+  const open = facts.findingCounts.filter(({ destination }) => !isChannel(destination))
+  const kinds = groupBy(open, ({ kind }) => kind)
+  for (const [kind, rows] of kinds)
+    if (kind !== 'dead_event')
+      add(
+        'findings',
+        kind,
+        total(rows, ({ count }) => count),
+        rows.map(({ newestAt }) => newestAt),
+      )
+  const overdue = total(open, (each) => each.overdue)
+  if (overdue > 0)
+    add(
+      'findings_overdue',
+      '',
+      overdue,
+      open.map((each) => each.lastOverdueAt),
+    )
+  // A replayed event has not recovered until its finding is closed.
+  const dead = facts.deadNeedingAction
+  if (dead.count > 0 || kinds.has('dead_event')) add('dead_events', '', dead.count, [dead.newestAt])
+  for (const { name, closedUntil, pausedAt } of facts.destinations)
+    if (closedUntil !== null && !isChannel(name))
+      add('circuit_breaker', name, Number(pausedAt === null))
+  for (const { budget } of facts.fetchBreakers)
+    if (budget.startsWith('source:')) add('provider_circuit_breaker', budget)
+  for (const { name, hasRecords, uncheckedSince } of facts.sources)
+    if (hasRecords && facts.now - uncheckedSince > lateAfterMs(reconcile?.everyMs, patienceMs))
+      add('reconciliation_stalled', name)
+  return problems
 }
 
 /** The sentences and the console path for a problem. */
@@ -41,7 +82,7 @@ export function describeProblem(
   const query = encodeURIComponent(name)
   return {
     findings: {
-      firing: `${plural(count, 'open finding')} of kind ${name}.`,
+      firing: `${plural(count, 'open finding')} of kind ${name}. ${wordsFor({ kind: name, evidence: {} }).reason}`,
       resolved: `Resolved: no open findings of kind ${name}.`,
       path: `/findings?state=unfinished&kind=${query}`,
     },

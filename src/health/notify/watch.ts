@@ -10,8 +10,10 @@ import { describeDatabaseError, sqlstateOf } from '../../postgres/sqlstate.ts'
 import { storable } from '../../postgres/storable-text.ts'
 import type { Job } from '../../runtime/jobs.ts'
 import { lazily } from '../../runtime/load.ts'
+import { watchesConnect } from '../setup/watches-connect.ts'
 import type { NotifyContext } from './changes.ts'
 
+const { connectProblems } = lazily(() => import('../setup/connect-endpoints.ts'))
 const { notifyChanges } = lazily(() => import('./changes.ts'))
 const { alarmDirectly, checkAndSend, requestHeartbeat } = lazily(() => import('./messengers.ts'))
 
@@ -23,7 +25,8 @@ export interface WatchParts extends NotifyContext {
 }
 
 /** The last three are rows that only limit how often something happens. */
-type Caller = 'worker' | 'cron' | 'webhook' | 'cron_refused' | 'receiver' | 'heartbeat_url'
+type Caller =
+  'worker' | 'cron' | 'webhook' | 'endpoints' | 'cron_refused' | 'receiver' | 'heartbeat_url'
 
 interface Call {
   readonly result?: string | null
@@ -35,6 +38,7 @@ interface Call {
 /** A little under a minute, because a scheduler that calls every minute is not punctual. */
 const minuteSeconds = 55
 const checkSeconds = 300
+const hourSeconds = 3600
 /** A call that takes longer is recorded before it ends, because the platform may end it first. */
 const slowMs = 5000
 const unfinished = 'it did not finish: keep budgetMs below the time limit of the platform'
@@ -51,6 +55,7 @@ export class Watch {
   /** The timer of a call that hangs must not open a connection after `stop`. */
   readonly #slowTimers = new Set<NodeJS.Timeout>()
   #timer: NodeJS.Timeout | undefined
+  #guard: NodeJS.Timeout | undefined
   #checking: Promise<void> | undefined
 
   constructor(parts: WatchParts) {
@@ -71,6 +76,14 @@ export class Watch {
     const note = (what: 'isCronRecorded' | 'isCheckDue') => async () => !(this.#seen[what] = true)
     const periodic = { phase: 'periodic', condition: 'true' } as const
     return [
+      (isWorker || isCron) &&
+        !this.#parts.isDev &&
+        watchesConnect(this.#parts.config) && {
+          ...periodic,
+          name: 'endpoints',
+          condition: `not ${recent('endpoints', hourSeconds)}`,
+          turn: () => this.#checkEndpoints(),
+        },
       this.#hasChannels && {
         ...periodic,
         name: 'notifications',
@@ -79,7 +92,12 @@ export class Watch {
       isWorker && {
         ...periodic,
         name: 'report',
-        turn: async () => (await this.#record('worker'), await this.#beat(), false),
+        turn: async () => (
+          await this.#record('worker'),
+          this.#guardWorker(),
+          await this.#beat(),
+          false
+        ),
       },
       isCron && {
         ...periodic,
@@ -175,6 +193,7 @@ export class Watch {
 
   async close(): Promise<void> {
     for (const timer of this.#slowTimers) clearTimeout(timer)
+    clearInterval(this.#guard)
     clearTimeout(this.#timer)
     this.#timer = undefined
     await this.#checking
@@ -193,9 +212,33 @@ export class Watch {
 
   async #notify(isHost: boolean): Promise<boolean> {
     this.#isCheckBroken = true
-    const messages = await notifyChanges(this.#parts, isHost)
+    const messages = await notifyChanges(this.#parts, isHost).catch(async (error: unknown) => {
+      await alarmDirectly(this.#parts, null, true).catch(this.#report)
+      throw error
+    })
     this.#isCheckBroken = false
     return messages > 0
+  }
+
+  /** Stores the result, so that readers need not call the provider. */
+  async #checkEndpoints(): Promise<boolean> {
+    const problems = await connectProblems(this.#parts.config, true)
+    await this.#record('endpoints', { result: problems.join('; ') || null })
+    return false
+  }
+
+  /** A worker's jobs need the database. So each report restarts a timer, which raises the alarm if no further one comes. */
+  #guardWorker(): void {
+    clearInterval(this.#guard)
+    if (!this.#hasChannels) return
+    const alarm = async (): Promise<void> => {
+      if (this.#isDue('alarm', hourSeconds) && (await alarmDirectly(this.#parts, null, false)))
+        this.#triedAt.set('alarm', Date.now())
+    }
+    this.#guard = setInterval(
+      () => (this.#checking = alarm().catch(this.#report)),
+      3 * minuteSeconds * 1000,
+    ).unref()
   }
 
   async #beat(): Promise<void> {
@@ -219,11 +262,15 @@ export class Watch {
       () => false,
     )
     // Without a row to count in, only a clock can limit the messages. One scheduled call falls into each minute.
-    const isDue = isRecorded
-      ? cannotStart
-      : caller === 'cron' && new Date().getUTCMinutes() === 0 && this.#mayTry('alarm', 120)
+    const isDue =
+      isRecorded ||
+      (caller === 'cron' && new Date().getUTCMinutes() === 0 && this.#mayTry('alarm', 120))
     if (isDue && this.#parts.options.notifications)
-      await alarmDirectly(this.#parts, result, isRecorded).catch(this.#report)
+      await alarmDirectly(
+        this.#parts,
+        cannotStart || !isRecorded ? result : null,
+        isRecorded,
+      ).catch(this.#report)
   }
 
   /** Writes only if the row is `seconds` old or has another result, and returns whether it did. */

@@ -5,8 +5,15 @@ import { RecordsError } from '../../workflow/records.ts'
 
 const readMs = 15_000
 
-/** One line for each source with `connect` that has no Connect endpoint, or one that lacks a type of `orders`. */
-export async function connectProblems({ sources, orders }: ResolvedConfig): Promise<string[]> {
+/**
+ * One line for each source with `connect` that has no Connect endpoint, or one that lacks a type of `orders`.
+ *
+ * @param isProvenOnly - Leave out the endpoints that could not be read.
+ */
+export async function connectProblems(
+  { sources, orders }: ResolvedConfig,
+  isProvenOnly: boolean = false,
+): Promise<string[]> {
   const problems: string[] = []
   for (const { name, source } of sources.values()) {
     if (source.records?.connectEndpoints === undefined) continue
@@ -18,7 +25,8 @@ export async function connectProblems({ sources, orders }: ResolvedConfig): Prom
           ? endpointProblem(endpoints, needed, null)
           : 'none is enabled: add one that listens to connected accounts, and put its secret in signingSecrets',
       (error: unknown) => {
-        if (error instanceof RecordsError) return `it cannot be checked: ${error.message}`
+        if (error instanceof RecordsError)
+          return isProvenOnly ? null : `it cannot be checked: ${error.message}`
         throw error
       },
     )

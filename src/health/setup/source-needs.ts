@@ -12,6 +12,8 @@ export interface SourceNeeds {
   readonly write_permissions?: readonly string[]
   /** For `billing.change`, `cancel`, `resume` and `refund`. */
   readonly action_permissions?: readonly string[]
+  /** For the refunds, captures and cancellations of `orders`, including the console's. */
+  readonly request_permissions?: readonly string[]
   /** For products with a `meter`. */
   readonly usage_permissions?: readonly string[]
   /** A risk in the source's options. */
@@ -33,6 +35,7 @@ export function sourceNeeds({ sources, registry, billing, orders }: ResolvedConf
     const [selling, acting] = [adapter?.permissions, adapter?.actions?.permissions]
     const isMetered = billing !== null && meterNames(billing.catalogue, name).length > 0
     const metering = isMetered ? adapter?.usage?.permissions : undefined
+    const requesting = orders?.sources.get(name)?.payments.writePermissions
     const earlier = overlappingSource(sources, name)
     const use = { hasOrders: orders !== null, hasAccounts: orders?.options.accounts === true }
     const overlap =
@@ -45,6 +48,7 @@ export function sourceNeeds({ sources, registry, billing, orders }: ResolvedConf
       read_permissions: [...new Set([...permissions, ...(selling?.read ?? [])])],
       ...(selling && { write_permissions: selling.write }),
       ...(acting && { action_permissions: acting }),
+      ...(requesting && { request_permissions: requesting }),
       ...(metering && { usage_permissions: metering }),
       ...(warning && { warning }),
     }

@@ -3,8 +3,10 @@
  * only through `read_evidence`, which is audited.
  */
 import { z } from 'zod'
+import { ageOf } from '../../health/signals/signal.ts'
+import type { Snapshot } from '../../health/snapshot.ts'
 import type { Database } from '../../postgres/executor.ts'
-import { age, count, flag, queryOne, queryView, text, time, type View } from '../shared/columns.ts'
+import { age, count, flag, queryView, text, time, type View } from '../shared/columns.ts'
 import { queryTexts } from '../shared/row-values.ts'
 
 /** An object that an order follows, or an event (kind `event`) that data is fetched for. */
@@ -99,16 +101,15 @@ export const gatheringView = fetchCounts.extend({ paused: z.array(pausedBudget) 
 export type GatheringStatus = View<typeof gatheringView>
 
 /** Returns null if no fetch is open and no circuit breaker is open. */
-export async function gatheringStatus(db: Database): Promise<GatheringStatus | null> {
-  const s = db.schema
-  const counts = await queryOne(db, fetchCounts, {
-    text: `select count(*) as requests, count(*) filter (where attempts > 0) as failing,
-        ceil(extract(epoch from clock_timestamp() - min(asked_at)) * 1000)::bigint as oldest_age_ms,
-        (array_agg(last_error order by asked_at) filter (where last_error is not null))[1] as last_error
-      from ${s}fetches`,
-  })
-  const paused = await queryView(db, pausedBudget, {
-    text: `select budget, closed_until as until, failures from ${s}fetch_budgets where closed_until > now() order by budget`,
-  })
-  return counts.requests === 0 && paused.length === 0 ? null : { ...counts, paused }
+export function gatheringOf({
+  now,
+  fetches,
+  fetchBreakers,
+}: Snapshot<'fetches' | 'fetchBreakers'>): GatheringStatus | null {
+  const { count: requests, failing, since, error } = fetches
+  const paused = fetchBreakers
+    .filter(({ until }) => until > now)
+    .map((each) => ({ ...each, until: new Date(each.until).toISOString() }))
+  if (requests === 0 && paused.length === 0) return null
+  return { requests, failing, oldest_age_ms: ageOf(now, since), last_error: error, paused }
 }

@@ -3,8 +3,10 @@
  * operations.
  */
 import { z } from 'zod'
+import { ageOf, isoOf } from '../../health/signals/signal.ts'
+import { readSnapshot, type Snapshot } from '../../health/snapshot.ts'
 import type { Database } from '../../postgres/executor.ts'
-import { age, count, queryView, text, time, type View } from '../shared/columns.ts'
+import { age, count, text, time, type View } from '../shared/columns.ts'
 
 export const destinationView = z.strictObject({
   destination: text,
@@ -28,28 +30,21 @@ export type DestinationStatus = View<typeof destinationView>
 
 /** Every destination that was registered, or that something unfinished goes to. */
 export async function destinationStatus(db: Database): Promise<DestinationStatus[]> {
-  const s = db.schema
-  return queryView(db, destinationView, {
-    text: `with unfinished as (
-        select destination, state, next_attempt_at from ${s}outbox_operations where next_attempt_at is not null
-        union all
-        select destination, state, null from ${s}outbox_operations where state = 'sending'
-        union all
-        select destination, state, null from ${s}outbox_operations where state in ('dead', 'uncertain') and next_attempt_at is null
-      ), counts as (
-        select destination, count(*) filter (where state = 'pending') as pending,
-          count(*) filter (where next_attempt_at <= now()) as due,
-          ceil(extract(epoch from clock_timestamp() - min(next_attempt_at) filter (where next_attempt_at <= now())) * 1000)::bigint as oldest_due_ms,
-          count(*) filter (where state = 'sending') as sending,
-          count(*) filter (where state = 'uncertain') as uncertain,
-          count(*) filter (where state = 'dead') as dead,
-          count(*) filter (where state in ('dead', 'uncertain') and next_attempt_at is null) as asking
-        from unfinished group by destination
-      )
-      select coalesce(d.destination, c.destination) as destination, d.promise, c.oldest_due_ms as oldest_due_age_ms, d.paused_at,
-        c.pending, c.due, c.sending, c.uncertain, c.dead, c.asking, d.failures,
-        case when d.closed_until > now() and d.paused_at is null then d.closed_until end as closed_until
-      from ${s}outbox_destinations d full join counts c on c.destination = d.destination
-      order by 1`,
+  return destinationsOf(await readSnapshot(db, ['destinations']))
+}
+
+export function destinationsOf({
+  now,
+  destinations,
+}: Snapshot<'destinations'>): DestinationStatus[] {
+  return destinations.map((each) => {
+    const { promise, pending, due, sending, uncertain, dead, asking, failures, pausedAt } = each
+    return {
+      ...{ destination: each.name, promise, pending, due },
+      oldest_due_age_ms: due === 0 ? null : ageOf(now, each.dueAt),
+      ...{ sending, uncertain, dead, asking, failures },
+      closed_until: each.isBreakerOpen ? isoOf(each.closedUntil) : null,
+      ...(pausedAt !== null && { paused_at: new Date(pausedAt).toISOString() }),
+    }
   })
 }

@@ -1,10 +1,16 @@
 /**
- * The figures of `/metrics` that only the database knows: one query over small tables and partial indexes,
+ * The figures of `/metrics` that only the database knows: two queries over small tables and partial indexes,
  * whatever the size of inbox, ledger and outbox.
  */
 import type { Gauge } from '../../app/feature.ts'
+import { groupBy } from '../../core/group-by.ts'
 import { featureSchemas } from '../../features/schemas.ts'
+import { unprocessedAt } from '../../health/signals/inbox.ts'
+import { ageOf, earliest, total } from '../../health/signals/signal.ts'
+import { readSnapshot, type Snapshot } from '../../health/snapshot.ts'
 import type { Database } from '../../postgres/executor.ts'
+import { gatheringOf } from '../events/looks.ts'
+import { findingCountsOf } from './overview-parts.ts'
 import { tellingCheckpointsSql } from './telling-checkpoints.ts'
 
 /** One family of figures. */
@@ -15,64 +21,136 @@ export interface GaugeFigures extends Pick<Gauge, 'help' | 'isCounter'> {
   readonly values: readonly { readonly labels: readonly string[]; readonly value: number }[]
 }
 
-/** The age in seconds of the earliest time in `column`, or 0 without rows. */
-function oldest(column: string, from: string): string {
-  return `coalesce((select greatest(0, extract(epoch from clock_timestamp() - min(${column}))) from ${from}), 0)`
+const signals = [
+  'inbox',
+  'deadNeedingAction',
+  'fetches',
+  'fetchBreakers',
+  'destinations',
+  'findingCounts',
+  'roles',
+  'reconciled',
+  'unverifiedRepairs',
+  'retention',
+] as const
+
+interface HealthGauge extends Pick<Gauge, 'help' | 'label'> {
+  /** The value or, with a label, one for each value of that label. */
+  readonly of: (snapshot: Snapshot<(typeof signals)[number]>) => number | [string, number][]
 }
 
-const generic: Readonly<Record<string, Gauge>> = {
+const seconds = (now: number, since: number | null): number => (ageOf(now, since) ?? 0) / 1000
+
+const ofHealth: Readonly<Record<string, HealthGauge>> = {
   inbox_oldest_unprocessed_seconds: {
     help: 'The age of the oldest event that is neither decided nor waiting for something; 0 when there is none.',
-    sql: (s) =>
-      oldest('e.received_at', `${s}inbox_events e where e.event_key in (${unprocessed(s)})`),
+    of: ({ now, inbox }) => seconds(now, unprocessedAt(inbox)),
   },
   inbox_overdue: {
     help: 'Waiting events past their deadline.',
-    sql: (s) => `(select count(*) from ${s}inbox_deferred where overdue)`,
+    of: ({ inbox }) => inbox.overdue,
+  },
+  inbox_dead_needing_action: {
+    help: 'Dead events whose finding has not been dismissed.',
+    of: ({ deadNeedingAction }) => deadNeedingAction.count,
   },
   database_lost_commits: {
     help: 'Losses of confirmed commits that reconciliation has not covered yet.',
-    sql: (s) => `(select count(*) from ${s}findings
-      where kind = 'database_went_back' and state in ('open', 'repairing') and evidence ->> 'commits' = 'lost')`,
+    of: ({ findingCounts }) => total(findingCounts, (each) => each.lostCommits),
   },
   fetches_open: {
     help: 'Provider fetches that are due, in progress or waiting for a retry.',
-    sql: (s) => `(select count(*) from ${s}fetches)`,
+    of: ({ fetches }) => fetches.count,
   },
   fetches_failing: {
     help: 'Provider fetches whose last attempt failed.',
-    sql: (s) => `(select count(*) from ${s}fetches where attempts > 0)`,
+    of: ({ fetches }) => fetches.failing,
   },
   fetches_oldest_seconds: {
     help: 'The age of the oldest unfinished fetch; 0 when there is none.',
-    sql: (s) => oldest('asked_at', `${s}fetches`),
+    of: ({ now, fetches }) => seconds(now, fetches.since),
   },
   fetch_budgets_paused: {
     help: 'Sources and accounts with an open circuit breaker.',
-    sql: (s) => `(select count(*) from ${s}fetch_budgets where closed_until > now())`,
+    of: (snapshot) => gatheringOf(snapshot)?.paused.length ?? 0,
   },
   outbox_oldest_due_seconds: {
     help: 'For how long the oldest operation has been due; 0 when none is.',
-    sql: (s) =>
-      oldest('next_attempt_at', `${s}outbox_operations where next_attempt_at is not null`),
+    of: ({ now, destinations }) => seconds(now, earliest(destinations.map((each) => each.dueAt))),
   },
   outbox_destinations_paused: {
     help: 'Destinations with an open circuit breaker.',
-    sql: (s) =>
-      `(select count(*) from ${s}outbox_destinations where closed_until > now() and paused_at is null)`,
+    of: ({ destinations }) => destinations.filter((each) => each.isBreakerOpen).length,
   },
   findings_overdue: {
     help: 'Open findings past their due date.',
-    sql: (s) =>
-      `(select count(*) from ${s}findings where state in ('open', 'repairing') and due_at < now())`,
+    of: (snapshot) => findingCountsOf(snapshot).overdue,
   },
   reconciliation_oldest_unresolved_seconds: {
     help: 'The age of the oldest open finding; 0 when there is none.',
-    sql: (s) => oldest('first_seen_at', `${s}findings where state in ('open', 'repairing')`),
+    of: ({ now, findingCounts }) => seconds(now, earliest(findingCounts.map((each) => each.since))),
   },
+  repairs_unverified: {
+    help: 'Repairs not yet verified.',
+    of: ({ unverifiedRepairs }) => unverifiedRepairs?.count ?? 0,
+  },
+  retention_failing: {
+    help: '1 if a step of the latest round of retention failed, otherwise 0.',
+    of: ({ retention }) => Number(retention?.error != null),
+  },
+  inbox_backlog: {
+    help: 'Unfinished events: ready, delayed (awaiting retry), suspects (their worker died), gathers (awaiting a fetch), deferred (waiting), dead.',
+    label: 'state',
+    of: ({ inbox }) =>
+      (['ready', 'delayed', 'suspects', 'deferred', 'dead', 'gathers'] as const).map((state) => [
+        state,
+        inbox[state],
+      ]),
+  },
+  outbox_backlog: {
+    help: 'Unfinished operations: pending, sending, uncertain (outcome unknown), dead.',
+    label: 'state',
+    of: ({ destinations }) =>
+      (['pending', 'sending', 'uncertain', 'dead'] as const).map((state) => [
+        state,
+        total(destinations, (each) => each[state]),
+      ]),
+  },
+  processes: {
+    help: 'Processes with a heartbeat in the last 30 seconds, by role.',
+    label: 'role',
+    of: ({ roles }) =>
+      ['dispatch', 'gather', 'reconcile', 'work'].map((role) => [role, roles[role]?.alive ?? 0]),
+  },
+  reconcile_differences: {
+    help: 'Open findings by kind.',
+    label: 'kind',
+    of: ({ findingCounts }) =>
+      [...groupBy(findingCounts, ({ kind }) => kind)].map(([kind, rows]) => [
+        kind,
+        total(rows, ({ count }) => count),
+      ]),
+  },
+  findings: {
+    help: 'Open findings: a lag is late work, a contradiction is a mismatch. Most of both need an operator.',
+    label: 'class',
+    of: (snapshot) =>
+      (['contradiction', 'lag'] as const).map((name) => [name, findingCountsOf(snapshot)[name]]),
+  },
+  reconcile_last_success_timestamp_seconds: {
+    help: 'Unix time of the last complete reconciliation run, or else the start of the first.',
+    label: 'source',
+    of: ({ reconciled }) =>
+      reconciled.map(({ name, uncheckedSince }) => [name, uncheckedSince / 1000]),
+  },
+}
+
+/** No cause and no notification rests on these. */
+const others: Readonly<Record<string, Gauge>> = {
   reconciliation_oldest_checkpoint_seconds: {
     help: 'Age of the oldest reconciliation checkpoint; 0 when nothing is reconciled.',
-    sql: (s) => oldest('through', `${tellingCheckpointsSql(s)} c`),
+    sql: (s) =>
+      `(select greatest(0, extract(epoch from clock_timestamp() - min(through))) from ${tellingCheckpointsSql(s)} c)`,
   },
   repaired_contradictions_total: {
     help: 'Repairs of contradictions after which both sides agreed.',
@@ -80,83 +158,30 @@ const generic: Readonly<Record<string, Gauge>> = {
       where r.verified_at is not null and f.class = 'contradiction')`,
     isCounter: true,
   },
-  repairs_unverified: {
-    help: 'Repairs not yet verified.',
-    sql: (s) => `(select count(*) from ${s}repairs where verified_at is null)`,
-  },
-  retention_failing: {
-    help: '1 if a step of the latest round of retention failed, otherwise 0.',
-    sql: (s) => `(select count(last_error) from ${s}retention)`,
-  },
   schema_version: {
     help: 'The newest migration.',
     sql: (s) => `coalesce((select max(migration_id) from ${s}migrations), 0)`,
   },
-  inbox_backlog: {
-    help: 'Unfinished events: ready, delayed (awaiting retry), suspects (their worker died), gathers (awaiting a fetch), deferred (waiting), dead.',
-    label: 'state',
-    sql: (s) =>
-      ['ready', 'delayed', 'suspects', 'deferred', 'dead']
-        .map((state) => `select '${state}', count(*) from ${s}inbox_${state}`)
-        .concat(`select 'gathers', count(*) from ${s}inbox_gathers where waiting`)
-        .join(' union all '),
-  },
-  outbox_backlog: {
-    help: 'Unfinished operations: pending, sending, uncertain (outcome unknown), dead.',
-    label: 'state',
-    sql: (
-      s,
-    ) => `select 'pending', count(*) from ${s}outbox_operations where next_attempt_at is not null and state = 'pending'
-      union all select 'sending', count(*) from ${s}outbox_operations where state = 'sending'
-      union all select 'uncertain', count(*) from ${s}outbox_operations where state in ('dead', 'uncertain') and state = 'uncertain'
-      union all select 'dead', count(*) from ${s}outbox_operations where state in ('dead', 'uncertain') and state = 'dead'`,
-  },
-  processes: {
-    help: 'Processes with a heartbeat in the last 30 seconds, by role.',
-    label: 'role',
-    sql: (s) => `select r.role, count(p.process_id)
-      from (values ('work'), ('dispatch'), ('reconcile'), ('gather')) as r(role)
-      left join ${s}processes p on r.role = any (p.roles) and p.seen_at > clock_timestamp() - interval '30 seconds'
-      group by r.role`,
-  },
-  reconcile_differences: {
-    help: 'Open findings by kind.',
-    label: 'kind',
-    sql: (s) =>
-      `select kind, count(*) from ${s}findings where state in ('open', 'repairing') group by kind`,
-  },
-  findings: {
-    help: 'Open findings: a lag is late work, a contradiction is a mismatch. Most of both need an operator.',
-    label: 'class',
-    sql: (
-      s,
-    ) => `select c.class, count(f.finding_id) from (values ('lag'), ('contradiction')) as c(class)
-      left join ${s}findings f on f.class = c.class and f.state in ('open', 'repairing') group by c.class`,
-  },
-  reconcile_last_success_timestamp_seconds: {
-    help: 'Unix time of the last complete reconciliation run, or else the start of the first.',
-    label: 'source',
-    sql: (s) => `select c.source, extract(epoch from coalesce((
-        select r.finished_at from ${s}reconciliation_runs r
-        where r.source = c.source and r.state = 'complete' order by r.started_at desc limit 1), (
-        select min(r.started_at) from ${s}reconciliation_runs r where r.source = c.source)))
-      from (select distinct source from ${s}reconciliation_runs) c`,
-  },
 }
 
-const all = [generic, ...featureSchemas.map((each) => each.gauges)].flatMap((each) =>
+const all = [others, ...featureSchemas.map((each) => each.gauges)].flatMap((each) =>
   Object.entries(each),
 )
 
-/** The first of each list: an index scan of one row. */
-function unprocessed(s: string): string {
-  return ['inbox_ready', 'inbox_delayed', 'inbox_suspects', 'inbox_gathers']
-    .map((table) => `(select min(event_key) from ${s}${table})`)
-    .join(', ')
+export async function gauges(db: Database): Promise<readonly GaugeFigures[]> {
+  const snapshot = await readSnapshot(db, signals)
+  const health = Object.entries(ofHealth).map(([name, { help, label, of }]) => {
+    const found = of(snapshot)
+    const values =
+      typeof found === 'number'
+        ? [{ labels: [], value: found }]
+        : found.map(([key, value]) => ({ labels: [key], value }))
+    return { name, help, labels: label === undefined ? [] : [label], values }
+  })
+  return [...health, ...(await queriedGauges(db))]
 }
 
-/** Reads all figures at once. */
-export async function gauges(db: Database): Promise<readonly GaugeFigures[]> {
+async function queriedGauges(db: Database): Promise<GaugeFigures[]> {
   const selects = all.map(([name, { label, sql }]) =>
     label === undefined
       ? `select '${name}' as family, array[]::text[] as labels, (${sql(db.schema)})::double precision as value`

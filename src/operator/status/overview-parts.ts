@@ -1,8 +1,12 @@
-/** The queries behind the overview. `status` shares several of them. */
+/** The parts of the overview. `status` shares several of them. */
 import { z } from 'zod'
+import { groupBy } from '../../core/group-by.ts'
+import { isAliveSql } from '../../health/signals/hosts.ts'
+import { ageOf, earliest, total } from '../../health/signals/signal.ts'
+import type { Snapshot } from '../../health/snapshot.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { count, flag, queryView, text, time, type View } from '../shared/columns.ts'
-import { counted, requiredTime, type Count, type IsoTime } from '../shared/row-values.ts'
+import { requiredTime, type Count, type IsoTime } from '../shared/row-values.ts'
 
 /** What is unfinished at one stage. */
 export const stageView = z.strictObject({
@@ -17,47 +21,28 @@ export const stageView = z.strictObject({
 export type Stage = View<typeof stageView>
 
 /** The inbox, waiting, gathering and findings stages. */
-export async function readStages(db: Database): Promise<Stage[]> {
-  const [row] = await db.query<Record<string, string | null>>({ text: stagesStatement(db.schema) })
-  const of = (name: string): number => counted(row?.[name])
-  const stage = (name: Stage['stage'], unfinished: number, oldest: string): Stage => ({
+export function stagesOf(
+  snapshot: Snapshot<'inbox' | 'deferredAt' | 'fetches' | 'findingCounts'>,
+): Stage[] {
+  const { now, inbox, deferredAt, fetches, findingCounts } = snapshot
+  const { open, overdue } = findingCountsOf(snapshot)
+  const stage = (name: Stage['stage'], unfinished: number, since: number | null): Stage => ({
     dead: 0,
     overdue: 0,
     uncertain: 0,
     stage: name,
     unfinished,
-    oldest_age_ms: row?.[oldest] == null ? null : Math.max(0, of(oldest)),
+    oldest_age_ms: ageOf(now, since),
   })
-  const pending = of('ready') + of('delayed') + of('suspects')
   return [
-    { ...stage('inbox', pending, 'inbox_ms'), dead: of('dead') },
-    { ...stage('waiting', of('deferred'), 'waiting_ms'), overdue: of('overdue') },
-    stage('gathering', of('gathers'), 'fetches_ms'),
-    { ...stage('findings', of('findings'), 'findings_ms'), overdue: of('findings_overdue') },
+    {
+      ...stage('inbox', inbox.ready + inbox.delayed + inbox.suspects, inbox.pendingAt),
+      dead: inbox.dead,
+    },
+    { ...stage('waiting', inbox.deferred, deferredAt), overdue: inbox.overdue },
+    stage('gathering', inbox.gathers, fetches.since),
+    { ...stage('findings', open, earliest(findingCounts.map(({ since }) => since))), overdue },
   ]
-}
-
-/** The statement, exported so that its plan can be asserted. */
-export function stagesStatement(s: string): string {
-  const age = (moment: string): string =>
-    `ceil(extract(epoch from clock_timestamp() - ${moment}) * 1000)::bigint`
-  const oldest = (...tables: string[]): string =>
-    `(select ${age('min(e.received_at)')} from ${s}inbox_events e where e.event_key in (${tables
-      .map((table) => `(select min(event_key) from ${s}${table})`)
-      .join(', ')}))`
-  return `select (select count(*) from ${s}inbox_ready) as ready,
-    (select count(*) from ${s}inbox_delayed) as delayed,
-    (select count(*) from ${s}inbox_suspects) as suspects,
-    ${oldest('inbox_ready', 'inbox_delayed', 'inbox_suspects')} as inbox_ms,
-    (select count(*) from ${s}inbox_dead) as dead,
-    (select count(*) from ${s}inbox_deferred) as deferred,
-    (select count(*) from ${s}inbox_deferred where overdue) as overdue,
-    ${oldest('inbox_deferred')} as waiting_ms,
-    (select count(*) from ${s}inbox_gathers where waiting) as gathers,
-    (select ${age('min(asked_at)')} from ${s}fetches) as fetches_ms,
-    (select count(*) from ${s}findings where state in ('open', 'repairing')) as findings,
-    (select count(*) from ${s}findings where state in ('open', 'repairing') and due_at < now()) as findings_overdue,
-    (select ${age('min(first_seen_at)')} from ${s}findings where state in ('open', 'repairing')) as findings_ms`
 }
 
 const kindCount = z.strictObject({ class: text, kind: text, open: count, overdue: count })
@@ -73,18 +58,20 @@ export const findingCountsView = z.strictObject({
 export type FindingCounts = View<typeof findingCountsView>
 
 /** Counts open findings by class and kind. */
-export async function findingCounts(db: Database): Promise<FindingCounts> {
-  const kinds = await queryView(db, kindCount, {
-    text: `select class, kind, count(*) as open, count(*) filter (where due_at < now()) as overdue
-      from ${db.schema}findings where state in ('open', 'repairing') group by class, kind order by class, kind`,
-  })
-  const sum = (of: (row: (typeof kinds)[number]) => number): number =>
-    kinds.reduce((total, row) => total + of(row), 0)
+export function findingCountsOf({ findingCounts }: Snapshot<'findingCounts'>): FindingCounts {
+  const kinds = [...groupBy(findingCounts, (each) => each.class)].flatMap(([name, ofClass]) =>
+    [...groupBy(ofClass, ({ kind }) => kind)].map(([kind, rows]) => ({
+      class: name,
+      kind,
+      open: total(rows, (row) => row.count),
+      overdue: total(rows, (row) => row.overdue),
+    })),
+  )
   return {
-    open: sum((row) => row.open),
-    overdue: sum((row) => row.overdue),
-    lag: sum((row) => (row.class === 'lag' ? row.open : 0)),
-    contradiction: sum((row) => (row.class === 'contradiction' ? row.open : 0)),
+    open: total(kinds, (row) => row.open),
+    overdue: total(kinds, (row) => row.overdue),
+    lag: total(kinds, (row) => (row.class === 'lag' ? row.open : 0)),
+    contradiction: total(kinds, (row) => (row.class === 'contradiction' ? row.open : 0)),
     by_kind: kinds,
   }
 }
@@ -106,7 +93,7 @@ export type ProcessView = View<typeof processView>
 export async function processesHeardOf(db: Database): Promise<ProcessView[]> {
   return queryView(db, processView, {
     text: `select process_id::text as process_id, host, pid, roles, version, started_at, seen_at,
-        seen_at > clock_timestamp() - interval '30 seconds' as alive
+        ${isAliveSql} as alive
       from ${db.schema}processes where seen_at > clock_timestamp() - interval '1 hour'
       order by alive desc, seen_at desc, process_id limit 200`,
   })

@@ -5,10 +5,12 @@
 import { z } from 'zod'
 import type { ResolvedConfig } from '../../config/options.ts'
 import { diagnoseCauses, type DiagnosisReport } from '../../health/diagnose.ts'
+import { readSnapshot } from '../../health/snapshot.ts'
+import { summaryOf } from '../../health/summary.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { newestMigration } from '../../postgres/schema/migrate.ts'
 import { quietVerdict } from '../../takings/headline.ts'
-import { gatheringStatus, gatheringView } from '../events/looks.ts'
+import { gatheringOf, gatheringView } from '../events/looks.ts'
 import {
   frequentCheckpoints,
   newestRuns,
@@ -16,24 +18,20 @@ import {
   reconciliationView,
   type ReconciliationStatus,
 } from '../findings/reconciliation.ts'
-import {
-  destinationStatus,
-  destinationView,
-  type DestinationStatus,
-} from '../outbox/destinations.ts'
-import { count, flag, text, time, type View } from '../shared/columns.ts'
+import { destinationsOf, destinationView, type DestinationStatus } from '../outbox/destinations.ts'
+import { count, digits, flag, text, time, type View } from '../shared/columns.ts'
 import { reference } from '../shared/reference.ts'
 import { activityFigures, activityOf, totalOf } from './activity.ts'
 import {
-  findingCounts,
+  findingCountsOf,
   findingCountsView,
   processesHeardOf,
   processView,
-  readStages,
   refusedLately,
   rejectionCount,
   schemaFacts,
   schemaView,
+  stagesOf,
   stageView,
   type Stage,
 } from './overview-parts.ts'
@@ -48,6 +46,28 @@ const adviceView = z.strictObject({
   id: text.nullable(),
 })
 type Advice = View<typeof adviceView>
+
+const causeView = adviceView.extend({
+  name: text,
+  title: text,
+  reason: text,
+  action: text,
+  severity: z.enum(['bad', 'warn']),
+  count,
+  money: z.array(z.strictObject({ amount: digits, currency: text })),
+  since: time.nullable(),
+  order_id: text.nullable(),
+  link: text.nullable(),
+})
+
+const signals = [
+  'inbox',
+  'deferredAt',
+  'fetches',
+  'fetchBreakers',
+  'findingCounts',
+  'destinations',
+] as const
 
 export const overviewView = reconciliationView.extend({
   at: time,
@@ -66,8 +86,10 @@ export const overviewView = reconciliationView.extend({
   served: z.enum(['yes', 'no']),
   /** The same as a sentence. */
   verdict: text,
+  /** The verdict in one line. */
+  summary: z.strictObject({ text, tone: z.enum(['good', 'calm', 'warn', 'bad']) }),
   /** What is wrong, the root cause first. */
-  causes: z.array(adviceView.extend({ name: text, count, since: time.nullable(), action: text })),
+  causes: z.array(causeView),
   /** What runs the background work, and when it last did. */
   host: z.strictObject({ kind: z.enum(['worker', 'cron']).nullable(), seen_at: time.nullable() }),
   /** What Stripe took in 30 days. `notes` say why that may not be all. Null if no source sells. */
@@ -90,21 +112,18 @@ export async function overview(
   db: Database,
   config: ResolvedConfig,
 ): Promise<View<typeof overviewView>> {
+  const { found, facts, blocked, unchecked, report } = await diagnoseCauses(db, config, signals)
+  if (blocked) throw blocked
+  const snapshot = facts ?? (await readSnapshot(db, signals))
+  const destinations = destinationsOf(snapshot)
   // a handful of connections are enough: the second group waits for the first
-  const [unserved, stages, findings, destinations] = await Promise.all([
+  const [unserved, reconciliation, processes, schema] = await Promise.all([
     readUnserved(db),
-    readStages(db),
-    findingCounts(db),
-    destinationStatus(db),
-  ])
-  const [gathering, reconciliation, processes, schema] = await Promise.all([
-    gatheringStatus(db),
     reconciliationStatus(db),
     processesHeardOf(db),
     schemaFacts(db, newestMigration),
   ])
-  const [{ found, report }, rejections, shadow, hour, day] = await Promise.all([
-    diagnoseCauses(db, config),
+  const [rejections, shadow, hour, day] = await Promise.all([
     refusedLately(db, 200),
     shadowStatus(db),
     activityOf(db, '1h'),
@@ -119,18 +138,15 @@ export async function overview(
       kind,
       id,
     })),
-    ...report.never_run.map((text) => {
-      const code = text.includes('never been reconciled') ? 'never_reconciled' : 'never_checked'
-      return { code, text, kind: null, id: null }
-    }),
+    ...unchecked.map((each) => ({ ...each, kind: null, id: null })),
   ]
   return {
     at: schema.at,
     unserved,
-    stages: allStages(stages, destinations, reconciliation),
-    findings,
+    stages: allStages(stagesOf(snapshot), destinations, reconciliation),
+    findings: findingCountsOf(snapshot),
     destinations,
-    gathering,
+    gathering: gatheringOf(snapshot),
     ...reconciliation,
     processes,
     schema: schema.facts,
@@ -138,6 +154,7 @@ export async function overview(
     asking: destinations.reduce((sum, each) => sum + each.asking, 0),
     served: unserved.count === 0 ? 'yes' : 'no',
     verdict: verdictOf(unserved, todo, report),
+    summary: summaryOf(report, unserved.count > 0),
     causes: report.causes,
     host: report.host,
     takings: report.takings,
@@ -184,15 +201,19 @@ function allStages(
 function verdictOf(
   { count, orders, events }: UnservedReport,
   todo: readonly Advice[],
-  { takings }: DiagnosisReport,
+  { takings, causes }: DiagnosisReport,
 ): string {
   if (count === 0) {
     const has = (...codes: string[]): boolean => todo.some(({ code }) => codes.includes(code))
-    if (has('money_differs')) return 'What some customers have may not match what they paid.'
+    if (has('money_differs') || causes.some(({ name }) => name === 'row_differs'))
+      return 'What some customers have may not match what they paid.'
     const isUnchecked = has('never_reconciled', 'never_checked', 'reconcile_late', 'pass_failed')
     if (isUnchecked || has('no_cron', 'no_worker'))
       return 'No paid customer is known to be waiting, but not everything was checked.'
-    if (has('hook_fails', 'dead_events', 'cannot_start', 'schema_older'))
+    if (
+      has('hook_fails', 'dead_events', 'cannot_start', 'schema_older') ||
+      has('buyers_skipped', 'database_read_only', 'database_blocked')
+    )
       return 'Some paid customers may not be served.'
     if (todo.length > 0)
       return 'No paid customer is known to be waiting, but something needs attention.'

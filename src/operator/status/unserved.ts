@@ -98,8 +98,8 @@ function oldEvent(s: string): string {
     where received_at < now() - ${patienceMs} * interval '1 millisecond' order by event_key desc limit 1)`
 }
 
-/** The statement, exported so that its plan can be asserted: $1 kinds, $2 those even where entitled, $3 kinds known. */
-export function countsStatement(s: string): string {
+/** $1 kinds, $2 those even where entitled, $3 kinds known. */
+function countsStatement(s: string): string {
   const about = `coalesce(f.order_id, f.evidence ->> 'order', f.finding_id::text)`
   const events = pendingTables.map((table) => `(select count(*) from ${pendingRows(s, table)})`)
   return `with ${oldEvent(s)}

@@ -147,13 +147,12 @@ export function resendAdvice({ reason }: Evidence): string | undefined {
 function heldAdvice({ order, kept, reason }: Evidence): string {
   const resend = resendAdvice({ reason })
   if (resend !== undefined)
-    return `Plan a repair. Choose keep if the buyer still has what fulfill delivered, and accept if the restore has removed it, such as a download’s token. After accept, ${resend}.`
+    return `Plan a repair. Choose Already delivered (keep) if the buyer still has what fulfill delivered, and Deliver now (accept) if the restore has removed it, such as a download’s token. After accept, ${resend}.`
   const sale =
-    'check first whether something else has served the buyer. If so, plan a repair and choose keep. If not, correct the cause, such as a product that fulfill does not know, and choose accept.'
+    'check first whether something else has served the buyer. If so, choose Already delivered (keep). If not, correct the cause, and choose Deliver now (accept).'
   const row =
-    'Plan a repair to refund the payment or to accept it, or correct the order in your app.'
+    'Plan a repair to refund the payment or to Deliver now (accept), or correct the order in your app.'
   if (order === undefined) return `${row} For a sale, ${sale}`
-  if (!isSaleId(order))
-    return `${row} If a reset of your test tables has reused an order id, run hookledger reset, which deletes all of Hookledger’s test data.`
+  if (!isSaleId(order)) return row
   return `For this sale, ${sale}${kept === '' ? '' : ' Refund it only if nobody can deliver it.'}`
 }

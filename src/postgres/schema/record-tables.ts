@@ -10,6 +10,7 @@ export const recordTables: readonly string[] = [
   'inbox_waits',
   'inbox_ignored',
   'inbox_dead',
+  'dispute_turns',
   'inbox_rearmed',
   'inbox_redeliveries',
   'inbox_requeued',

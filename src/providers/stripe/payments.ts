@@ -80,6 +80,7 @@ export function stripePayments(records: Records, access: StripeAccess): Payments
   return {
     ...stripePaymentEvents,
     ...stripeRequests(access),
+    writePermissions: ['Charges and Refunds', 'Payment Intents'],
     async fetch(id, signal, given) {
       const [kind, account] = [kindOfId(id), accountOf(given)]
       if (kind !== 'payment_intent' && kind !== 'checkout.session') return null

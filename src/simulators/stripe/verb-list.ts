@@ -42,6 +42,7 @@ export {
 export {
   openDispute,
   closeDispute,
+  answerDispute,
   escalateDispute,
   reverseDispute,
 } from './payments/dispute-verbs.ts'

@@ -33,6 +33,7 @@ export const operationKinds: KindTable<OperationKind> = {
     cause: 'An event failed on every attempt, so its work is not done.',
     advice: deadAdvice,
     unserved: 'an event failed',
+    isUnservedDespiteAccess: true,
   },
   event_stuck: {
     ...lag('high'),
@@ -177,8 +178,13 @@ export function isBodyGone(reason: unknown): boolean {
   return /^payload expired|the provider no longer has event /.test(String(reason))
 }
 
-function waitCause({ waits_for: missing }: Evidence): string {
-  const customer = /customer (\S+) to be linked/.exec(String(missing))?.[1]
+/** The customer for whose link an event waits, if it does. */
+export function unlinkedCustomer({ waits_for: missing }: Evidence): string | undefined {
+  return /customer (\S+) to be linked/.exec(String(missing))?.[1]
+}
+
+function waitCause(evidence: Evidence): string {
+  const [customer, missing] = [unlinkedCustomer(evidence), evidence['waits_for']]
   if (customer !== undefined) return `Customer ${customer} has paid, but is not linked to a user.`
   return `An event has waited too long for ${missing === undefined ? 'something that it needs' : '{waits_for}'}.`
 }

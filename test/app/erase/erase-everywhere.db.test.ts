@@ -187,6 +187,10 @@ const byTable: Readonly<Record<string, readonly string[]>> = {
   catch_ups: ['checkpoints'],
   // a database error without its values
   retention: ['last_error'],
+  // a provider's id
+  dispute_turns: ['dispute_id'],
+  // a cause's title, which quotes nothing
+  announced_causes: ['title'],
   // the kind of caller, and a startup or database error without its values
   invocations: ['caller', 'result'],
   // the name of a function of the configuration

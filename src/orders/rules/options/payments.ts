@@ -200,6 +200,8 @@ export interface Payments<Body = unknown> {
   readonly types: readonly string[]
   /** Those of `types` that no payment or refund depends on. An endpoint that lacks one opens no finding. */
   readonly optionalTypes?: readonly string[] | undefined
+  /** What a restricted API key must be allowed to write for `refund`, `capture` and `cancel`. `doctor` lists them. */
+  readonly writePermissions?: readonly string[] | undefined
   /**
    * Pure. The result may be partial, such as an id with one refund. Return null for an event that concerns no
    * payment, and throw `PermanentError` for a value that you do not know.

@@ -73,6 +73,15 @@ export function closeDispute(tx: Transaction, id: string, outcome: DisputeOutcom
   return closed
 }
 
+/** The seller submits evidence for a dispute or an inquiry: `charge.dispute.updated`. */
+export function answerDispute(tx: Transaction, id: string): Stripe.Dispute {
+  const dispute = tx.get('dispute', id)
+  if (!dispute.status.endsWith('needs_response'))
+    throw refused(`This dispute needs no response: ${dispute.status}.`)
+  const status = dispute.status === 'needs_response' ? 'under_review' : 'warning_under_review'
+  return tx.emit('charge.dispute.updated', tx.change(dispute, { status }))
+}
+
 /** An inquiry becomes a chargeback: `charge.dispute.updated`, `charge.dispute.funds_withdrawn`. */
 export function escalateDispute(tx: Transaction, id: string): Stripe.Dispute {
   const inquiry = tx.get('dispute', id)

@@ -3,12 +3,16 @@
  * to and nobody configures, one that is left alone since it fails. Pure.
  */
 import type { Destination } from '../../outbox/destination.ts'
-import type { DestinationStatus } from './destinations.ts'
+
+interface Queue extends Readonly<Record<'pending' | 'sending' | 'uncertain' | 'failures', number>> {
+  readonly destination: string
+  readonly closed_until: string | null
+}
 
 /** One line for each problem. */
 export function destinationProblems(
   configured: ReadonlyMap<string, Pick<Destination, 'problem'>>,
-  present: readonly DestinationStatus[],
+  present: readonly Queue[],
 ): string[] {
   const unusable = [...configured].flatMap(([name, { problem }]) =>
     problem === undefined ? [] : [`destination "${name}" cannot be used: ${problem}`],

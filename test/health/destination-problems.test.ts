@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { destinationProblems } from '../../src/operator/outbox/destination-problems.ts'
+import { destinationProblems } from '../../src/health/setup/destination-problems.ts'
 import type { DestinationStatus } from '../../src/operator/outbox/destinations.ts'
 
 function present(given: Partial<DestinationStatus> & { destination: string }): DestinationStatus {

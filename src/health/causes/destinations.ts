@@ -1,0 +1,96 @@
+/** Emails, messages and requests that their destination does not take. */
+import { hookDestinationName } from '../../billing/rules/hooks.ts'
+import { callFailureOf, type CallFailure } from '../stored-errors.ts'
+import { plural, quoting, type FoundCause } from './cause.ts'
+import type { Facts } from './facts.ts'
+
+type Words = readonly [reason: string, step: string]
+
+const wrongKey: Words = ['The service refuses the API key.', 'Deploy a valid key for it.']
+const wrongUrl: Words = [
+  'The service does not know the address, or redirects it.',
+  'Correct the destination’s URL, and deploy.',
+]
+
+const failures: Readonly<Record<CallFailure, Words>> = {
+  unauthorized: wrongKey,
+  other_account: wrongKey,
+  other_mode: wrongKey,
+  wrong_server: wrongUrl,
+  not_found: wrongUrl,
+  forbidden: [
+    'The service forbids it, as for an unverified sender or a key without the permission.',
+    'Allow it at that service.',
+  ],
+  rate_limit: [
+    'The service’s quota or rate limit is used up.',
+    'Raise it, or wait until it resets.',
+  ],
+  outage: ['The service has an outage.', 'Wait until it is back.'],
+  no_response: ['The service does not respond.', 'Check that it is running and can be reached.'],
+  refused: ['The service rejects its content, such as an invalid address.', 'Check what was sent.'],
+  threw: [
+    'Your function threw without an HTTP status, so the service may never have been called, as when its API key is not set.',
+    'Read the error in your app’s log (outbox.attempt.failed), fix it, and deploy.',
+  ],
+  unknown: ['No attempt has succeeded.', 'Read its attempts, and fix what they name.'],
+}
+
+/** Orders and billing name their destinations at a provider with a colon. */
+const isProvider = (name: string): boolean => name.includes(':')
+
+function wordsOf(name: string, failure: CallFailure): Words {
+  if (name === hookDestinationName)
+    return ['Your afterCommit hook throws.', 'Fix the afterCommit hook and deploy.']
+  if (isProvider(name) && failure === 'forbidden')
+    return [
+      'The API key lacks the write permission for it.',
+      'Give the key the write permissions that hookledger doctor lists.',
+    ]
+  return failures[failure]
+}
+
+export function destinationCause({
+  destination: name,
+  dead,
+  unknown,
+  error,
+  order,
+  ...about
+}: Facts['failingOperations'][number]): FoundCause {
+  const { count } = about
+  const failure = callFailureOf(error)
+  const [reason, step] = wordsOf(name, failure)
+  const isEmail = /^e?mails?$/i.test(name)
+  const things = isEmail
+    ? plural(count, 'email')
+    : `${plural(count, isProvider(name) ? 'request' : 'message')} to ${name}`
+  const next = [
+    unknown > 0 &&
+      `check there whether ${count === 1 ? 'it' : `${unknown} of them`} arrived, and record that with hookledger outbox resolve`,
+    // A retry sends the same bytes, which the service would reject again.
+    dead > 0 &&
+      (failure === 'refused'
+        ? `${isEmail ? 'use Send again on the order with the right address' : 'send a corrected one'}, or discard it`
+        : `run hookledger outbox retry --destination ${name}`),
+  ].filter(Boolean)
+  return quoting(error, {
+    ...about,
+    code: 'destination_fails',
+    todoCode: dead + unknown > 0 ? 'operations_ask' : 'destination_fails',
+    name,
+    title: `${things} ${unknown === count ? 'may not have been sent' : `${count === 1 ? 'is' : 'are'} failing`}`,
+    reason,
+    action: `${step} ${next.length === 0 ? 'It is retried.' : `Then ${next.join(', and ')}.`}`,
+    kind: 'operation',
+    order_id: order,
+    link: `/outbox?destination=${encodeURIComponent(name)}`,
+    explains: [
+      'findings operation_dead',
+      'findings operation_uncertain',
+      `circuit_breaker ${name}`,
+    ],
+    // A failed notification must not cause another one.
+    ...(name.startsWith('notify-') && { brief: null }),
+  })
+}

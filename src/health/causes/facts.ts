@@ -1,0 +1,31 @@
+/** What the rules of the causes read. They are pure. */
+import type { ResolvedConfig } from '../../config/options.ts'
+import type { Server } from '../signals/server.ts'
+import type { Snapshot } from '../snapshot.ts'
+
+export const causeSignals = [
+  'invocations',
+  'roles',
+  'decidedAt',
+  'batch',
+  'waiting',
+  'failingEvents',
+  'fetches',
+  'failingFetches',
+  'destinations',
+  'failingOperations',
+  'findings',
+  'sources',
+  'webhooks',
+  'disputes',
+  'unverifiedRepairs',
+  'retention',
+  'hasRestoreCheck',
+] as const
+
+export interface Facts extends Snapshot<(typeof causeSignals)[number]> {
+  readonly config: ResolvedConfig
+  readonly server: Server
+  /** Set if events wait for a configuration that was rolled back. */
+  readonly rollback: string | undefined
+}

@@ -1,0 +1,116 @@
+/** What may be said about a finding anywhere, also in a notification. Its evidence chooses the words, but is not quoted. */
+import { allKinds, labelOf } from '../../features/finding-kinds.ts'
+import { heldReasonOf } from '../../orders/rules/held-reasons.ts'
+import { adviceOf, chosenBy, recordOf, type Evidence } from '../../workflow/kinds/kind.ts'
+import { unlinkedCustomer } from '../../workflow/kinds/operation.ts'
+import { callFailureOf, endpointFailureOf } from '../stored-errors.ts'
+import { capitalized, type Advice } from './cause.ts'
+
+interface Words extends Advice {
+  /** The name of the kind. */
+  readonly label: string
+  readonly title: string
+}
+
+export function wordsFor({
+  kind,
+  evidence,
+}: {
+  readonly kind: string
+  readonly evidence: Evidence
+}): Words {
+  const record = recordOf(allKinds, kind)
+  const special = byEvidence.get(kind)?.(evidence)
+  const label = special?.label ?? capitalized(labelOf(kind))
+  const cause = chosenBy(record?.cause ?? 'Your workflow flagged it.', evidence)
+  return {
+    label,
+    title: label,
+    // A sentence with a placeholder would quote the evidence.
+    reason: record && cause.includes('{') ? firstSentence(record.meaning) : cause,
+    action: adviceOf(record, { ...evidence, fix: undefined }),
+    ...special,
+  }
+}
+
+function firstSentence(markdown: string): string {
+  return markdown
+    .replace(/\[(.+?)\]\(.+?\)/g, '$1')
+    .replaceAll('`', '')
+    .replace(/(?<=\.) .*/, '')
+}
+
+const byEvidence = new Map<string, (evidence: Evidence) => Partial<Words>>(
+  Object.entries({
+    payment_held: ({ reason }: Evidence) => {
+      const { title, summary } = heldReasonOf(reason)
+      return { title, reason: summary }
+    },
+    // The kind's label says that commits were lost, which a promotion alone does not show.
+    database_went_back: ({ commits }: Evidence) =>
+      commits === 'lost' ? {} : { label: 'Failover or restore' },
+    unexplained_money: () => ({
+      reason: 'The provider has a payment, refund or dispute that the ledger does not explain.',
+    }),
+    wait_overdue: waitWords,
+    request_failed: requestWords,
+    endpoint_unfit: endpointWords,
+  }),
+)
+
+function waitWords(evidence: Evidence): Partial<Words> {
+  if (unlinkedCustomer(evidence) === undefined)
+    return { reason: 'An event has waited too long for its order, or for another event.' }
+  return {
+    title: 'A paying customer is not linked to a user',
+    reason: 'The purchase names no user, so nobody got its access.',
+    action: 'Link the customer on their page in the console, and have your checkout name the user.',
+  }
+}
+
+function requestWords({ request, reason }: Evidence): Partial<Words> {
+  const title = `A ${request === 'cancel' ? 'cancellation' : request === 'capture' ? request : 'refund'} was not made`
+  if (callFailureOf(String(reason)) !== 'forbidden')
+    return { title, reason: 'It was refused, or it failed at the provider.' }
+  return {
+    title,
+    reason: 'The API key lacks the write permission for it.',
+    action:
+      'Give the key the write permissions that hookledger doctor lists, and then repair this with retry.',
+  }
+}
+
+/** A scheduled run reads Stripe's endpoints only once a day, so the advice ends with a run by hand. */
+function endpointWords({ problem }: Evidence): Partial<Words> {
+  const { code, types } = endpointFailureOf(String(problem))
+  const [title, reason, step] = (
+    {
+      none: [
+        'The provider has no webhook endpoint',
+        'It sends no events.',
+        'Add the endpoint at the provider',
+      ],
+      disabled: [
+        'The webhook endpoint is disabled',
+        'The provider sends no events.',
+        'Enable it at the provider',
+      ],
+      types: [
+        'The webhook endpoint lacks event types',
+        `It does not send ${types}.`,
+        'Enable them at the provider',
+      ],
+      version: [
+        'The webhook endpoint has another API version',
+        'Your handlers may misread its events.',
+        'Align it with apiVersion',
+      ],
+      unreadable: [
+        'The webhook endpoint cannot be checked',
+        'The API key may not read endpoints.',
+        'Give the key that permission',
+      ],
+    } as const
+  )[code]
+  return { title, reason, action: `${step}, and run hookledger reconcile.` }
+}

@@ -1,0 +1,91 @@
+/** The open findings that need a person. */
+import { moneyFindingKinds } from '../../billing/checks/money/kinds.ts'
+import { groupBy } from '../../core/group-by.ts'
+import { adviceFor, allKinds, causeOf } from '../../features/finding-kinds.ts'
+import { recordOf } from '../../workflow/kinds/kind.ts'
+import type { FindingGroup } from '../signals/findings.ts'
+import { total } from '../signals/signal.ts'
+import { cause, moneyText, plural, titleWith, type FoundCause } from './cause.ts'
+import { wordsFor } from './finding-words.ts'
+
+export type Rank = 'lost commits' | 'unexplained' | 'serious' | 'other'
+
+const isAboutMoney = (kind: string): boolean => moneyFindingKinds.some((each) => each === kind)
+
+/** An abandoned checkout or a recovered event is no cause until its finding is overdue. */
+export function needsPerson({
+  kind,
+  class: findingClass,
+  severity,
+  overdue,
+}: FindingGroup): boolean {
+  // Its event is either among the hooks' failures, or is being replayed.
+  if (kind === 'dead_event') return false
+  if (overdue > 0 || findingClass === 'contradiction' || severity === 'high') return true
+  return severity !== 'low' && recordOf(allKinds, kind)?.resolvesItself !== true
+}
+
+export function rankOf({ kind, severity, evidence }: FindingGroup): Rank {
+  if (kind === 'database_went_back')
+    return evidence['commits'] === 'lost' ? 'lost commits' : 'other'
+  if (kind === 'unexplained_money') return 'unexplained'
+  return severity === 'high' || isAboutMoney(kind) ? 'serious' : 'other'
+}
+
+/** Groups with the same title become one cause, because an app can hold each sale with a text of its own. */
+export function findingCauses(groups: readonly FindingGroup[]): FoundCause[] {
+  return [...groupBy(groups, (each) => `${each.kind} ${wordsFor(each).title}`).values()].map(
+    (alike) => {
+      const amounts = groupBy(
+        alike.flatMap(({ money }) => money),
+        ({ currency }) => currency,
+      )
+      return findingCause({
+        ...(alike[0] as FindingGroup),
+        count: total(alike, ({ count }) => count),
+        overdue: total(alike, ({ overdue }) => overdue),
+        newestAt: alike.reduce((newest, { newestAt }) => Math.max(newest, newestAt), 0),
+        money: [...amounts].map(([currency, parts]) => ({
+          amount: String(parts.reduce((sum, { amount }) => sum + BigInt(amount), 0n)),
+          currency,
+        })),
+      })
+    },
+  )
+}
+
+function findingCause(found: FindingGroup): FoundCause {
+  const { kind, count, overdue, since, newestAt, money, id, order, subject, evidence } = found
+  const { label, title, reason, action } = wordsFor(found)
+  const head = `${label}: ${plural(count, 'finding')}${overdue > 0 ? `, ${overdue} overdue` : ''}.`
+  const whose =
+    order === null
+      ? ''
+      : ` ${count > 1 ? 'The first is' : 'It is'} about order ${order}${subject === null ? '' : ` (customer ${subject})`}.`
+  // Some kinds begin their sentence with their label, which the head has just said.
+  const why = (causeOf(found) ?? reason).replace(`${label}: `, 'The reason: ')
+  return cause({
+    ...{ title, count, since, newestAt, money, id },
+    code: kind === 'database_went_back' || kind === 'unexplained_money' ? kind : 'finding_open',
+    todoCode: todoCodeOf(found),
+    name: kind,
+    severity: rankOf(found) === 'other' && !recordOf(allKinds, kind)?.unserved ? 'warn' : 'bad',
+    kind: 'finding',
+    order_id: order,
+    link: `/findings?state=unfinished&kind=${encodeURIComponent(kind)}`,
+    text: `${head} ${why}${whose}`,
+    reason: title === label || why === reason ? why : `${reason} ${causeOf(found)}`,
+    // A check's own advice, like the rest of the evidence, can name a customer.
+    action: 'fix' in evidence ? adviceFor(found) : action,
+    brief: `${titleWith(title, [count > 1 && plural(count, 'case'), moneyText(money)])}. ${reason} ${action}`,
+    explains: [`findings ${kind}`],
+  })
+}
+
+function todoCodeOf(found: FindingGroup): string {
+  const { kind, overdue } = found
+  if (rankOf(found) === 'lost commits') return kind
+  if (isAboutMoney(kind)) return 'money_differs'
+  if (recordOf(allKinds, kind)?.unserved !== undefined) return 'unserved'
+  return overdue > 0 ? 'findings_overdue' : 'contradictions'
+}

@@ -1,0 +1,91 @@
+/** The app's own code fails. */
+import { adviceFor } from '../../features/finding-kinds.ts'
+import { originOf } from '../../workflow/kinds/operation.ts'
+import { total } from '../signals/signal.ts'
+import { eventFailureOf, hookNameOf, optionIn, type EventFailure } from '../stored-errors.ts'
+import { failingMs, plural, quoting, type FoundCause } from './cause.ts'
+import type { Facts } from './facts.ts'
+
+const mostErrors = 3
+
+const failures: Readonly<Record<EventFailure, readonly [reason: string, step: string]>> = {
+  gone: ['The events are gone, so no replay can succeed.', 'Follow their findings.'],
+  crash: [
+    'The event crashes or freezes the process.',
+    'Find the cause in the process’s log, and deploy a fix.',
+  ],
+  missing_table: [
+    'Its SQL names a table, column or function that the database lacks.',
+    'Run your app’s migration, or correct the query.',
+  ],
+  privilege: ['The database role lacks a privilege for its SQL.', 'Grant it.'],
+  locked: ['Another transaction keeps a row or table locked.', 'End that transaction.'],
+  constraint: [
+    'A constraint of your tables rejects what it writes.',
+    'Correct the data, such as the stock, or the code.',
+  ],
+  database_full: ['The database is out of disk, memory or connections.', 'Free or add some.'],
+  slow: ['It takes too long.', 'Move slow work to the outbox, and deploy.'],
+  no_connection: ['A service that it calls cannot be reached.', 'Restore that service.'],
+  unknown: ['The code throws an error.', 'Fix the error and deploy.'],
+}
+
+export function hookCauses({ failingEvents: events, failingFetches, now }: Facts): FoundCause[] {
+  const others = total(events.slice(mostErrors), ({ count }) => count)
+  const ofEvents = events
+    .slice(0, mostErrors)
+    .map((each, at) => eventCause(each, at === mostErrors - 1 ? others : 0))
+  const ofFetches = failingFetches
+    .filter(({ error, since }) => originOf(error) === 'app' && now - since > failingMs)
+    .slice(0, mostErrors)
+    .map(({ error, count, since }) => {
+      const name = optionIn(error) === 'orders.creates' ? 'creates' : 'fetch or gather'
+      return quoting(error, {
+        ...{ name, count, since },
+        code: 'hook_fails',
+        title: `${name} fails`,
+        reason: 'Your function throws, takes too long or returns an invalid value.',
+        action: 'Fix the error and deploy. The events are retried.',
+        explains: ['findings fetch_overdue'],
+      })
+    })
+  return [...ofEvents, ...ofFetches]
+}
+
+function eventCause(
+  { hook, dead, orders, order, error, ...about }: Facts['failingEvents'][number],
+  others: number,
+): FoundCause {
+  const name =
+    hook !== null ? hookNameOf(hook) : optionIn(error) === 'orders.rows' ? 'orders.rows' : ''
+  const affected =
+    orders > 0
+      ? plural(orders, name === 'fulfill' ? 'sale' : 'order')
+      : plural(about.count, 'event')
+  const failure = eventFailureOf(error)
+  const [reason, step] = failures[failure]
+  const then =
+    dead === 0 ? 'The events are retried.' : `Then replay the ${plural(dead, 'dead event')}.`
+  const found = quoting(error, {
+    ...about,
+    code: 'hook_fails',
+    todoCode: dead > 0 ? 'dead_events' : 'hook_fails',
+    name,
+    title: `${name.replace(/^the /, 'The ') || 'Processing'} fails for ${affected}`,
+    reason,
+    action: failure === 'gone' ? step : `${step} ${then}`,
+    kind: 'event',
+    order_id: order,
+    link: '/inbox/failures',
+    explains: ['dead_events'],
+  })
+  const action =
+    failure === 'gone'
+      ? adviceFor({ kind: 'dead_event', evidence: { reason: error } })
+      : found.action
+  return {
+    ...found,
+    action:
+      others === 0 ? action : `${action} Other errors affect ${plural(others, 'more event')}.`,
+  }
+}

@@ -1,0 +1,125 @@
+/** A provider that does not respond, or that refuses the API key. */
+import { adviceFor } from '../../features/finding-kinds.ts'
+import { originOf } from '../../workflow/kinds/operation.ts'
+import type { SourceRuns } from '../signals/reconciliation.ts'
+import { callFailureOf, runFailureOf, type CallFailure } from '../stored-errors.ts'
+import { capitalized, failingMs, quoting, type Advice, type FoundCause } from './cause.ts'
+import type { Facts } from './facts.ts'
+
+/** At most one for each source, and one for each of the first merchants. */
+export function providerCauses({
+  sources,
+  webhooks,
+  failingFetches,
+  findings,
+  now,
+}: Facts): FoundCause[] {
+  const key = findings.find(({ kind }) => kind === 'key_refused')
+  const failing = failingFetches.filter(
+    ({ error, isTold, since }) =>
+      originOf(error) === 'provider' && (isTold || now - since > failingMs),
+  )
+  const ofSources = sources.map((source) => {
+    const { name, run } = source
+    const fetch = failing.find((each) => each.source === name && each.merchant === null)
+    if (key?.evidence['source'] === name) {
+      const error = run?.error ?? fetch?.error ?? String(key.evidence['fix'])
+      return {
+        ...providerCause(name, error, key.since, true),
+        action: adviceFor(key),
+        kind: 'finding',
+        id: key.id,
+      } as const
+    }
+    if (fetch !== undefined) return providerCause(name, fetch.error, fetch.since)
+    const rejected = webhooks
+      .find((each) => each.name === name)
+      ?.missed.rejections.find(({ reason }) => reason === 'api_key_refused')
+    if (rejected === undefined) return failingRuns(source)
+    return providerCause(
+      name,
+      'its webhooks cannot be verified, and are not stored',
+      rejected.since,
+      true,
+    )
+  })
+  const ofMerchants = failing
+    .filter(({ merchant }) => merchant !== null)
+    .slice(0, 3)
+    .map(({ source, merchant, error, since }) =>
+      providerCause(source, `account ${merchant}: ${error}`, since),
+    )
+  return [...ofSources.filter((each) => each !== undefined), ...ofMerchants]
+}
+
+function failingRuns({ name, run }: SourceRuns): FoundCause | undefined {
+  if (!run?.error || runFailureOf(run.error) !== 'provider') return undefined
+  const since = run.since ?? run.startedAt
+  return run.startedAt - since >= failingMs ? providerCause(name, run.error, since) : undefined
+}
+
+const invalidKey: Advice = {
+  reason: 'The key is wrong, expired or revoked.',
+  action: 'Deploy a current key, and run hookledger reconcile.',
+}
+
+const keyAdvice: Partial<Record<CallFailure, Advice>> = {
+  unauthorized: invalidKey,
+  forbidden: {
+    reason: 'The key lacks a permission.',
+    action: 'Give it the permissions that hookledger doctor lists, and run hookledger reconcile.',
+  },
+  other_account: {
+    reason: 'The key seems to belong to another account than the one that sends the webhooks.',
+    action: 'Deploy a key of that account, and run hookledger reconcile.',
+  },
+  other_mode: {
+    reason: 'The key and the webhooks are of different modes, test and live.',
+    action: 'Deploy a key of the right mode, and run hookledger reconcile.',
+  },
+}
+
+const outageAdvice: Partial<Record<CallFailure, Advice>> = {
+  outage: { reason: 'The provider has an outage.', action: 'Wait: it is retried.' },
+  rate_limit: {
+    reason: 'The account has reached its rate limit.',
+    action: 'Wait: it is retried. If it lasts, slow down whatever else uses the account.',
+  },
+  no_response: {
+    reason: 'It does not respond, or cannot be reached from this host.',
+    action: 'Wait: it is retried. If the provider reports no outage, check your network.',
+  },
+  wrong_server: {
+    reason: 'Something other than the provider responds.',
+    action: 'Correct apiBase, or the proxy in between.',
+  },
+}
+
+function providerCause(name: string, error: string, since: number, isKey = false): FoundCause {
+  const failure = callFailureOf(error)
+  const provider = capitalized(name)
+  const explains = [
+    'findings fetch_overdue',
+    `reconciliation_stalled ${name}`,
+    `provider_circuit_breaker source:${name}`,
+    ...(isKey ? ['findings key_refused'] : []),
+  ]
+  const about = { name, since, explains }
+  const ofKey = keyAdvice[failure] ?? (isKey ? invalidKey : undefined)
+  if (ofKey)
+    return quoting(error, {
+      ...about,
+      ...ofKey,
+      code: 'api_key_refused',
+      title: `${provider} refuses the API key`,
+    })
+  return quoting(error, {
+    ...about,
+    code: 'provider_fails',
+    title:
+      failure in outageAdvice ? `${provider}’s API is failing` : `Requests to ${provider} fail`,
+    reason: 'It rejects a request, or its response cannot be read.',
+    action: 'Correct the error that hookledger status quotes. It is retried.',
+    ...outageAdvice[failure],
+  })
+}

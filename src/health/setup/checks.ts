@@ -1,0 +1,92 @@
+/** The checks of `doctor`. Unlike a signal, a check may call a provider, read a file or run the app's SQL. */
+import { setupNotes, type Feature, type SetupNote } from '../../app/feature.ts'
+import type { ResolvedConfig } from '../../config/options.ts'
+import { schemaGuards } from '../../features/guards.ts'
+import { fenceFileProblem } from '../../maintenance/fence-file.ts'
+import { runningOf } from '../../maintenance/registration.ts'
+import { describeRollback } from '../../maintenance/rollbacks.ts'
+import type { Destinations } from '../../outbox/outbox-port.ts'
+import type { Database } from '../../postgres/executor.ts'
+import { advice, type Diagnosis } from '../../postgres/schema/diagnosis.ts'
+import { diagnose } from '../../postgres/schema/doctor.ts'
+import { adviseRoles } from '../../postgres/schema/role-advice.ts'
+import type { Facts } from '../causes/facts.ts'
+import { isoOf } from '../signals/signal.ts'
+import { connectProblems } from './connect-endpoints.ts'
+import { destinationProblems } from './destination-problems.ts'
+import { diagnoseUpkeep } from './upkeep.ts'
+import { fenceLimits, wentBackProblems } from './went-back.ts'
+
+interface SetupParts {
+  readonly config: ResolvedConfig
+  features(): Promise<Feature[]>
+  destinations(): Promise<Destinations>
+  installation(): Promise<{ readonly id: string }>
+}
+
+/** The server and the schema. Without `facts`, the schema does not fit this release, so its contents are not read. */
+export async function checkDatabase(
+  db: Database,
+  config: ResolvedConfig,
+  facts: Facts | undefined,
+): Promise<Diagnosis[]> {
+  const {
+    limits: { lockTimeoutMs },
+    environment,
+  } = config
+  const found = await diagnose(db, { lockTimeoutMs, environment, guards: schemaGuards })
+  if (facts === undefined) return found
+  const rollback = await describeRollback(runningOf(db, config))
+  if (rollback !== undefined) found.push(advice(rollback))
+  const live = facts.findings.find(({ kind }) => kind === 'environment_differs')
+  if (live) found.push({ code: 'HKL_CONFIG_ENVIRONMENT', message: String(live.evidence['fix']) })
+  return [...found, ...(await diagnoseUpkeep(db))]
+}
+
+/** Everything else, including the features' own checks. */
+export async function checkSetup(
+  db: Database,
+  parts: SetupParts,
+  facts: Facts | undefined,
+): Promise<SetupNote[]> {
+  const queues = (facts?.destinations ?? []).map((each) => ({
+    ...each,
+    destination: each.name,
+    closed_until: each.isBreakerOpen ? isoOf(each.closedUntil) : null,
+  }))
+  const notes = [
+    ...setupNotes(
+      'destinations',
+      'problem',
+      destinationProblems(await parts.destinations(), queues),
+    ),
+    ...setupNotes('connect', 'problem', await connectProblems(parts.config)),
+    ...setupNotes('roles', 'note', await adviseRoles(db)),
+    ...(facts ? await fenceNotes(db, parts) : []),
+  ]
+  for (const { setup } of await parts.features())
+    notes.push(...((await setup?.(facts && db)) ?? []))
+  return [...notes, ...channelNotes(parts.config)]
+}
+
+async function fenceNotes(db: Database, parts: SetupParts): Promise<SetupNote[]> {
+  const { fenceFile: file } = parts.config
+  const { lost, perhaps } = await wentBackProblems(db)
+  const problem = file === null ? null : fenceFileProblem(file, (await parts.installation()).id)
+  return [
+    ...setupNotes('fence', 'problem', lost),
+    ...setupNotes('fence', 'note', [
+      ...perhaps,
+      ...(problem === null ? [] : [`${problem}; workers cannot start until this is fixed`]),
+      ...(await fenceLimits(db, file)),
+    ]),
+  ]
+}
+
+/** A function usually sends an email, and then fails together with the buyers' emails. */
+function channelNotes({ notifications: { channels, heartbeatUrl } }: ResolvedConfig): SetupNote[] {
+  if (Object.keys(channels).join() !== 'notify-function' || heartbeatUrl !== null) return []
+  return setupNotes('destinations', 'note', [
+    'notifications.call is the only channel, so nobody is told when its own service fails: add slack, webhook or heartbeatUrl',
+  ])
+}

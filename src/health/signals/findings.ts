@@ -1,0 +1,63 @@
+/** The open findings. */
+import { errorGroupSql } from '../../repair/replay/replay-lookup.ts'
+import type { Evidence } from '../../workflow/kinds/kind.ts'
+import { first, list, ms, sums, type Amount, type SignalSql } from './signal.ts'
+
+interface Counted {
+  readonly class: string
+  readonly kind: string
+  readonly count: number
+  readonly overdue: number
+  readonly since: number
+  readonly newestAt: number
+}
+
+/** Findings of one kind. Held payments are also grouped by their reason, because each has its own remedy. */
+export interface FindingGroup extends Counted {
+  readonly money: readonly Amount[]
+  /** This and what follows belong to the most urgent finding of the group. */
+  readonly id: string
+  readonly severity: string
+  readonly order: string | null
+  readonly subject: string | null
+  readonly evidence: Evidence
+}
+
+export interface FindingSignals {
+  /** By class, kind and the destination that the evidence names. */
+  readonly findingCounts: readonly (Counted & {
+    readonly destination: string | null
+    readonly lastOverdueAt: number | null
+    /** The restores and failovers that are known to have lost commits. */
+    readonly lostCommits: number
+  })[]
+  readonly findings: readonly FindingGroup[]
+}
+
+const open = (s: string): string => `${s}findings where state in ('open', 'repairing')`
+const isOverdue = 'due_at < now()'
+const hasLostCommits = `kind = 'database_went_back' and evidence ->> 'commits' = 'lost'`
+const counted = `kind, count(*), count(*) filter (where ${isOverdue}) as overdue,
+  ${ms('min(first_seen_at)')} as since, ${ms('max(first_seen_at)')} as "newestAt"`
+
+const mostUrgent = (column: string): string =>
+  first(column, `(${hasLostCommits}) is true desc, severity = 'high' desc, due_at, finding_id`)
+
+/** Evidence has money as `formatMoney` writes it, such as `49.00 USD`. */
+const moneySql = sums(`(select replace(m[1], '.', '')::numeric as amount, m[2] as currency
+  from regexp_matches(f.amounts, '([0-9]+(?:[.][0-9]+)?) ([A-Z]{3})', 'g') m) a`)
+
+export const findingSignals: SignalSql<FindingSignals> = {
+  findingCounts: (s) =>
+    list(`select class, evidence ->> 'destination' as destination, ${counted},
+        ${ms(`max(due_at) filter (where ${isOverdue})`)} as "lastOverdueAt", count(*) filter (where ${hasLostCommits}) as "lostCommits"
+      from ${open(s)} group by 1, 2, kind order by class, kind`),
+  findings: (s) =>
+    list(`select kind, count, overdue, since, "newestAt", id, class, severity, "order", evidence, ${moneySql} as money,
+        (select subject from ${s}orders where order_id = f."order") as subject
+      from (select ${counted}, ${mostUrgent('finding_id')} as id, ${mostUrgent('class')} as class, ${mostUrgent('severity')} as severity,
+          ${mostUrgent('order_id')} as "order", ${mostUrgent('evidence')} as evidence,
+          string_agg(coalesce(evidence ->> 'kept', evidence ->> 'paid', evidence ->> 'excess', evidence ->> 'amount'), ', ') as amounts
+        from ${open(s)} group by kind, case when kind = 'payment_held' then ${errorGroupSql(`evidence ->> 'reason'`)} end) f
+      order by since`),
+}

@@ -1,0 +1,92 @@
+/** The events that are not finished. */
+import { errorGroupSql } from '../../repair/replay/replay-lookup.ts'
+import { isWaitSql, lastErrorSql } from '../stored-errors.ts'
+import { earliest, first, list, ms, one, type Failing, type SignalSql } from './signal.ts'
+
+type Queue = 'ready' | 'delayed' | 'suspects' | 'gathers' | 'deferred' | 'overdue' | 'dead'
+
+export interface InboxSignals {
+  /** The length of each queue, and the arrival of the oldest event that waits for a worker, or for a fetch. */
+  readonly inbox: Readonly<
+    Record<Queue, number> & Record<'pendingAt' | 'gatherAt' | 'nextDeadlineAt', number | null>
+  >
+  readonly deferredAt: number | null
+  /** Ready rows whose event is finished, and that only wait to be dropped. Counting them costs a lookup each. */
+  readonly finishedReady: number
+  /** Unlike `inbox.dead`, this leaves out the events whose finding an operator has dismissed. */
+  readonly deadNeedingAction: { readonly count: number; readonly newestAt: number | null }
+  readonly decidedAt: number | null
+  /** The batches that have not ended, with the first event of the oldest. */
+  readonly batch: {
+    readonly count: number
+    readonly since: number
+    readonly id: string | null
+  } | null
+  /** Events that are ready for their first attempt, or that were in a batch that crashed. */
+  readonly waiting: Omit<Failing, 'error'> | null
+  readonly failingEvents: readonly (Failing & {
+    readonly hook: string | null
+    readonly dead: number
+    readonly orders: number
+    readonly order: string | null
+    readonly newestAt: number
+  })[]
+}
+
+const event = (s: string, key: string): string => `lateral (
+  select e.received_at, concat_ws(':', n.provider, n.provider_account, n.environment) || '/' || e.event_id as id
+  from ${s}inbox_events e join ${s}sources n using (source_id) where e.event_key = ${key} offset 0) e`
+
+/** Keys are given in order of arrival, so the least key is the oldest event. */
+const arrival = (s: string, key: string): string =>
+  `(select ${ms('received_at')} from ${s}inbox_events where event_key = ${key})`
+
+/** A finding names the order only if the event has one, and each case has its own index. */
+function deadNeedingAction(s: string): string {
+  const ended = `select from ${s}findings f where f.event_key = x.event_key and f.kind = 'dead_event' and f.state in ('dismissed', 'closed')`
+  return `${s}inbox_dead x where not exists (${ended} and f.order_id is null union all ${ended} and f.order_id = x.order_id offset 0)`
+}
+
+export const inboxSignals: SignalSql<InboxSignals> = {
+  inbox(s) {
+    const queue = (from: string): string =>
+      `(select count(*), min(event_key) as key from ${s}${from})`
+    return one(`select r.count as ready, d.count as delayed, u.count as suspects, g.count as gathers, w.*,
+        (select count(*) from ${s}inbox_dead) as dead,
+        ${arrival(s, 'least(r.key, d.key, u.key)')} as "pendingAt", ${arrival(s, 'g.key')} as "gatherAt"
+      from ${queue('inbox_ready')} r, ${queue('inbox_delayed')} d, ${queue('inbox_suspects')} u, ${queue('inbox_gathers where waiting')} g,
+        (select count(*) as deferred, count(*) filter (where overdue) as overdue,
+          ${ms('min(deadline_at) filter (where not overdue)')} as "nextDeadlineAt" from ${s}inbox_deferred) w`)
+  },
+  deferredAt: (s) => arrival(s, `(select min(event_key) from ${s}inbox_deferred)`),
+  finishedReady: (s) => `(select count(*) from ${s}inbox_ready r
+    where exists (select from ${s}ledger_decisions d where d.event_key = r.event_key and d.final offset 0))`,
+  deadNeedingAction: (s) =>
+    one(`select count(*), ${ms('max(died_at)')} as "newestAt" from ${deadNeedingAction(s)}`),
+  decidedAt: (s) =>
+    `(select ${ms('decided_at')} from ${s}ledger_decisions order by decision_id desc limit 1)`,
+  batch: (s) =>
+    one(`select count(*) over (), ${ms('started_at')} as since, e.id
+      from ${s}inbox_batches b left join ${event(s, 'b.event_keys[1]')} on true order by started_at limit 1`),
+  waiting: (s) =>
+    one(`select w.count, ${ms('e.received_at')} as since, e.id from (
+      select count(*), min(event_key) as key from (
+        select event_key from ${s}inbox_ready where attempts = 0
+        union all select event_key from ${s}inbox_suspects) w) w, ${event(s, 'w.key')}`),
+  failingEvents: (s) =>
+    list(`select hook, count(*), count(*) filter (where is_dead) as dead, count(distinct order_id) as orders,
+        ${ms('min(e.received_at)')} as since, ${ms('max(e.received_at)')} as "newestAt",
+        ${first('error', 'event_key')} as error, ${first('e.id', 'event_key')} as id, ${first('order_id', 'event_key')} as "order"
+      from (select event_key, hook, order_id, ${lastErrorSql('reason')} as error, attempts, true as is_dead from ${deadNeedingAction(s)}
+        union all select event_key, hook, order_id, last_error, attempts, false from ${s}inbox_delayed
+          -- A broken rows query uses no attempt. Neither does a short wait for a row, which is no failure.
+          where attempts > 0 or not ${isWaitSql('last_error')}) f,
+        ${event(s, 'f.event_key')}
+      where is_dead or attempts > 1 or e.received_at < now() - interval '5 minutes'
+      group by hook, ${errorGroupSql('error')} order by count(*) desc, since`),
+}
+
+/** The arrival of the oldest event that is neither decided nor deferred. */
+export function unprocessedAt({ pendingAt, gatherAt }: InboxSignals['inbox']): number | null {
+  return earliest([pendingAt, gatherAt])
+}

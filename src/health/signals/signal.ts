@@ -1,0 +1,53 @@
+/**
+ * A signal is one SQL expression about the present state, with its type and its thresholds. It reads small tables and
+ * partial indexes, so its cost does not grow with the history. Times are milliseconds by the database's clock.
+ * `offset 0` keeps a lookup by key from becoming a scan of a table that grows.
+ */
+
+/** For each signal, the expression in a schema. It may read the configured sources from `configured`. */
+export type SignalSql<Signals> = { readonly [Name in keyof Signals]: (s: string) => string }
+
+/** A sum in minor units. */
+export interface Amount {
+  readonly amount: string
+  readonly currency: string
+}
+
+/** Things that fail alike. `error` and `id` are those of the oldest. */
+export interface Failing {
+  readonly count: number
+  readonly since: number
+  readonly error: string
+  readonly id: string
+}
+
+export const ms = (time: string): string => `floor(extract(epoch from ${time}) * 1000)`
+export const list = (query: string): string =>
+  `(select coalesce(json_agg(x), '[]') from (${query}) x)`
+export const one = (query: string): string => `(select to_json(x) from (${query}) x)`
+export const first = (value: string, order: string): string =>
+  `(array_agg(${value} order by ${order}))[1]`
+
+/** Sums the columns `amount` and `currency` of `from` into a list of {@link Amount}. */
+export const sums = (from: string): string =>
+  list(
+    `select sum(amount)::text as amount, currency from ${from} group by currency having sum(amount) > 0 order by currency`,
+  )
+
+export function total<T>(rows: readonly T[], of: (row: T) => number): number {
+  return rows.reduce((sum, row) => sum + of(row), 0)
+}
+
+export function earliest(times: readonly (number | null)[]): number | null {
+  const known = times.filter((each) => each !== null)
+  return known.length === 0 ? null : Math.min(...known)
+}
+
+/** Never negative, even if the clock was set back. */
+export function ageOf(now: number, time: number | null): number | null {
+  return time === null ? null : Math.max(0, now - time)
+}
+
+export function isoOf(time: number | null): string | null {
+  return time === null ? null : new Date(time).toISOString()
+}

@@ -1,0 +1,315 @@
+/** Each incident names its reason in all four places, and its alarm ends once the owner has followed the advice. */
+import { once } from 'node:events'
+import { createServer } from 'node:net'
+import { hold, stripe } from 'hookledger'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { notifyChanges } from '../../src/health/notify/changes.ts'
+import { partsOf } from '../../src/hookledger.ts'
+import { gauges } from '../../src/operator/status/gauges.ts'
+import { orders } from '../orders/sales/shop.ts'
+import { startApi } from '../support/console-api.ts'
+import { signingSecret } from './site-options.ts'
+import { useSite } from './site.ts'
+
+const open = useSite()
+const why = ['--reason', 'as advised']
+const gauge = async (site, name) =>
+  (await gauges(site.bench.db)).find((each) => each.name === name).values[0].value
+const repair = (site, { id }, choice) =>
+  site.invoke(async (hookledger) =>
+    (await partsOf(hookledger).repairs()).apply(
+      id,
+      { reason: 'as advised', actor: 'ada' },
+      { choice },
+    ),
+  )
+
+it('tells a hold of the app from an underpayment, and quotes neither in a notification', async () => {
+  const fulfill = ({ order }) =>
+    Promise.reject(hold(`no price for ${order.id === '0' ? 'Ada' : 'Bob'} <b>`))
+  const site = await open('cron', { shop: 'rows', fulfill })
+  for (let sales = 0; sales < 2; sales++) await site.sell()
+  await site.tick()
+  const { causes } = await site.expectFirst(
+    'finding_open',
+    /no price for Ada <b>/,
+    /^Your fulfill holds a paid order/,
+  )
+  expect(causes).toMatchObject([
+    { count: 2, money: [{ amount: '9800', currency: 'USD' }], order_id: '0' },
+  ])
+
+  delete site.broken.fulfill
+  await site.sell(true, { lines: [{ price: site.stripe.createPrice({ unitAmount: 3900 }).id }] })
+  await site.keepRunning(16)
+  expect(site.notifications.at(-1).text).toMatch(
+    /^A buyer paid less than the order’s total \(39.00 USD\).+promotion code/,
+  )
+  expect(JSON.stringify(site.notifications)).not.toMatch(/Ada|Bob/)
+  expect((await site.cli('status')).stdout).not.toContain('reset')
+  for (const finding of await site.rows(
+    `select finding_id as id from findings where kind = 'payment_held'`,
+  ))
+    await repair(site, finding, 'accept')
+  await site.expectOver()
+})
+
+it('names a key of another account', async () => {
+  const site = await open('cron')
+  const error = {
+    type: 'invalid_request_error',
+    code: 'resource_missing',
+    message: 'No such object',
+  }
+  const fault = site.stripe.fault({
+    match: { path: /\/(cs|pi)_/ },
+    respond: { status: 404, body: { error } },
+  })
+  await site.sell()
+  await site.keepRunning(6)
+  await site.expectFirst('api_key_refused', /another account/)
+  fault.remove()
+  await site.invoke((hookledger) => hookledger.reconcile())
+  await site.expectOver()
+  expect(await site.rows('select from shop.delivered')).toHaveLength(1)
+})
+
+it('names the permission that a refund lacks, which doctor lists', async () => {
+  const site = await open('cron')
+  const { id } = await site.sell()
+  const fault = site.stripe.fault({
+    match: { method: 'POST', path: '/v1/refunds' },
+    respond: { status: 403, body: { error: { type: 'invalid_request_error' } } },
+  })
+  await site.rows(`select request_refund($1, 'ticket-1')`, [id])
+  for (let runs = 0; runs < 2; runs++) await site.keepRunning(6)
+  const { causes } = await site.expectFirst(
+    'finding_open',
+    /403/,
+    /^A refund was not made.+lacks the write permission/,
+  )
+  expect((await site.cli('doctor')).stdout).toMatch(
+    /of orders need write permission for\n +Charges and Refunds\n +Payment Intents/,
+  )
+  fault.remove()
+  await repair(site, causes[0], 'retry')
+  await site.expectOver()
+  expect(site.stripe.all('refund')).toHaveLength(1)
+})
+
+it('sends the owner to the log if the mail function throws before its call', async () => {
+  const site = await open('cron', { mail: () => Promise.reject(new Error('Missing API key')) })
+  await site.sell()
+  await site.keepRunning(6)
+  const { all } = await site.expectFirst(
+    'destination_fails',
+    /^1 email is failing/,
+    /may never have been called.+your app’s log/,
+  )
+  expect(all).not.toContain('at that service')
+  delete site.broken.mail
+  await site.expectOver()
+})
+
+it('announces a used-up quota as such, beside an older bad address', async () => {
+  const site = await open('cron', { mail: () => ({ error: { statusCode: 422 } }) })
+  const { id } = await site.sell()
+  await site.keepRunning(6)
+  await site.expectFirst('destination_fails', /422/, /invalid address.+Send again/)
+  site.broken.mail = () => ({ error: { statusCode: 429 } })
+  await site.sell()
+  await site.keepRunning(16)
+  expect(await site.causes()).toEqual([
+    expect.stringContaining('429'),
+    expect.stringContaining('422'),
+  ])
+  expect(site.notifications.at(-1).text).toMatch(
+    /^1 email is failing \(.*429\)\. The service’s quota/,
+  )
+  delete site.broken.mail
+  await site.invoke(async (hookledger) =>
+    (await startApi(hookledger)).post(`/orders/${id}/resend`, { reason: 'a typo' }),
+  )
+  await site.expectOver()
+})
+
+it('names the order of an event that died, and ends every alarm when its finding is dismissed', async () => {
+  const fulfill = () => Promise.reject(new RangeError('out of stock'))
+  const site = await open('cron', { fulfill, options: { limits: { maxAttempts: 2 } } })
+  const { id } = await site.sell()
+  await site.keepRunning(6)
+  const { causes } = await site.expectFirst('hook_fails', /^fulfill fails for 1 sale/)
+  const findings = await site.rows(
+    `select finding_id, order_id from findings where kind = 'dead_event'`,
+  )
+  expect([causes[0].order_id, findings[0].order_id]).toEqual([id, id])
+  expect(await gauge(site, 'inbox_dead_needing_action')).toBe(findings.length)
+  for (const each of findings)
+    expect((await site.cli('findings', 'dismiss', each.finding_id, ...why)).stderr).toBe('')
+  await site.expectOver()
+  expect(await gauge(site, 'inbox_dead_needing_action')).toBe(0)
+})
+
+it('does not take a run over an old range for a recent reconciliation', async () => {
+  const site = await open('cron')
+  await site.pass(180, ['invocations'])
+  await site.cli('reconcile', '--from', '20h', '--to', '19h')
+  expect(
+    await site.rows(`select from reconciliation_runs where how = 'range' and state = 'complete'`),
+  ).toHaveLength(1)
+  expect(await site.causes()).toEqual([expect.stringMatching(/^Reconciliation of stripe is late/)])
+  expect(
+    Date.now() / 1000 - (await gauge(site, 'reconcile_last_success_timestamp_seconds')),
+  ).toBeGreaterThan(10_000)
+  await site.invoke((hookledger) => notifyChanges(partsOf(hookledger)))
+  expect(await site.rows('select kind from notified_problems')).toEqual([
+    { kind: 'reconciliation_stalled' },
+  ])
+})
+
+it('does not blame the endpoint for one sale that lost its webhooks', async () => {
+  const site = await open('cron')
+  await site.sell(false)
+  await site.keepRunning(11)
+  await site.tick()
+  expect(await site.rows('select from shop.delivered')).toHaveLength(1)
+  expect([await site.causes(), site.notifications]).toEqual([[], []])
+})
+
+it('names a missing Connect endpoint without waiting for doctor', async () => {
+  const site = await open('cron', { hasRun: false })
+  const access = {
+    signingSecrets: [signingSecret],
+    apiKey: 'sk_test_diagnosis',
+    apiBase: site.apiBase,
+  }
+  site.broken.options = {
+    sources: { stripe: stripe({ ...access, connect: ['acct_ann'] }) },
+    orders: { ...orders, accounts: true },
+  }
+  await site.tick()
+  expect((await site.overview()).causes[0].code).toBe('connect_endpoint_unfit')
+  expect(site.notifications[0].text).toMatch(/^Webhooks of connected accounts/)
+  site.stripe.setWebhookEndpoints([
+    { url: 'https://shop.example/' },
+    { url: 'https://shop.example/', connect: true },
+  ])
+  await site.expectOver()
+})
+
+it.each([undefined, 'billing'])(
+  'alarms only while a dispute needs a response (%s)',
+  async (shop) => {
+    const site = await open('cron', { shop })
+    const { id } = site.stripe.openDispute({
+      paymentIntent: (await site.sell()).payment_intent,
+      inquiry: true,
+    })
+    const needsResponse = async (reason) => {
+      site.notifications.length = 0
+      await site.deliver()
+      await site.tick()
+      const { causes } = await site.expectFirst('dispute_open', reason)
+      expect(causes).toMatchObject([{ count: 1, money: [{ amount: '4900', currency: 'USD' }] }])
+    }
+    const respond = async (dispute) => {
+      site.stripe.answerDispute(dispute)
+      await site.deliver()
+      await site.expectOver()
+    }
+    await needsResponse(/An inquiry.+is due 20/)
+    await respond(id)
+    site.stripe.escalateDispute(id)
+    await needsResponse(/The buyer keeps the money/)
+    await respond(id)
+
+    const second = site.stripe.openDispute({ paymentIntent: (await site.sell()).payment_intent })
+    await needsResponse(/^1 dispute needs a response/)
+    site.stripe.closeDispute(second.id, 'lost')
+    await site.deliver()
+    await site.expectOver()
+    expect(site.notifications.at(-1).text).toBe('The dispute was lost.')
+  },
+)
+
+describe('the database', () => {
+  /** Without a row to count in, only the call in an hour's first minute sends a message. */
+  async function callAtFullHour(site) {
+    vi.useFakeTimers({ toFake: ['Date'], now: new Date().setUTCMinutes(0, 0) })
+    await site
+      .callCron()
+      .catch(() => {})
+      .finally(() => vi.useRealTimers())
+  }
+
+  it('is named if it is read-only, instead of the scheduler', async () => {
+    const site = await open('cron')
+    await site.pass(20)
+    const admin = await site.bench.pool.connect()
+    const set = (value) =>
+      admin.query(
+        `alter database ${site.bench.database.name} set default_transaction_read_only = ${value}`,
+      )
+    onTestFinished(() => set('off').finally(() => admin.release()))
+    await set('on')
+    site.broken.options = { database: site.bench.database.url }
+    await callAtFullHour(site)
+    const { all } = await site.expectFirst('database_read_only', /^The database is read-only/)
+    expect(all).not.toMatch(/scheduler|deploy/)
+    await set('off')
+    await site.tick()
+    expect(await site.causes()).toEqual([])
+  })
+
+  it('may be read through a read-only connection while the host works', async () => {
+    const site = await open('cron')
+    const url = new URL(site.bench.database.url)
+    url.searchParams.set('options', '-c default_transaction_read_only=on')
+    site.broken.options = { database: url.href }
+    expect((await site.overview()).causes).toEqual([])
+    await site.pass(20)
+    expect((await site.overview()).causes).toMatchObject([{ code: 'database_read_only' }])
+  })
+
+  it('is named by every reader while a lock blocks it', async () => {
+    const site = await open('cron')
+    const holder = await site.bench.pool.connect()
+    onTestFinished(() => holder.release(true))
+    await holder.query('begin; lock table hookledger.inbox_ready')
+    site.broken.options = { database: site.bench.database.url }
+    const [status, doctor, overview] = await Promise.all([
+      site.cli('status', '--check'),
+      site.cli('doctor'),
+      site.invoke(async (hookledger) => (await startApi(hookledger)).ask('GET', '/overview')),
+      site.callCron().catch(() => {}),
+    ])
+    expect([status.code, doctor.code, overview.status]).toEqual([3, 3, 503])
+    for (const text of [
+      status.stdout,
+      doctor.stdout,
+      overview.data.error.message,
+      site.notifications[0].text,
+    ])
+      expect(text).toMatch(
+        RegExp(`The database is blocked[^]+inbox_ready[^]+backend\\(${holder.processID}\\)`),
+      )
+    await holder.query('rollback')
+    await site.expectOver()
+  })
+
+  it('is named if it drops every connection', async () => {
+    const server = createServer((socket) => socket.resume().end())
+    await once(server.listen(0, '127.0.0.1'), 'listening')
+    onTestFinished(() => void server.close())
+    const database = `postgres://shop@127.0.0.1:${server.address().port}/shop`
+    const site = await open('cron', { hasRun: false, options: { database } })
+    await callAtFullHour(site)
+    expect(site.notifications).toMatchObject([{ name: 'database_unreachable' }])
+    for (const command of ['status', 'doctor'])
+      expect(await site.cli(command)).toMatchObject({
+        code: 1,
+        stderr: expect.stringContaining('cannot reach PostgreSQL'),
+      })
+    await expect(site.overview()).rejects.toThrow('cannot reach PostgreSQL')
+  })
+})
