@@ -8,6 +8,7 @@ import { simulatedQuestions } from '../src/simulators/stripe/questions/answers.t
 import { questions } from '../src/simulators/stripe/questions/questions.ts'
 import { apiReference } from './api-reference.ts'
 import { cliReference } from './cli-reference.ts'
+import { providerNeeds } from './provider-needs.ts'
 
 const root = join(import.meta.dirname, '..')
 const marker = '<!-- The rest of this page is written by `npm run generate`. -->\n'
@@ -48,3 +49,5 @@ update(
 )
 update('docs/reference/cli.md', await cliReference())
 for (const [file, text] of Object.entries(apiReference())) update(`docs/reference/${file}`, text)
+for (const [name, text] of Object.entries(providerNeeds()))
+  update(`docs/providers/${name}.md`, text)

@@ -337,7 +337,7 @@ describe('docs/getting-started.md', () => {
 
 it.each([
   ['docs/guides/simulated-stripe.md', 'stripe-purchase.ts'],
-  ['docs/providers/merchants-of-record.md', 'paddle-purchase.ts'],
+  ['docs/providers/README.md', 'paddle-purchase.ts'],
 ])('%s has a test whose assertions hold: %s', async (path, file) => {
   await (await open(path)).load(file)
   const sales = `select from hookledger.orders where state in ('paid', 'refunded')`
