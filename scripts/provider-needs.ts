@@ -12,8 +12,8 @@ const keys = {
   signingSecrets: ['whsec_c2FtcGxlc2FtcGxlc2FtcGxlc2FtcGxl'],
   apiKey: 'sk_test_sample',
 }
-const orders = { app: 'shop', fulfill: () => Promise.resolve() }
-const rows: Features = { 'Own orders': { orders: { ...orders, rows: 'select' } } }
+const orders = { app: 'shop', rows: 'select', fulfill: () => Promise.resolve() }
+const rows: Features = { 'Own orders': { orders } }
 const sales: Features = {
   'Checkout sales': { orders: { ...orders, creates: () => true, createsFrom: new Date(0) } },
 }
