@@ -99,6 +99,7 @@ function checkPayments(maker: string, payments: Payments): void {
     'operationOf',
     'capture',
     'cancel',
+    'apiForTakings',
   ])
   const { types, read, fetch, list } = payments
   if (!Array.isArray(types) || types.length === 0 || types.some((type) => typeof type !== 'string'))

@@ -9,17 +9,23 @@ const visibleMs = 300_000
 
 /** Returns true if the configuration has changed, which can change the outcome of any line. */
 export async function registerSource(context: TakingsRun): Promise<boolean> {
-  const { db, config, run, owner } = context
+  const { db, config, run, owner, feed } = context
   const s = db.schema
   const { orders, billingApp } = owner
+  const { provider } = run.source.source
+  // Another provider may number each account's payments from 1.
+  const hasUniqueIds = ['stripe', 'mollie', 'paypal'].includes(provider)
+  // A source of `perAccount` has no account of its own.
+  const own = provider.includes('@') ? [] : [run.source.account]
   const ownIds: number[] = []
-  for (const source of config.sources.values())
-    if (source.source.provider === 'stripe')
+  for (const source of own.length === 0 ? [] : config.sources.values())
+    if (hasUniqueIds ? source.source.provider === provider : source.name === owner.source)
       ownIds.push(...(await sourceIds(db, source, [source.account])).values())
   // Stripe's times are whole seconds.
-  const createsFrom = orders?.creates && Math.floor(Number(orders.createsFrom) / 1000)
+  const createsFrom =
+    feed.lists.sale && orders?.creates && Math.floor(Number(orders.createsFrom) / 1000)
   const columns =
-    'apps, catalogue_ids, own_ids, creates_from, orders_from, billing_from, grace, access_ids, catalogue_from'
+    'apps, catalogue_ids, own_ids, creates_from, orders_from, billing_from, grace, access_ids, catalogue_from, lists, former_ids'
   const of = (row: string): string => columns.replace(/\w+/g, `${row}.$&`)
   const changed = await query(db, {
     text: `insert into ${s}takings_sources as t (source, ${columns})
@@ -27,7 +33,9 @@ export async function registerSource(context: TakingsRun): Promise<boolean> {
         case when $6 then date_trunc('second', coalesce((select recorded_at from ${s}earlier_paid_rows where bucket = -1), i.created_at)) end,
         -- In shadow mode, the app still serves billing's sales.
         case when $8 then 'infinity' when $7 then date_trunc('second', coalesce(w.oldest, i.created_at)) end,
-        $9::float8 * interval '1 millisecond', $10::text[], coalesce(w.newest, i.created_at)
+        $9::float8 * interval '1 millisecond', $10::text[], coalesce(w.newest, i.created_at), $11::text[],
+        array(select n.source_id from ${s}sources n where n.provider = $12 and n.environment = $13
+          and n.provider_account !~ '^acct_| ' and n.source_id <> all ($4::integer[]) order by 1)
       from ${s}installation i, (select min(first_registered_at) as oldest, max(first_registered_at) as newest
         from ${s}workflow_versions where workflow = 'billing-stripe-sale') w
       on conflict (source) do update set (${columns}) = (${of('excluded')}) where (${of('t')}) is distinct from (${of('excluded')})
@@ -43,10 +51,11 @@ export async function registerSource(context: TakingsRun): Promise<boolean> {
       billingApp !== null && config.shadow.has('billing-stripe-sale'),
       config.gather.overdueMs,
       owner.accessIds,
+      Object.keys(feed.lists),
+      hasUniqueIds ? provider : null,
+      run.source.environment,
     ],
   })
-  // A source of `perAccount` has no account of its own.
-  const own = run.source.source.provider !== 'stripe' ? [] : [run.source.account]
   for (const id of (await sourceIds(db, run.source, own)).values())
     await query(db, {
       text: `insert into ${s}takings_accounts as a (source_id, source, started_at)

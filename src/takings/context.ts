@@ -5,6 +5,7 @@ import type { FindingsWriter } from '../reconciliation/findings/write.ts'
 import { retryTransient } from '../reconciliation/retry-transient.ts'
 import type { SourceRun } from '../reconciliation/schedule/source-run.ts'
 import type { Ownership, TakingsConfig } from './coverage.ts'
+import type { Feed } from './feed.ts'
 import type { Reader } from './reader.ts'
 
 export interface TakingsRun {
@@ -13,6 +14,7 @@ export interface TakingsRun {
   readonly config: TakingsConfig
   readonly run: SourceRun
   readonly owner: Ownership
+  readonly feed: Feed
   /** True for a deep run, and for any that was started by hand. */
   readonly isThorough: boolean
   readerOf(account: string | null): Reader

@@ -4,14 +4,7 @@ import { warnUnknown } from '../core/unknown-options.ts'
 import type { Database } from '../postgres/executor.ts'
 import { readOnlySetup } from '../postgres/keyed-plans.ts'
 import { coverageOf, displayNames, type TakingsConfig } from './coverage.ts'
-import {
-  countsOf,
-  hourMs,
-  lineKinds,
-  periodMs,
-  type CountRow,
-  type TakingsCounts,
-} from './outcomes.ts'
+import { countsOf, hourMs, periodMs, type CountRow, type TakingsCounts } from './outcomes.ts'
 
 /** The argument of `takings`. */
 export interface TakingsPeriod {
@@ -38,7 +31,7 @@ export interface Takings {
 export interface TakingsSummary extends Takings {
   /** False if no source is covered, so that there is nothing to show. */
   readonly isOn: boolean
-  /** False until a run has stored its counts. */
+  /** False until each covered source has stored its counts. */
   readonly hasRun: boolean
   /** The ledger has a payment from after `readThrough`. */
   readonly hasNewer: boolean
@@ -61,7 +54,8 @@ export async function countTakings(
   const rows = await db.transaction(
     (tx) =>
       tx.query<CountRow>({
-        text: `select kind, outcome, count(distinct id)::integer as lines from ${db.schema}takings
+        text: `select kind, outcome, count(distinct (id, coalesce(account, own_ids::text)))::integer as lines
+          from ${db.schema}takings join ${db.schema}takings_sources using (source)
           where occurred_at >= ${fromSql} and occurred_at < coalesce($2::timestamptz, 'infinity') and source = any ($3::text[])
           group by 1, 2`,
         values: [from, to, covered],
@@ -135,21 +129,21 @@ export async function takingsSummary(
     : await db.query<SourceState>({
         text: `select n.source, t.counts::text, t.problem, own.*,
               exists (select from ${s}findings f where f.kind = 'account_unreadable' and f.state in ('open', 'repairing')
-                and f.evidence ->> 'source' = n.source and $7) as has_unreadable,
+                and f.evidence ->> 'source' = n.source and $6) as has_unreadable,
               $2::timestamptz is null and exists (
                 select from (select * from ${s}ledger_payments order by decision_id desc limit 1000) x
                 join ${s}takings_accounts a using (source_id)
                 where a.source = n.source and x.recorded_at >= coalesce(own.read_through::timestamptz, t.counted_at)) as has_newer,
               (select to_jsonb(g)::text from (
                 select a.account, k.kind, p.problem, ${iso('p.read_from')} as read_from, ${iso(through)} as through, w.starts_late
-                from ${s}takings_accounts a cross join unnest($4::text[]) with ordinality k(kind, place)
+                from ${s}takings_accounts a cross join unnest(t.lists) with ordinality k(kind, place)
                 left join ${s}takings_positions p on (p.source_id, p.kind) = (a.source_id, k.kind)
                 cross join lateral (select
                   p.read_from > case when $1::timestamptz is null or a.account is not null
                     then greatest(${fromSql}, a.started_at) else ${fromSql} end as starts_late,
                   least(a.news_at, coalesce($2::timestamptz,
-                    now() - case when k.kind in ('payment', 'sale') then $5::float8 else $6::float8 end * interval '1 millisecond')) as needed) w
-                where a.source = n.source and (a.account is null or $7 and a.news_at >= ${fromSql})
+                    now() - case when k.kind in ('payment', 'sale') then $4::float8 else $5::float8 end * interval '1 millisecond')) as needed) w
+                where a.source = n.source and (a.account is null or $6 and a.news_at >= ${fromSql})
                   and (p.through is null or w.starts_late or ${through} < w.needed or p.problem is not null and $2::timestamptz is null)
                 order by p.problem is null, a.account nulls first, k.place limit 1) g) as gap
             from unnest($3::text[]) n(source) left join ${s}takings_sources t using (source)
@@ -158,7 +152,7 @@ export async function takingsSummary(
               from ${s}takings_accounts a join ${s}takings_positions p using (source_id)
               where a.source = n.source and a.account is null and p.kind in ('payment', 'sale')) own`,
         values: [
-          ...[from, to, covered, lineKinds],
+          ...[from, to, covered],
           // An idle shop is read every two hours, and a run may be late.
           3 * hourMs + 2 * everyMs + lagMs,
           2 * Math.max(deepEveryMs, everyMs) + hourMs,
@@ -170,12 +164,14 @@ export async function takingsSummary(
         const note = noteOf(state)
         return note === undefined ? [] : `source ${state.source}: ${note}`
       })
-    : ['takings need orders or billing, and a Stripe source with an apiKey']
+    : [
+        'takings need orders or billing, and a Stripe source with an apiKey, or orders and a source that can list payments',
+      ]
   const times = (column: 'since' | 'read_through'): string[] =>
     states.flatMap((each) => each[column] ?? []).sort()
   return {
     ...{ isOn, complete: notes.length === 0, notes, uncovered },
-    hasRun: states.some(({ counts }) => counts !== null),
+    hasRun: isOn && states.every(({ counts }) => counts !== null),
     hasNewer: states.some((each) => each.has_newer),
     names: {
       covered: displayNames(config, covered),

@@ -25,10 +25,12 @@ export function coverageOf(config: TakingsConfig): { covered: string[]; uncovere
   const selling = [...sources.values()].filter(
     ({ name }) => orders?.sources.has(name) || billing?.catalogue.byId.has(name),
   )
+  // A list of `payments` says nothing about what billing sells on the same source.
+  const isReadable = ({ name, source }: (typeof selling)[number]): boolean =>
+    source.records?.readForTakings !== undefined ||
+    (source.payments?.list !== undefined && !billing?.catalogue.byId.has(name))
   const names = (isCovered: boolean): string[] =>
-    selling.flatMap(({ name, source }) =>
-      (source.records?.readForTakings !== undefined) === isCovered ? name : [],
-    )
+    selling.flatMap((each) => (isReadable(each) === isCovered ? each.name : []))
   return { covered: names(true), uncovered: names(false) }
 }
 

@@ -1,20 +1,34 @@
 /** The kind of finding that takings open. */
 import { findingMaker, type FindingMaker, type KindTable } from '../workflow/kinds/kind.ts'
 
+/** What each check of the view `takings_verdicts` says in a finding. */
+export const flaws: Readonly<Record<string, string>> = {
+  excess: 'more went back to the buyer than was paid',
+  refunded: 'the ledger has more refunded than the provider',
+  amount: 'the ledger has this refund or dispute with another amount',
+  owed: 'the refund failed, and its amount has not gone back to the buyer',
+  access: 'the purchase was returned, but the buyer still has its access or credits',
+  items: 'the items that fulfill received do not add up to the sale',
+  subject: 'it was granted to another subject than the sale names',
+}
+
 export const takingsFindingKinds: KindTable<'unexplained_money'> = {
   unexplained_money: {
     class: 'contradiction',
     severity: 'high',
     meaning:
-      'Stripe has a payment, sale, refund or dispute that nothing in the ledger explains, `gather.overdueMs` after [takings](takings.md) first read it.',
-    cause: (evidence) =>
-      /\b(?:payment|sale) /.test(String(evidence['lines']))
-        ? 'Stripe took {amount}, and nothing shows that the buyer was served.'
-        : 'Stripe has a refund or dispute of {amount} that the ledger lacks.',
+      'The provider has a payment, sale, refund or dispute that nothing in the ledger explains, or whose sums differ from it, `gather.overdueMs` after [takings](takings.md) first read it.',
+    cause(evidence) {
+      const provider = evidence['provider'] === undefined ? 'Stripe' : '{provider}'
+      if (evidence['problem'] !== undefined) return `${provider} lists {amount}, and {problem}.`
+      return /\b(?:payment|sale) /.test(String(evidence['lines']))
+        ? `${provider} took {amount}, and nothing shows that the buyer was served.`
+        : `${provider} has a refund or dispute of {amount} that the ledger lacks.`
+    },
     advice:
-      'Run `hookledger explain` with its sale or payment. If `creates` should get the sale, run `hookledger takings confirm SALE`. Otherwise serve or refund the buyer yourself, and dismiss this.',
+      'Run `hookledger explain` with its sale or payment. If `creates` should get the sale, run `hookledger takings confirm SALE`. Otherwise compare the order with the provider’s record, settle the difference with the buyer, and dismiss this.',
     repairs: null,
-    unserved: 'Stripe has money that the ledger does not explain',
+    unserved: 'the provider has money that the ledger does not explain',
     isUnservedDespiteAccess: true,
   },
 }

@@ -4,8 +4,9 @@ import { formatMoney } from '../core/money.ts'
 import { discrepancy, type Discrepancy } from '../reconciliation/findings/discrepancy.ts'
 import { sourceKey } from '../reconciliation/provider/sources.ts'
 import { query, transaction, unsettled, type TakingsRun } from './context.ts'
-import type { LineToExamine } from './examine.ts'
-import { finding } from './finding-kinds.ts'
+import { displayNames } from './coverage.ts'
+import type { LineToExamine } from './feed.ts'
+import { finding, flaws } from './finding-kinds.ts'
 import { outcomeSql } from './outcomes.ts'
 
 /** One broken branch can lose every sale, and a hundred findings say that as well as a million. */
@@ -14,7 +15,6 @@ const mostPerAccount = 100
 export interface Unexplained extends LineToExamine {
   readonly about: string
   readonly sale: string | null
-  readonly payment: string | null
   readonly order_id: string | null
   readonly amount: string
   readonly currency: string
@@ -28,7 +28,7 @@ export async function readUnexplained(context: TakingsRun): Promise<Unexplained[
   const { db, owner, findings } = context
   const s = db.schema
   const lines = await query<Unexplained>(db, {
-    text: `select v.source_id, v.account, v.kind, v.id, v.about, v.sale, v.payment, v.order_id, v.amount::text, v.currency, v.finding_id::text,
+    text: `select v.source_id, v.account, v.kind, v.id, v.about, v.sale, v.payment, v.order_id, v.amount::text, v.currency, v.finding_id::text, v.flaw,
         v.fetched_at is null or v.fetched_at < now() - least(t.grace, interval '1 hour') as may_fetch
       from ${s}takings_sources t join ${s}takings_accounts a using (source)
       cross join lateral (select l.id from ${s}takings_lines l where l.source_id = a.source_id and ${unsettled} and l.outcome = 'unexplained'
@@ -89,11 +89,13 @@ export async function closeFindings({ db, findings, owner, run }: TakingsRun): P
 }
 
 /** The evidence has only what stays the same, because a change reopens a dismissed finding. */
-function discrepancyOf({ run }: TakingsRun, lines: readonly Unexplained[]): Discrepancy {
+function discrepancyOf({ run, config }: TakingsRun, lines: readonly Unexplained[]): Discrepancy {
   const first = (lines.find(({ kind }) => kind === 'payment') ?? lines[0]) as Unexplained
   const { source_id: sourceId, account, about, currency } = first
-  const known = (column: 'sale' | 'payment' | 'order_id'): string | null =>
+  const known = (column: 'sale' | 'payment' | 'order_id' | 'flaw'): string | null =>
     first[column] ?? lines.find((each) => each[column] !== null)?.[column] ?? null
+  const problem = flaws[known('flaw') ?? '']
+  const [provider = ''] = displayNames(config, [run.source.name])
   const figures = {
     sale: known('sale'),
     payment: known('payment'),
@@ -102,6 +104,8 @@ function discrepancyOf({ run }: TakingsRun, lines: readonly Unexplained[]): Disc
     lines: lines.map(({ kind, id }) => `${kind} ${id}`).join(', '),
     source: run.source.name,
     ...(account !== null && { account }),
+    ...(provider !== 'Stripe' && { provider }),
+    ...(problem !== undefined && { problem }),
   }
   return discrepancy(finding('unexplained_money', `sale:${about}`, figures), {
     source: sourceKey(run.source, account ?? run.source.account),

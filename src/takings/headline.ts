@@ -81,7 +81,7 @@ export function takingsHeadline(summary: TakingsSummary): string {
   const ofSales = listed(sale, (each) => doubtful.includes(each) && sale[each] > payment[each])
   return [
     isOn && paymentsSentence(summary),
-    ofSales && `Of its checkouts and invoices, ${ofSales}.`,
+    ofSales && `Of ${names.covered.length > 1 ? 'the' : 'its'} checkouts and invoices, ${ofSales}.`,
     since &&
       isCounted(summary) &&
       `The count begins at ${since.slice(0, 16).replace('T', ' ')} UTC.`,

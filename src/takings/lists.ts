@@ -1,32 +1,13 @@
-/** Reads the four lists of each account from positions of their own. A page commits together with its position. */
+/** Reads the lists of each account from positions of their own. A page commits together with its position. */
 import { BudgetSpent } from '../reconciliation/provider/client.ts'
-import { MalformedRecord, RecordsError, type TakingsRead } from '../workflow/records.ts'
+import { RecordsError, type MalformedRecord } from '../workflow/records.ts'
 import { ms, query, transaction, type TakingsRun } from './context.ts'
-import { dayMs, hourMs, lineKinds, periodMs, type TakingsKind } from './outcomes.ts'
-import { isPassing, pageSize, unusable } from './reader.ts'
+import type { ListPage } from './feed.ts'
+import { dayMs, hourMs, periodMs, type TakingsKind } from './outcomes.ts'
+import { isPassing } from './reader.ts'
 import { storeSightings } from './store.ts'
-import { saleEvents, Sightings } from './stripe-lines.ts'
 
-interface List {
-  readonly path: string
-  readonly query?: TakingsRead['query']
-  readonly read: 'charge' | 'event' | 'refund' | 'dispute'
-  /** For a daily list, how long its objects can change. The others are read hourly. */
-  readonly changesMs?: number
-}
-
-const lists: Readonly<Record<TakingsKind, List>> = {
-  payment: { path: '/v1/charges', read: 'charge' },
-  sale: { path: '/v1/events', query: { types: saleEvents }, read: 'event' },
-  // A refund can fail after 30 days, and an inquiry can become a dispute after months.
-  refund: {
-    path: '/v1/refunds',
-    query: { expand: ['data.charge'] },
-    read: 'refund',
-    changesMs: 35 * dayMs,
-  },
-  dispute: { path: '/v1/disputes', read: 'dispute', changesMs: 120 * dayMs },
-}
+const emptyPage: ListPage = { seen: { lines: [], marks: [], claims: [] }, next: null, flaws: [] }
 
 /** Lines are pruned after this time, so older ones are not read either. */
 export const keptMs: number = 400 * dayMs
@@ -75,7 +56,14 @@ export async function readLists(context: TakingsRun): Promise<void> {
  * an hour later if no event has arrived since, which saves an idle shop half of the requests. A list that failed or did
  * not end comes last, so that it cannot keep the others from being read.
  */
-function duePositions({ db, run, owner, config, isThorough }: TakingsRun): Promise<Position[]> {
+function duePositions({
+  db,
+  run,
+  owner,
+  config,
+  feed,
+  isThorough,
+}: TakingsRun): Promise<Position[]> {
   const times = ['read_from', 'through', 'window_from', 'window_to']
   return query<Position>(db, {
     text: `select a.source_id, a.account, k.kind, ${ms('a.started_at')} as started, p.cursor,
@@ -92,7 +80,7 @@ function duePositions({ db, run, owner, config, isThorough }: TakingsRun): Promi
         a.account is not null, min(p.due_at) over (partition by a.source_id) nulls first, a.source_id, k.place`,
     values: [
       owner.source,
-      lineKinds,
+      Object.keys(feed.lists),
       isThorough,
       owner.orders?.accounts === true,
       run.options.how === 'range',
@@ -125,7 +113,7 @@ async function readList(context: TakingsRun, position: Position): Promise<void> 
   }
   // The first run, and the first after `createsFrom` has moved back, begin here.
   const first = Math.max(position.started, now - periodMs)
-  const { changesMs } = lists[position.kind]
+  const changesMs = context.feed.lists[position.kind]?.changesMs
   const backMs = Math.max(changesMs ?? 0, how === 'deep' || changesMs ? deepMs : 0)
   const start =
     through === null || readFrom === null || readFrom > first
@@ -136,31 +124,28 @@ async function readList(context: TakingsRun, position: Position): Promise<void> 
 
 /** An object that cannot be read does not hide the others. The window then ends before it, so it is read again. */
 async function readWindow(context: TakingsRun, position: Position, window: Window): Promise<void> {
-  const { db, owner } = context
-  const { path, query: filter, read } = lists[position.kind]
-  const created = { gte: Math.floor(window.from / 1000), lt: Math.ceil(window.to / 1000) }
+  const { db, owner, feed, run, isThorough } = context
+  const { account, kind } = position
+  const { from, to } = window
+  const access = { owner, account, reader: context.readerOf(account) }
+  // A scheduled run can continue the window of a deep one.
+  const lateFrom =
+    isThorough || to - from >= dayMs
+      ? Math.min(from, Math.max(position.started, +run.now - periodMs))
+      : undefined
+  const cursors = new Set<string | null>()
   let flaw: MalformedRecord | undefined
-  let newest = created.lt - 1
   for (let hasMore = true; hasMore;) {
-    const { data, has_more } =
-      created.gte < created.lt
-        ? await context.readerOf(position.account).page(path, { ...filter, created }, window.cursor)
-        : { data: [], has_more: false }
-    if (data.some((each) => each.created > newest || each.created < created.gte))
-      throw unusable(path, 'a page is outside the period that was requested')
-    const seen = new Sightings(owner, position.account)
-    for (const object of data)
-      try {
-        seen[read](object)
-      } catch (error) {
-        if (!(error instanceof MalformedRecord)) throw error
-        flaw = error
-        window.to = Math.min(window.to, object.created * 1000)
-      }
-    // A full page that claims to be the last is checked with one more request.
-    hasMore = has_more || data.length >= pageSize
-    newest = Math.max(...data.map((each) => each.created))
-    window.cursor = data.at(-1)?.id ?? null
+    const { cursor } = window
+    const { seen, next, flaws } =
+      (from < to && (await feed.lists[kind]?.page(access, { from, to, cursor, lateFrom }))) ||
+      emptyPage
+    hasMore = next !== null
+    if (hasMore && cursors.add(cursor).has(next))
+      throw new RecordsError('garbage', 'the list returned the same page twice')
+    flaw = flaws.at(-1)?.error ?? flaw
+    window.to = Math.max(Math.min(from, to), Math.min(window.to, ...flaws.map(({ atMs }) => atMs)))
+    window.cursor = next
     await transaction(db, async (tx) => {
       await storeSightings(tx, db.schema, position.source_id, seen)
       await tx.query(positionStatement(context, position, window, hasMore))
@@ -174,15 +159,15 @@ async function readWindow(context: TakingsRun, position: Position, window: Windo
  * overwrite each other only repeat work. A range moves a position only if it touches what was read before.
  */
 function positionStatement(
-  { db, run, config }: TakingsRun,
+  { db, run, config, feed }: TakingsRun,
   { source_id: sourceId, kind, account }: Position,
   { from, to, cursor }: Window,
   hasMore: boolean,
 ): { text: string; values: (string | number | boolean | null)[] } {
   const table = `${db.schema}takings_positions`
   const [start, end] = ['to_timestamp($3::float8 / 1000)', 'to_timestamp($4::float8 / 1000)']
-  // Stripe has dropped older events. A merchant had none there, or it would have been read earlier.
-  const reach = kind === 'sale' && account === null && !hasMore ? +run.now - periodMs : 0
+  // The provider has dropped older events. A merchant had none there, or it would have been read earlier.
+  const reach = feed.lists[kind]?.expires && account === null && !hasMore ? +run.now - periodMs : 0
   const values = [sourceId, kind, Math.max(from, reach), to]
   if (run.options.how === 'range')
     return {
@@ -198,7 +183,7 @@ function positionStatement(
     }
   // Runs start a little late, and a deep run reads the other lists before they are due.
   const everyMs =
-    lists[kind].changesMs === undefined
+    feed.lists[kind]?.changesMs === undefined
       ? hourMs - 60_000
       : config.reconcileByHand.deepEveryMs + hourMs
   return {

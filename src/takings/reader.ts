@@ -1,4 +1,4 @@
-/** Requests to Stripe for one run of takings. They have a budget of their own, and a failed one is not retried. */
+/** Requests to a provider for one run of takings. They have a budget of their own, and a failed one is not retried. */
 import * as z from 'zod/mini'
 import { BudgetSpent, createThrottle } from '../reconciliation/provider/client.ts'
 import type { SourceRun } from '../reconciliation/schedule/source-run.ts'
@@ -22,6 +22,8 @@ type Query = TakingsRead['query']
 
 /** Each method rejects with RecordsError or BudgetSpent. */
 export interface Reader {
+  /** One request to any provider. The other methods are for Stripe. */
+  send<T>(call: (signal: AbortSignal) => Promise<T>): Promise<T>
   object(path: string, id: string, query?: Query): Promise<unknown>
   page(path: string, query: Query, cursor?: string | null): Promise<Page>
   /** The objects of a list that its filter keeps short. */
@@ -40,20 +42,25 @@ export function createReaders(
   const spent = (what: string): BudgetSpent =>
     new BudgetSpent(`${what} ran out, and the next run continues from here`)
 
-  async function request(read: Omit<TakingsRead, 'signal'>): Promise<unknown> {
+  async function send<T>(call: (signal: AbortSignal) => Promise<T>): Promise<T> {
     if (calls++ >= budget) throw spent(`the budget of ${budget} requests`)
     try {
       signal.throwIfAborted()
       await throttle()
       run.takingsCalls++
-      const until = AbortSignal.any([signal, AbortSignal.timeout(requestMs)])
-      const found = await source.source.records.readForTakings?.({ ...read, signal: until })
-      if (found == null) throw unusable(read.path, `Stripe does not have ${read.id ?? 'this list'}`)
-      return found
+      return await call(signal)
     } catch (error) {
       throw signal.aborted ? spent('the time') : error
     }
   }
+
+  const request = (read: Omit<TakingsRead, 'signal'>): Promise<unknown> =>
+    send(async () => {
+      const until = AbortSignal.any([signal, AbortSignal.timeout(requestMs)])
+      const found = await source.source.records.readForTakings?.({ ...read, signal: until })
+      if (found == null) throw unusable(read.path, `Stripe does not have ${read.id ?? 'this list'}`)
+      return found
+    })
 
   return (given) => {
     const account = given ?? source.account
@@ -68,6 +75,7 @@ export function createReaders(
     }
     return {
       object: (path, id, query = {}) => request({ account, path, id, query }),
+      send,
       page,
       async all(path, query) {
         const found: Page['data'] = []

@@ -1,19 +1,24 @@
 /**
- * One run of takings over one source, after all other stages of reconciliation. It lists what Stripe took, and looks
+ * One run of takings over one source, after all other stages of reconciliation. It lists what the provider took, and looks
  * for each item in the ledger. It only reads and reports, and shares no code with the routing that it checks.
  */
 import { BudgetSpent } from '../reconciliation/provider/client.ts'
 import type { SourceRun } from '../reconciliation/schedule/source-run.ts'
 import type { ReconcileSetup } from '../reconciliation/setup.ts'
 import { registerSource } from './accounts.ts'
+import { adapterFeed } from './adapter-feed.ts'
 import { query, unsettled, type TakingsRun } from './context.ts'
 import { ownershipOf, type TakingsConfig } from './coverage.ts'
-import { examine, type LineToExamine } from './examine.ts'
+import { examine } from './examine.ts'
+import type { Feed, LineToExamine } from './feed.ts'
 import { closeFindings, openFindings, readUnexplained } from './findings.ts'
 import { judgeLines, prune, storeCounts } from './judge.ts'
 import { keptMs, readLists } from './lists.ts'
+import { mollieFeed } from './mollie-feed.ts'
 import { hourMs } from './outcomes.ts'
+import { paypalFeed } from './paypal-feed.ts'
 import { createReaders, isPassing } from './reader.ts'
+import { stripeFeed } from './stripe-feed.ts'
 
 export async function runTakings(
   config: TakingsConfig,
@@ -24,6 +29,7 @@ export async function runTakings(
   const context: TakingsRun = {
     ...{ db, findings, config, run },
     owner: ownershipOf(config, source.name),
+    feed: feedOf(config, run),
     isThorough: options.how !== 'scheduled',
     readerOf: createReaders(run, config.reconcileByHand),
   }
@@ -63,7 +69,16 @@ export async function runTakings(
   if (options.how === 'deep' && !signal.aborted) await prune(context, keptMs)
 }
 
-/** Fetches each line at most once per run. One that fails does not hide the others, unless Stripe is down. */
+function feedOf({ sources }: TakingsConfig, { source }: SourceRun): Feed {
+  const { records, provider } = source.source
+  if (records.readForTakings) return stripeFeed
+  const apiOf = sources.get(source.name)?.source.payments?.apiForTakings
+  if (apiOf && provider.startsWith('mollie')) return mollieFeed(apiOf)
+  if (apiOf && provider.startsWith('paypal')) return paypalFeed(apiOf)
+  return adapterFeed(records, source.account)
+}
+
+/** Fetches each line at most once per run. One that fails does not hide the others, unless the provider is down. */
 class Fetcher {
   problem: string | null
   #isStopped: boolean
@@ -105,7 +120,7 @@ class Fetcher {
     this.problem = `${line.id} could not be fetched: ${(error as Error).message}`
     this.#isStopped =
       passes && (error instanceof BudgetSpent || line.account === null || ++this.#outages >= 3)
-    // Otherwise every run would ask again for what Stripe refuses.
+    // Otherwise every run would ask again for what the provider refuses.
     if (!passes)
       await query(db, {
         text: `update ${db.schema}takings_lines set fetched_at = now() where source_id = $1 and id = $2`,
@@ -119,7 +134,7 @@ function keyOf({ source_id: sourceId, id, is_explained: isPartial }: LineToExami
   return `${sourceId} ${id} ${isPartial === true}`
 }
 
-/** The view says which lines want a fetch. One that was fetched before, or that has not ended yet, waits for the daily run. */
+/** The view says which lines want a fetch. One that was fetched before, or that has not ended yet, waits for the daily run, unless its order has changed. */
 function linesToFetch({
   db,
   owner,
@@ -130,11 +145,13 @@ function linesToFetch({
   const s = db.schema
   const staleMs = isThorough ? 0 : config.reconcileByHand.deepEveryMs + hourMs
   return query<LineToExamine>(db, {
-    text: `select l.source_id, a.account, l.kind, l.id, l.payments is null and l.outcome not in ('waiting', 'unexplained', 'unclaimed') as is_explained
+    text: `select l.source_id, a.account, l.kind, l.id, l.payments[1] as payment,
+        l.payments is null and l.outcome not in ('waiting', 'unexplained') and not ($3 and l.outcome = 'unclaimed') as is_explained
       from ${s}takings_lines l join ${s}takings_accounts a using (source_id)
       where a.source = $1 and ${unsettled} and l.wants_fetch
-        and coalesce(l.fetched_at, case when l.status in ('pending', 'open') then l.seen_at end, '-infinity') < $2::timestamptz
+        and (coalesce(l.fetched_at, case when l.status in ('pending', 'open') then l.seen_at end, '-infinity') < $2::timestamptz
+          or l.outcome = 'waiting' and l.status not in ('pending', 'open', 'appealed') and not l.is_deposit)
       order by l.fetched_at nulls first, l.occurred_at limit ${config.reconcileByHand.callsPerPass}`,
-    values: [owner.source, new Date(+run.now - staleMs).toISOString()],
+    values: [owner.source, new Date(+run.now - staleMs).toISOString(), owner.billingApp !== null],
   })
 }

@@ -1,6 +1,7 @@
 /** Stores what was read. Every write can be repeated, and rows are written in key order, because runs may overlap. */
 import type { Executor } from '../postgres/executor.ts'
 import { storable } from '../postgres/storable-text.ts'
+import type { Seen } from './feed.ts'
 import type { Mark, Sightings } from './stripe-lines.ts'
 
 /**
@@ -11,7 +12,7 @@ export async function storeSightings(
   tx: Pick<Executor, 'query'>,
   s: string,
   sourceId: number,
-  { lines, marks, claims }: Pick<Sightings, 'lines' | 'marks' | 'claims'>,
+  { lines, marks, claims, ended = [] }: Seen,
   isFetched = false,
 ): Promise<void> {
   const objects = merged(marks)
@@ -20,41 +21,59 @@ export async function storeSightings(
       `case when excluded.app is not null and ($3 or o.app is null) then excluded.${column} else o.${column} end`
     const link = (column: string): string => `coalesce(excluded.${column}, o.${column})`
     const next = [
-      ...['session', 'invoice', 'event_id', 'is_listed'].map(link),
+      ...['session', 'invoice', 'event_id', 'is_listed', 'items_total'].map(link),
       ...['app', 'order_ids'].map(tag),
     ]
     await tx.query({
-      text: `insert into ${s}takings_objects as o (source_id, object_id, session, invoice, event_id, is_listed, app, order_ids)
+      text: `insert into ${s}takings_objects as o (source_id, object_id, session, invoice, event_id, is_listed, items_total, app, order_ids)
         select $1, g.* from jsonb_to_recordset($2::text::jsonb)
-          g(object_id text, session text, invoice text, event_id text, is_listed boolean, app text, order_ids text[])
+          g(object_id text, session text, invoice text, event_id text, is_listed boolean, items_total int8range, app text, order_ids text[])
         order by g.object_id
-        on conflict (source_id, object_id) do update set (session, invoice, event_id, is_listed, app, order_ids) = (${next.join()})
-        where (o.session, o.invoice, o.event_id, o.is_listed, o.app, o.order_ids) is distinct from (${next.join()})`,
+        on conflict (source_id, object_id) do update set (session, invoice, event_id, is_listed, items_total, app, order_ids) = (${next.join()})
+        where (o.session, o.invoice, o.event_id, o.is_listed, o.items_total, o.app, o.order_ids) is distinct from (${next.join()})`,
       values: [sourceId, storable(JSON.stringify(objects)), isFetched],
     })
   }
   if (claims.length > 0) await compareSubjects(tx, s, sourceId, claims)
-  if (lines.length === 0) return
+  if (lines.length > 0) await storeLines(tx, s, sourceId, lines)
+  if (ended.length > 0)
+    await tx.query({
+      text: `delete from ${s}takings_lines where source_id = $1 and id = any ($2::text[]) and status = 'pending'`,
+      values: [sourceId, ended],
+    })
+}
+
+/** The grace period starts again when a status changes or a refund fails, because its webhook may be under way. */
+async function storeLines(
+  tx: Pick<Executor, 'query'>,
+  s: string,
+  sourceId: number,
+  lines: Seen['lines'],
+): Promise<void> {
   const byId = new Map<string, object>()
   for (const line of lines) byId.set(line.id, { ...byId.get(line.id), ...withoutEmpty(line) })
+  const next =
+    'coalesce(excluded.payments, l.payments), excluded.amount, excluded.currency, excluded.status, excluded.refunded, excluded.detail'
   await tx.query({
-    text: `insert into ${s}takings_lines as l (source_id, id, kind, payments, subscription, amount, currency, status, occurred_at)
-      select $1, g.id, g.kind, g.payments, g.subscription, g.amount, upper(g.currency), g.status, to_timestamp(coalesce(g.at, 0))
-      from jsonb_to_recordset($2::text::jsonb)
-        g(id text, kind text, payments text[], subscription text, amount bigint, currency text, status text, at bigint)
-      where g.at is not null or exists (select from ${s}takings_lines x where x.source_id = $1 and x.id = g.id offset 0)
+    text: `insert into ${s}takings_lines as l (source_id, id, kind, payments, subscription, amount, currency, status, refunded, detail, occurred_at)
+      select $1, g.id, g.kind, g.payments, g.subscription, g.amount, upper(g.currency), g.status, g.refunded, g.detail, to_timestamp(coalesce(g.at, 0))
+      from jsonb_to_recordset($2::text::jsonb) g(id text, kind text, payments text[], subscription text, amount bigint,
+        currency text, status text, refunded bigint, detail text, at bigint, "isSnapshot" boolean)
+      where (g.at is not null or exists (select from ${s}takings_lines x where x.source_id = $1 and x.id = g.id offset 0))
+        and (g."isSnapshot" is not true or not exists (
+          select from ${s}takings_lines x where x.source_id = $1 and x.id = g.id and x.status <> 'pending' offset 0))
       order by g.id
-      on conflict (source_id, id) do update set payments = coalesce(excluded.payments, l.payments), amount = excluded.amount,
-        status = excluded.status, seen_at = case when l.status = excluded.status then l.seen_at else now() end, outcome = null
-      where (l.payments, l.amount, l.status) is distinct from (coalesce(excluded.payments, l.payments), excluded.amount, excluded.status)`,
+      on conflict (source_id, id) do update set (payments, amount, currency, status, refunded, detail) = (${next}), outcome = null,
+        seen_at = case when l.status <> excluded.status or l.refunded > excluded.refunded then now() else l.seen_at end
+      where (l.payments, l.amount, l.currency, l.status, l.refunded, l.detail) is distinct from (${next})`,
     values: [sourceId, storable(JSON.stringify([...byId.values()]))],
   })
 }
 
 /**
- * Stores only whether billing has served another subject than a checkout names. A link, a merge, a move, an
- * erasure, an earlier order or an earlier `billing.subject` can each be the reason for that, and then it is no fault.
- * A later comparison can only withdraw the first.
+ * Stores only whether billing has served another subject than a sale names. That is no fault after a merge, a move,
+ * an erasure or an import, or if an untagged sale's customer is linked. `billing.subject` may have changed since an
+ * untagged sale, so only a young one is compared, and a later comparison can only withdraw the first.
  */
 async function compareSubjects(
   tx: Pick<Executor, 'query'>,
@@ -63,17 +82,22 @@ async function compareSubjects(
   claims: Sightings['claims'],
 ): Promise<void> {
   await tx.query({
-    text: `update ${s}takings_objects t set has_other_subject = c.differs and coalesce(t.has_other_subject, c.is_unfounded)
-      from jsonb_to_recordset($2::text::jsonb) g(session text, subject text, orders text[]) cross join lateral (
-        select o.subject <> g.subject and o.subject not like 'erased:%'
-            and not exists (select from ${s}subject_merges m where m.from_subject in (g.subject, o.subject) offset 0) as differs,
-          o.subject <> g.subject and o.opened_at > now() - interval '2 days'
-            and not exists (select from ${s}customer_links x where x.subject = o.subject offset 0)
-            and not exists (select from ${s}orders x where x.subject = o.subject and x.order_id <> all (g.orders) offset 0)
-            and not exists (select from ${s}ledger_decisions x
-              where x.decided_at >= o.opened_at and x.order_id = o.order_id and x.kind = 'moved' offset 0) as is_unfounded
-        from ${s}orders o where o.order_id = any (g.orders) and o.subject is not null order by 1 desc limit 1) c
-      where (t.source_id, t.object_id) = ($1, g.session) and (t.has_other_subject is null and c.differs or t.has_other_subject and not c.differs)`,
+    text: `update ${s}takings_objects t set has_other_subject = c.differs
+      from jsonb_to_recordset($2::text::jsonb) g(sale text, subject text, "isTag" boolean, customer text, orders text[], follows text)
+      cross join lateral (select coalesce((select x.subject from ${s}orders x where x.order_id = g.follows), g.subject) as subject offset 0) n
+      cross join lateral (
+        select o.opened_at, case when o.subject in (n.subject, g.subject) then false
+          else o.subject not like 'erased:%' and n.subject not like 'erased:%'
+            and not exists (select from ${s}subject_merges m where m.from_subject in (n.subject, o.subject) offset 0)
+            and not exists (select from ${s}ledger_decisions x where x.order_id = any (g.orders || g.follows) and (x.kind = 'moved' and x.reason like 'moved to %' or exists (
+              select from ${s}inbox_events e where e.event_key = x.event_key and e.event_id like 'object:import:%' offset 0)) offset 0)
+            and not exists (select from ${s}fulfillment_effects e where e.order_id = any (g.orders) and e.effect_type = 'takeOver' offset 0)
+            and (g."isTag" or not exists (select from ${s}customer_links x
+              where x.source_id = o.source_id and x.customer_id = any (g.orders || g.customer)
+                and (x.subject = o.subject or x.linked_at > o.opened_at) offset 0)) end as differs
+        from ${s}orders o where o.order_id = any (g.orders) and o.subject is not null and n.subject is not null order by 2 desc limit 1) c
+      where (t.source_id, t.object_id) = ($1, g.sale) and case when t.has_other_subject is not null then t.has_other_subject and not c.differs
+        when g."isTag" or g.follows is not null then c.differs else c.opened_at > now() - interval '2 days' end`,
     values: [sourceId, storable(JSON.stringify(claims))],
   })
 }

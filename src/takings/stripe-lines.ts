@@ -1,22 +1,11 @@
 /** Translates Stripe's objects into lines, and into what each says about its owner. */
 import * as z from 'zod/mini'
-import { MalformedRecord } from '../workflow/records.ts'
 import type { Ownership } from './coverage.ts'
+import type { Claim, Line } from './line.ts'
 import type { TakingsKind } from './outcomes.ts'
-import { subjectOf, tagOf, type Tag, type Tagged } from './tags.ts'
-
-/** A row of `takings_lines`. */
-export interface Line {
-  readonly id: string
-  readonly kind: TakingsKind
-  readonly payments: readonly string[] | null
-  readonly subscription?: string | null
-  readonly amount: number
-  readonly currency: string
-  readonly status: 'pending' | 'paid' | 'refunded' | 'failed' | 'open' | 'won' | 'lost' | 'appealed'
-  /** In seconds. Without it, the line only updates one that exists. */
-  readonly at: number | undefined
-}
+import { malformed, parsed } from './parse.ts'
+import { isProration, itemsOfInvoice, itemsOfSession } from './stripe-items.ts'
+import { claimOfInvoice, claimOfSession, tagOf, type Tag, type Tagged } from './tags.ts'
 
 /** A row of `takings_objects`. */
 export interface Mark extends Tag {
@@ -26,6 +15,7 @@ export interface Mark extends Tag {
   readonly event_id?: string | undefined
   /** It has a price from the catalogue. */
   readonly is_listed?: true
+  readonly items_total?: string
 }
 
 export const saleEvents: readonly string[] = [
@@ -113,6 +103,7 @@ const sessionShape = z.object({
   mode: z.enum(['payment', 'subscription', 'setup']),
   payment_status: z.enum(['paid', 'unpaid', 'no_payment_required']),
   client_reference_id: maybe(text),
+  customer: named,
   customer_details: maybe(z.object({ email: maybe(text) })),
   invoice_creation: maybe(z.object({ invoice_data: maybe(z.object({ metadata })) })),
   ...{ payment_intent: named, invoice: named, subscription: named, line_items: saleLines },
@@ -124,6 +115,7 @@ const invoiceShape = z.object({
   ...{ id, status: text, total: amount, amount_paid: amount, currency, metadata },
   billing_reason: maybe(text),
   period_end: maybe(time),
+  ...{ starting_balance: maybe(amount), ending_balance: maybe(amount) },
   status_transitions: maybe(z.object({ paid_at: maybe(time) })),
   ...{ customer: named, payment_intent: named, charge: named, subscription: named },
   subscription_details: details,
@@ -161,8 +153,7 @@ export interface InvoiceLinks {
 export class Sightings {
   readonly lines: Line[] = []
   readonly marks: Mark[] = []
-  /** Whom billing should serve for each checkout. These are compared, and never stored. */
-  readonly claims: { session: string; subject: string; orders: string[] }[] = []
+  readonly claims: Claim[] = []
   readonly #owner: Ownership
   readonly #account: string | null
 
@@ -182,7 +173,8 @@ export class Sightings {
     const payment = intent?.id ?? (typeof given === 'string' ? given : id)
     const amount = charge.captured ? charge.amount_captured || charge.amount : charge.amount
     const at = isUpdate || status === 'failed' ? undefined : charge.created
-    this.lines.push({ id, kind: 'payment', payments: [payment], amount, currency, status, at })
+    const sums = { amount, currency, refunded: charge.amount_refunded }
+    this.lines.push({ id, kind: 'payment', payments: [payment], ...sums, status, at })
     if (at === undefined) return status
     const metadata = intent?.metadata ?? charge.metadata
     const shown = payment === id ? undefined : { id: payment, amount, currency }
@@ -233,15 +225,10 @@ export class Sightings {
     const shown = this.#shown(payment, { id, amount, currency }, metadata)
     this.marks.push(
       { object_id: id, invoice, ...this.#tag({ metadata, payment: shown }) },
+      { object_id: id, items_total: itemsOfSession(object) },
       ...[payment, invoice].flatMap((each) => (each ? { object_id: each, session: id } : [])),
     )
-    const subject = this.#account === null && subjectOf(this.#owner, session)
-    const orders = [
-      `stripe:sale:${id}`,
-      `stripe:sale:${invoice}`,
-      `stripe:subscription:${subscription}`,
-    ]
-    if (subject) this.claims.push({ session: id, subject, orders })
+    if (this.#account === null) this.claims.push(...claimOfSession(this.#owner, session))
     // The invoice of a subscription's checkout is its sale.
     if (session.payment_status === 'unpaid' || (subscription && invoice)) return session
     const payments = payment ? [payment] : []
@@ -277,13 +264,18 @@ export class Sightings {
     const isDebt = !isSale && invoice.amount_paid > 0
     this.marks.push(
       { object_id: id, ...(isDebt && { app: '?' }), ...this.#tag({ metadata, payment: shown }) },
+      { object_id: id, items_total: itemsOfInvoice(object) },
       ...(payments ?? []).map((each) => ({ object_id: each, invoice: id })),
     )
+    if (this.#account === null)
+      this.claims.push(...claimOfInvoice(this.#owner, { ...invoice, subscription }, inherited))
     const isPaid = invoice.status === 'paid'
+    const tookCredit = (invoice.starting_balance ?? 0) < (invoice.ending_balance ?? 0)
     if (isSale)
       this.lines.push({
         ...{ id, kind: 'sale', payments, subscription, amount, currency },
         status: isPaid ? 'paid' : 'failed',
+        detail: tookCredit ? undefined : 'no_credit',
         at: isPaid ? (at ?? invoice.status_transitions?.paid_at ?? undefined) : undefined,
       })
     return {
@@ -313,8 +305,10 @@ export class Sightings {
     const { id, amount, currency, charge, created: at } = object
     if (status === undefined) throw malformed(object, 'status')
     const payment = object.payment_intent ?? (typeof charge === 'string' ? charge : charge?.id)
+    const detail = object.status === 'failed' ? 'owed' : undefined
     // The refund of a customer's cash balance has no payment.
-    if (payment) this.lines.push({ id, kind, payments: [payment], amount, currency, status, at })
+    if (payment)
+      this.lines.push({ id, kind, payments: [payment], amount, currency, status, detail, at })
   }
 
   /** `idOf` sees the metadata of a sale without a payment of its own only if sales are fetched. */
@@ -366,11 +360,8 @@ function givesSomething(
 ): boolean {
   if (invoice.billing_reason === 'subscription_create') return true
   return (invoice.lines?.data ?? []).some((line) => {
-    const isProration = [line, ...Object.values(line.parent ?? {})].some(
-      (each) => Reflect.get(Object(each), 'proration') === true,
-    )
     const isAhead = (line.period?.end ?? 0) > (invoice.period_end ?? Infinity)
-    return !isProration && (line.amount ?? 0) >= 0 && (subscription === null || isAhead)
+    return !isProration(line) && (line.amount ?? 0) >= 0 && (subscription === null || isAhead)
   })
 }
 
@@ -382,17 +373,4 @@ export function paidPart(
   return status === 'paid'
     ? { invoice, payment: payment.payment_intent ?? payment.charge }
     : undefined
-}
-
-/** The message names the object and its field, and never a value. @throws MalformedRecord */
-function parsed<T>(shape: z.ZodMiniType<T>, object: unknown): T {
-  const { data, error } = shape.safeParse(object)
-  if (error === undefined) return data
-  throw malformed(object, String(error.issues[0]?.path[0] ?? 'the object'))
-}
-
-function malformed(object: unknown, field: string): MalformedRecord {
-  const given: unknown = Reflect.get(Object(object), 'id')
-  const name = typeof given === 'string' && /^\w{1,255}$/.test(given) ? given : 'an object'
-  return new MalformedRecord('object', name, `Stripe: ${field} of ${name} has an unexpected value`)
 }

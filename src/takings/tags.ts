@@ -1,6 +1,7 @@
 /** Reads whose an object is from its metadata. Nothing else of the metadata is kept, because it may name the buyer. */
 import { money } from '../core/money.ts'
 import type { Ownership } from './coverage.ts'
+import type { Claim } from './line.ts'
 
 export interface Tag {
   /** Billing's is `billing:NAME`. A tag that names no app gives `?`. */
@@ -66,14 +67,49 @@ function askIdOf(
 }
 
 interface Checkout {
+  readonly id: string
+  readonly customer: string | null
   readonly subscription: string | null
   readonly metadata: Readonly<Record<string, string>>
   readonly client_reference_id?: string | null | undefined
   readonly customer_details?: { readonly email?: string | null | undefined } | null | undefined
 }
 
+export function claimOfSession(
+  owner: Ownership,
+  session: Checkout & { readonly invoice: string | null },
+): Claim[] {
+  const { id, invoice, subscription, customer, metadata } = session
+  const subject = subjectOf(owner, session)
+  const orders = [
+    `stripe:sale:${id}`,
+    `stripe:sale:${invoice}`,
+    `stripe:subscription:${subscription}`,
+  ]
+  // Billing does not read the checkout of a subscription whose customer is linked.
+  const isTag = 'hookledger' in metadata && subscription === null
+  return subject ? [{ sale: id, subject, isTag, customer, orders }] : []
+}
+
+/** A subscription keeps its subject when its tag is edited, so `inherited` counts only for its first invoice. */
+export function claimOfInvoice(
+  owner: Ownership,
+  invoice: Checkout & { readonly billing_reason?: string | null | undefined },
+  inherited: string | undefined,
+): Claim[] {
+  const { id, subscription, customer } = invoice
+  const tag = subscription === null ? invoice.metadata['hookledger'] : inherited
+  const subject = tag && subjectOf(owner, { ...invoice, metadata: { hookledger: tag } })
+  if (owner.billingApp === null || (!subject && subscription === null)) return []
+  const [own, parent] = [`stripe:sale:${id}`, `stripe:subscription:${subscription}`]
+  const claim = { sale: id, subject, isTag: Boolean(subject), customer }
+  return subject && invoice.billing_reason === 'subscription_create'
+    ? [{ ...claim, orders: [own, parent] }]
+    : [{ ...claim, orders: [own], follows: parent }]
+}
+
 /** The subject that a checkout names by itself. One that depends on the email does not count: an invoice can have another. */
-export function subjectOf(owner: Ownership, checkout: Checkout): string | undefined {
+function subjectOf(owner: Ownership, checkout: Checkout): string | undefined {
   const { source, billingApp: app, subject } = owner
   const { client_reference_id: reference, customer_details: details } = checkout
   const tag = checkout.metadata['hookledger']

@@ -8,7 +8,7 @@ import type {
 } from '../../orders/rules/options/payments.ts'
 import type { ProviderApi } from '../../workflow/provider-api.ts'
 import { pageOf, readDeadline, readFailure } from '../payment-calls.ts'
-import { RestError, type RestApi, type RestSettings } from '../seller/rest-api.ts'
+import { orMissing, RestError, type RestApi, type RestSettings } from '../seller/rest-api.ts'
 import { mollieRequests } from './requests.ts'
 import { isPositive, translate, type MolliePayment, type MollieReturn } from './translate.ts'
 
@@ -60,6 +60,13 @@ export function molliePayments(
         .catch(failed),
     list: (query) => listPage(calls, query).catch(failed),
     ...mollieRequests(apiKey, settings, calls),
+    apiForTakings: () =>
+      Promise.resolve({
+        get(path, query, signal) {
+          const api = calls.client('', readDeadline(signal), priority.background) as RestApi
+          return orMissing(api.get(path, query)).catch(failed)
+        },
+      }),
   }
 }
 

@@ -5,7 +5,7 @@ import { NotDone } from '../../outbox/destinations/not-done.ts'
 import { KeyRefused, RecordsError, type Records } from '../../workflow/records.ts'
 import { eventRecords } from '../event-records.ts'
 import { readDeadline, readFailure } from '../payment-calls.ts'
-import { restCalls, RestError, type RestApi } from '../seller/rest-api.ts'
+import { orMissing, restCalls, RestError, type RestApi } from '../seller/rest-api.ts'
 import { fetchEvent, listEvents } from './events.ts'
 import type { PayPalLogin } from './login.ts'
 import { fetchOperation, fetchPayment, fetchWebhooks, listPage, type Reader } from './reads.ts'
@@ -72,6 +72,11 @@ export function paypalApi(
     list: (query) => listPage(reader(query.signal), query).catch(failed),
     endpoints: (signal) => fetchWebhooks(reader(signal), webhookIds).catch(failed),
     ...paypalRequests(failures, writer),
+    apiForTakings: () =>
+      Promise.resolve({
+        merchantId,
+        get: (path, query, signal) => orMissing(reader(signal).get(path, query)).catch(failed),
+      }),
   }
   const records = eventRecords({
     typeField: 'event_type',

@@ -28,6 +28,9 @@ export function merchantPayments(
   }
   const operationOf: Payments['operationOf'] = async (refund, signal, account) =>
     (await having('operationOf', account)).operationOf(refund, signal)
+  const apiForTakings: Payments['apiForTakings'] = async (account) =>
+    (await readerOf(merchants, account)).payments?.apiForTakings?.() ??
+    Promise.reject(noKey(account))
   const listPage: Payments['list'] = async ({ account, ...query }) =>
     (await having('list', account)).list(query)
   return {
@@ -40,6 +43,7 @@ export function merchantPayments(
     ...(template.operationOf && { operationOf }),
     ...(returns && { returns }),
     ...(list && isListed && { list: listPage }),
+    apiForTakings: template.apiForTakings && apiForTakings,
     refund: refund && { ...refund, ...delegated(refund, merchants, (own) => own.refund) },
     capture: capture && delegated(capture, merchants, (own) => own.capture),
     cancel: cancel && delegated(cancel, merchants, (own) => own.cancel),

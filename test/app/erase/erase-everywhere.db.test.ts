@@ -171,10 +171,10 @@ const byTable: Readonly<Record<string, readonly string[]>> = {
   creates_answers: ['sale', 'items'],
   // Stripe's ids, the names of apps, prices, counts, and errors that quote no value
   takings_accounts: ['account'],
-  takings_lines: ['id', 'payments', 'subscription', 'status'],
+  takings_lines: ['id', 'payments', 'subscription', 'status', 'detail'],
   takings_objects: ['session', 'invoice', 'app'],
   takings_positions: ['problem'],
-  takings_sources: ['apps', 'catalogue_ids', 'access_ids', 'counts', 'problem'],
+  takings_sources: ['apps', 'catalogue_ids', 'access_ids', 'counts', 'problem', 'lists'],
   // product names and price ids
   credit_lots: ['aliases'],
   card_purchases: ['add_ons'],

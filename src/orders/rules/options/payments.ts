@@ -5,6 +5,7 @@ import type { LookupOutcome } from '../../../outbox/destination.ts'
 import type { CustomOptions } from '../../../outbox/destinations/custom.ts'
 import type { EventMeta } from '../../../workflow/event.ts'
 import type { EndpointState } from '../../../workflow/records.ts'
+import type { TakingsApiOf } from '../../../workflow/takings-api.ts'
 import type { Sale, SaleItem } from './sale.ts'
 
 /** What a provider reports about one payment. A missing member is unknown, and changes nothing. */
@@ -248,4 +249,6 @@ export interface Payments<Body = unknown> {
   readonly capture?: PaymentCall<CaptureRequest> | undefined
   /** Enables `orders.cancel`. */
   readonly cancel?: PaymentCall<PaymentRequest> | undefined
+  /** Only `mollie()` and `paypal()` set this. Takings read any other source through `list`. */
+  readonly apiForTakings?: TakingsApiOf | undefined
 }

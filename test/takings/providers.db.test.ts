@@ -1,0 +1,182 @@
+/** Takings on Mollie, PayPal and an adapter of the app's own. */
+import { describe, expect, it } from 'vitest'
+import { flaws } from '../../src/takings/finding-kinds.ts'
+import { isAllServed, takingsHeadline } from '../../src/takings/headline.ts'
+import { attempt, paid, refund, useOwnShop } from '../orders/own-scene.ts'
+import { eur } from '../orders/own-shop.ts'
+import { ago } from '../providers/payments/account.ts'
+import { mollieAccount } from '../providers/payments/mollie-account.ts'
+import { paypalAccount } from '../providers/payments/paypal-account.ts'
+import { withTakings } from './scene.ts'
+
+const openShop = useOwnShop()
+
+async function open(more = {}) {
+  const before = 'insert into shop.carts (id) select generate_series(1, 12)'
+  const shop = withTakings(await openShop({ before, ...more }))
+  await shop.rows(`update earlier_paid_rows set recorded_at = now() - interval '1 hour'`)
+  return shop
+}
+
+/** `fault` changes what the adapter makes of each event. */
+async function openWith(create, fault = (payment) => payment) {
+  const account = await create()
+  const { payments } = account.source
+  const read = (event) => fault(payments.read(event))
+  const shop = await open({
+    sources: { pay: { ...account.source, payments: { ...payments, read } } },
+  })
+  const deliver = async () => {
+    for (const { headers, body } of account.webhooks.splice(0))
+      await shop.hookledger.ingest({ source: 'pay', headers, rawBody: Buffer.from(body) })
+    await shop.decide()
+  }
+  return { account, shop, deliver }
+}
+
+describe.each([
+  ['Mollie', mollieAccount],
+  ['PayPal', paypalAccount],
+])('takings on %s', (name, create) => {
+  it('explain correct trade, also when it changes after it was read', async () => {
+    const { account, shop, deliver } = await openWith(create)
+    const [whole, part, lost, half, won] = [1, 2, 3, 4, 5].map((order) => account.start({ order }))
+    const [late] = [6, 7].map((order) => account.start({ order, outcome: 'processing' }))
+    const reserved = account.start({ order: 8, outcome: 'authorized' })
+    account.start({ order: 9, outcome: 'failed' })
+    await deliver().then(shop.settle)
+    account.refund(whole, 4900)
+    account.refund(part, 1000)
+    account.dispute(lost, 'lost')
+    account.dispute(half, 'lost', 2450)
+    account.dispute(won, 'won')
+    account.settle(late)
+    account.capture(reserved)
+    await deliver()
+    expect(await shop.outcomes()).not.toContain('unexplained')
+    await shop.settle()
+    expect(await shop.problems()).toEqual([])
+    expect(await shop.outcomes(whole)).toBe('payment returned, refund recorded')
+    const summary = await shop.stored()
+    expect(takingsHeadline(summary)).toContain(
+      `${name} took 8 payments: 5 were served, 2 were returned, and 1 is waiting.`,
+    )
+    expect(summary).toMatchObject(await shop.hookledger.takings())
+    expect(isAllServed(summary)).toBe(true)
+  })
+
+  it.each([
+    ['ignores it', () => null],
+    ['loses its tag', (payment) => ({ ...payment, metadata: {} })],
+    ['names another row', (payment) => ({ ...payment, metadata: { hookledger_order: 'shop:2' } })],
+    [
+      'takes it for an authorization',
+      (payment) => ({ ...payment, status: 'processing', amount: undefined }),
+    ],
+  ])('report a payment if the adapter %s', async (_, fault) => {
+    const { account, shop, deliver } = await openWith(create, fault)
+    const id = account.start()
+    await deliver().then(shop.settle)
+    expect(await shop.unexplained()).toMatchObject([
+      { evidence: { provider: name, payment: id, amount: '49.00 EUR' } },
+    ])
+    account.refund(id, 4900)
+    await shop.takings()
+    expect(await shop.unexplained()).toEqual([])
+  })
+
+  it.each([
+    [flaws.refunded, (each) => [each, { ...each, id: 'again' }]],
+    [flaws.amount, (each) => ({ ...each, amount: eur(100) })],
+  ])('report that %s', async (problem, change) => {
+    const fault = (payment) => ({ ...payment, refunds: payment.refunds?.flatMap(change) })
+    const { account, shop, deliver } = await openWith(create, fault)
+    const id = account.start()
+    await deliver()
+    account.refund(id, 1000)
+    await deliver().then(shop.settle)
+    expect(await shop.problems()).toEqual([problem])
+  })
+
+  it('report a failed refund that the adapter takes for a canceled one', async () => {
+    const fault = (payment) => ({
+      ...payment,
+      refunds: payment.refunds?.map((each) => ({ ...each, canceled: true })),
+    })
+    const { account, shop, deliver } = await openWith(create, fault)
+    const id = account.start()
+    await deliver()
+    const failing = account.refund(id, 1000)
+    account.refund(id, 1500)
+    await deliver()
+    account.failRefund(failing)
+    await deliver().then(shop.settle)
+    expect(await shop.problems()).toEqual([flaws.owed])
+    account.refund(id, 1000)
+    await deliver().then(shop.settle)
+    expect(await shop.problems()).toEqual([])
+  })
+
+  it('are incomplete while a list or a payment cannot be read, and count the others', async () => {
+    const { account, shop } = await openWith(create)
+    const [lost, odd] = [account.start(), account.pay('paid', { status: 'NEW' })]
+    account.api.failWith = 500
+    await shop.takings()
+    expect(await shop.stored()).toMatchObject({
+      complete: false,
+      notes: [expect.stringMatching(/^source pay: the payments could not be read/)],
+    })
+    account.api.failWith = 0
+    await shop.settle()
+    expect(await shop.stored()).toMatchObject({
+      complete: false,
+      notes: [expect.stringContaining(`status of ${odd}`)],
+    })
+    expect(await shop.problems()).toEqual([`payment ${lost}`])
+  })
+})
+
+it('takings find a bank transfer on Mollie that was created weeks before it was paid', async () => {
+  const { account, shop } = await openWith(mollieAccount)
+  const [id] = [21, 20, 19].map((days) =>
+    account.pay('open', { createdAt: ago(days * 86_400_000) }),
+  )
+  await shop.takings()
+  account.settle(id)
+  await shop.settle()
+  expect(await shop.problems()).toEqual([`payment ${id}`])
+})
+
+it('takings leave out a capture on PayPal that paid another account', async () => {
+  const { account, shop } = await openWith(paypalAccount)
+  account.pay('paid', { payee: { merchant_id: 'BUYER' } })
+  await shop.settle()
+  expect([await shop.outcomes(), (await shop.stored()).complete]).toEqual(['', true])
+})
+
+describe("takings on the app's own adapter", () => {
+  it('keep apart the refunds of two payments that have one id', async () => {
+    const shop = await open()
+    await shop.play(attempt('processing'))
+    await shop.takings()
+    await shop.play(paid(), paid(4900, 'p2', 2), refund(100))
+    shop.provider.change(refund(100, 'succeeded', 'p2'))
+    shop.provider.change({ ...paid(4900, 'p3'), metadata: {} })
+    await shop.settle()
+    expect(await shop.outcomes('p1')).toBe('payment served, refund recorded')
+    expect(await shop.outcomes('p3')).toBe('payment unclaimed')
+    expect(await shop.problems()).toEqual(['refund p2/refund/r100'])
+  })
+
+  it('report a refund that the provider lacks, beside a payment that cannot be read', async () => {
+    const shop = await open()
+    await shop.play(paid(), refund(100))
+    shop.provider.held.set('p1', { ...paid(), refunds: [] })
+    shop.provider.change({ ...paid(4900, 'p2'), status: 'new' })
+    await shop.settle()
+    expect(await shop.problems()).toEqual([flaws.refunded])
+    expect((await shop.stored()).notes).toEqual([
+      expect.stringMatching(/^source pay: .+payment p2/),
+    ])
+  })
+})
