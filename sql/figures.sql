@@ -73,7 +73,8 @@ begin
   end if;
   if event_type like 'transaction.%' then
     select jsonb_build_object('id', o ->> 'id', 'status', o ->> 'status', 'total', o #>> '{details,totals,total}', 'currency', o ->> 'currency_code',
-        'paidAt', o ->> 'billed_at', 'subscription', o ->> 'subscription_id', 'isRepeat', o ->> 'origin' = 'subscription_payment_method_change',
+        'paidAt', o ->> 'billed_at', 'ids', jsonb_path_query_array(o, '$.items[*].price.id') || jsonb_path_query_array(o, '$.items[*].price.product_id'),
+        'subscription', o ->> 'subscription_id', 'isRepeat', o ->> 'origin' = 'subscription_payment_method_change',
         'balance', case when o #>> '{details,totals,credit}' = '0' then o #>> '{details,totals,credit_to_balance}' end,
         'lines', jsonb_agg(jsonb_build_object('id', l ->> 'id', 'amount', l #>> '{totals,subtotal}', 'total', l #>> '{totals,total}',
           'quantity', l ->> 'quantity', 'rate', coalesce(l #>> '{proration,rate}', '1'), 'ids', array[l ->> 'price_id'],
@@ -110,7 +111,7 @@ begin
   end if;
   if event_type like 'order.%' then
     select jsonb_build_object('id', o ->> 'id', 'status', o ->> 'status', 'total', o ->> 'total_amount', 'currency', o ->> 'currency',
-        'paidAt', o ->> 'created_at', 'subscription', o #>> '{subscription,id}', 'mergesLines', true,
+        'paidAt', o ->> 'created_at', 'subscription', o #>> '{subscription,id}', 'mergesLines', true, 'ids', array[o ->> 'product_id'],
         'balance', case when (o ->> 'total_amount')::numeric < 0 then -(o ->> 'total_amount')::numeric else (o ->> 'applied_balance_amount')::numeric end,
         'lines', jsonb_agg(jsonb_build_object('id', l ->> 'id', 'amount', l ->> 'amount', 'start', l ->> 'start_timestamp', 'end', l ->> 'end_timestamp',
           'quantity', case when l -> 'proration' = 'false' and price ->> 'amount_type' is distinct from 'fixed' then coalesce(o ->> 'seats', o ->> 'units') end,
@@ -164,7 +165,7 @@ begin
       'status', o ->> 'status', 'total', o ->> 'total', 'currency', o ->> 'currency', 'paidAt', o ->> 'created_at',
       'subscription', coalesce(o ->> 'subscription_id', fetched #>> '{current,id}'), 'isRepeat', o ->> 'billing_reason' = 'initial',
       'subtotal', (o ->> 'subtotal')::numeric - coalesce((o ->> 'setup_fee')::numeric, 0), 'tax', o ->> 'tax',
-      'isChange', o ->> 'billing_reason' = 'updated',
+      'isChange', o ->> 'billing_reason' = 'updated', 'ids', array[item ->> 'variant_id', 'product:' || (item ->> 'product_id')],
       'line', jsonb_build_object('isRecurring', not is_order or price ->> 'category' = 'subscription',
         'quantity', case when is_order then nullif(item ->> 'quantity', '0') end, 'isUsage', case when is_order then is_usage end,
         'isTrial', case when not is_order or (o ->> 'total')::numeric > coalesce((o ->> 'tax')::numeric, 0) + coalesce((o ->> 'setup_fee')::numeric, 0) then false

@@ -168,6 +168,18 @@ begin
   where r.reason <> /* schema */erased_text(r.reason, names, pseudonyms, subjects, false);
 end $$;
 
+-- A declined sale has no order, so it is found by the ids in the person's events and fetched objects.
+create or replace function /* schema */erase_declined_items(event_keys bigint[], evidence_ids bigint[], words text[]) returns void
+language sql set search_path = pg_catalog, pg_temp as $$
+  update /* schema */creates_answers a set items = '[]' from /* schema */installation n
+  where a.items <> '[]' and (/* schema */term_hash(n.secret, a.sale) in (
+      select unnest(i.terms) from /* schema */customer_index i where i.event_key = any (event_keys)
+      union all select unnest(i.terms) from /* schema */event_terms(event_keys) i
+      union all select unnest(t.terms) from /* schema */evidence v, /* schema */body_terms((select secret from /* schema */installation), v.body) t
+        where v.evidence_id = any (evidence_ids))
+    or exists (select from unnest(words) word where strpos(a.items::text, word) > 0) and /* schema */holds_word(convert_to(a.items::text, 'UTF8'), words))
+$$;
+
 -- Erases a subject, or only reports what that would do. It knows which orders it has locked, and changes nothing if
 -- a decision added another one to the subject meanwhile. Whatever reads the whole history comes before its locks.
 -- The final scan is left to the caller, for the names in `sought`.
@@ -282,6 +294,7 @@ begin
   if give_up then given_up := /* schema */give_up_events(scope.event_keys, why, actor); end if;
   insert into /* schema */erased_events (event_key, erasure_id)
   select k.event_key, erasure from unnest(scope.event_keys) as k(event_key) on conflict (event_key) do nothing;
+  perform /* schema */erase_declined_items(scope.event_keys, scope.evidence_ids, (mentions ->> 'words')::text[]);
   delete from /* schema */customer_index i where i.event_key = any (scope.event_keys);
   -- A product's name can name the buyer. The tax stays for the accounts.
   perform /* schema */keep_sale_items(scope.event_keys);

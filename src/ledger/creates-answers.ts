@@ -7,11 +7,11 @@ import { isRecord } from '../core/json-values.ts'
 import { storable } from '../postgres/storable-text.ts'
 import type { BuiltInSql } from '../workflow/built-in.ts'
 
-/** The parts of a sale that are stored. None of them names the buyer. */
+/** The parts of a sale that are stored. */
 export interface ShownSale {
   readonly id: string
   readonly items: readonly {
-    /** The product's name, which unlike a description is never free text. */
+    /** The product's name. It can name the buyer, so viewers do not see the items, and an erasure removes them. */
     readonly name?: string | null | undefined
     readonly price: string | null
     readonly product: string | null

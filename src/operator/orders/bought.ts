@@ -78,7 +78,7 @@ export async function readSales(
   return sales
 }
 
-function maySeeItems(identity: Identity): boolean {
+export function maySeeItems(identity: Identity): boolean {
   return may(identity, 'operate') || may(identity, 'reveal')
 }
 

@@ -23,7 +23,7 @@ export const takingsLine = z.strictObject({
   occurred_at: time,
   outcome: z.enum(outcomes),
   finding_id: text.nullable(),
-  /** What a declined sale was for, such as `2 × Mug (price_1)`. */
+  /** What a declined sale was for, such as `2 × Mug (price_1)`. Null for a viewer, because a product can name its buyer. */
   bought: text.nullable(),
 })
 export type TakingsLine = View<typeof takingsLine>
@@ -47,7 +47,7 @@ export const meanings: Readonly<Record<TakingsOutcome, string>> = {
   declined: 'it was paid, but skipped by creates',
   too_early: 'it was paid before Hookledger took over',
   unclaimed: 'neither orders nor billing gets it, so only your own code can have served it',
-  unexplained: 'nothing in the ledger explains it',
+  unexplained: 'nothing in the ledger explains it, or its sums differ',
 }
 
 /**
@@ -57,6 +57,7 @@ export const meanings: Readonly<Record<TakingsOutcome, string>> = {
 export async function listLines(
   db: Database,
   request: ListRequest<typeof lineFilters>,
+  withItems = true,
 ): Promise<Page<TakingsLine>> {
   const s = db.schema
   const verdict = `${s}takings_verdicts v where v.source_id = t.source_id and v.id = t.id offset 0`
@@ -77,7 +78,7 @@ export async function listLines(
     columns: `v.source, v.account, v.kind, v.id, v.payment, v.sale, v.order_id, v.amount::text, v.currency, v.occurred_at,
       ${outcomeSql} as outcome, v.finding_id::text,
       (select concat_ws(':', provider, provider_account, environment) from ${s}sources n where n.source_id = t.source_id) as namespace,
-      (select ${boughtSql} from ${s}creates_answers x where x.source_id = t.source_id and x.object_id = v.sale and x.sale = v.sale) as bought`,
+      (select ${withItems ? boughtSql : 'null'} from ${s}creates_answers x where x.source_id = t.source_id and x.object_id = v.sale and x.sale = v.sale) as bought`,
     joins: `cross join lateral (select * from ${verdict}) v`,
   })
 }
@@ -129,10 +130,17 @@ export interface TakingsStory {
   readonly declined: Pick<DeclinedSale, 'sale' | 'bought'> | null
 }
 
-export async function takingsStory(db: Database, id: string): Promise<TakingsStory> {
-  const { items: lines } = await listLines(db, { id, limit: 50 })
+export async function takingsStory(
+  db: Database,
+  id: string,
+  withItems = true,
+): Promise<TakingsStory> {
+  const { items: lines } = await listLines(db, { id, limit: 50 }, withItems)
   // A declined renewal can have a finding.
   const line = lines.find(({ outcome }) => outcome === 'declined' || outcome === 'reported')
   const found = line || lines.length === 0 ? await findDeclined(db, line?.sale ?? id) : undefined
-  return { lines, declined: found ? { sale: found.sale, bought: found.bought } : null }
+  return {
+    lines,
+    declined: found ? { sale: found.sale, bought: withItems ? found.bought : null } : null,
+  }
 }

@@ -3,6 +3,7 @@ import { z } from 'zod'
 import { takingsSummary } from '../../takings/counts.ts'
 import { isAllServed, takingsHeadline, takingsStanding } from '../../takings/headline.ts'
 import { lineKinds, outcomes } from '../../takings/outcomes.ts'
+import { maySeeItems } from '../orders/bought.ts'
 import { purchaseView, readPurchases } from '../orders/purchases.ts'
 import { count, flag, text, time } from '../shared/columns.ts'
 import { idText, reasonText, textFilter } from '../shared/inputs.ts'
@@ -14,10 +15,10 @@ import { lineFilters, listLines, meanings, takingsLine, takingsStory } from './l
 export const takingsRoutes: readonly ApiRoute[] = [
   ...defineList({
     name: 'takings',
-    summary: 'List what Stripe took, with the outcome of each line.',
+    summary: 'List what the providers took, with the outcome of each line.',
     filters: lineFilters,
     item: takingsLine,
-    page: listLines,
+    page: (db, request, _, identity) => listLines(db, request, maySeeItems(identity)),
   }),
   ...defineList({
     name: 'takings/purchases',
@@ -26,7 +27,7 @@ export const takingsRoutes: readonly ApiRoute[] = [
     item: takingsLine.extend(purchaseView.shape),
     hasOwnExport: true,
     async page(db, request, parts, identity) {
-      const { items, next } = await listLines(db, request)
+      const { items, next } = await listLines(db, request, maySeeItems(identity))
       const ids = items.flatMap((line) => line.order_id ?? [])
       const purchaseOf = await readPurchases(db, parts.config.orders, ids, identity)
       return { items: items.map((line) => ({ ...line, ...purchaseOf(line.order_id) })), next }
@@ -61,8 +62,8 @@ export const takingsRoutes: readonly ApiRoute[] = [
         ),
       }),
     },
-    async handle({ db, parts: { config } }, { query: { id } }) {
-      const story = id === undefined ? undefined : await takingsStory(db, id)
+    async handle({ db, identity, parts: { config } }, { query: { id } }) {
+      const story = id === undefined ? undefined : await takingsStory(db, id, maySeeItems(identity))
       const summary = await takingsSummary(db, config)
       const counts = lineKinds.flatMap((kind) =>
         outcomes.map((outcome) => ({

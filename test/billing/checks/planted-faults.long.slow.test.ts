@@ -425,3 +425,20 @@ describe.each(Object.entries(sets))('%s', (_, faults) => {
     expect(moneyFindingKinds).toEqual(expect.arrayContaining(findings))
   })
 })
+
+test.each(['paddleReversal', 'polarBaseFee', 'lemonPartialRefund'])(
+  'an ignored purchase stays reported at the seller of %s',
+  async (name) => {
+    const fault = { route: () => ({ names: [], ignore: 'it is no sale' }) }
+    const scene = { seller: histories[name].seller, product: 'lifetime' }
+    const { store, seller, checkout } = await openSeller(scene, fault)
+    seller.pay(checkout, false)
+    for (const { headers, body } of seller.takeDeliveries())
+      await store.hookledger.ingest({ source: 'shop', headers, rawBody: Buffer.from(body) })
+    await store.deliver()
+    await store.reconcile()
+    await store.bench.rows(`update inbox_ignored set ignored_at = now() - interval '9 days'`)
+    await store.reconcile()
+    expect(await store.findings()).toEqual(['record_differs'])
+  },
+)

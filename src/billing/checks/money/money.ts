@@ -33,7 +33,7 @@ import {
   type Cancellation,
 } from './cancellations.ts'
 import { creditMismatches } from './credits.ts'
-import { ignoredPayments } from './ignored.ts'
+import { ignoredPayments, stillIgnored } from './ignored.ts'
 import { isExplained } from './item-changes.ts'
 import { readUnbilled, type Unbilled } from './prorations.ts'
 import { quantityMismatch } from './quantity.ts'
@@ -121,7 +121,8 @@ export async function checkMoney(
   const found = [...results].flatMap(([id, { certain, access, needsFetch, isUnsettled }]) =>
     isUnsettled || (needsFetch && !fetched.has(id)) ? certain : [...certain, ...access],
   )
-  for (const { sale, money, ...account } of await ignoredPayments(db, window.from))
+  const listed = [...terms.byId.values()].flatMap((ids) => [...ids.keys()])
+  for (const { sale, money, ...account } of await ignoredPayments(db, window.from, listed))
     found.push(...recordDiffers(account, [['no sale', `a payment of ${money}`]], sale))
   found.push(...(await lostProrations(deps, window.signal, run.unbilled.values())))
   // A finding whose subscription waits for its fetch is neither confirmed nor resolved.
@@ -131,6 +132,7 @@ export async function checkMoney(
       ...unproven,
     ]),
   )
+  for (const id of open.length > 0 ? await stillIgnored(db) : []) standing.add(id)
   const resolved = open
     .filter(
       ({ id, kind, orderId }) => kind in fixes && !standing.has(id) && !unreadable.has(orderId),
