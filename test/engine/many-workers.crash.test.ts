@@ -18,6 +18,8 @@ it('many processes receive and work side by side, some of which are killed: one 
         receives: !works,
         works,
         loops: 2,
+        // The driver's default suits tests that cut connections. Here workers queue for the lock of their registration.
+        queryTimeoutMs: 30_000,
         limits,
       })
       drivers.push(driver)

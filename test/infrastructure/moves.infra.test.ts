@@ -11,9 +11,10 @@ import { startRemoteApp } from '../compatibility/remote-app.ts'
 import { shopTables } from '../compatibility/shop.ts'
 import { page, section } from '../docs/pages.ts'
 import { localEnv } from '../support/compiled.ts'
+import { tools } from '../support/tools.ts'
 import { createCluster, createStandby, serverAccount } from './support/cluster.ts'
 
-const [oldBin, newBin] = [14, 18].map((version) => `/opt/hookledger/postgres-${version}/bin`)
+const [oldBin, newBin] = [14, 18].map((version) => `${tools}/postgres-${version}/bin`)
 const patiently = { timeout: 60_000, interval: 200 }
 const printed = (title) =>
   [...section(page('docs/operations/database.md').text, title).matchAll(/```sh\n([^`]*)```/g)].map(

@@ -15,7 +15,8 @@ const destinations = {
   hanging: custom({ contract, call: () => new Promise<void>((done) => (release = done)) }),
   down: custom({ contract, call: () => Promise.reject(new Error('down')) }),
   busy: custom({
-    contract: { ...contract, firstRetryMs: 8000 },
+    // On a slow machine the retries fail too, and an open breaker would hold back the last operations.
+    contract: { ...contract, firstRetryMs: 8000, breakerFailures: 1000 },
     call: () => Promise.reject(new Error('busy')),
   }),
   shop: custom({ contract, call: async () => {} }),

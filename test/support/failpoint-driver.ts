@@ -62,7 +62,7 @@ async function main(): Promise<void> {
     connectionString: settings.url,
     max: 8,
     application_name: 'driver',
-    connectionTimeoutMillis: 3000,
+    connectionTimeoutMillis: Math.max(3000, settings.queryTimeoutMs ?? 0),
     query_timeout: settings.queryTimeoutMs ?? 1500,
   })
   pool.on('error', () => {})
