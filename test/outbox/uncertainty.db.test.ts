@@ -86,6 +86,8 @@ describe('an operation of which nobody knows', () => {
     expect(await bench.findings(id)).toEqual([{ kind: 'operation_uncertain', state: 'open' }])
     await again()
     expect(plain.arrived).toHaveLength(1)
+    // The service's own error follows the reason.
+    expect((await bench.operation(id)).last_error).toMatch(/there is no lookup: \w/)
   })
 
   it('is looked up when its key is forgotten: present ends it with the receipt of the lookup', async () => {
