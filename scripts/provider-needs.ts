@@ -25,6 +25,7 @@ const metered: Features = {
 const uses = [
   ['Read', 'read_permissions'],
   ['Write', 'write_permissions'],
+  ['Write, for refunds and captures of orders', 'request_permissions'],
   ['Write, for actions such as refunds', 'action_permissions'],
   ['For usage', 'usage_permissions'],
 ] as const
