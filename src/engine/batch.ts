@@ -6,7 +6,6 @@
 import { reach } from '../core/failpoints.ts'
 import type { Signals } from '../core/signals.ts'
 import type { Tracing } from '../core/tracing.ts'
-import { codeReading } from '../postgres/app-code.ts'
 import { reportOf, type BatchReport } from './batch-report.ts'
 import { BatchTracer } from './batch-traces.ts'
 import { withClaimed, type ClaimContext } from './claim/claim.ts'
@@ -37,7 +36,7 @@ export async function workBatch(
   await ctx.functions.prepared()
   await reach('W0')
   const tracer = ctx.tracing ? new BatchTracer(ctx.tracing) : undefined
-  const hooks = { ...failpoints, onClaimed: ctx.onClaimed, appCode: codeReading(ctx.functions) }
+  const hooks = { ...failpoints, onClaimed: ctx.onClaimed }
 
   return withClaimed(ctx, selection, hooks, async (tx, claimed) => {
     await tracer?.read(ctx.db.schema, tx, claimed.open)

@@ -1,8 +1,8 @@
 /**
- * Reads the code that the app keeps in its database, such as functions, triggers, views and defaults. A batch does
- * so in the statement that claims its events, at most once a second, and receives it only if it has changed.
+ * Reads the code that the app keeps in its database, such as functions, triggers, views and defaults. It looks up
+ * only the names that the statements of handlers and hooks use, so other tables cost nothing.
  */
-import type { Executor } from './executor.ts'
+import type { Statement } from './executor.ts'
 
 /** One piece of code, and what makes it run. */
 export interface CodePiece {
@@ -19,92 +19,102 @@ export interface CodePiece {
   readonly field: string | null
   /** A write to it is a write to the tables in its body. */
   readonly forwards: boolean
+  /** It is a trigger that can wait for the commit. */
+  readonly defers: boolean
 }
 
-/** One reading. It is replaced and never changed. */
-export interface Code {
-  readonly mark: string
-  readonly pieces: readonly CodePiece[]
+/** Runs a query on the catalog. */
+export type ReadCatalog = <R extends object>(statement: Statement) => Promise<R[]>
+
+/** In place of a name, these ask for all functions that may set, catch or defer something, and for `settings`. */
+export const anyFunction = 'any function'
+export const anySetting = 'any setting'
+
+interface Reading {
+  readonly pieces: CodePiece[]
+  readonly tables: [id: string, name: string][]
+  readonly settings: string[]
+}
+
+/** The names that this process has needed. Reading them together saves a round trip for each statement. */
+const usualNames = new Set<string>()
+
+/** The part of the catalog that has been read. It only grows, and is replaced when it is too old. */
+export class AppCode {
+  /** By their `on`. */
+  readonly pieces: Map<string, CodePiece[]> = new Map()
+  /** The ids of the tables and views, and their names in lower case. */
+  readonly tableIds: Set<string> = new Set()
+  readonly tables: Set<string> = new Set()
   /** The names of the settings that any role may change. */
-  readonly settings: readonly string[]
-  /** The default level of Hookledger's pool, which may be the app's too, is above READ COMMITTED. */
-  readonly hasHigherIsolation?: boolean
-}
+  readonly settings: Set<string> = new Set()
+  readonly #names = new Set<string>()
+  readonly #seen = new Set<string>()
+  readonly #since = performance.now()
 
-/** An SQL expression that gives text, the value of its one parameter, and the function that takes its result. */
-export interface CodeReading {
-  sql(parameter: string): string
-  readonly value: string
-  take(result: string): void
-}
-
-/** A migration of the app takes effect after at most this many milliseconds. */
-const freshMs = 1000
-
-export const noCode: Code = { mark: '', pieces: [], settings: [] }
-/** A new instance starts from this, so that one for each request does not receive the same code again. */
-let latest = noCode
-const known = new WeakMap<object, { readonly code: Code; readonly at: number }>()
-
-/** What this instance has read last. */
-export function appCodeOf(instance: object): Code {
-  return known.get(instance)?.code ?? noCode
-}
-
-/** Undefined while the instance's last reading is fresh. */
-export function codeReading(instance: object): CodeReading | undefined {
-  const at = performance.now()
-  const last = known.get(instance) ?? { code: latest, at: -Infinity }
-  if (at - last.at < freshMs) return undefined
-  const take = (result: string): void => {
-    latest = result === '' ? last.code : (JSON.parse(result) as Code)
-    known.set(instance, { code: latest, at })
+  /** It lasts a second, or up to a minute if it is large, as with one table name in hundreds of schemas. */
+  get isFresh(): boolean {
+    const ms = 10 * (this.tableIds.size + this.#seen.size)
+    return performance.now() - this.#since < Math.min(Math.max(ms, 1000), 60_000)
   }
-  return { sql: codeSql, value: last.code.mark, take }
+
+  has(names: Iterable<string>): boolean {
+    return [...names].every((name) => this.#names.has(name))
+  }
+
+  /** Reads the objects that have exactly these names, in any schema. */
+  async load(names: Iterable<string>, read: ReadCatalog): Promise<void> {
+    if (usualNames.size > 2000) usualNames.clear()
+    for (const name of names) usualNames.add(name)
+    const missing = [...usualNames].filter((name) => !this.#names.has(name))
+    const [row] = await read<{ code: string }>({ text: reading, values: [missing], repeated: true })
+    const { pieces, tables, settings } = JSON.parse(row?.code ?? '') as Reading
+    for (const name of missing) this.#names.add(name)
+    for (const name of settings) this.settings.add(name)
+    for (const [id, name] of tables) {
+      this.tableIds.add(id)
+      this.tables.add(name)
+    }
+    for (const piece of pieces) {
+      // Two batches may have read the same name at once.
+      const key = JSON.stringify(piece)
+      if (this.#seen.has(key)) continue
+      this.#seen.add(key)
+      this.pieces.set(piece.on, [...(this.pieces.get(piece.on) ?? []), piece])
+    }
+  }
 }
 
-/** For a function that runs outside a batch. */
-export async function readAppCode(instance: object, tx: Executor): Promise<void> {
-  const reading = codeReading(instance)
-  if (reading === undefined) return
-  const text = `select ${reading.sql('$1')} as code`
-  const [row] = await tx.query<{ code: string }>({ text, values: [reading.value] })
-  reading.take(row?.code ?? '')
+const known = new WeakMap<object, AppCode>()
+
+/** What this instance has read lately. A function keeps it until it ends. */
+export function appCodeOf(instance: object): AppCode {
+  if (known.get(instance)?.isFresh !== true) known.set(instance, new AppCode())
+  return known.get(instance) as AppCode
 }
 
-/** Every change to one of these rows gives it a new `xmin`. Objects from 16384 on are not PostgreSQL's own. */
-const versions = ['proc', 'trigger', 'rewrite', 'attrdef', 'policy', 'constraint']
-  .map((name) => `select xmin from pg_${name} where oid >= 16384 union all `)
-  .join('')
-
-function codeSql(parameter: string): string {
-  const isolation = `current_setting('default_transaction_isolation')`
-  return `(select case when mark = ${parameter}::text then '' else json_build_object('mark', mark,
-      'settings', array(select lower(name) from pg_settings where context = 'user'), 'pieces', (${pieces}),
-      'hasHigherIsolation', ${isolation} not like 'read %')::text end
-    from (select concat_ws(' ', count(*), sum(xmin::text::bigint), current_user, ${isolation}, pg_postmaster_start_time()) as mark
-      from (${versions} select xmin from pg_class where oid >= 16384 and relpersistence <> 't') v) m)`
-}
-
+/** Objects from 16384 on are not PostgreSQL's own. Any schema but Hookledger's default one may be shared with the app. */
 const isApps = (namespace: string): string =>
-  `${namespace} <> all (array(select pronamespace from pg_proc where proname = 'open_batch'))`
+  `oid >= 16384 and ${namespace} is distinct from to_regnamespace('hookledger')::oid`
 
 const nameOf = (id: string): string =>
-  `(select lower(relname) from pg_class where oid = ${id} and ${isApps('relnamespace')})`
+  `(select quote_ident(relname) from pg_class where oid = ${id})`
 
-/** Each expression that PostgreSQL evaluates for a table or view, with the commands that cause it. */
-const expressions = `select 'pg_trigger'::regclass as class, oid, tgrelid as rel, tgqual::text as tree, null::smallint as number,
+/** Each expression that PostgreSQL evaluates for the table or view `c`, with the commands that cause it. */
+const expressions = `select 'pg_trigger'::regclass as class, oid, tgqual::text as tree, null::smallint as number, tgdeferrable as defers,
     array(select verb from (values ('insert ', 4), ('update ', 16), ('delete ', 40)) v(verb, bits) where tgtype::int & bits > 0) as verbs
-  from pg_trigger where tgenabled <> 'D' and (tgconstraint = 0 or not tgisinternal)
-  union all select 'pg_attrdef'::regclass, oid, adrelid, adbin::text, adnum, '{"default "}' from pg_attrdef
-  union all select 'pg_type'::regclass, t.oid, d.objid, typdefaultbin::text, d.objsubid::smallint, '{"default "}'
-  from pg_type t, lateral (select * from pg_depend where refclassid = 'pg_type'::regclass and refobjid = t.oid and objsubid > 0 offset 0) d
-  where typdefaultbin is not null
-  union all select 'pg_constraint'::regclass, oid, conrelid, conbin::text, null, '{"insert ","update "}' from pg_constraint where contype = 'c'
-  union all select 'pg_rewrite'::regclass, oid, ev_class, concat(ev_qual, ev_action), null,
-    array[('{"","update ","insert ","delete "}'::text[])[ev_type::text::int]] from pg_rewrite
-  where oid >= 16384 and ${nameOf('ev_class')} is not null
-  union all select 'pg_policy'::regclass, oid, polrelid, '', null, '{""}' from pg_policy where row_security_active(polrelid)`
+  from pg_trigger where c.relhastriggers and tgrelid = c.oid and tgenabled <> 'D' and (tgconstraint = 0 or not tgisinternal)
+  union all select 'pg_attrdef'::regclass, oid, adbin::text, adnum, false, '{"default "}' from pg_attrdef
+  where adrelid = c.oid and adbin::text not like '{CONST %'
+  union all select 'pg_type'::regclass, t.oid, typdefaultbin::text, attnum, false, '{"default "}'
+  from pg_attribute, lateral (select * from pg_type where oid = atttypid offset 0) t
+  where attrelid = c.oid and atttypid >= 16384 and typdefaultbin is not null
+  union all select 'pg_constraint'::regclass, oid, conbin::text, null, false, '{"insert ","update "}' from pg_constraint
+  where c.relchecks > 0 and conrelid = c.oid and contype = 'c'
+  union all select 'pg_rewrite'::regclass, oid, concat(ev_qual, ev_action), null, false,
+    array[('{"","update ","insert ","delete "}'::text[])[ev_type::text::int]] from pg_rewrite where c.relhasrules and ev_class = c.oid
+  union all select 'pg_policy'::regclass, oid, '', null, false, '{""}' from pg_policy
+  where c.relrowsecurity and polrelid = c.oid and row_security_active(polrelid)`
 
 /**
  * What an expression uses, from its stored tree and its dependencies. Its text is not asked for, because that
@@ -120,27 +130,44 @@ const uses = (tree: string, classId: string, id: string, own: string): string =>
     chr(1), case when ${tree} ~ ':commandType [2-5]' then 'merge into ' else '' end)
    from pg_depend where classid = ${classId} and objid = ${id} and refobjid <> ${own}))`
 
-/** Without `offset 0`, the last condition would be applied first, and examine Hookledger's own objects too. */
-const pieces = `select coalesce(json_agg(p), '[]') from (select distinct * from (
-  select 'call ' || lower(proname) as "on", case when prosecdef then 'owner' else 'caller' end as rights,
-    concat(prosrc, ${uses('prosqlbody::text', `'pg_proc'::regclass`, 'f.oid', '0')}) as body, null as field, false as forwards
-  from pg_proc f where oid >= 16384 and ${isApps('pronamespace')}
-    and prolang <> all (array(select oid from pg_language where lanname in ('c', 'internal')))
-  union all select verb || lower(c.relname),
-    case when e.class = 'pg_rewrite'::regclass and coalesce(c.reloptions::text, '') !~ 'security_invoker=(t|on|y|1)' then 'view' else 'caller' end,
-    ${uses('e.tree', 'e.class', 'e.oid', 'e.rel')},
-    (select lower(attname) from pg_attribute where attrelid = e.rel and attnum = e.number), e.class = 'pg_rewrite'::regclass and verb = ''
-  from (${expressions}) e, unnest(e.verbs) verb,
-    lateral (select * from pg_class where oid = e.rel and relkind <> 'm' and ${isApps('relnamespace')} offset 0) c
-  union all select lower(v.relname), 'view', ${uses('concat(p.polqual, p.polwithcheck)', `'pg_policy'::regclass`, 'p.oid', 'p.polrelid')}, null, false
-  from pg_policy p join pg_class t on t.oid = p.polrelid
-  join pg_depend d on d.refclassid = 'pg_class'::regclass and d.refobjid = t.oid and d.classid = 'pg_rewrite'::regclass
-  join pg_rewrite r on r.oid = d.objid join pg_class v on v.oid = r.ev_class join pg_roles o on o.oid = v.relowner
-  where v.relkind = 'v' and coalesce(v.reloptions::text, '') !~ 'security_invoker=(t|on|y|1)' and t.relrowsecurity
-    and not (o.rolsuper or o.rolbypassrls) and (t.relforcerowsecurity or not pg_has_role(o.oid, t.relowner, 'usage'))
-  union all select ${nameOf('inhparent')}, 'view', quote_ident(${nameOf('inhrelid')}), null, true from pg_inherits
-  union all select verb || ${nameOf('confrelid')}, rights, effect || quote_ident(${nameOf('conrelid')}), null, false
+const hasOwnersRights = `coalesce(c.reloptions::text, '') !~ 'security_invoker=(t|on|y|1)'`
+
+/** The expressions of `c`, the policies that limit a view's owner, its partitions, and the foreign keys that cascade. */
+const tablePieces = `select verb, case when e.class = 'pg_rewrite'::regclass and ${hasOwnersRights} then 'view' else 'caller' end as rights,
+    ${uses('e.tree', 'e.class', 'e.oid', 'c.oid')} as body,
+    (select lower(attname) from pg_attribute where attrelid = c.oid and attnum = e.number) as field,
+    e.class = 'pg_rewrite'::regclass and verb = '' as forwards, defers
+  from (${expressions}) e, unnest(e.verbs) verb
+  union all select '', 'view', ${uses('concat(p.polqual, p.polwithcheck)', `'pg_policy'::regclass`, 'p.oid', 'p.polrelid')}, null, false, false
+  from pg_class t, lateral (select * from pg_policy where polrelid = t.oid offset 0) p
+  where c.relkind = 'v' and ${hasOwnersRights} and t.relrowsecurity
+    and t.oid = any (array(select refobjid from pg_depend where classid = 'pg_rewrite'::regclass
+      and objid = any (array(select oid from pg_rewrite where ev_class = c.oid))))
+    and not (select rolsuper or rolbypassrls from pg_roles where oid = c.relowner)
+    and (t.relforcerowsecurity or not pg_has_role(c.relowner, t.relowner, 'usage'))
+  union all select '', 'view', ${nameOf('inhrelid')}, null, true, false from pg_inherits where c.relhassubclass and inhparent = c.oid
+  union all select verb, rights, effect || ${nameOf('conrelid')}, null, false, false
   from pg_constraint, lateral (values
     ('delete ', 'owner', confdeltype, case confdeltype when 'c' then 'delete from ' else 'update ' end),
     ('update ', 'rare', confupdtype, 'update ')) k(verb, rights, action, effect)
-  where contype = 'f' and action in ('c', 'n', 'd') offset 0) p where "on" is not null and body <> '') p`
+  where c.relhastriggers and oid = any (array(select tgconstraint from pg_trigger where tgrelid = c.oid))
+    and confrelid = c.oid and action in ('c', 'n', 'd')`
+
+const hasSource = `${isApps('pronamespace')} and prolang <> all (array(select oid from pg_language where lanname in ('c', 'internal')))`
+
+/** `offset 0` makes the planner start from the names, whatever its statistics say. */
+const reading = `with tables as (
+    select * from (select * from pg_class where relname = any ($1::name[]) offset 0) c where oid >= 16384 and relkind in ('r', 'p', 'v', 'f')),
+  pieces as (
+    select verb || lower(c.relname) as "on", rights, body, field, forwards, defers
+    from (select * from tables where ${isApps('relnamespace')}) c, lateral (${tablePieces} offset 0) p
+    union select 'call ' || lower(proname), case when prosecdef then 'owner' else 'caller' end,
+      concat(prosrc, ${uses('prosqlbody::text', `'pg_proc'::regclass`, 'f.oid', '0')}), null, false, false
+    from (select * from pg_proc where proname = any ($1::name[]) offset 0) f where ${hasSource}
+    union select '${anyFunction}', 'caller', prosrc, null, false, false from pg_proc
+    where '${anyFunction}' = any ($1::name[]) and ${hasSource} and prosrc ~* 'set|except|catch'
+    union select '${anyFunction}', 'caller', 'a deferred trigger', null, false, true from pg_constraint
+    where '${anyFunction}' = any ($1::name[]) and contype = 't' and condeferrable)
+  select json_build_object('pieces', array(select to_json(p) from pieces p where body <> ''),
+    'tables', array(select json_build_array(oid::text, lower(relname)) from tables),
+    'settings', array(select lower(name) from pg_settings where '${anySetting}' = any ($1::name[]) and context = 'user'))::text as code`

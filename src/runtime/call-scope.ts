@@ -20,7 +20,7 @@ export interface CallScope {
     /** Fails the event even if the function catches the error, which it returns. */
     fail(error: unknown): unknown
     /** Fails the event if it matters that a real connection sends this statement. Older copies lack it. */
-    checkHeld?(text: string): void
+    checkHeld?(text: string): Promise<void> | undefined
   }
   /** Stands in for a connection of `pool`. With `waits`, its statements wait for others' nested transactions. */
   connect(pool: Pool, waits?: boolean): TransactionClient

@@ -1,12 +1,14 @@
 /**
  * `hookledger/next`: route handlers for the App Router of Next.js 15.1 and newer. Creating a handler
- * reads no configuration, so `next build` needs neither secrets nor a database.
+ * reads no configuration, so `next build` needs neither secrets nor a database. These routes open no transaction
+ * of the app, so handlers and hooks keep their async context, which `revalidatePath` needs.
  */
 import { hash, timingSafeEqual } from 'node:crypto'
 import type { Buyer, BuyerHandler, BuyerOptions } from '../buyer/index.ts'
 import { invalid } from '../core/config-problem.ts'
 import { warnUnknown } from '../core/unknown-options.ts'
 import { partsOf, type Hookledger } from '../hookledger.ts'
+import { asInvocation } from '../runtime/own-context.ts'
 import { processWide } from '../runtime/process-wide.ts'
 import type { Console, ConsoleMountOptions } from './console/console.ts'
 import { logProblems } from './log-problems.ts'
@@ -37,7 +39,9 @@ export function webhookRoute(
     }
     logProblems(hookledger)
     const account = options.account ?? (await context?.params)?.account
-    return hookledger.receive(request, { source: options.source, account, waitUntil: after })
+    return asInvocation(() =>
+      hookledger.receive(request, { source: options.source, account, waitUntil: after }),
+    )
   }
 }
 
@@ -77,7 +81,7 @@ export function cronRoute(hookledger: Hookledger, options: CronRouteOptions): Ro
     if (!timingSafeEqual(digest(given), digest(`Bearer ${secret.trim()}`)))
       return refuse(401, 'wrong or missing secret: send Authorization: Bearer <secret>')
     logProblems(hookledger)
-    const result = await hookledger.runOnce({ budgetMs })
+    const result = await asInvocation(() => hookledger.runOnce({ budgetMs }))
     return respond('failures' in result ? 500 : 200, result)
   }
 }
@@ -99,7 +103,7 @@ export function consoleRoutes(
     const { url, method, headers, body, signal } = request
     return mounted.fetch(new Request(url, { method, headers, body, signal, duplex: 'half' }))
   }
-  return { GET: handler, POST: handler }
+  return routesOf(handler)
 }
 
 /**
@@ -118,7 +122,12 @@ export function buyerRoutes<B extends Buyer>(
     mounted ??= createBuyer(hookledger, options)
     return mounted.fetch(request)
   }
-  return { GET: handler, POST: handler }
+  return routesOf(handler)
+}
+
+function routesOf(handler: RouteHandler): { GET: RouteHandler; POST: RouteHandler } {
+  const route: RouteHandler = (request) => asInvocation(() => handler(request))
+  return { GET: route, POST: route }
 }
 
 /**

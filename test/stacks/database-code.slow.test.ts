@@ -2,7 +2,8 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { joinable } from 'hookledger'
 import { beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
-import { reachOf } from '../../src/engine/run/reach.ts'
+import { follow } from '../../src/engine/run/reach.ts'
+import { anyFunction, AppCode } from '../../src/postgres/app-code.ts'
 import { probe, until, workOff } from '../support/probe.ts'
 import { applyOnce, processed, useScene } from './conformance.ts'
 
@@ -28,9 +29,13 @@ beforeAll(async () => {
     create table stock (id int primary key, n int not null default 0);
     ${plpgsql('swallow() returns void', `${add} exception when others then null;`)}
     ${plpgsql('rename() returns void', `${add} exception when others then raise 'failed';`)}
-    ${plpgsql('slow() returns void', `${add} perform pg_sleep(0.1); exception when others then null;`)}
+    ${plpgsql('slow() returns void', `${add} perform nextval('runs'), pg_sleep(0.1); exception when others then null;`)}
     ${plpgsql('slow_failure() returns void', `perform swallow(), pg_sleep(0.1); raise 'own';`)}
     ${plpgsql('hold() returns void', 'perform from stock where id = 1 for update;')}
+    create sequence runs;
+    create table "Paid" (id int, team int references teams initially deferred); create table booked (id int, seen text);
+    ${plpgsql('book() returns trigger', `insert into booked values (new.id, concat(current_setting('app.tenant', true), case when current_user = '${app}' then ' as app' end)); return new;`)}
+    create constraint trigger book after insert on "Paid" initially deferred for each row execute function book();
     create table notes (id serial, team int references teams);
     ${triggered('sales', 'insert', 'perform swallow()')}
     ${triggered('dated', 'insert', `set datestyle = 'German'`)}
@@ -121,6 +126,7 @@ describe('an exception handler', () => {
     }
     expect(await applyOn(poolOf(''), run, limits)).toEqual(processed)
     expect([await stock(), rows]).toEqual([[1, 0], [{ lock_timeout: '40ms' }]])
+    expect(await scene.column('select last_value::int from runs')).toEqual([1])
   })
 
   it("leaves the error of a slow function to the app's transaction", async () => {
@@ -152,14 +158,32 @@ describe('an exception handler', () => {
     expect(await stock()).toEqual([1, 1])
   })
 
+  it('gives way to a request that already waits for the function', async () => {
+    const request = await holdStock()
+    let ended: Promise<unknown> | undefined
+    const run = async () => {
+      await pool.query('update stock set n = n + 1 where id = 2')
+      if (ended === undefined) {
+        ended = request.query('select from stock where id = 2 for update; commit')
+        await longWait()
+      }
+      await pool.query('select swallow()')
+    }
+    await applyOn(poolOf(''), run, limits)
+    await ended
+    await scene.bench.work()
+    expect(await stock()).toEqual([1, 1])
+  })
+
   it('costs a quick statement no round trip', async () => {
     const only = poolOf('', 1)
     let [trips, counted] = [0, 0]
     only.on('connect', ({ connection }) => connection.on('readyForQuery', () => trips++))
     await applyOn(only, async ({ db }) => {
-      await db.query('select')
+      const texts = ['select swallow()', 'insert into local values (1)']
+      for (const text of texts) await db.query(text)
       const before = trips
-      for (const text of ['select swallow()', 'insert into local values (1)']) await db.query(text)
+      for (const text of texts) await db.query(text)
       counted = trips - before
     })
     expect(counted).toBe(2)
@@ -226,6 +250,48 @@ describe('a setting that code in the database makes', () => {
   })
 })
 
+describe('a deferred trigger', () => {
+  const clear = () => scene.bench.pool.query('delete from "Paid"; delete from booked').then(ignore)
+  beforeEach(() => clear)
+  const booked = () => scene.column('select seen from booked order by id')
+  const pay = (on, id) => on.query('insert into "Paid" values ($1)', [id])
+  const enter = (on, tenant) => on.query(`set local app.tenant = ${tenant}`)
+  const payAs = (on, id, tenant) => enter(on, tenant).then(() => pay(on, id))
+
+  it('has the settings and role of its own transaction', async () => {
+    const own = joinable(poolOf(app))
+    const state = await applyOnce(scene, async ({ db }) => {
+      await pay(db, 1)
+      await transaction((tx) => payAs(tx, 0, 'x').then(() => tx.query('select 1 / 0'))).catch(
+        ignore,
+      )
+      await transaction((tx) => payAs(tx, 2, 'a'))
+      await pay(own, 3)
+      await payAs(db, 4, 'b')
+    })
+    expect([state, await booked()]).toEqual([processed, ['', 'a', ' as app', 'b']])
+  })
+
+  it('stays deferred for the other events of a batch, and gives them no setting', async () => {
+    const early: number[] = []
+    scene.hooks.apply = async ({ db, order: { id } }) => {
+      if (id === '2') await enter(db, 'a')
+      await db.query('insert into "Paid" values ($1, $1)', [id])
+      await db.query('insert into teams values ($1)', [id])
+      early.push(...(await db.query('select id from booked where id = $1', [id])).rows)
+      if (id === '4') await enter(db, 'b')
+    }
+    await scene.bench.deliver(...['1', '2', '3', '4'].map((order) => probe('pay', { order })))
+    await workOff(scene.bench.another({ limits: { workBatchMs: 60_000 } }))
+    expect([early, await booked()]).toEqual([[], ['', 'a', '', 'b']])
+  })
+
+  it('is refused beside a transaction that has queued one with other settings', async () => {
+    const run = () => transaction((tx) => payAs(tx, 1, 'a').then(() => pay(pool, 2)))
+    expect([await applyOnce(scene, run), await booked()]).toEqual([dead('deferred trigger'), []])
+  })
+})
+
 describe('another role', () => {
   const asking = [
     'select who from me',
@@ -285,31 +351,36 @@ describe('a statement beside an open transaction', () => {
     expect([state, await stock()]).toEqual([processed, [5, 7]])
   })
 
+  it('reads its writes', async () => {
+    let seen
+    const run = inside(async () => (seen = await read(1)))
+    expect([await applyOnce(scene, run), seen]).toEqual([processed, 5])
+  })
+
+  const locking = (lock, work) => () =>
+    transaction(async (tx) => {
+      await tx.query(lock)
+      await work()
+      await set(tx, 1, 5)
+    }).catch(ignore)
+  const lock = 'select * from stock where id = 1 for update'
+
+  it('uses another table beside a row lock, once', async () => {
+    await scene.bench.rows('create table public.invoices (id serial, n int)')
+    const run = locking(lock, async () => {
+      await pool.query('insert into invoices (n) select 1')
+      await pool.query('select * from invoices where id = 1 for update')
+      await pool.query('update invoices set n = 2 where id = 1')
+    })
+    expect(await applyOnce(scene, run)).toEqual(processed)
+    expect(await scene.bench.rows('select * from invoices')).toEqual([{ id: 1, n: 2 }])
+  })
+
   it.each([
-    ['a read of its row', inside(() => read(1))],
-    [
-      'a write that matches only its row',
-      inside(() => pool.query('delete from stock where n = 5')),
-    ],
-    ['a copy of its rows', inside(() => pool.query('insert into teams select sum(n) from stock'))],
-    [
-      'a read of a row that it has changed back',
-      () => set(pool, 1, 1).then(() => transaction((tx) => set(tx, 1, 0).then(() => read(1)))),
-    ],
-    [
-      'a read that misses a new row which it has changed',
-      async () => {
-        await pool.query('insert into stock values (3, 1)')
-        await transaction((tx) =>
-          set(tx, 3, 2).then(() => pool.query('select from stock where n = 1')),
-        )
-      },
-    ],
-    [
-      'a write to a row that its function has locked',
-      () => transaction((tx) => tx.query('select hold()').then(() => set(pool, 1, 1))),
-    ],
-  ])('refuses %s that the transaction awaits', async (_, run) => {
+    ['an update that it could overwrite', locking(lock, () => set(pool, 1, 1))],
+    ['the same after a lock in a function', locking('select hold()', () => set(pool, 1, 1))],
+    ['SKIP LOCKED', inside(() => pool.query('select from stock for update skip locked'))],
+  ])('refuses %s, if the transaction does not end', async (_, run) => {
     expect([await applyOnce(scene, run), await stock()]).toEqual([dead('ran beside it'), [0, 0]])
   })
 
@@ -341,16 +412,12 @@ describe('a statement beside an open transaction', () => {
     ])
   })
 
-  it('gives way to the lock of a request', async () => {
+  it('is retried after the lock of a request', async () => {
     const request = await scene.bench.pool.connect()
     onTestFinished(() => request.release(true))
     await request.query('begin; select from stock where id = 2 for update')
-    let runs = 0
-    await applyOnce(scene, async () => {
-      if (++runs === 2) await request.query('commit')
-      await inside(() => set(pool, 2, 7))()
-    })
-    expect([runs, await stock()]).toEqual([2, [5, 7]])
+    const run = inside(() => set(pool, 2, 7))
+    expect(await applyOnce(scene, run)).toEqual({ ...dead('55P03'), state: 'pending' })
   })
 
   it('depends on the writes of an earlier event in its batch', async () => {
@@ -361,20 +428,7 @@ describe('a statement beside an open transaction', () => {
     }
     await scene.bench.deliver(...['1', '2'].map((order) => probe('pay', { order })))
     await workOff(scene.bench.another({ limits: { workBatchMs: 60_000 } }))
-    expect([ran, await stock()]).toEqual([3, [5, 7]])
-  })
-
-  it('reads nothing that is then rolled back', async () => {
-    let seen = Promise.resolve(-1)
-    const state = await applyOnce(scene, async () => {
-      await inside(async () => {
-        seen = read(1)
-        await sleep(50)
-        throw new Error('planned')
-      })()
-      await seen
-    })
-    expect([state, await seen]).toEqual([processed, 0])
+    expect([ran, await stock()]).toEqual([2, [5, 7]])
   })
 
   it('waits for its row lock, and so loses no update', async () => {
@@ -397,16 +451,18 @@ it('looks through the code only once for statements that assemble SQL', () => {
     rights: 'caller' as const,
     field: null,
     forwards: false,
+    defers: false,
     get body() {
-      looks += Number(on === 'call other')
+      looks += Number(on === anyFunction)
       return text
     },
   })
-  const pieces = [piece('call run', 'execute $1'), piece('call other', `set local app.a = 'b'`)]
-  const code = { mark: '', settings: [], pieces }
-  reachOf(code, 'select run(1)')
+  const code = new AppCode()
+  code.pieces.set('call run', [piece('call run', 'execute $1')])
+  code.pieces.set(anyFunction, [piece(anyFunction, `set local app.a = 'b'`)])
+  follow(code, 'select run(1)')
   const before = looks
-  expect([...reachOf(code, 'select run(2)').settings.keys(), looks]).toEqual(['app.a', before])
+  expect([...follow(code, 'select run(2)').settings.keys(), looks]).toEqual(['app.a', before])
 })
 
 describe('the real connections of a client', () => {
@@ -434,6 +490,7 @@ describe('the real connections of a client', () => {
 
   it.each([
     [add, dead('taken before')],
+    ['select swallow()', dead('taken before')],
     ['select from teams', dead('taken before')],
     ['select from stock', processed],
   ])('from before the function run %s only if that is the same', async (text, expected) => {

@@ -3,6 +3,7 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 import { context, createContextKey } from '@opentelemetry/api'
 import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks'
 import { joinable, PermanentError } from 'hookledger'
+import { cronRoute } from 'hookledger/next'
 import pg from 'pg'
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
 import { probe, workOff } from '../support/probe.ts'
@@ -47,6 +48,10 @@ beforeAll(async () => {
     create function public.credit_again() returns void language plpgsql as 'begin perform credit(); end';
     create function public.enter(is_local boolean) returns text language sql
       as $$ select set_config('search_path', 'clinic', is_local) $$;
+    create function public.put(text, text) returns text language sql as 'select set_config($1, $2, true)';
+    create function public.open_batch(terminal text) returns int language sql as 'select 1';
+    create schema auth; create table auth.teams (id int); alter table auth.teams enable row level security;
+    create policy everything on auth.teams to ${worker} using (true);
     create function public.prepare_work() returns void language plpgsql
       as 'begin create temp table work (n int) on commit drop; end';
     create table public."Order" (id int); alter table "Order" enable row level security;
@@ -109,6 +114,12 @@ describe('settings', () => {
     [`/* ' */ SET LOCAL "app"."Tenant" TO 'a'`],
     [`select pg_catalog.set_config('app.tenant', concat('a', ''), true)`],
     ['select set_config($1::text, $2, $3)', ['app.tenant', 'a', true]],
+    [
+      'select set_config(key, value, true) from json_each_text($1)',
+      [{ 'app.tenant': 'a', 'a.b': 1 }],
+    ],
+    [`select set_config('app.' || name, 'a', true) from unnest('{tenant,tenant}'::text[]) name`],
+    ['select public.put($1, $2)', ['app.tenant', 'a']],
     [`do $$ begin perform set_config('app.tenant', 'a', true); end $$`],
     [`do $$ begin set local app.tenant = 'a'; end $$`],
   ])('ends %s with its transaction, and hides it from the pool', async (text, values?) => {
@@ -142,6 +153,7 @@ describe('settings', () => {
     `set schema 'clinic'`,
     'select public.enter(true)',
     'select public.enter(false)',
+    `select set_config(k, 'clinic', false) from lower('search_path') k`,
     `select set_config('search_path', 'clinic', false), set_config('role', '${app}', true)`,
   ])("passes nothing of db's %s to the next event, or to the connection", async (text) => {
     const only = scene.bench.database.pool({ options, max: 1 })
@@ -218,15 +230,25 @@ describe('settings', () => {
   it.each([
     ['listen news', 'LISTEN'],
     [`do $$ begin set app.tenant = 'secret'; end $$`, 'DO block'],
-    [`select set_config(k, 'secret', true) from unnest('{a.b}'::text[]) k`, 'set_config'],
+    [`select set_config('a.b', 'secret', k) from unnest('{t}'::boolean[]) k`, 'set_config'],
     [`select set_config('transaction_read_only', 'on', true)`, 'mode'],
-    ['create temp table if not exists t (n int) on commit drop', 'ON COMMIT'],
+    ['create temp table if not exists t (n int) on commit delete rows', 'ON COMMIT'],
     ['select public.enter(true)', 'an SQL function has changed search_path'],
   ])('refuses %s', async (text, advice) => {
     const run = () => pool.query(text).then(() => pool.query('select'))
     const state = await applyOnce(scene, () => run().catch(ignore))
     expect(state).toEqual(dead(advice))
     expect(state.last_error).not.toContain('secret')
+  })
+
+  it('drops a temporary table at the commit of its transaction', async () => {
+    const step = () =>
+      transaction(pool, async (tx) => {
+        await tx.query('create temp table if not exists lines (n int) on commit drop')
+        await tx.query('insert into lines values (1)')
+        return (await tx.query('select from lines')).rowCount
+      })
+    expect(await inHook(async () => [await step(), await step()])).toEqual([1, 1])
   })
 
   it('takes no text in a string for a statement', async () => {
@@ -257,6 +279,15 @@ describe('another role', () => {
       [app, await user(pool)],
       [100, 0],
     ])
+  })
+
+  it("runs a prepared statement as the client's role", async () => {
+    const own = joinable(poolOf(app))
+    await inHook(async () => {
+      await own.query(`prepare credit as ${statements[0]}`)
+      await asTenant(own, 'execute credit')
+    })
+    expect(await credits()).toEqual([100, 0])
   })
 
   it.each([...statements, 'select from letters'])('refuses %s otherwise', async (text) => {
@@ -350,6 +381,17 @@ describe('locks', () => {
   ])('refuses an advisory lock that %s would make useless', async (advice, run) => {
     expect(await applyOnce(scene, () => run().catch(ignore))).toEqual(dead(advice))
   })
+})
+
+it('gives a function the context of a Next.js route, which revalidatePath needs', async () => {
+  const [route, secret] = [new AsyncLocalStorage(), 's'.repeat(16)]
+  let seen
+  scene.hooks.apply = async () => void (seen = route.getStore())
+  await scene.bench.deliver(probe('pay', { order: '1' }))
+  const headers = { authorization: `Bearer ${secret}` }
+  const get = cronRoute(scene.bench.another({}), { secret })
+  await route.run('cron', () => get(new Request('http://localhost/', { headers })))
+  expect(seen).toBe('cron')
 })
 
 it("gives a function its caller's trace and no other context, and onCommit both", async () => {

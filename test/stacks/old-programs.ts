@@ -12,7 +12,6 @@ export const features = [
   'caught timeouts',
   'current user',
   'hidden settings',
-  'uncommitted rows',
 ] as const
 export type Feature = (typeof features)[number]
 
@@ -31,7 +30,7 @@ export type Step =
 export interface Script {
   readonly steps: Step[]
   readonly isOnDb?: boolean
-  /** It writes beside a transaction that may roll back, or uses its rows, which no savepoint can imitate. */
+  /** It writes beside a transaction that may roll back, which no savepoint can imitate. */
   mayBeRefused: boolean
 }
 
@@ -85,15 +84,13 @@ export function programOf(seed: number, { uses, role }: Options): Script[] {
     if (hidden.length > 0 && random() < 0.15)
       return { steps: [{ op: 'db', text: pick(hidden) }], isOnDb: true, mayBeRefused: false }
     const script: Script = { steps: [], mayBeRefused: false }
-    /** A transaction changes a row, and the shared client uses that row or another. */
+    /** A transaction changes a row, and the shared client uses another. */
     function draft(): Step {
       const [own, other] = [++count, ++count]
       const add = (row: number) => `update public.drafts set n = n + 1 where id = ${row}`
-      const isSame = random() < 0.3
-      script.mayBeRefused ||= isSame
       const beside = pick<Step>([
-        { op: 'look', id: own, row: isSame ? own : other },
-        { op: 'beside', text: isSame ? `${add(own)} and n = 1` : add(other) },
+        { op: 'look', id: own, row: other },
+        { op: 'beside', text: add(other) },
       ])
       return { op: 'transaction', steps: [sql(add(own)), beside], fails: false }
     }
@@ -132,7 +129,7 @@ export function programOf(seed: number, { uses, role }: Options): Script[] {
         ]),
         ...hidden.map((text) => () => [sql(text), sql(mark())]),
         ...signed.map((make) => () => [make()]),
-        ...using('uncommitted rows', 1, 2).map(() => () => [draft()]),
+        ...using('beside', 1).map(() => () => [draft()]),
         ...[1, 2].map(
           () => () => once.splice(Math.floor(random() * once.length), 1).map((op) => ({ op })),
         ),

@@ -16,8 +16,11 @@ function watch(client: PoolClient): void {
     const { text = args[0], values = args[1] } = Object(args[0]) as Record<string, unknown>
     setups.get(client)?.push(...[text, values].flat().filter((each) => typeof each === 'string'))
     const call = currentScope()?.call
-    if (call?.isOpen && loans.has(Reflect.get(client, 'release'))) call.checkHeld?.(String(text))
-    return query(...args)
+    const isHeld = call?.isOpen && loans.has(Reflect.get(client, 'release'))
+    const checked = isHeld ? call.checkHeld?.(String(text)) : undefined
+    // The check may have to read the catalog. Only a query that returns a promise can wait for that.
+    const canWait = typeof args.at(-1) !== 'function' && !('submit' in Object(args[0]))
+    return checked && canWait ? checked.then(() => query(...args)) : query(...args)
   }
   Object.assign(client, { query: watching })
 }

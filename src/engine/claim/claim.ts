@@ -10,7 +10,6 @@
  *   that count. If the process dies, the marker reappears, and `upkeep/crashed-batches.ts` finds it.
  */
 import type { Limits } from '../../core/limits.ts'
-import type { CodeReading } from '../../postgres/app-code.ts'
 import type { Settings, Statement } from '../../postgres/executor.ts'
 import type { Database, Executor, TransactionOptions } from '../../postgres/executor.ts'
 import { keyedSettings } from '../../postgres/keyed-plans.ts'
@@ -48,8 +47,6 @@ class DatabaseChanged extends Error {}
 interface ClaimHooks extends Pick<TransactionOptions, 'beforeCommit' | 'afterCommit'> {
   /** Receives the keys as soon as any are locked. */
   readonly onClaimed?: ((keys: readonly bigint[]) => void) | undefined
-  /** Is read with the events, which saves a round trip. */
-  readonly appCode?: CodeReading | undefined
 }
 
 /** Runs `work` in a transaction that has locked the selected events. Returns null if there are none. */
@@ -64,7 +61,7 @@ export async function withClaimed<T>(...claim: Parameters<typeof claimOnce<T>>):
 async function claimOnce<T>(
   ctx: ClaimContext,
   selection: Selection,
-  { onClaimed, appCode, ...hooks }: ClaimHooks,
+  { onClaimed, ...hooks }: ClaimHooks,
   work: (tx: Executor, claimed: ClaimedBatch) => Promise<T>,
 ): Promise<T | null> {
   const { db } = ctx
@@ -76,7 +73,6 @@ async function claimOnce<T>(
     if (locked.length === 0) return null
     if (locked[0]?.stored.is_same_database !== 'true')
       throw new DatabaseChanged('the database was restored or replaced: the batch is retried')
-    for (const { stored } of locked) if (stored.app_code != null) appCode?.take(stored.app_code)
     const rows = locked.map(({ row }) => row)
     onClaimed?.(rows.map(({ key }) => key))
     const { open, unread } = await readClaimed(db, tx, locked, ctx.reading, budget)
@@ -87,7 +83,7 @@ async function claimOnce<T>(
   try {
     return await db.transaction(readAndWork, {
       ...hooks,
-      opening: markAndLock(ctx, selection, marker, appCode),
+      opening: markAndLock(ctx, selection, marker),
       onSetup: (rows) => void (locked = rows.map(lockedEvent)),
       // A rollback restores the marker, which would look like a crash.
       afterRollback: `${deleteMarker} '${marker}'`,
@@ -108,7 +104,6 @@ function markAndLock(
   { db: { schema }, reading, registry, limits, worker, installationId, restore }: ClaimContext,
   selection: Selection,
   marker: string,
-  appCode: CodeReading | undefined,
 ): NonNullable<TransactionOptions['opening']> {
   // The reads of `orders` take longer to plan than to run. Billing's large batches are worth their own plans.
   const keepsPlans =
@@ -119,12 +114,10 @@ function markAndLock(
   const mark = `insert into ${schema}inbox_batches (batch_id, event_keys, alone, worker)
     select $${values.length + 1}::uuid, array_agg(event_key), ${selection.kind === 'suspect'}, $${values.length + 2}::text
     from (${text}) c having count(*) > 0`
-  const code =
-    appCode && `case when row_number() over () = 1 then ${appCode.sql('$4')} end as app_code,`
-  const lock = `select ${claimedColumns(schema, reading)}, ${code ?? ''}
+  const lock = `select ${claimedColumns(schema, reading)},
     (select ${schema}is_same_database($2::uuid, $3::bigint)::text) as is_same_database from ${schema}open_batch($1::uuid) b`
   const confirmed = restore.confirmed(installationId)
-  const lockValues = [marker, confirmed.mark, confirmed.beat, ...(appCode ? [appCode.value] : [])]
+  const lockValues = [marker, confirmed.mark, confirmed.beat]
   return [
     {
       settings: { ...settings, ...genericPlans },

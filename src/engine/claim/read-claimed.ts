@@ -20,7 +20,6 @@ interface EventRow extends StoredEvent {
   readonly decision_id: string
   readonly body: string | null
   readonly is_same_database?: string
-  readonly app_code?: string | null
   /** The source's namespace as JSON, if {@link claimedColumns} selected it. */
   readonly namespace?: string | null
 }

@@ -1,7 +1,7 @@
 /**
- * PL/pgSQL's `exception when others` catches the engine's lock timeout, and nothing shows that it has. But it
- * cannot have if the statement took less time than that. Any other run is undone, and repeated without the limit,
- * as on a connection of the app's own. The statement timeout still applies, and `others` does not catch it.
+ * PL/pgSQL's `exception when others` catches the engine's lock timeout, and nothing shows that it has. So a
+ * statement that can reach such a handler runs without that limit, as on a connection of the app's own. The
+ * statement timeout still applies, and `others` does not catch it.
  */
 import { HookledgerError } from '../../core/errors.ts'
 import { markAsBusy } from '../../postgres/busy-lock.ts'
@@ -16,8 +16,15 @@ export const isAwaited = `exists (select from pg_locks where not granted and pg_
 
 const limit = (name: string): string =>
   `(select setting::float8 from pg_settings where name = '${name}')`
-/** The other party of a caught deadlock is still waiting. */
-const mayHaveCaughtMore = `$1::float8 >= ${limit('deadlock_timeout')} and ${isAwaited}
+/** If another connection already waits for this one, the limit stays, because that one would lose a deadlock. */
+const lift = {
+  text: `select set_config('hookledger.lock_timeout', set_config('lock_timeout',
+    case when ${isAwaited} then current_setting('lock_timeout') else '0' end, true), true)`,
+  repeated: true,
+}
+/** For a statement that took longer than the limit. The other party of a caught deadlock is still waiting. */
+const mayHaveCaught = `$1::float8 >= ${limit('deadlock_timeout')} and ${isAwaited}
+  or current_setting('hookledger.lock_timeout') <> '0'
   or $1::float8 >= nullif(${limit('statement_timeout')}, 0)`
 
 /** Runs a statement whose code can catch a lock timeout. One that is quick costs no further round trip. */
@@ -26,29 +33,20 @@ export async function runUncaught<R extends object>(
   statement: Statement,
   lockTimeoutMs: number,
 ): Promise<Result<R>> {
-  const giveWayIf = async (
-    condition: string,
-    values: number[],
-    before: string[],
-  ): Promise<void> => {
-    const { rowCount } = await execute({ text: `select where ${condition}`, values, before })
-    if (rowCount > 0)
-      throw gaveWay('an exception handler in the database may have caught a timeout or a deadlock')
-  }
-  let run = await timed<R>(execute, statement, [...(statement.before ?? []), savepoint])
+  const run = await timed<R>(execute, statement, [...(statement.before ?? []), lift, savepoint])
   if (run.ms >= lockTimeoutMs && !isEnginesOwn(run.error)) {
-    // Waiting for longer could then end in a deadlock, whose victim would be the other connection.
-    await giveWayIf(isAwaited, [], [undo])
-    run = await timed<R>(execute, statement, ['set local lock_timeout = 0'])
-    if (!isEnginesOwn(run.error)) {
-      await giveWayIf(mayHaveCaughtMore, [run.ms], run.result ? [] : [undo])
-      // The app's error must leave the transaction aborted, as it was before the check.
-      if (run.result === undefined) await execute({ text: 'select 1 / 0' }).catch(() => {})
-      else await execute({ text: `set local lock_timeout = ${Math.trunc(lockTimeoutMs)}`, later })
-    }
+    const text = `select where ${mayHaveCaught}`
+    const { rowCount } = await execute({ text, values: [run.ms], before: run.result ? [] : [undo] })
+    if (rowCount > 0) throw gaveWay()
+    // The app's error must leave the transaction aborted, as it was before the check.
+    if (run.result === undefined) await execute({ text: 'select 1 / 0' }).catch(() => {})
   }
   if (run.result === undefined) throw run.error
-  await execute({ text: `release ${savepoint}`, later })
+  // The statement may have set a limit of its own.
+  const before = [
+    `select set_config('lock_timeout', '${Math.trunc(lockTimeoutMs)}', true) where current_setting('lock_timeout') = '0'`,
+  ]
+  await execute({ text: `release ${savepoint}`, before, later })
   return run.result
 }
 
@@ -60,7 +58,7 @@ function isEnginesOwn(error: unknown): boolean {
   return ['55P03', '40P01', '57014', '25P02', undefined].includes(sqlstateOf(error))
 }
 
-/** The time is the server's if the statement succeeds, so that a slow network or a busy process repeats nothing. */
+/** The time is the server's if the statement succeeds, so that a slow network or a busy process postpones nothing. */
 async function timed<R extends object>(
   execute: Executor['execute'],
   statement: Statement,
@@ -83,8 +81,9 @@ async function timed<R extends object>(
 }
 
 /** An error that postpones its event without an attempt. */
-export function gaveWay(reason: string): Error {
-  const message = `${reason}, so the event runs again later`
+function gaveWay(): Error {
+  const message =
+    'an exception handler in the database may have caught a timeout or a deadlock, so the event runs again later'
   const error = new HookledgerError('HKL_FUNCTION_BLOCKED', message)
   markAsBusy(error)
   return error

@@ -94,7 +94,8 @@ export async function runEffectSql(
   const listeners: EndListener[] = []
   tx.onEnd?.((ending) => ctx.functions.notify(outcome.event.key, listeners, ending))
   const closing: Closer[] = []
-  await applyEffects({ ctx, tx, listeners, closing }, outcome, orders.get(outcome.orderId ?? ''))
+  const scope = { ctx, tx, listeners, closing, earlier: { writes: new Set<string>() } }
+  await applyEffects(scope, outcome, orders.get(outcome.orderId ?? ''))
   await runClosers(ctx, tx, closing)
 }
 

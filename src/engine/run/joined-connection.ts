@@ -16,12 +16,18 @@ import type {
 } from '../../workflow/transaction-client.ts'
 import { Overlap } from './beside.ts'
 import { JoinedPool } from './joined-pool.ts'
-import { besideRefusal, boundaryOf, refused } from './nested-transactions.ts'
+import { boundaryOf, refused } from './nested-transactions.ts'
 import { setStatement, type Session } from './sessions.ts'
 import type { UserSession } from './user-executor.ts'
 
 /** How long a statement waits for a transaction that is open beside it, in milliseconds. */
 const besideMs = 1000
+
+/** The ends of the transactions that a statement has waited for in vain. No other waits for them again. */
+const overdue = new WeakSet<Promise<void>>()
+
+/** For Hookledger's own pools, which have no `JoinedPool`: whether the default level is above READ COMMITTED. */
+const isolatedPools = new WeakMap<Pool, boolean>()
 
 /** A function's scope, or that of a nested transaction in it. At most one transaction is open directly in each. */
 export class Level implements CallScope {
@@ -177,21 +183,25 @@ class JoinedConnection {
 
   /** The transaction in the way may be awaiting this statement, and would then never end. */
   async #send(statement: Statement): Promise<Result<object>> {
-    for (let isLast = false; ;) {
+    const awaitable = (): Promise<void> | undefined => {
+      const freed = this.#turn ? undefined : this.#level.freed
+      return freed && overdue.has(freed) ? undefined : freed
+    }
+    for (;;) {
       try {
-        return await this.#call.send(statement, this.session, this.#pool)
+        return await this.#call.send(statement, this.session, () => awaitable() !== undefined)
       } catch (error) {
         if (!(error instanceof Overlap)) throw error
-        if (isLast) throw this.#call.fail(besideRefusal())
-        const freed = this.#turn ? undefined : this.#level.freed
-        isLast = freed === undefined || !(await within(besideMs, freed))
+        const freed = awaitable()
+        if (freed && !(await within(besideMs, freed))) overdue.add(freed)
       }
     }
   }
 
   /** Prisma and TypeORM state the level after BEGIN, so the statement that follows is the one refused. */
   #checkIsolation(text: string, boundary: 'begin' | 'end' | null): void {
-    const { hasHigherIsolation = false } = this.session.pool ?? this.#call.code
+    const hasHigherIsolation =
+      this.session.pool?.hasHigherIsolation ?? isolatedPools.get(this.#pool) === true
     if (boundary !== null) this.#isTooIsolated = boundary === 'begin' && hasHigherIsolation
     if (!this.#isTooIsolated) return
     if (/\bisolation\s+level\s+read\s+committed\b/i.test(text)) this.#isTooIsolated = false
@@ -233,8 +243,10 @@ class JoinedConnection {
     try {
       if (!checkedPools.has(this.#pool))
         checkedPools.set(this.#pool, await JoinedPool.of(this.#pool, database, read))
-      const known = (this.session.pool = checkedPools.get(this.#pool) as JoinedPool | undefined)
-      if (known?.needsPolicies(this.#call.hasFailed) === true) await known.readPolicies(read)
+      this.session.pool = checkedPools.get(this.#pool) as JoinedPool | undefined
+      if (this.session.pool || isolatedPools.has(this.#pool) || this.#call.hasFailed) return
+      const text = `select where current_setting('default_transaction_isolation') not like 'read %'`
+      isolatedPools.set(this.#pool, (await read({ text })).length > 0)
     } catch (error) {
       throw this.#call.fail(error)
     }

@@ -1,13 +1,10 @@
 /** How the connections of a joinable client differ from Hookledger's, on which its statements run. */
 import { HookledgerError } from '../../core/errors.ts'
-import type { Code } from '../../postgres/app-code.ts'
-import type { Statement } from '../../postgres/executor.ts'
+import type { AppCode, ReadCatalog } from '../../postgres/app-code.ts'
 import { setupKey, withoutScope } from '../../runtime/call-scope.ts'
 import type { Pool } from '../../workflow/transaction-client.ts'
-import { asksForRole, reachOf } from './reach.ts'
-import { withoutLeadingComments } from './user-sql.ts'
-
-type Read = <R extends object>(statement: Statement) => Promise<R[]>
+import { asksForRole, type Reach } from './reach.ts'
+import { customNamesIn } from './session-statements.ts'
 
 interface Description {
   readonly place: string
@@ -21,8 +18,15 @@ interface Description {
   readonly settings: string
 }
 
-/** A policy that a migration adds takes effect after at most this many milliseconds. */
-const policiesMs = 1000
+/** How the pool's role differs from Hookledger's. With the grant, no table is compared. */
+interface Rights {
+  readonly isGranted: boolean
+  /** The tables whose rows depend on the role, and those on which only the pool's role has some right. */
+  readonly guarded: readonly string[]
+  readonly lacking: readonly string[]
+  /** How many of the known tables were compared. */
+  readonly compared: number
+}
 
 /** What is known about one pool. */
 export class JoinedPool {
@@ -34,11 +38,7 @@ export class JoinedPool {
   readonly hasHigherIsolation: boolean
   readonly #role: string
   readonly #hasOtherLogin: boolean
-  #maySetRole = false
-  /** The tables whose rows depend on the role, and those on which only the pool's role has some right. */
-  #guarded: readonly string[] = []
-  #lacking: readonly string[] = []
-  #readAt = -Infinity
+  readonly #rights = new WeakMap<AppCode, Rights>()
 
   private constructor(theirs: Description, ours: Description) {
     this.#role = theirs.role
@@ -62,11 +62,15 @@ export class JoinedPool {
   }
 
   /** @throws HookledgerError HKL_CLIENT_UNSUPPORTED if the pool leads to other tables than `read` */
-  static async of(pool: Pool, own: object | string | undefined, read: Read): Promise<JoinedPool> {
+  static async of(
+    pool: Pool,
+    own: object | string | undefined,
+    read: ReadCatalog,
+  ): Promise<JoinedPool> {
     // What a `connect` listener sets is known once it has run.
     if (pool.idleCount === 0) await withoutScope(() => pool.query('select'))
     const given = `${setupOf(pool as object)} ${setupOf(own)}`
-    const names = given.toLowerCase().match(/(?<![\w.])\w+(?:\.\w+)+/g) ?? []
+    const names = customNamesIn(given)
     const statement = { text: description, values: [`{${names.join()}}`] }
     const [theirs] = (await withoutScope(() => pool.query<Description>(statement))).rows
     const [ours] = await read<Description>(statement)
@@ -86,47 +90,57 @@ export class JoinedPool {
     )
   }
 
-  /** An aborted transaction can read nothing, so it uses what was read before. */
-  needsPolicies(isAborted: boolean): boolean {
-    if (!this.hasOtherRole || (isAborted && this.#readAt > 0)) return false
-    return performance.now() - this.#readAt > policiesMs
-  }
-
-  async readPolicies(read: Read): Promise<void> {
-    const values = [this.#role, asksForRole.source]
+  /** Compares the tables that statements have named, or with `all` every table. */
+  async #rightsOf(code: AppCode, all: boolean, read: ReadCatalog): Promise<Rights> {
+    const compared = all ? Infinity : code.tableIds.size
+    const known = this.#rights.get(code)
+    if (known && (known.isGranted || known.compared >= compared)) return known
+    const values = [this.#role, asksForRole.source, all ? null : [...code.tableIds]]
     const [row] = await read<Record<'tables' | 'lacking' | 'may_set', string>>({
       text: policies,
       values,
+      repeated: true,
     })
-    this.#guarded = JSON.parse(row?.tables ?? '[]') as string[]
-    this.#lacking = JSON.parse(row?.lacking ?? '[]') as string[]
-    this.#maySetRole = row?.may_set === 'true'
-    this.#readAt = performance.now()
+    const rights = {
+      isGranted: row?.may_set === 'true',
+      guarded: JSON.parse(row?.tables ?? '[]') as string[],
+      lacking: JSON.parse(row?.lacking ?? '[]') as string[],
+      compared,
+    }
+    this.#rights.set(code, rights)
+    return rights
   }
 
   /**
-   * The pool's role, if the statement's result could depend on it. `chosen` is a role that the app has set.
+   * The pool's role, if Hookledger has another and may switch to it. With `hasChosen`, the app has set a third.
    *
-   * @throws HookledgerError HKL_CLIENT_UNSUPPORTED if Hookledger may not switch to it, or it depends on the login
+   * @throws HookledgerError HKL_CLIENT_UNSUPPORTED if the result could depend on a role or login that it cannot have
    */
-  roleFor(code: Code, text: string, chosen: string | null | undefined): string | undefined {
-    if (!this.hasOtherRole && !this.#hasOtherLogin) return undefined
-    if (/^(?:re)?set\b/i.test(withoutLeadingComments(text))) return undefined
-    const { login, role, asCaller, assembles, catches } = reachOf(code, text)
+  async roleFor(
+    { login, role, asCaller, assembles, catches }: Reach,
+    hasChosen: boolean,
+    code: AppCode,
+    read: ReadCatalog,
+  ): Promise<string | undefined> {
     if (login !== undefined && this.#hasOtherLogin)
       throw new HookledgerError(
         'HKL_CLIENT_UNSUPPORTED',
         `this joinable client has another login than Hookledger, and ${login} depends on session_user: use current_user there, or give both the same login`,
       )
-    if (!this.hasOtherRole || (chosen ?? 'none') !== 'none') return undefined
+    if (!this.hasOtherRole) return undefined
+    const { isGranted, guarded, lacking } = await this.#rightsOf(
+      code,
+      assembles !== undefined,
+      read,
+    )
+    if (isGranted) return this.#role
     // An exception handler would hide that Hookledger's role lacks a right.
-    const tables = catches ? [...this.#guarded, ...this.#lacking] : this.#guarded
+    const tables = catches ? [...guarded, ...lacking] : guarded
     const name = role ?? tables.find((each) => asCaller.has(each)) ?? (tables[0] && assembles)
-    if (name === undefined) return undefined
-    if (this.#maySetRole) return this.#role
+    if (name === undefined || hasChosen) return undefined
     throw new HookledgerError(
       'HKL_CLIENT_UNSUPPORTED',
-      `this joinable client has the role ${this.#role}, for which ${name} can give another result than for Hookledger's role, as with row-level security or current_user: grant ${this.#role} to Hookledger's role, which then runs such statements as ${this.#role}`,
+      `this joinable client has the role ${this.#role}, for which ${name} can give another result than for Hookledger's role, as with row-level security or current_user: grant ${this.#role} to Hookledger's role, which then runs its statements as ${this.#role}`,
     )
   }
 }
@@ -167,15 +181,20 @@ const description = `select current_user::text as role, session_user::text as lo
 /**
  * Compares the policies that limit each of the two roles, for each table and command. A role is unlimited if it
  * bypasses them, or has `using (true)` and no restrictive one. A policy that asks for the role differs for each.
+ * A table on which the pool's role has no right is left out, so that `auth.users` is not taken for `public.users`.
  */
-const policies = `select pg_has_role(session_user, $1::name,
-    case when current_setting('server_version_num')::int < 160000 then 'member' else 'set' end)::text as may_set,
-  (select coalesce(json_agg(distinct lower(relname)), '[]')::text from pg_class c, unnest('{select,insert,update,delete}'::text[]) command
-    where relkind in ('r', 'p', 'v') and c.oid >= 16384 and has_table_privilege($1::name, c.oid, command)
+const policies = `with granted as (select pg_has_role(session_user, $1::name,
+    case when current_setting('server_version_num')::int < 160000 then 'member' else 'set' end) as may_set),
+  usable as (select * from pg_class where not (select may_set from granted) and relkind in ('r', 'p', 'v')
+    and oid = any (coalesce($3::oid[], array(select oid from pg_class where oid >= 16384)))
+    and (has_any_column_privilege($1::name, oid, 'select, insert, update') or has_table_privilege($1::name, oid, 'delete')))
+  select (select may_set::text from granted),
+  (select coalesce(json_agg(distinct lower(relname)), '[]')::text from usable c, unnest('{select,insert,update,delete}'::text[]) command
+    where has_table_privilege($1::name, c.oid, command)
       and not (has_table_privilege(c.oid, command) and has_schema_privilege(relnamespace, 'usage'))) as lacking,
   (select coalesce(json_agg(distinct name), '[]')::text from (
     select lower(c.relname) as name
-    from pg_class c cross join unnest('{r,a,w,d}'::"char"[]) command
+    from usable c cross join unnest('{r,a,w,d}'::"char"[]) command
     join pg_roles r on r.rolname in ($1::name, current_user)
     cross join lateral (
       select coalesce(string_agg(p.oid || case when t.text ~ '\\m(USER|pg_has_role)\\M' or t.text ~* $2 then r.rolname else '' end, ' ' order by p.oid), '') as list,

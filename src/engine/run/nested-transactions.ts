@@ -99,10 +99,11 @@ export function noteWrite(open: Savepoints, writer: Owner): void {
 
 const besideRefusals = new WeakSet<object>()
 
-export function besideRefusal(): HookledgerError {
-  const error = refused(
-    'a statement could see the writes or need the locks of a nested transaction, and ran beside it, so use its tx for that statement, or await the transaction first',
-  )
+export function besideRefusal(
+  cause: string,
+  fix = 'use its tx for that statement, or await the transaction first',
+): HookledgerError {
+  const error = refused(`${cause}, and ran beside it, so ${fix}`)
   besideRefusals.add(error)
   return error
 }

@@ -2,32 +2,36 @@
  * Follows a statement through the app's functions, triggers, views and defaults, to find what it can do that its
  * own text does not show. It compares names without their schemas, so it may find too much.
  */
-import { groupBy } from '../../core/group-by.ts'
-import type { Code, CodePiece } from '../../postgres/app-code.ts'
+import { anyFunction, anySetting } from '../../postgres/app-code.ts'
+import type { AppCode, CodePiece, ReadCatalog } from '../../postgres/app-code.ts'
 import { settingsIn } from './session-statements.ts'
 import { codeOf, withoutComments, withoutLeadingComments, wordsOf } from './user-sql.ts'
 
 /** What a statement can do. */
 export interface Reach {
-  /** The names that it may read, and those of them that come from the app's code. An `insert` reads nothing. */
+  /** What must have been read from the catalog for the rest to be complete. */
+  readonly names: Set<string>
+  /** The names that it may read. An `insert` reads nothing. */
   readonly reads: Set<string>
-  readonly indirect: Set<string>
-  /** Each is `insert`, `update` or `delete`, and a name. */
+  /** The tables that it may write, and those whose existing rows it may lock, as an update does. */
   readonly writes: Set<string>
+  readonly locked: Set<string>
   /** The names that it uses with the rights of the current role. */
   readonly asCaller: Set<string>
-  /** For each setting that it may change, whether the change is local. Undefined if that is unknown. */
+  /** For each setting that it may change, whether the change is local. Undefined if that is unknown. A computed name is `anySetting`. */
   readonly settings: Map<string, boolean | undefined>
   /** What asks for the current role, what asks for the login, and what assembles SQL with the caller's rights. */
   role?: string
   login?: string
   assembles?: string
   /** It assembles SQL, so it may use any table. */
-  isOpenEnded: boolean
+  isOpenEnded?: boolean
   /** An exception handler in it can catch a lock timeout. */
   catches: boolean
-  /** It locks rows or tables that it need not write. */
-  locks: boolean
+  /** It has NOWAIT or SKIP LOCKED, so its result depends on others' locks. */
+  skipsLocks?: boolean
+  /** It may queue a deferred trigger. */
+  defers?: boolean
 }
 
 /** It is valid in PostgreSQL too. A setting such as `app.current_user` does not match. */
@@ -78,116 +82,137 @@ function usesOf(text: string): Map<string, readonly string[]> {
     ? text
     : text.replace(inserts, '').replace(returning, '')
   for (const word of wordsOf(rest)) uses.set(word, [])
+  if (locks.test(text)) for (const word of wordsOf(rest)) add(word, 'lock')
   for (const [, tables = ''] of text.matchAll(/\btruncate\s([^;]*)/gi))
     for (const table of wordsOf(tables)) add(table, 'delete')
   for (const [, routine = ''] of rest.matchAll(calls)) add(routine, 'call')
   return uses
 }
 
-type Changes = ReturnType<typeof settingsIn>
 type Rights = CodePiece['rights']
 
-/** The app's code, arranged for looking up statements. */
-class Index {
-  readonly #code: Code
-  readonly #pieces: ReadonlyMap<string, CodePiece[]>
-  readonly #known = new Map<string, Reach>()
-  /** What any piece may do, and therefore any SQL that is assembled. */
-  readonly #catches: boolean
-  readonly #settings: Changes
+const known = new WeakMap<AppCode, Map<string, Reach>>()
 
-  constructor(code: Code) {
-    this.#code = code
-    this.#pieces = groupBy(code.pieces, ({ on }) => on)
-    this.#catches = code.pieces.some(({ body }) => catchesTimeout.test(body))
-    const changes = code.pieces.flatMap(({ body }) => settingsIn(body))
-    this.#settings = [...new Map(changes.map((each) => [each.join(), each])).values()]
+/** Follows a statement, and reads from the catalog what `code` lacks for that. */
+export async function reachOf(code: AppCode, text: string, read: ReadCatalog): Promise<Reach> {
+  const reaches = known.get(code) ?? new Map<string, Reach>()
+  known.set(code, reaches)
+  let reach = reaches.get(text)
+  if (reach !== undefined) return reach
+  for (reach = follow(code, text); !code.has(reach.names); reach = follow(code, text))
+    await code.load(reach.names, read)
+  if (reaches.size > 500) reaches.clear()
+  if (text.length < 4000) reaches.set(text, reach)
+  return reach
+}
+
+/** Follows a statement as far as `code` has been read. */
+export function follow(code: AppCode, text: string): Reach {
+  const reach: Reach = {
+    names: new Set(),
+    reads: new Set(),
+    writes: new Set(),
+    locked: new Set(),
+    asCaller: new Set(),
+    settings: new Map(),
+    catches: false,
   }
-
-  get hasHazards(): boolean {
-    return this.#catches || this.#settings.length > 0
+  const seen = new Set<string>()
+  const queue: { uses: Map<string, readonly string[]>; rights: Rights }[] = []
+  const enter = (source: string, given: string, rights: Rights, verb?: string): void => {
+    // A function's strings count, because it may execute them.
+    const body = withoutComments(given)
+    noteBody(reach, source, body, rights)
+    const uses = verb ? new Map(wordsOf(body).map((word) => [`${verb} ${word}`, []])) : usesOf(body)
+    queue.push({ uses, rights })
   }
-
-  reachOf(text: string): Reach {
-    if (this.#known.size > 500) this.#known.clear()
-    const reach = this.#known.get(text) ?? this.#follow(text)
-    if (text.length < 4000) this.#known.set(text, reach)
-    return reach
-  }
-
-  #follow(text: string): Reach {
-    const reach: Reach = {
-      reads: new Set(),
-      indirect: new Set(),
-      writes: new Set(),
-      asCaller: new Set(),
-      settings: new Map(),
-      isOpenEnded: false,
-      catches: false,
-      locks: false,
-    }
-    const seen = new Set<string>()
-    const queue: { uses: Map<string, readonly string[]>; rights: Rights; isIndirect: boolean }[] =
-      []
-    const enter = (source: string, body: string, rights: Rights, verb?: string): void => {
-      // A function's strings count, because it may execute them.
-      const code = withoutComments(body)
-      this.#note(reach, source, code, rights)
-      const forwarded = wordsOf(code).map((word) => [`${verb} ${word}`, []] as const)
-      const uses = verb === undefined ? usesOf(code) : new Map(forwarded)
-      queue.push({ uses, rights, isIndirect: source !== 'the statement' })
-    }
-    const isBlock = /^do\b/i.test(withoutLeadingComments(text))
-    enter('the statement', isBlock ? text.replace(/\$\w*\$/, ' ') : codeOf(text), 'caller')
-    for (const { uses, rights, isIndirect } of queue)
-      for (const [use, given] of uses) {
-        const [, verb, object = use] = /^(call|insert|update|delete|default) (.*)/s.exec(use) ?? []
-        if (rights === 'caller' && verb !== 'call') reach.asCaller.add(object)
-        if (rights !== 'rare' && verb === undefined) reach.reads.add(object)
-        if (rights !== 'rare' && verb === undefined && isIndirect) reach.indirect.add(object)
-        if (rights !== 'rare' && /insert|update|delete/.test(verb ?? '')) reach.writes.add(use)
-        const own = this.#pieces.get(use) ?? []
-        // A policy also checks an insert, and a view or a partitioned table passes it on.
-        const below = verb === undefined || verb === 'call' ? [] : (this.#pieces.get(object) ?? [])
-        for (const [index, piece] of [...own, ...below].entries()) {
-          const key = `${rights} ${index} ${use}`
-          if (seen.has(key) || given.includes(piece.field ?? '')) continue
-          seen.add(key)
-          const passed = piece.forwards && index >= own.length ? verb : undefined
-          enter(object, piece.body, lesser(rights, piece), passed)
-        }
+  const isBlock = /^do\b/i.test(withoutLeadingComments(text))
+  enter('the statement', isBlock ? text.replace(/\$\w*\$/, ' ') : codeOf(text), 'caller')
+  for (const { uses, rights } of queue)
+    for (const [use, given] of uses) {
+      const [, verb, object = use] =
+        /^(call|insert|update|delete|default|lock) (.*)/s.exec(use) ?? []
+      noteUse(reach, verb, object, rights)
+      const own = code.pieces.get(use) ?? []
+      // A policy also checks an insert, and a view or a partitioned table passes it on.
+      const below = verb === undefined || verb === 'call' ? [] : (code.pieces.get(object) ?? [])
+      for (const [index, piece] of [...own, ...below].entries()) {
+        const key = `${rights} ${index} ${use}`
+        if (seen.has(key) || given.includes(piece.field ?? '')) continue
+        seen.add(key)
+        reach.defers ||= piece.defers
+        enter(object, piece.body, lesser(rights, piece), piece.forwards ? verb : undefined)
       }
-    if (reach.isOpenEnded) {
-      reach.catches ||= this.#catches
-      this.#noteSettings(reach, this.#settings)
     }
-    return reach
-  }
+  // Every word of a locking statement was taken for a table.
+  for (const table of reach.locked) if (!code.tables.has(table)) reach.locked.delete(table)
+  noteUnknown(reach, code)
+  return reach
+}
 
-  #note(reach: Reach, source: string, body: string, rights: Rights): void {
-    const code = codeOf(body)
-    const isStatement = source === 'the statement' && !/^\s*do\b/i.test(code)
-    const isCaller = rights === 'caller' || rights === 'view'
-    if (isCaller && (asksForRole.test(code) || testsRole.test(code))) reach.role ??= source
-    if (rights !== 'rare' && asksForLogin.test(code)) reach.login ??= source
-    if (rights !== 'rare') reach.locks ||= locks.test(code)
-    if (isStatement) return
-    reach.catches ||= catchesTimeout.test(body)
-    if (/\bexecute\b/i.test(code) && assemblesSql.test(body)) {
-      reach.isOpenEnded = true
-      if (isCaller) reach.assembles ??= source
+function noteUse(reach: Reach, verb: string | undefined, object: string, rights: Rights): void {
+  if (verb === 'call' || rights === 'rare') return
+  if (rights === 'caller') reach.asCaller.add(object)
+  if (verb === undefined || verb === 'lock') reach.reads.add(object)
+  else reach.writes.add(object)
+  if (verb === 'update' || verb === 'delete' || verb === 'lock') reach.locked.add(object)
+}
+
+function noteBody(reach: Reach, source: string, body: string, rights: Rights): void {
+  for (const [word] of body.matchAll(/[\p{L}_][\p{L}\p{N}_$]*/gu))
+    reach.names.add(word).add(word.toLowerCase())
+  for (const [, quoted = ''] of body.matchAll(/"([^"]+)"/g)) reach.names.add(quoted)
+  const code = codeOf(body)
+  const isCaller = rights === 'caller' || rights === 'view'
+  if (isCaller && (asksForRole.test(code) || testsRole.test(code))) reach.role ??= source
+  if (rights !== 'rare' && asksForLogin.test(code)) reach.login ??= source
+  reach.skipsLocks ||= /\b(?:nowait|skip\s+locked)\b/i.test(code)
+  // EXECUTE does not show the table of its prepared statement.
+  if (/^execute\b/i.test(code)) reach.defers = true
+  if (source === 'the statement' && !/^\s*do\b/i.test(code)) return
+  if (/\bexecute\b/i.test(code) && assemblesSql.test(body)) {
+    reach.isOpenEnded = true
+    if (isCaller) reach.assembles ??= source
+  }
+  noteHazards(reach, hazardsIn(body))
+}
+
+interface Hazards {
+  readonly catches: boolean
+  readonly settings: ReturnType<typeof settingsIn>
+}
+
+function hazardsIn(body: string): Hazards {
+  return { catches: catchesTimeout.test(body), settings: settingsIn(body) }
+}
+
+function noteHazards(reach: Reach, { catches, settings }: Hazards): void {
+  reach.catches ||= catches
+  for (const [name = anySetting, isLocal] of settings) {
+    const differs = reach.settings.has(name) && reach.settings.get(name) !== isLocal
+    reach.settings.set(name, differs ? undefined : isLocal)
+  }
+}
+
+const hazards = new WeakMap<CodePiece, Hazards>()
+
+/** Assembled SQL may run any function, and a computed name may be that of any setting. */
+function noteUnknown(reach: Reach, code: AppCode): void {
+  if (reach.isOpenEnded) {
+    reach.names.add(anyFunction)
+    for (const piece of code.pieces.get(anyFunction) ?? []) {
+      if (!hazards.has(piece)) hazards.set(piece, hazardsIn(piece.body))
+      noteHazards(reach, hazards.get(piece) as Hazards)
+      reach.defers ||= piece.defers
     }
-    this.#noteSettings(reach, settingsIn(body))
   }
-
-  #noteSettings(reach: Reach, changes: Changes): void {
-    for (const [setting, isLocal] of changes)
-      for (const each of setting === undefined ? this.#code.settings : [setting])
-        reach.settings.set(
-          each,
-          reach.settings.has(each) && reach.settings.get(each) !== isLocal ? undefined : isLocal,
-        )
-  }
+  if (!reach.settings.has(anySetting)) return
+  reach.names.add(anySetting)
+  const isLocal = reach.settings.get(anySetting)
+  noteHazards(reach, {
+    catches: false,
+    settings: [...code.settings].map((name) => [name, isLocal]),
+  })
 }
 
 /** The rights inside a piece. Below a view, a function or a `security_invoker` view has the caller's again. */
@@ -195,25 +220,4 @@ function lesser(outer: Rights, { on, rights, forwards }: CodePiece): Rights {
   if (outer === 'rare' || rights === 'rare') return 'rare'
   if (outer === 'owner' || rights !== 'caller') return outer === 'owner' ? outer : rights
   return on.startsWith('call ') || forwards ? 'caller' : outer
-}
-
-const indexes = new WeakMap<Code, Index>()
-
-function indexOf(code: Code): Index {
-  if (!indexes.has(code)) indexes.set(code, new Index(code))
-  return indexes.get(code) as Index
-}
-
-export function reachOf(code: Code, text: string): Reach {
-  return indexOf(code).reachOf(text)
-}
-
-/** Undefined if the statement can neither change a setting unseen nor catch a timeout. That is quick to tell. */
-export function hazardsOf(
-  code: Code,
-  text: string,
-): Pick<Reach, 'settings' | 'catches'> | undefined {
-  return indexOf(code).hasHazards || /^do\b/i.test(withoutLeadingComments(text))
-    ? reachOf(code, text)
-    : undefined
 }

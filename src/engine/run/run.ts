@@ -78,7 +78,7 @@ async function runHandlers(ctx: RunContext, steps: Steps, batch: DecidedBatch): 
   for (const { claimed, plain } of batch.plain) {
     const { row, event, decisionId } = claimed
     await steps.run(claimed, async ({ user }, listeners) => {
-      const scope = { ctx, tx: user, listeners, sent: steps.sent }
+      const scope = { ctx, tx: user, listeners, earlier: steps.earlier }
       const ignored = await steps.timed(() => runPlainHandler(scope, plain))
       const kind = ignored === null ? 'handled' : 'ignored'
       const reason = ignored ?? `handled ${event.eventType}`
@@ -114,7 +114,7 @@ async function runDecisions(
     const write = steps.writes.step({ settled, orders })
     const closing: Closer[] = []
     const isDone = await steps.run({ ...each, event, decisionId }, async (step, listeners) => {
-      const scope = { ctx, tx: await write.open(step), listeners, closing, sent: steps.sent }
+      const scope = { ctx, tx: await write.open(step), listeners, closing, earlier: steps.earlier }
       await steps.timed(() => applyEffects(scope, outcome, orders[0]))
       if (companion !== undefined) await steps.timed(() => runPlainHandler(scope, companion))
     })

@@ -12,6 +12,10 @@ export interface SessionChanges {
   text: string
   /** For each setting, whether the app wants it to end with its transaction. */
   readonly settings: Map<string, boolean>
+  /** It computes the names of settings, which `takeComputed` returns afterwards. */
+  computes?: boolean
+  /** A temporary table that its commit must drop. */
+  drops?: string
   /** The name in a RESET statement, which is not run. */
   reset?: string
   /** The keys of session-level advisory locks, as the statement spells them. */
@@ -28,6 +32,8 @@ const setting =
 const setInBlock =
   /(?:;|\b(?:begin|then|else|loop))\s*set\s+(?:(local)\s+|session\s+)?(\w+(?:\.\w+)+)/gi
 const calls = /(?<![\w$])(set_config|pg_(?:try_)?advisory_(?:un)?lock(?:_shared|_all)?)"?\s*\(/gi
+const droppedTable =
+  /^create\s+(?:local\s+)?temp(?:orary)?\s+table\s+if\s+not\s+exists\s+("[^"]+"|\w+)[\s(].*\bon\s+commit\s+drop\b/is
 const aliases = new Map(
   Object.entries({
     time: 'timezone',
@@ -50,7 +56,11 @@ export function sessionChangesOf(
   const code = codeOf(text)
   if (/^listen\b/i.test(code))
     throw refused('LISTEN would hear nothing, so start it in prepare or outsideTransaction')
-  if (/^create\b(?:.*\bif\s+not\s+exists\b.*\bon\s+commit|.*\bon\s+commit\s+delete)\b/is.test(code))
+  const [, drops] = droppedTable.exec(code) ?? []
+  if (
+    !drops &&
+    /^create\b(?:.*\bif\s+not\s+exists\b.*\bon\s+commit|.*\bon\s+commit\s+delete)\b/is.test(code)
+  )
     throw refused('ON COMMIT would not empty the temporary table, so drop it yourself')
   const changes: SessionChanges = {
     text,
@@ -58,6 +68,7 @@ export function sessionChangesOf(
     locks: [],
     unlocks: [],
     renamed: new Map(),
+    ...(drops && { drops }),
   }
   const [head = '', verb, local, given] = setting.exec(code) ?? []
   if (given !== undefined) {
@@ -91,14 +102,17 @@ function rewriteCall(
   const args = ranges.map(([from, to]) => text.slice(from, to))
   if (name === 'set_config') {
     const [which, , scope] = args.map((each) => constantOf(each, values))
-    if (which === undefined || scope === undefined)
-      throw refused('give set_config its name and is_local as literals or parameters')
+    if (scope === undefined) throw refused('give set_config its is_local as a literal or parameter')
     const isLocal = isTrue(scope)
-    changes.settings.set(restorable(which.toLowerCase()), isLocal)
-    // A later call is edited already, and only one inside the value could have moved this argument.
-    if (new RegExp(calls).test(code.slice(...(ranges[1] ?? []))))
+    if (which !== undefined) changes.settings.set(restorable(which.toLowerCase()), isLocal)
+    // A later call is edited already, and only one inside these arguments could have moved them.
+    if (new RegExp(calls).test(code.slice(ranges[0]?.[0], ranges[1]?.[1])))
       throw refused('do not nest calls of set_config')
     if (!isLocal) edit(ranges[2]?.[0] ?? 0, 0, ' true or ')
+    if (which !== undefined) return
+    const [computed = ''] = args
+    edit(index + opening.length, computed.length, recorded(computed, isLocal))
+    changes.computes = true
     return
   }
   const key = args.map((each) =>
@@ -113,6 +127,25 @@ function rewriteCall(
   if (other === 'pg_sleep') edit(index + opening.length, 0, '0')
   edit(index, name.length, other)
   if (!code.toLowerCase().includes(other)) changes.renamed.set(other, name)
+}
+
+const record = `coalesce(nullif(current_setting('hookledger.computed', true), ''), '{}')::jsonb`
+
+/** Gives the same name, and records it with the value that the setting had first. */
+function recorded(name: string, isLocal: boolean): string {
+  return `(select computed.name from (select (${name})::text as name offset 0) computed where set_config('hookledger.computed',
+    (jsonb_build_object(lower(computed.name), jsonb_build_array(current_setting(computed.name, true), ${isLocal})) || ${record})::text, true) <> '')`
+}
+
+/** Reads that record and empties it. */
+export const takeComputed: Statement = {
+  text: `select key as name, value->>0 as old, current_setting(key, true) as value, value->>1 as is_local,
+    set_config('hookledger.computed', '', true) from jsonb_each(${record})`,
+}
+
+/** What could be the name of a custom setting, which PostgreSQL does not list. */
+export function customNamesIn(text: string): string[] {
+  return text.toLowerCase().match(/(?<![\w.])\w+(?:\.\w+)+/g) ?? []
 }
 
 /** SET at the start of a statement, or of a string that may be executed. */
@@ -154,7 +187,7 @@ export function withOwnNames(result: Result<object>, { renamed }: SessionChanges
   return { ...result, rows }
 }
 
-function restorable(name: string): string {
+export function restorable(name: string): string {
   if (!/^(?:transaction(?:_\w+)?|(?:session_)?authorization|characteristics)$/.test(name))
     return name
   throw refused("do not change the transaction's mode or the session's user")

@@ -3,14 +3,21 @@
  * only its own settings. So they are kept here, and the session is switched in the round trip of the statement
  * that needs them. A function that changes no setting sends nothing more.
  */
-import type { Code } from '../../postgres/app-code.ts'
+import { inspect } from 'node:util'
+import { anySetting } from '../../postgres/app-code.ts'
 import { isMarkedAsBusy } from '../../postgres/busy-lock.ts'
 import type { Result, Row, Statement } from '../../postgres/executor.ts'
 import { sqlstateOf } from '../../postgres/sqlstate.ts'
 import type { JoinedPool } from './joined-pool.ts'
 import { refused } from './nested-transactions.ts'
-import { hazardsOf } from './reach.ts'
-import { withOwnNames, type SessionChanges } from './session-statements.ts'
+import type { Reach } from './reach.ts'
+import {
+  customNamesIn,
+  restorable,
+  takeComputed,
+  withOwnNames,
+  type SessionChanges,
+} from './session-statements.ts'
 import { mayCallOwnFunction } from './user-sql.ts'
 
 /** Settings by name. They are replaced and never changed, so that a savepoint can keep them. */
@@ -20,6 +27,10 @@ export type Values = Readonly<Record<string, string | null>>
 export class Session {
   /** Undefined for `db`, and for Hookledger's own pool. */
   pool: JoinedPool | undefined
+  /** The pool's role, if it is another than Hookledger's and granted to it. */
+  role: string | undefined
+  /** The temporary tables that its next commit drops. */
+  readonly drops: string[] = []
   /** From SET. */
   lasting: Values = {}
   /** From SET LOCAL in its open transaction. */
@@ -30,8 +41,6 @@ export class Session {
 
 /** An SQL function can change these unseen, so they are read around each statement that may call one. */
 const watched = ['role', 'search_path', 'timezone', 'session_replication_role']
-
-const noSettings = new Map<string, boolean | undefined>()
 
 /** The sessions of one function. */
 export class Sessions {
@@ -58,57 +67,68 @@ export class Sessions {
     this.#idle.set(pool, [...(this.#idle.get(pool) ?? []), session])
   }
 
+  get applied(): Values {
+    return this.#applied
+  }
+
+  /** Whether the app has set a role, which then replaces that of the pool. */
+  hasChosenRole(session: Session): boolean {
+    return (this.#setBy(session)['role'] ?? 'none') !== 'none'
+  }
+
+  /** All that the session's statements have in place of Hookledger's values. */
   settingsOf(session: Session): Values {
+    const role = session.role && !this.hasChosenRole(session) && { role: session.role }
+    return { ...session.pool?.settings, ...this.#setBy(session), ...role }
+  }
+
+  #setBy(session: Session): Values {
     return { ...this.db.lasting, ...this.db.local, ...session.lasting, ...session.local }
   }
 
   /** Runs a statement through `execute` with its session's settings, and records what it changes. */
   async run(
     statement: Statement,
-    { session, changes, isInTransaction, code }: Sending,
+    sending: Sending,
     execute: (statement: Statement) => Promise<Result<object>>,
   ): Promise<Result<object>> {
+    const { session, changes, reach, values = this.settingsOf(session) } = sending
     if (changes?.reset !== undefined) return reset(session, changes.reset)
     if (session.unclear !== undefined)
       throw refused(
         `an SQL function has changed ${session.unclear} outside a transaction, so call it in one, or use SET`,
       )
     this.#checkLocks(session, changes)
-    const own = this.settingsOf(session)
-    const role = session.pool?.roleFor(code, statement.text, own['role'])
     Object.assign(this.#original, { ...session.pool?.replaced, ...this.#original })
-    const before = this.switchTo({ ...session.pool?.settings, ...own, ...(role && { role }) })
+    const before = this.switchTo(values)
     const isWatched = mayCallOwnFunction(statement.text)
-    const { settings: unseen = noSettings, catches = false } = hazardsOf(code, statement.text) ?? {}
+    const unseen = unseenOf(statement, reach.settings)
     const named = [...(changes?.settings.keys() ?? []), ...unseen.keys()]
     const names = [...new Set([...named, ...(isWatched ? watched : [])])]
-    if (changes === undefined && names.length + before.length === 0 && !catches)
+    if (changes === undefined && names.length + before.length === 0 && !reach.catches)
       return execute(statement)
 
     const { around, ...result } = await execute({
       ...statement,
       text: changes?.text ?? statement.text,
       before,
-      changesSettings: role !== undefined || named.length > 0,
+      changesSettings: 'role' in values || named.length > 0 || changes?.computes === true,
       // A timeout that the app has set is its own to catch.
-      catchesTimeout: catches && !('lock_timeout' in this.#applied),
+      catchesTimeout: reach.catches && !('lock_timeout' in this.#applied),
       ...(names.length > 0 && { between: { text: read, values: [names], repeated: true } }),
     })
+    const computed = (changes?.computes ? (await execute(takeComputed)).rows : []) as Computed[]
+    for (const { name, old, value, is_local } of computed)
+      this.#record(sending, [restorable(name), value, is_local === 'true'], old)
     for (const [index, name] of names.entries()) {
+      if (computed.some((each) => each.name === name)) continue
       const [old = null, value = null] = (around ?? []).map((rows) => valueOf(rows[index]))
       const isRewritten = changes?.settings.has(name) === true
       const isLocal = (isRewritten ? changes.settings : unseen).get(name)
       // Code may also have made a local value lasting, without changing it.
       if (!isRewritten && isLocal !== true && (value !== old || name in this.#applied))
         this.#setUnseen.add(name)
-      if (!isRewritten && value === old) continue
-      if (!(name in this.#original)) this.#original[name] = old
-      this.#applied = { ...this.#applied, [name]: value }
-      if (isInTransaction && isLocal !== false) session.local = { ...session.local, [name]: value }
-      else if (isLocal === false || session === this.db) {
-        reset(session, name)
-        session.lasting = { ...session.lasting, [name]: value }
-      } else if (isLocal === undefined) session.unclear = name
+      if (isRewritten || value !== old) this.#record(sending, [name, value, isLocal], old)
     }
     if (changes === undefined) return result
     // A lone false is a `pg_try_advisory_lock` that got nothing.
@@ -116,6 +136,20 @@ export class Sessions {
     if (cells.length !== 1 || (cells[0] !== false && cells[0] !== 'f'))
       for (const key of changes.locks) this.#locks.push({ key, session, depth: this.#saved.length })
     return withOwnNames(result, changes)
+  }
+
+  #record(
+    { session, isInTransaction }: Sending,
+    [name, value, isLocal]: readonly [string, string | null, boolean | undefined],
+    old: string | null,
+  ): void {
+    if (!(name in this.#original)) this.#original[name] = old
+    this.#applied = { ...this.#applied, [name]: value }
+    if (isInTransaction && isLocal !== false) session.local = { ...session.local, [name]: value }
+    else if (isLocal === false || session === this.db) {
+      reset(session, name)
+      session.lasting = { ...session.lasting, [name]: value }
+    } else if (isLocal === undefined) session.unclear = name
   }
 
   /** The statements that give the real session these values, and the original ones for all other settings. */
@@ -193,9 +227,28 @@ export class Sessions {
 
 interface Sending {
   readonly session: Session
-  readonly changes: SessionChanges | undefined
+  readonly changes?: SessionChanges | undefined
   readonly isInTransaction: boolean
-  readonly code: Code
+  readonly reach: Pick<Reach, 'settings' | 'catches'>
+  /** Default: the session's settings. */
+  readonly values?: Values
+}
+
+interface Computed {
+  readonly name: string
+  readonly old: string | null
+  readonly value: string | null
+  readonly is_local: string
+}
+
+/** A function that computes a custom setting's name usually gets it as an argument. */
+function unseenOf(
+  { text, values = [] }: Statement,
+  settings: Reach['settings'],
+): Reach['settings'] {
+  if (!settings.has(anySetting)) return settings
+  const names = customNamesIn(`${text} ${inspect(values)}`)
+  return new Map([...names.map((name) => [name, settings.get(anySetting)] as const), ...settings])
 }
 
 type Change = readonly [name: string, value: string | null, isLocal: boolean]

@@ -23,11 +23,11 @@ import type { ClaimedEvent, FunctionFailure, Settled } from '../shared/batch-dat
 import type { ClaimedRow, DecidedBatch, Retried } from '../shared/batch-data.ts'
 import { addNote } from '../shared/event-notes.ts'
 import type { Write, WriteContext } from '../write/write.ts'
-import type { Sent } from './beside.ts'
 import type { HandlerKeys } from './handler-keys.ts'
 import { isBesideRefusal } from './nested-transactions.ts'
 import { Savepoints, type Step } from './savepoints.ts'
 import { StepWrites } from './step-writes.ts'
+import type { Earlier } from './user-executor.ts'
 import type { FunctionContext } from './user-functions.ts'
 
 interface StepsContext extends FunctionContext {
@@ -50,7 +50,7 @@ export class Steps {
   readonly slow: Set<bigint> = new Set()
   /** Events that gave way in a lock conflict. */
   readonly contended: Set<bigint> = new Set()
-  readonly sent: Sent[] = []
+  readonly earlier: Earlier = { writes: new Set() }
   readonly keys: HandlerKeys
   readonly savepoints: Savepoints
   readonly writes: StepWrites

@@ -1,15 +1,16 @@
 /** The `db` of a user function. It runs statements in the engine's transaction, but cannot end it. */
 import { HookledgerError, isPermanent } from '../../core/errors.ts'
-import { noCode, type Code } from '../../postgres/app-code.ts'
+import { AppCode, type ReadCatalog } from '../../postgres/app-code.ts'
 import type { Executor, Result, Statement } from '../../postgres/executor.ts'
 import { guardedClient, onTransactionEnd } from '../../postgres/connection/guarded-client.ts'
+import { keyedSettings, setConfig } from '../../postgres/keyed-plans.ts'
 import { sqlstateOf } from '../../postgres/sqlstate.ts'
 import { withoutScope } from '../../runtime/call-scope.ts'
-import type { EndListener, OnCommit, Pool } from '../../workflow/transaction-client.ts'
+import type { EndListener, OnCommit } from '../../workflow/transaction-client.ts'
 import type { TransactionClient, TransactionOutcome } from '../../workflow/transaction-client.ts'
-import { isRead, isSameResult, OpenWrites, Overlap, tryOnOwn, type Sent } from './beside.ts'
+import { OpenWrites, Overlap } from './beside.ts'
+import { DeferredTriggers } from './deferred-triggers.ts'
 import {
-  besideRefusal,
   boundaryOf,
   isInTransaction,
   noteWrite,
@@ -17,13 +18,22 @@ import {
   translateControl,
 } from './nested-transactions.ts'
 import type { Owner, Savepoints } from './nested-transactions.ts'
-import { reachOf } from './reach.ts'
+import { follow, reachOf, type Reach } from './reach.ts'
 import { sessionChangesOf } from './session-statements.ts'
-import { Sessions, type Session } from './sessions.ts'
+import { Sessions, type Session, type Values } from './sessions.ts'
 import { control, mayWrite, withoutLeadingComments } from './user-sql.ts'
 
 /** The function's `db`, or the session of a joinable client's connection. */
 type Sender = 'db' | Session
+
+/** What the functions of one transaction have done so far. */
+export interface Earlier {
+  readonly writes: Set<string>
+  hasLeftTriggers?: boolean
+}
+
+const catalogSettings = setConfig({ ...keyedSettings, plan_cache_mode: 'force_generic_plan' })
+const later = (error: unknown): unknown => error
 
 /** One function's access to a transaction. What waits for the transaction's end is added to `listeners`. */
 export class UserSession {
@@ -33,13 +43,15 @@ export class UserSession {
     (listener) => this.onEnd(listener),
   )
   readonly name: string
-  readonly code: Code
   readonly outcome: Promise<TransactionOutcome>
   readonly sessions: Sessions = new Sessions()
   isOpen = true
   isCommitted = false
   readonly #tx: Executor
-  readonly #writes: OpenWrites
+  readonly #code: AppCode
+  readonly #earlier: Earlier
+  readonly #writes = new OpenWrites()
+  readonly #triggers: DeferredTriggers
   readonly #listeners: EndListener[]
   /** For each listener, how many of the function's own savepoints enclose it. */
   readonly #marks: { depth: number; isUndone: boolean }[] = []
@@ -58,11 +70,12 @@ export class UserSession {
     name: string,
     tx: Executor,
     listeners: EndListener[] = [],
-    code: Code = noCode,
-    sent: Sent[] = [],
+    code: AppCode = new AppCode(),
+    earlier: Earlier = { writes: new Set() },
   ) {
-    this.code = code
-    this.#writes = new OpenWrites(code, sent)
+    this.#code = code
+    this.#earlier = earlier
+    this.#triggers = new DeferredTriggers(this.sessions, tx, earlier)
     this.name = name
     this.#tx = tx
     this.#listeners = listeners
@@ -110,8 +123,10 @@ export class UserSession {
     this.close()
     if (this.#failure !== null) throw this.#failure.error
     if (this.hasTransaction('db')) throw refused('finish the nested transaction before returning')
+    await this.#triggers.finish()
+    await this.#dropTables(this.sessions.db)
     for (const statement of this.sessions.switchTo({}))
-      await this.#tx.execute({ ...statement, later: (error) => error })
+      await this.#tx.execute({ ...statement, later })
   }
 
   /** Refuses all further statements. After a timeout, their error is this message. */
@@ -146,14 +161,21 @@ export class UserSession {
   }
 
   /** On a connection from before the function, a write would repeat on a retry, and a read miss the batch's writes. */
-  checkHeld(given: string): void {
+  checkHeld(given: string): Promise<void> {
     const text = withoutLeadingComments(given)
-    if (isRead(reachOf(this.code, text)) && !this.#writes.readsWritten(text)) return
-    throw this.fail(
-      refused(
-        'a connection that was taken before the function cannot join it, so take one in the function, or use outsideTransaction',
-      ),
-    )
+    const check = ({ reads, writes, isOpenEnded }: Reach): void => {
+      const isStale = [...this.#earlier.writes].some((table) => reads.has(table))
+      if (writes.size === 0 && !isOpenEnded && !isStale) return
+      throw this.fail(
+        refused(
+          'a connection that was taken before the function cannot join it, so take one in the function, or use outsideTransaction',
+        ),
+      )
+    }
+    check(follow(this.#code, text))
+    return this.#enqueue(async () => {
+      if (!this.hasFailed) check(await reachOf(this.#code, text, this.#readCatalog))
+    })
   }
 
   /** The error to record. If PostgreSQL only says that the transaction is aborted, it is the one that aborted it. */
@@ -183,45 +205,81 @@ export class UserSession {
     return isFromPrisma ? (this.#lastError ?? error) : error
   }
 
-  /** @throws Overlap for a statement on `pool` that must wait for another's transaction */
-  send(statement: Statement, owner: Sender, pool?: Pool): Promise<Result<object>> {
+  /** @throws Overlap if the statement should wait for another's transaction, and `mayWait` allows it */
+  send(statement: Statement, owner: Sender, mayWait?: () => boolean): Promise<Result<object>> {
     return this.#enqueue(async () => {
       const text = withoutLeadingComments(statement.text)
-      const isBeside = pool !== undefined && !this.hasFailed && this.#writes.isOpenBeside(owner)
-      const reach = isBeside && !control.test(text) ? reachOf(this.code, text) : undefined
-      if (!pool || !reach || !this.#writes.needsTrial(owner, text, reach))
-        return this.#send(statement, text, owner)
       const session = this.#sessionOf(owner)
-      const settings = { ...session.pool?.settings, ...this.sessions.settingsOf(session) }
-      const own = await tryOnOwn(pool, settings, statement, this.#tx).catch((error: unknown) => {
-        // The app would not have met this error, so it must not be able to catch it.
-        throw error instanceof Overlap ? error : this.fail((this.#engineError ??= error))
-      })
-      this.#requireOpen()
-      const result = await this.#send(statement, text, owner)
-      if (isSameResult(own, result, reach)) return result
-      throw isRead(reach) ? new Overlap() : this.fail(besideRefusal())
+      let isGuarded = false
+      try {
+        if (control.test(text)) return await this.#control(text, owner)
+        const changes = sessionChangesOf(text, statement.values)
+        const reach = await this.#admit(text, owner, mayWait)
+        const isInTransaction = this.hasTransaction(owner)
+        isGuarded = owner !== 'db' && /^insert\b/i.test(text) && !isInTransaction
+        const sending = { session, changes, isInTransaction, reach }
+        const result = await this.sessions.run(statement, sending, (each) =>
+          isGuarded ? this.#insert(each) : this.#tx.execute(each),
+        )
+        isGuarded = false
+        if (changes?.drops) session.drops.push(changes.drops)
+        if (owner === 'db') return result
+        if (isInTransaction) this.#writes.note(owner, reach, result.rows.length > 0)
+        else await this.#commit(session, this.sessions.applied)
+        return result
+      } catch (error) {
+        if (isGuarded && sqlstateOf(error) === '23505') {
+          this.#lastError = error
+          await this.#commit(session, this.sessions.applied)
+        } else if (!(error instanceof Overlap)) this.#noteError(error, owner, statement.text)
+        throw error
+      }
     })
   }
 
-  async #send(statement: Statement, text: string, owner: Sender): Promise<Result<object>> {
-    let isGuarded = false
-    try {
-      if (control.test(text)) return await this.#control(text, owner)
-      if (this.#savepoints.length > 0 && mayWrite(text)) noteWrite(this.#savepoints, owner)
-      const isInTransaction = this.hasTransaction(owner)
-      const code = this.code
-      this.#writes.note(owner, text, owner !== 'db' && isInTransaction)
-      isGuarded = owner !== 'db' && /^insert\b/i.test(text) && !isInTransaction
-      const changes = sessionChangesOf(text, statement.values)
-      const sending = { session: this.#sessionOf(owner), changes, isInTransaction, code }
-      return await this.sessions.run(statement, sending, (each) =>
-        isGuarded ? this.#insert(each) : this.#tx.execute(each),
-      )
-    } catch (error) {
-      if (isGuarded && sqlstateOf(error) === '23505') this.#lastError = error
-      else this.#noteError(error, owner, statement.text)
-      throw error
+  /** Finds what a statement can do, and prepares the transaction for it. */
+  async #admit(text: string, owner: Sender, mayWait?: () => boolean): Promise<Reach> {
+    const [session, code, read] = [this.#sessionOf(owner), this.#code, this.#readCatalog]
+    // The words of a SET name no table.
+    const reach = await reachOf(code, /^(?:re)?set\b/i.test(text) ? '' : text, read)
+    session.role = await session.pool?.roleFor(
+      reach,
+      this.sessions.hasChosenRole(session),
+      code,
+      read,
+    )
+    if (mayWait) this.#writes.admit(owner, reach, mayWait())
+    if (reach.defers) await this.#triggers.admit(session, reach)
+    this.#requireOpen()
+    if (this.#savepoints.length > 0 && mayWrite(text)) noteWrite(this.#savepoints, owner)
+    for (const table of reach.writes) this.#earlier.writes.add(table)
+    return reach
+  }
+
+  /** The savepoint undoes the planner's settings. It writes nothing, so it uses up no subtransaction. */
+  readonly #readCatalog: ReadCatalog = async <R extends object>(statement: Statement) => {
+    const savepoint = 'savepoint hookledger_catalog'
+    const before = [...this.sessions.switchTo({}), { text: savepoint }, catalogSettings]
+    const rows = await this.#tx.query<R>({ ...statement, before })
+    this.#requireOpen()
+    await this.#tx.execute({
+      text: `release ${savepoint}`,
+      before: [`rollback to ${savepoint}`],
+      later,
+    })
+    return rows
+  }
+
+  /** Does what a real commit of this session would do, and the release of a savepoint does not. */
+  async #commit(session: Session, settings: Values): Promise<void> {
+    await this.#triggers.commit(session, settings)
+    await this.#dropTables(session)
+  }
+
+  async #dropTables(session: Session): Promise<void> {
+    for (const table of session.drops.splice(0)) {
+      const before = this.sessions.switchTo(this.sessions.settingsOf(session))
+      await this.#tx.execute({ text: `drop table if exists pg_temp.${table} cascade`, before })
     }
   }
 
@@ -279,7 +337,7 @@ export class UserSession {
         before: [...(statement.before ?? []), savepoint],
       })
       this.#requireOpen()
-      await this.#tx.execute({ ...release, later: (error) => error })
+      await this.#tx.execute({ ...release, later })
       return result
     } catch (error) {
       if (sqlstateOf(error) === '23505' && this.isOpen)
@@ -294,13 +352,16 @@ export class UserSession {
     const translation = translateControl(isAborted ? 'rollback' : given, this.#savepoints, owner)
     const { command, statements, open, undoesAbove = Infinity } = translation
     const losesWrite = this.#savepoints[undoesAbove]?.hasOtherWrite === true
+    const session = this.#sessionOf(owner)
+    if (command === 'COMMIT') await this.#commit(session, this.sessions.settingsOf(session))
     for (const text of statements) {
       this.#requireOpen()
       await this.#tx.execute({ text, extended: true })
     }
     this.#savepoints = open
     if (!this.hasTransaction(owner)) this.#writes.end(owner)
-    this.sessions.controlled(this.#sessionOf(owner), command, open.length, undoesAbove)
+    this.sessions.controlled(session, command, open.length, undoesAbove)
+    this.#triggers.controlled(open.length, undoesAbove)
     for (const mark of this.#marks) {
       mark.isUndone ||= mark.depth > undoesAbove
       mark.depth = Math.min(mark.depth, open.length)

@@ -15,10 +15,9 @@ import type { Registry } from '../../workflow/registry.ts'
 import type { EndListener } from '../../workflow/transaction-client.ts'
 import { EventFailure } from '../batch-failure.ts'
 import type { Plain } from '../shared/batch-data.ts'
-import type { Sent } from './beside.ts'
 import { isAwaited } from './caught-timeouts.ts'
 import { Level } from './joined-connection.ts'
-import { UserSession } from './user-executor.ts'
+import { UserSession, type Earlier } from './user-executor.ts'
 
 /** What calling a user function needs. */
 export interface FunctionContext {
@@ -35,8 +34,8 @@ export interface FunctionScope {
   readonly tx: Executor
   /** Receives what they register for the end of the transaction. */
   readonly listeners: EndListener[]
-  /** The statements of all functions in the transaction. */
-  readonly sent?: Sent[]
+  /** Shared by all functions in the transaction. */
+  readonly earlier?: Earlier
 }
 
 /**
@@ -45,13 +44,13 @@ export interface FunctionScope {
  * @throws EventFailure, which names the event, so that the batch can continue without it
  */
 export async function callFunction<T>(
-  { ctx, tx, listeners, sent }: FunctionScope,
+  { ctx, tx, listeners, earlier }: FunctionScope,
   key: bigint,
   name: string,
   run: (db: UserSession) => Promise<T>,
 ): Promise<T> {
   const { watchdogMs } = ctx.limits
-  const db = new UserSession(name, tx, listeners, appCodeOf(ctx.functions), sent)
+  const db = new UserSession(name, tx, listeners, appCodeOf(ctx.functions), earlier)
   const runToEnd = async (): Promise<T> => {
     const level = new Level(db, ctx.functions)
     const result = await inOwnContext(() => inScope(level, () => run(db)))

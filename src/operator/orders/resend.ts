@@ -12,7 +12,6 @@ import { fetchOrderSale } from '../../orders/repairs/fetch-sale.ts'
 import { OrderFacts } from '../../orders/rules/facts/order-facts.ts'
 import type { OrderDetails, OrderResendContext } from '../../orders/rules/options/options.ts'
 import { saleToFetch } from '../../orders/rules/sales/for-fulfill.ts'
-import { readAppCode } from '../../postgres/app-code.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
 import { describeDatabaseError } from '../../postgres/sqlstate.ts'
 import type { AppOperation } from '../../workflow/outbox-port.ts'
@@ -80,7 +79,6 @@ async function resend(
     const order = await requireResendable(orders, tx, id)
     const answers: string[] = []
     const added: AppOperation[] = []
-    await readAppCode(ctx.functions, tx)
     await callFunction({ ctx, tx, listeners }, 0n, 'orders.resend', async (db) => {
       const add: OrderResendContext['outbox']['add'] = async (operation) => {
         const again = { ...operation, key: `${prefix}:${added.push(operation)}`, order: id }
