@@ -16,9 +16,10 @@ import { faultsOf, type Outcome } from './oracle.ts'
 import { refundsAt } from './provider-refunds.ts'
 import { refundingConfig } from './refunding-shop.ts'
 import { carts, providers, requestsOf } from './scene.ts'
+import { sumFaultsOf, sumLifeOf } from './sum-lives.ts'
 
 const openShop = useOwnShop()
-const lives = Number(process.env['HOOKLEDGER_LIVES'] ?? 72)
+const lives = Number(process.env['HOOKLEDGER_LIVES'] ?? 108)
 const isLong = process.env['HOOKLEDGER_LIVES'] !== undefined
 const size = Math.min(50, Math.ceil(lives / 6))
 const refusal = 'REFUSED_BY_THE_TEST'
@@ -140,7 +141,7 @@ const attemptsOf = ({ shop }: World) =>
 
 /** Returns each life's notes, with the errors that its steps threw. Adds the calls that a restore loses to `attempts`. */
 async function playLives(world: World, attempts: string[]) {
-  const all = Array.from({ length: size }, (_, at) => ({ ...lifeOf(world, at + 1), errors: [] }))
+  const all = Array.from({ length: size }, (_, at) => ({ ...(at % 3 === 2 && !world.isRestored ? sumLifeOf : lifeOf)(world, at + 1), errors: [] }))
   const checked = new Set<string>()
   const check = async () => (await checkedOrders(world)).forEach((id) => checked.add(id))
   let restore
@@ -214,7 +215,7 @@ it.each(shops)(
         outcome.requests.map(({ key }) => key),
       )
       const books = { ...account.books(notes.order), made }
-      const own = [...errors, ...faultsOf(notes, books, outcome, refusal)]
+      const own = [...errors, ...(notes.sums ? sumFaultsOf(notes.sums, books, outcome) : faultsOf(notes, books, outcome, refusal))]
       if (own.length > 0) {
         const trace = await traceOf(world, notes.order)
         faults.push(`${own.join(', ')}: ${JSON.stringify({ notes, books, outcome, trace })}`)
