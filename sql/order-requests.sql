@@ -38,6 +38,8 @@ create or replace function /* schema */insert_request(id text, new_key text, new
 language plpgsql volatile set search_path = pg_catalog, pg_temp as $$
 declare
   flaw text;
+  rest bigint;
+  is_default boolean := new_kind = 'refund' and retried is not null and new_amount is null;
 begin
   -- A repair holds both locks, and has rules of its own.
   if retried is not null and new_origin not in ('repair', 'auto') then flaw := /* schema */retry_flaw(id, new_kind, retried); end if;
@@ -45,11 +47,24 @@ begin
   if new_origin = 'hook' and (select count(*) from /* schema */order_requests where order_id = id and origin = 'hook') >= 20 then
     flaw := 'hooks may add at most 20 requests to an order: derive each key from what it is for, such as the payment''s id';
   end if;
+  -- A retry's default is stored as an amount, so that a worker of any release sends 10.00 after 5.00 of 15.00.
+  if is_default then
+    with recursive chain as (
+      select key, retries, amount from /* schema */order_requests where order_id = id and key = retried
+      union select r.key, r.retries, r.amount from chain c
+      join /* schema */order_requests r on r.order_id = id and (r.key = c.retries or r.retries = c.key))
+    select least(max(amount) filter (where key = retried), max(amount) filter (where has_failed) - sum(amount) filter (where not has_failed))
+    into rest from (select c.*, (select data ->> 'status' = 'failed' from /* schema */fulfillment_effects
+        where order_id = id and effect_type = 'requestEnd' and data ->> 'name' = c.key
+        order by length(effect_reference) desc, effect_reference desc limit 1) is true as has_failed from chain c) t
+    having bool_and(amount is not null);
+  end if;
   insert into /* schema */order_requests (order_id, key, kind, amount, payment, origin, retries)
-  select id, new_key, new_kind, new_amount, new_payment, new_origin, retried where flaw is null
+  select id, new_key, new_kind, case when rest > 0 then rest else new_amount end, new_payment, new_origin, retried where flaw is null
   on conflict (order_id, key) do nothing;
   if found then return 'added'; end if;
-  return coalesce((select case when (kind, amount, payment, retries) is not distinct from (new_kind, new_amount, new_payment, retried)
+  return coalesce((select case when (kind, payment, retries) is not distinct from (new_kind, new_payment, retried)
+    and (is_default or amount is not distinct from new_amount)
     then 'existed' else 'changed' end from /* schema */order_requests where order_id = id and key = new_key), flaw);
 end $$;
 

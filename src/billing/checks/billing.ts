@@ -6,12 +6,19 @@ import { finding, type FindingKind } from '../rules/finding-kinds.ts'
 import { discrepancy, type Discrepancy } from '../../reconciliation/findings/discrepancy.ts'
 import { isBilling } from '../../workflow/workflow.ts'
 import type { BillingCheckDeps } from '../with-billing.ts'
+import { refundKinds } from '../../workflow/kinds/refunds.ts'
+import { checkReturns } from './returns.ts'
 
 /** The kinds of finding that these checks open. */
-export const billingKinds: readonly string[] = ['paid_twice', 'refunded_but_running']
+export const billingKinds: readonly string[] = [
+  'paid_twice',
+  'refunded_but_running',
+  ...Object.keys(refundKinds),
+]
 
 /** Whether a finding is one of these checks', and so closes when they no longer find it. */
 export function isBillingFinding(kind: string, evidence: object): boolean {
+  if (kind in refundKinds) return 'sale' in evidence
   return kind === 'refunded_but_running' || (kind === 'paid_twice' && 'earlier_order' in evidence)
 }
 
@@ -66,6 +73,7 @@ export async function checkBillingOrders(
   return [
     ...twice.map((row) => found('paid_twice', row)),
     ...running.map((row) => found('refunded_but_running', { ...row, fix })),
+    ...(await checkReturns(db.schema, tx, ids, workflows)),
   ]
 }
 

@@ -78,6 +78,10 @@ export interface Refund {
   readonly payment: string
   readonly money: Money
   readonly status: 'pending' | 'succeeded' | 'failed'
+  /** Beside `failed`: the seller withdrew it, so the buyer is not waiting for it. */
+  readonly canceled?: boolean | undefined
+  /** When it was created, in milliseconds since 1970. Only a refund that began after a failure makes up for it. */
+  readonly createdMs?: number | undefined
   /** The lines that bear it. What they and `tax` leave of `money` is spread over the sale. */
   readonly lines?: readonly RefundLine[] | undefined
   /** The part of `money` that only corrects tax. It takes nothing back. */
@@ -169,7 +173,14 @@ export interface PaymentFailure {
 
 /** The status of a subscription. `expired` ended without ever starting. */
 export type SubscriptionStatus =
-  'pending' | 'trialing' | 'active' | 'past_due' | 'paused' | 'unpaid' | 'ended' | 'expired'
+  | 'pending'
+  | 'trialing'
+  | 'active'
+  | 'past_due'
+  | 'paused'
+  | 'unpaid'
+  | 'ended'
+  | 'expired'
 
 /** The part of a subscription that determines access. */
 export interface SubscriptionTerms<I extends Item = Item> {
@@ -217,7 +228,8 @@ export interface Subscription extends SubscriptionTerms {
   readonly scheduled?: { readonly at: string; readonly items: readonly Item[] } | undefined
   /** A change that applies once its invoice is paid, with all items that it would leave. */
   readonly unpaidChange?:
-    { readonly expiresAt?: string | undefined; readonly items: readonly Item[] } | undefined
+    | { readonly expiresAt?: string | undefined; readonly items: readonly Item[] }
+    | undefined
   /** True if the event is the provider's notice that the trial ends soon. */
   readonly isTrialEnding?: boolean | undefined
   /** The lines of the first period, if the provider creates no sale for it. They grant credits once. */

@@ -6,9 +6,11 @@ import {
   type FindingMaker,
   type KindTable,
 } from '../../workflow/kinds/kind.ts'
+import { refundKinds } from '../../workflow/kinds/refunds.ts'
 
 export type FindingKind =
   | GenericKind
+  | keyof typeof refundKinds
   | 'unknown_proration'
   | 'refunded_but_running'
   | 'late_cancellation'
@@ -25,6 +27,7 @@ export type FindingKind =
 
 export const billingFindingKinds: KindTable<FindingKind> = {
   ...genericKinds,
+  ...refundKinds,
   unknown_proration: {
     ...contradiction('medium'),
     meaning: "A plan change's share of the period is unknown, so it granted no credits.",

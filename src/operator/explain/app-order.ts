@@ -74,6 +74,7 @@ const leads: Readonly<Record<string, string>> = {
   overpaid: 'The order is overpaid',
   paid_twice: 'The order was paid twice',
   reversal_unreturned: 'Money may be missing',
+  refund_excess: 'Too much went back',
   refund_failed: 'A refund has failed',
   credit_unreturned: 'The refund may be incomplete',
 }

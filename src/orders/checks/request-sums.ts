@@ -93,7 +93,7 @@ export function requestSumsSql(s: string, orders: string): string {
             - (select coalesce(sum(amount), 0) from others where not has_failed and recorded_at >= (select min(created_at) from debts)))) as amount
         from debts
         union all select 'refund_excess', array_agg(key order by sequence), 0, sum(returned - asked) from claims c cross join lateral (
-          select max(coalesce(q.amount, (select max(amount) from payments where payment in (select payment from owned where claim = c.key)))) as asked
+          select max(coalesce(q.amount, (select max(amount) from payments where q.retries is null and payment in (select payment from owned where claim = c.key)))) as asked
           from requests q where claim = c.key) a where returned > asked) v
       where amount > 0) v`
 }

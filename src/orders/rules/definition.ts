@@ -63,6 +63,7 @@ function effectsOf(setup: OrdersSetup): Record<keyof FactData, EffectOptions> {
     earlyRefund: {},
     pendingRefund: {},
     failedRefund: {},
+    canceledRefund: {},
     refundOperation: {},
     reversal: {},
     dispute: {},

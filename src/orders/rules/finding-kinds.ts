@@ -8,6 +8,7 @@ import {
   type FindingMaker,
   type KindTable,
 } from '../../workflow/kinds/kind.ts'
+import { refundKinds } from '../../workflow/kinds/refunds.ts'
 
 /** What to do about a paid row that has no recorded payment. */
 export const externalRowAdvice =
@@ -54,23 +55,7 @@ export const orderFindingKinds: KindTable<FindingKind> = {
     advice:
       'Check in the provider’s dashboard what became of it. This closes when the request ends.',
   },
-  refund_excess: {
-    ...contradiction('high'),
-    label: 'too much refunded',
-    meaning:
-      'A requested refund met a dashboard refund or a chargeback, and [together they exceed the payment](order-requests.md#sending), or a request was [refunded beyond its amount](order-requests.md#independent-checks). It closes if a pending refund is canceled.',
-    cause: 'The buyer got {excess} too much back.',
-    advice:
-      'Cancel a refund in the provider’s dashboard if it is still pending. Otherwise settle it with the buyer, and dismiss this.',
-  },
-  refund_failed: {
-    ...contradiction('high'),
-    meaning:
-      'A refund of a fulfilled order that you made at the provider has failed. It closes when later refunds make up for it.',
-    cause: 'A refund failed, and {reason}.',
-    advice:
-      'Look up in the provider’s dashboard why it failed, and what you have returned since. Refund only the rest, or return it in another way. Dismiss this if nothing is missing.',
-  },
+  ...refundKinds,
   row_differs: {
     ...contradiction('high'),
     label: 'row and payments disagree',

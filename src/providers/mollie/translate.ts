@@ -58,8 +58,9 @@ export function translate(payment: MolliePayment): ProviderPayment {
     createdAt: dateOfText(payment.createdAt),
     ...capture,
     unrefundable: capture.amount && unrefundableOf(payment, capture.amount),
-    refunds: refunds.map(({ id, amount, status, metadata }) => ({
+    refunds: refunds.map(({ id, amount, status, metadata, createdAt }) => ({
       id,
+      createdAt: dateOfText(createdAt),
       operationId: operationOf({ metadata }),
       amount: moneyOf(amount),
       // A refund can be canceled until it is `processing`, and can then only fail.

@@ -5,6 +5,7 @@ import { money } from '../../core/money.ts'
 import { id, optional, read } from '../seller/translate.ts'
 import type { Vocabulary } from '../vocabulary.ts'
 import { amount } from './shapes.ts'
+import { dateOfText } from '../event-naming.ts'
 
 const totals = z.object({ total: amount })
 const adjustment = z.object({
@@ -13,6 +14,7 @@ const adjustment = z.object({
   action: z.string(),
   status: z.string(),
   currency_code: z.string(),
+  created_at: optional(z.string()),
   credit_applied_to_balance: optional(z.boolean()),
   totals,
   items: optional(z.array(z.object({ item_id: id, type: z.string(), totals: optional(totals) }))),
@@ -93,6 +95,7 @@ export function returnsOf(
         ...common,
         ...split,
         status: status.refund,
+        createdMs: dateOfText(each.created_at)?.getTime(),
         ...(action === 'credit' && { via }),
       })
   }

@@ -282,6 +282,7 @@ export function refundOf(refund: Transaction): ProviderRefund {
     id,
     amount: moneyOf(amount),
     operationId: operationOf(refund),
+    createdAt: dateOfText(refund.create_time),
     status: meaningOf("PayPal's refund status", status, {
       PENDING: 'pending',
       COMPLETED: 'succeeded',

@@ -29,6 +29,7 @@ import { Vocabulary } from '../vocabulary.ts'
 import { isPaidRenewal, ordersOf, pages } from './lists.ts'
 import { billsOf, needsLookup, saleOf } from './orders.ts'
 import { paymentFailure } from '../payment-failure.ts'
+import { dateOfText } from '../event-naming.ts'
 
 const bought = z.object({
   id,
@@ -76,6 +77,7 @@ const returned = z.object({
   amount: z.int(),
   tax_amount: z.int(),
   currency: z.string(),
+  created_at: z.string().nullish(),
 })
 const returns = z.object({ refunds: z.array(returned), disputes: z.array(returned) })
 
@@ -108,7 +110,19 @@ export function returnsOf(fetched: unknown, words: Vocabulary = new Vocabulary()
     refunds: refunds.flatMap((each): Refund[] => {
       const status = words.meaning('refund status', each.status, refundStatuses)
       const isTax = each.amount === 0 && each.tax_amount > 0
-      return status ? [{ ...common(each), status, ...(isTax && { tax: each.tax_amount }) }] : []
+      const createdMs = dateOfText(each.created_at)?.getTime()
+      const canceled = each.status === 'canceled' && { canceled: true }
+      return status
+        ? [
+            {
+              ...common(each),
+              status,
+              createdMs,
+              ...canceled,
+              ...(isTax && { tax: each.tax_amount }),
+            },
+          ]
+        : []
     }),
     disputes: disputes.flatMap((each): Dispute[] => {
       const status = words.meaning('dispute status', each.status, disputeStatuses)

@@ -50,7 +50,7 @@ export class SaleChanges {
 
   /** Each refund counts once, and a failure is final. `captured` is its payment's amount, if recorded. */
   addRefund(refund: Refund, captured: bigint | undefined): void {
-    const { id, payment, money, status, lines, tax, via } = refund
+    const { id, payment, money, status, lines, tax, via, canceled, createdMs } = refund
     const { refunds, splits } = this.#record
     const split = isSplit(refund) && !splits.has(id) ? { lines, tax } : undefined
     if (split !== undefined) splits.set(id, split)
@@ -61,7 +61,14 @@ export class SaleChanges {
       this.effects.push({ type: 'split', reference: id, data: split })
     if (status === 'failed' && !known.failed) {
       refunds.set(id, { ...known, failed: true })
-      this.effects.push({ type: 'refund', reference: id, reversal: true })
+      // A credit that fails was voided by the seller.
+      const owed = canceled || via !== undefined ? '0' : String(money.amount)
+      this.effects.push({
+        type: 'refund',
+        reference: id,
+        reversal: true,
+        data: { owed, createdMs },
+      })
       this.#announce('refundFailed', id, { id, money, status })
     } else if (counts) {
       this.#requireCurrency(money)
@@ -78,7 +85,7 @@ export class SaleChanges {
         reference: id,
         amount: money,
         payment: fits ? payment : undefined,
-        data: { payment: through, via, ...split },
+        data: { payment: through, via, createdMs, ...split },
       })
       this.#announce('refunded', id, { id, money, status })
     }

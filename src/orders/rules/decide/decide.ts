@@ -44,6 +44,7 @@ import { lateDoubt } from '../sales/doubts.ts'
 import { unopened } from '../sales/events.ts'
 import { isFree, missedHook } from '../sales/row.ts'
 import type { OrdersSetup } from '../options/setup.ts'
+import { withoutDismissed } from './dismissals.ts'
 
 export interface OrderInput extends DecideInput {
   /** Undefined in memory, where there are no rows. */
@@ -66,6 +67,7 @@ const noRow: RowContext = {
   holds: [],
   wasBlocked: false,
   wasDismissed: false,
+  dismissals: [],
 }
 
 export function decideOrder(input: OrderInput, report: Report, setup: OrdersSetup): Decision {
@@ -196,7 +198,8 @@ function change(
 ): Decision {
   const row = context?.row
   const snapshot = { ...snapshotOf(facts, row), ...(isPaused && { state: 'processing' as const }) }
-  const flags = problemsOf(facts, row)
+  const problems = problemsOf(facts, row)
+  const flags = withoutDismissed(problems, facts, context?.dismissals ?? [])
   // The app can do nothing about an opened payment page, or a refund whose payment has not arrived.
   const isNotable =
     facts.payments.length > 0 ||
@@ -210,13 +213,13 @@ function change(
   const hook = hookOf(facts, context, snapshot, { isHookDue, action })
   const hadRow = row !== undefined && facts.last('sale') !== undefined
   const marks = { ...(awaitsSale && { awaitsSale }), ...(hadRow && { hadRow }) }
-  facts.append('change', { ...snapshot, problems: hashOf(flags), ...hook, ...marks })
+  facts.append('change', { ...snapshot, problems: hashOf(problems), ...hook, ...marks })
   const refusal = hook.refused ? refusalOf(facts)?.reason : undefined
   const isFulfilling = facts.added.some(({ type }) => type === 'fulfillment')
   const pause = awaitsSale
     ? 'its sale is fetched first'
     : 'earlier events about the payment are decided first'
-  const why = isPaused ? pause : (flags[0]?.figures?.['reason'] ?? refusal)
+  const why = isPaused ? pause : (problems[0]?.figures?.['reason'] ?? refusal)
   if (refusal !== undefined) flags.push({ kind: 'row_differs', figures: { reason: refusal } })
   const subject = row?.subject ?? ''
   const decision: Decision = {

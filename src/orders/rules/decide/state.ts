@@ -14,11 +14,11 @@ import {
 import { whyExcluded } from './exclusions.ts'
 import { largest, least, sum } from '../facts/amounts.ts'
 import type { PaymentKey, Snapshot, Standing } from '../facts/fact-data.ts'
-import { owedRefunds } from '../facts/failed-refunds.ts'
 import { isSame, type Capture, type OrderFacts } from '../facts/order-facts.ts'
 import type { OrderState } from '../options/options.ts'
 import type { AppRow } from '../rows/app-rows.ts'
 import { anyRow, isFree } from '../sales/row.ts'
+import { debtProblems, doubleReturns } from './returns.ts'
 
 /** The findings about an order's money. Decisions open and close them, under the order's lock. */
 export const moneyKinds: readonly string[] = [
@@ -182,15 +182,9 @@ export function problemsOf(facts: OrderFacts, row: AppRow | undefined): Flag[] {
     ...keptProblems(facts, row),
     ...(unreturned.length === 0 ? [] : [problem('reversal_unreturned', unreturned, reason)]),
     ...creditProblems(facts, row),
-    ...refundProblems(facts),
+    ...debtProblems(facts),
+    ...doubleReturns(facts),
   ]
-}
-
-function refundProblems(facts: OrderFacts): Flag[] {
-  const owed = owedRefunds(facts)
-  if (owed === undefined) return []
-  const reason = `${formatMoney(owed)} did not reach the buyer`
-  return [{ kind: 'refund_failed', figures: { reason, refunds: owed.refunds.join(', ') } }]
 }
 
 /** If credit has paid 40 of 49, a refund or lost dispute of the other 9 ends the order, and the buyer may have lost 40. */

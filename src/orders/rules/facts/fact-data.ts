@@ -38,7 +38,13 @@ export type Sighting = {
 }
 
 /** What the provider reported of a refund. The effect's own amount is capped by the payment. */
-type Refunded = { readonly amount: string; readonly currency: string; readonly atMs?: number }
+type Refunded = {
+  readonly amount: string
+  readonly currency: string
+  readonly atMs?: number
+  /** Null if the provider gives none. Absent before 0.9.0. */
+  readonly createdMs?: number | null
+}
 
 /** The data of each type of effect. */
 export interface FactData extends RequestFacts {
@@ -74,7 +80,8 @@ export interface FactData extends RequestFacts {
     readonly invoice?: string | null
     readonly subscription?: string | null
   }
-  refund: PaymentKey & Refunded
+  /** `older-facts.ts` sets `isEarly` if it was recorded before the fulfillment. */
+  refund: PaymentKey & Refunded & { readonly isEarly?: true }
   /** A refund that arrived before its payment. It becomes a `refund` when the payment is recorded. */
   earlyRefund: PaymentKey & Refunded
   /** It counts until a `refund` with its id succeeds or fails. */
@@ -83,15 +90,21 @@ export interface FactData extends RequestFacts {
     readonly amount: string
     readonly currency: string
     readonly receivedMs: number
+    readonly createdMs?: number | null
   }
   /** The operation id in a refund's metadata. Not every report of the refund has it. */
   refundOperation: PaymentKey & { readonly refund: string; readonly operationId: string }
-  /** It failed after the fulfillment, and nobody canceled it. */
+  /** It failed, and nobody canceled it. */
   failedRefund: PaymentKey & {
     readonly refund: string
     readonly currency: string
     readonly atMs: number
+    /** The order's refunds at that time. Absent before 0.9.0. */
+    readonly known?: readonly string[]
+    /** The order was not fulfilled yet. */
+    readonly isEarly?: true
   }
+  canceledRefund: PaymentKey & { readonly refund: string }
   /** The provider made this refund because of a dispute. */
   reversal: PaymentKey & { readonly refund: string }
   dispute: PaymentKey & {

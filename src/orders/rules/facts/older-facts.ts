@@ -36,9 +36,11 @@ const additions: {
 } = {
   // 0.5.0 stored a refund's amount only as the effect's, and none for one that failed while it was pending.
   refund: ({ amount, currency }, stored) =>
-    (amount === undefined || currency === undefined) && {
+    (amount === undefined || currency === undefined || stored.effect.reversed) && {
       amount: amount ?? String(stored.effect.amount ?? pendingAmount(stored) ?? 0),
       currency: currency ?? stored.currency,
+      ...(stored.all.indexOf(stored.effect) <
+        stored.all.findIndex(({ type }) => type === 'fulfillment') && { isEarly: true }),
     },
   pendingRefund: (data, { currency }) => data.currency === undefined && { currency },
   // 0.5.0 recorded no sums, so a loss took the whole payment. An upgrade must not change what its orders keep.

@@ -7,6 +7,7 @@ import type { FactData, PaymentKey, Sighting } from './fact-data.ts'
 import { refundId, refundSuffix, type OrderFacts } from './order-facts.ts'
 import { isRelease, recordIfRelease, recordLimits } from './record-limits.ts'
 import type { ProviderDispute, ProviderPayment } from '../options/payments.ts'
+import { beganMs, refundsOf } from './refunds.ts'
 
 /** Where a payment's report came from. */
 export interface Origin {
@@ -138,30 +139,31 @@ function addAttempt(facts: OrderFacts, report: FactData['attempt'], sighting: Si
 function recordRefunds(
   facts: OrderFacts,
   key: PaymentKey,
-  { refunds = [] }: ProviderPayment,
+  payment: ProviderPayment,
   origin: Origin,
 ): void {
   const atMs = timeOf(origin)
-  for (const refund of refunds) {
+  for (const refund of payment.refunds ?? []) {
     if (recordIfRelease(facts, key, refund, atMs)) continue
     const { id, amount, status, reversal, operationId } = refund
     // Anyone with access to the provider can write metadata, and only a UUID can be ours.
     const isNamed = operationId !== undefined && /^[\da-f-]{36}$/.test(operationId)
     if (isNamed && !facts.all('refundOperation', key).some((each) => each.data.refund === id))
       facts.append('refundOperation', { ...key, refund: id, operationId })
-    const data = { ...key, amount: String(amount.amount), currency: amount.currency }
+    const createdMs = refund.createdAt?.getTime() ?? null
+    const data = { ...key, amount: String(amount.amount), currency: amount.currency, createdMs }
     const reference = refundReference(facts, key, id)
     if (reversal && !facts.all('reversal', key).some((each) => each.data.refund === id))
       facts.append('reversal', { ...key, refund: id })
     const hasFailed = status === 'failed' && facts.failRefund(reference, data)
-    // Before the fulfillment, the money pays for the order again, or is held.
-    if (hasFailed && facts.fulfillment && !refund.canceled && !reversal)
+    if (hasFailed && !refund.canceled && !reversal)
       facts.append('failedRefund', {
         ...key,
         refund: id,
         currency: data.currency,
-        atMs: atMs ?? Math.max(0, ...facts.refundTimes(key)) + 1,
+        ...failureOf(facts, payment, origin),
       })
+    if (hasFailed && refund.canceled) facts.append('canceledRefund', { ...key, refund: id })
     if (status === 'succeeded')
       addRefund(facts, reference, { ...data, ...(atMs !== undefined && { atMs }) })
     if (status !== 'pending' || facts.hasRefund(key, id)) continue
@@ -170,6 +172,28 @@ function recordRefunds(
   }
   for (const { reference, data } of facts.all('earlyRefund', key))
     if (!isRelease(facts, key, refundId(key, reference))) addRefund(facts, reference, data)
+}
+
+/** A fetch of the whole payment has no time of the failure, but every refund that it lacks began later. */
+function failureOf(
+  facts: OrderFacts,
+  { status, refunds = [] }: ProviderPayment,
+  origin: Origin,
+): Pick<FactData['failedRefund'], 'atMs' | 'known' | 'isEarly'> {
+  const recorded = facts.captures.flatMap((capture) =>
+    refundsOf(facts, capture).map(({ id }) => ({ id, ms: beganMs(facts, capture, id) })),
+  )
+  const reported = refunds.map(({ id, createdAt }) => ({
+    id,
+    ms: createdAt?.getTime() ?? timeOf(origin) ?? 0,
+  }))
+  const all = [...recorded, ...reported]
+  const newestMs = Math.max(0, ...all.map(({ ms }) => ms).filter(Number.isFinite))
+  return {
+    atMs: origin.isPresent && status !== undefined ? newestMs : (timeOf(origin) ?? newestMs),
+    known: [...new Set(all.map(({ id }) => id))],
+    ...(facts.fulfillment === undefined && { isEarly: true }),
+  }
 }
 
 /** A shop can refund more than was paid, as for return postage. The ledger counts only what is left. */

@@ -1,7 +1,7 @@
 /** The refunds of one payment, each in its present status. */
 import type { OrderRefund } from '../options/options.ts'
 import { requestsFor, requestsOf } from '../requests/facts.ts'
-import type { PaymentKey } from './fact-data.ts'
+import { type PaymentKey, type FactData } from './fact-data.ts'
 import { refundId, type OrderFacts } from './order-facts.ts'
 import { isRelease } from './record-limits.ts'
 
@@ -28,9 +28,22 @@ export function refundsOf(facts: OrderFacts, key: PaymentKey): OrderRefund[] {
   return [...refunds.values()].filter(({ id }) => !isRelease(facts, key, id))
 }
 
-/** When the refund was first reported as pending or succeeded. Infinity if that is unknown. */
+/** What was recorded of a refund while it was pending, and at its end. */
+export function reportsOf(
+  facts: OrderFacts,
+  key: PaymentKey,
+  id: string,
+): Partial<FactData['refund'] & FactData['pendingRefund']>[] {
+  return [
+    ...facts.all('pendingRefund', key).filter(({ data }) => data.refund === id),
+    ...facts.all('refund', key).filter(({ reference }) => refundId(key, reference) === id),
+  ].map(({ data }) => data)
+}
+
+/** When the provider created the refund, or else first reported it. Infinity if that is unknown. */
 export function beganMs(facts: OrderFacts, key: PaymentKey, id: string): number {
-  const pending = facts.all('pendingRefund', key).find(({ data }) => data.refund === id)
-  const ended = facts.all('refund', key).find(({ reference }) => refundId(key, reference) === id)
-  return Math.min(pending?.data.receivedMs ?? Infinity, ended?.data.atMs ?? Infinity)
+  const reports = reportsOf(facts, key, id)
+  return Math.min(
+    ...reports.flatMap((each) => each.createdMs ?? each.atMs ?? each.receivedMs ?? []),
+  )
 }

@@ -10,6 +10,7 @@ import type { AppRow } from '../rows/app-rows.ts'
 import { isPending, requestsOf, type Request } from './facts.ts'
 import { openFailures, similarRequests } from './failures.ts'
 import { noHistory, type RequestHistory } from './history.ts'
+import { doubleReturns } from '../decide/returns.ts'
 
 /** When a request is overdue: if nothing shows that it is under way, and if the provider says that it is. */
 export const overdueDays: readonly [number, number] = [1, 14]
@@ -40,6 +41,11 @@ export function requestFindings(
 ): { flags: Flag[]; settles: string[] } {
   const requests = requestsOf(facts)
   const [flags, settles]: [Flag[], string[]] = [[], []]
+  const refunds = requests.filter(({ kind, receipt }) => kind === 'refund' && receipt)
+  const excesses = refunds.flatMap((each) => excessOf(facts, each) ?? [])
+  const mayHaveExcess = refunds.length + facts.all('dispute').length > 0
+  if (mayHaveExcess && excesses.length + doubleReturns(facts).length === 0)
+    settles.push('refund_excess')
   if (requests.length === 0) return { flags, settles }
   const ends = facts.all('requestEnd')
   const failures = openFailures(facts, row, history)
@@ -61,9 +67,6 @@ export function requestFindings(
   const newest = overdue.at(-1)
   if (newest && facts.added.some(({ type }) => type === 'requestOverdue'))
     flags.push({ kind: 'request_overdue', figures: figuresOf(newest, overdue) })
-  const refunds = requests.filter(({ kind, receipt }) => kind === 'refund' && receipt)
-  const excesses = refunds.flatMap((each) => excessOf(facts, each) ?? [])
-  if (refunds.length > 0 && excesses.length === 0) settles.push('refund_excess')
   const figures = excesses.findLast(({ isNew }) => isNew)?.figures
   if (figures !== undefined) flags.push({ kind: 'refund_excess', figures })
   return { flags, settles }
@@ -71,24 +74,17 @@ export function requestFindings(
 
 /**
  * What has gone back beyond the refund's payment. Mollie allows that, so a dashboard refund can overtake the check
- * before the call. And a bank can take back a debit that was refunded. Only an excess at the refund's first report, or
- * at a lost dispute, `isNew`: another later one is deliberate, as for postage.
+ * before the call. Only an excess at the refund's first report `isNew`: a later one is deliberate, as for postage.
  */
 function excessOf(
   facts: OrderFacts,
   { key, plan, receipt }: Request,
 ): { readonly isNew: boolean; readonly figures: Record<string, string> } | null {
   const capture = facts.captures.find((each) => plan?.targets.some((one) => isSame(one, each)))
-  if (capture === undefined) return null
+  if (capture === undefined || capture.isLost) return null
   const { payment, currency } = capture
   const refunds = refundsOf(facts, capture).filter(({ status }) => status !== 'failed')
-  const losses = facts
-    .disputes(capture)
-    .filter((each) => each.status === 'lost' && each.currency === currency)
-  const amount =
-    sum(refunds.map((each) => each.amount.amount)) +
-    sum(losses.map((each) => BigInt(each.amount ?? 0))) -
-    capture.amount
+  const amount = sum(refunds.map((each) => each.amount.amount)) - capture.amount
   if (amount <= 0n || !refunds.some(({ id }) => id === receipt)) return null
   const reports = [
     ...facts.all('pendingRefund', capture).filter(({ data }) => data.refund === receipt),
@@ -98,8 +94,7 @@ function excessOf(
   const isAdded = (fact: { readonly data: unknown }): boolean =>
     facts.added.some(({ data }) => data === fact.data)
   return {
-    isNew:
-      reports.every(isAdded) || [...receipts, ...losses.map((data) => ({ data }))].some(isAdded),
+    isNew: reports.every(isAdded) || receipts.some(isAdded),
     figures: { key, payment, excess: formatMoney({ amount, currency }) },
   }
 }

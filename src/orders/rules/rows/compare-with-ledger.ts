@@ -8,7 +8,7 @@ import { approvals, underWay } from '../facts/attempts.ts'
 import { OrderFacts } from '../facts/order-facts.ts'
 import { ordersWorkflowName } from '../options/options.ts'
 import type { AppRow, AppRows } from './app-rows.ts'
-import { balanceOf, moneyKinds, problemsOf } from '../decide/state.ts'
+import { balanceOf, moneyKinds, problemsOf, keptProblems } from '../decide/state.ts'
 import { refusalOf, rowDifference } from '../decide/row-difference.ts'
 import { expiryWarning } from '../decide/changes-without-event.ts'
 import { rowOf } from '../sales/row.ts'
@@ -94,7 +94,7 @@ export function stillHolds(kind: string, inspected: InspectedOrder | undefined):
   if (kind === 'approval_uncaptured') return inspected.uncaptured.length > 0
   if (order === undefined || !moneyKinds.includes(kind)) return null
   // Until the order is decided again, a row that has become usable has fulfilled nothing.
-  if (facts.lastChange?.state === 'held' && problemsOf(facts, row).length === 0) return true
+  if (facts.lastChange?.state === 'held' && keptProblems(facts, row).length === 0) return true
   return problemsOf(facts, row).some((each) => each.kind === kind)
 }
 

@@ -15,6 +15,7 @@ import type { HoldNote } from '../hooks/hold.ts'
 import { capturedName } from '../route/find-order.ts'
 import { isBrokenQuery, type AppRow } from './app-rows.ts'
 import type { OrdersSetup } from '../options/setup.ts'
+import type { OrderDismissal } from '../decide/dismissals.ts'
 
 /** What a decision knows besides its order and its event. */
 export interface RowContext {
@@ -37,6 +38,7 @@ export interface RowContext {
   readonly lostPeriods: readonly (readonly [number, number])[]
   /** An operator has dismissed a finding whose advice is to serve the buyer by hand. */
   readonly wasDismissed: boolean
+  readonly dismissals: readonly OrderDismissal[]
   /** The holds of the hooks that this event has already run. */
   readonly holds: readonly HoldNote[]
   /** A hook of this event timed out while another connection waited for one of its locks. */
@@ -93,6 +95,7 @@ export function rowLookup(
         isBatch,
         lostPeriods,
         wasDismissed: dismissed.includes(orderId),
+        dismissals: read.dismissals.filter(({ order }) => order === orderId),
         holds: notes.filter((note) => note !== blockedNote) as HoldNote[],
         wasBlocked: notes.includes(blockedNote),
       }
@@ -109,7 +112,10 @@ export function rowLookup(
   }
 }
 
-interface Surroundings extends Pick<RowContext, 'startedMs' | 'requests' | 'lostPeriods'> {
+interface Surroundings extends Pick<
+  RowContext,
+  'startedMs' | 'requests' | 'lostPeriods' | 'dismissals'
+> {
   readonly nowMs: number
   /** The indexes of the inputs for whose payment other events wait. */
   readonly awaited: readonly number[]
@@ -146,6 +152,8 @@ async function readSurroundings(
           union all select finding_id from ${s}takings_lines l where l.source_id = k.source_id and l.payments[1] = any (
             k.payment || array(select payment_id from ${s}ledger_payments p where p.order_id = k.id)) offset 0) l
         where exists (select from ${s}findings f where f.finding_id = l.finding_id and f.dismissed_until is not null offset 0)),
+      'dismissals', array(select json_build_object('order', order_id, 'kind', kind, 'state', state, 'evidence', dismissed_evidence) from ${s}findings
+        where order_id = any ($3::text[]) and kind in ('payment_held', 'refund_failed', 'refund_excess') and dismissed_until > now()),
       'lostPeriods', array(select json_build_array(coalesce(extract(epoch from known_until) - 1, 0) * 1000, extract(epoch from noticed_at) * 1000)
         from ${s}incarnations where lost is not null
           and (lost or exists (select from ${s}findings where kind = 'database_went_back' and state in ('open', 'repairing')))))::text as found`,

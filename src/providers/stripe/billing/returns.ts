@@ -63,7 +63,9 @@ export function returnFacts({ refunds = [], disputes = [] }: Returns): SaleFacts
   return {
     refunds: refunds.flatMap((each): Refund[] => {
       const status = words.meaning('refund status', statusOf(each), refundStatuses)
-      return status ? [{ ...common(each), status }] : []
+      const createdMs = dateOfSeconds(each['created'])?.getTime()
+      const canceled = each['status'] === 'canceled' && { canceled: true }
+      return status ? [{ ...common(each), status, createdMs, ...canceled }] : []
     }),
     disputes: disputes.flatMap((each): Dispute[] => {
       const status = statusOf(each).startsWith('appeal_')

@@ -1,0 +1,100 @@
+/** Finds the sales whose buyer is owed a failed refund, or got money back twice. It reads only stored facts. */
+import { groupBy } from '../../core/group-by.ts'
+import { readOrders } from '../../ledger/read-orders.ts'
+import type { Executor } from '../../postgres/executor.ts'
+import { discrepancy, type Discrepancy } from '../../reconciliation/findings/discrepancy.ts'
+import type { Flag } from '../../workflow/decision.ts'
+import { flaggedFinding } from '../../workflow/finding-kinds.ts'
+import { refundKinds } from '../../workflow/kinds/refunds.ts'
+import type { OrderLedger } from '../../workflow/order.ts'
+import {
+  debtFlags,
+  debtsOf,
+  excessFlags,
+  type Dismissal,
+  type TrackedRefund,
+} from '../../workflow/refund-debts.ts'
+import { recordOf } from '../rules/sale/record.ts'
+
+interface StoredRefund extends Omit<TrackedRefund, 'amount' | 'left' | 'failure'> {
+  readonly order: string
+  readonly amount: string
+  readonly failure: TrackedRefund['failure'] | null
+  readonly dismissal: Dismissal | null
+}
+
+export async function checkReturns(
+  s: string,
+  tx: Executor,
+  ids: readonly string[],
+  workflows: readonly string[],
+): Promise<Discrepancy[]> {
+  const rows = await tx.query<StoredRefund>({ text: refundsSql(s), values: [ids, workflows] })
+  if (rows.length === 0) return []
+  const refunds = groupBy(rows, ({ order }) => order)
+  const orders = await readOrders(s, tx, [...refunds.keys()])
+  return [...orders].flatMap(([order, ledger]) =>
+    flagsOf(ledger, refunds.get(order) ?? []).map(({ kind, figures }) =>
+      discrepancy(flaggedFinding(kind, `order:${order}`, { order, ...figures }, refundKinds), {
+        orderId: order,
+      }),
+    ),
+  )
+}
+
+function flagsOf(order: OrderLedger, stored: readonly StoredRefund[]): Flag[] {
+  const record = recordOf(order)
+  if (record === undefined) return []
+  const { sale, total, currency } = record
+  const disputes = [...record.disputes.values()]
+  const lost = sum(disputes.filter(({ status }) => status === 'lost'))
+  const refunded = sum([...record.refunds.values()].filter(({ failed }) => !failed))
+  // An invoice can collect more than its total, such as an earlier balance.
+  const paid = sum(order.payments) > total ? sum(order.payments) : total
+  const left = disputes.some(({ status }) => status === 'open') ? 0n : paid - refunded - lost
+  const refunds = stored.map((each) => ({
+    ...each,
+    amount: BigInt(each.amount),
+    failure: each.failure ?? undefined,
+    left,
+  }))
+  const dismissal = stored[0]?.dismissal ?? undefined
+  const payment = order.payments[0]?.id ?? sale.id
+  return [
+    ...debtFlags(debtsOf(refunds, dismissal), currency, dismissal),
+    ...(lost > 0n ? excessFlags(payment, currency, { paid, refunded, lost }) : []),
+  ].map(({ kind, figures }) => ({ kind, figures: { ...figures, sale: sale.id } }))
+}
+
+function sum(all: readonly { readonly amount: bigint | null }[]): bigint {
+  return all.reduce((total, { amount }) => total + (amount ?? 0n), 0n)
+}
+
+/**
+ * The refunds of the sales that have a failure or a dispute. What an import brought with its sale was the previous
+ * system's to settle. A failure from before 0.9.0 has no `owed`, and counts if its refund had succeeded.
+ */
+function refundsSql(s: string): string {
+  const effects = `${s}fulfillment_effects where order_id = o.order_id`
+  return `select o.order_id as "order", r.*, (select dismissed_evidence from ${s}findings
+        where order_id = o.order_id and kind = 'refund_failed' and dismissed_until > now() limit 1) as dismissal
+    from unnest($1::text[]) k(id) cross join lateral (select order_id from ${s}orders o
+      where order_id = k.id collate "C" and workflow = any ($2::text[]) and state <> 'foreign'
+        and exists (select from ${effects} and effect_type in ('refund:reversed', 'dispute') offset 0) offset 0) o
+    cross join lateral (
+      with facts as (select effect_reference as id, effect_type = 'refund' as is_success, amount, data, decision_id,
+          floor(extract(epoch from coalesce((select e.occurred_at from ${s}ledger_decisions d join ${s}inbox_events e using (event_key)
+            where d.decision_id = f.decision_id and e.event_id not like 'object:%'), recorded_at)) * 1000)::float8 as ms
+        from (select * from ${effects} and effect_type in ('refund', 'refund:reversed')) f
+        where decision_id not in (select decision_id from ${effects} and effect_type = 'sale' and data -> 'imported' = 'true'))
+      select id, coalesce(failed.data ->> 'owed', made.amount::text) as amount,
+        least((made.data ->> 'createdMs')::float8, (failed.data ->> 'createdMs')::float8, made.ms, failed.ms) as "beganMs",
+        case when failed.id is not null then json_build_object('atMs', failed.ms,
+          'known', array(select id from facts where decision_id <= failed.decision_id)) end as failure,
+        case when failed.id is null then made.data -> 'createdMs' else failed.data -> 'owed' end is null as "isPooled",
+        exists (select from ${s}operator_acts a join ${s}outbox_operations p on p.operation_id = (a.details ->> 'operation')::uuid
+          where a.target = 'order:' || o.order_id and a.act = 'billing refund' and p.receipt ->> 'id' = failed.id) as "isRequested"
+      from (select * from facts where is_success) made full join (select * from facts where not is_success) failed using (id)
+      where failed.id is null or made.data -> 'via' is null) r
+    where r.amount <> '0'`
+}

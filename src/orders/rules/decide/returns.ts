@@ -1,0 +1,84 @@
+/** The findings about an order's money that did not go back, or went back twice. Pure. */
+import type { Flag } from '../../../workflow/decision.ts'
+import {
+  debtFlags,
+  debtsOf,
+  excessFlags,
+  type Dismissal,
+  type TrackedRefund,
+} from '../../../workflow/refund-debts.ts'
+import { sum } from '../facts/amounts.ts'
+import type { Capture, OrderFacts } from '../facts/order-facts.ts'
+import { beganMs, refundsOf, reportsOf } from '../facts/refunds.ts'
+import { requestsOf } from '../requests/facts.ts'
+import type { FactData } from '../facts/fact-data.ts'
+
+/** A failed request is left out, because `request_failed` reports it until a retry names it. */
+export function debtProblems(facts: OrderFacts, dismissal?: Dismissal): Flag[] {
+  const currencies = new Set(
+    facts.all('refund').flatMap(({ reversed, data }) => (reversed ? data.currency : [])),
+  )
+  return [...currencies].flatMap((currency) => {
+    const captures = facts.captures.filter((each) => each.currency === currency)
+    const refunds = captures.flatMap((each) => trackedRefunds(facts, each))
+    const debts = debtsOf(refunds, dismissal).filter(({ id }) =>
+      refunds.some((each) => each.id === id && !each.isRequested),
+    )
+    return debtFlags(debts, currency, dismissal)
+  })
+}
+
+function trackedRefunds(facts: OrderFacts, capture: Capture): TrackedRefund[] {
+  const retries = requestsOf(facts).filter((each) => each.retries !== undefined)
+  return refundsOf(facts, capture).flatMap(({ id, status, key, amount: { amount } }) => {
+    const failure = status === 'failed' ? failureOf(facts, capture, id) : undefined
+    // The money of a refund that failed before the fulfillment has paid for the order.
+    const isOwed = failure !== undefined && !(failure.isEarly && facts.fulfillment)
+    const hasOtherPurpose =
+      retries.some((each) => each.key === key) ||
+      facts.all('reversal', capture).some(({ data }) => data.refund === id)
+    if (hasOtherPurpose || (status === 'failed' && (!isOwed || (key !== null && !failure.known))))
+      return []
+    return {
+      id,
+      amount,
+      beganMs: Math.min(beganMs(facts, capture, id), failure?.atMs ?? Infinity),
+      failure: failure && { atMs: failure.atMs, known: failure.known ?? [] },
+      isRequested: key !== null,
+      left: capture.left,
+      isPooled: failure
+        ? failure.known === undefined
+        : reportsOf(facts, capture, id).some(({ createdMs }) => createdMs === undefined),
+    }
+  })
+}
+
+/** Earlier releases did not record every failure. A refund that had succeeded counts as failed, and not as canceled. */
+function failureOf(
+  facts: OrderFacts,
+  capture: Capture,
+  id: string,
+): Pick<FactData['failedRefund'], 'atMs' | 'known' | 'isEarly'> | undefined {
+  const recorded = facts.all('failedRefund', capture).find(({ data }) => data.refund === id)
+  if (recorded || facts.all('canceledRefund', capture).some(({ data }) => data.refund === id))
+    return recorded?.data
+  const { atMs, isEarly } = reportsOf(facts, capture, id).at(-1) ?? {}
+  return atMs === undefined ? undefined : { atMs: atMs + 1, ...(isEarly && { isEarly }) }
+}
+
+/** A loss without an amount is left out, because PayPal reports that money as a refund. */
+export function doubleReturns(facts: OrderFacts): Flag[] {
+  return facts.captures.flatMap((capture) => {
+    const { payment, amount: paid, currency, isLost } = capture
+    if (!isLost) return []
+    const losses = facts
+      .disputes(capture)
+      .filter((each) => each.status === 'lost' && each.currency === currency)
+    const refunds = refundsOf(facts, capture).filter(({ status }) => status !== 'failed')
+    return excessFlags(payment, currency, {
+      paid,
+      refunded: sum(refunds.map(({ amount }) => amount.amount)),
+      lost: sum(losses.map(({ amount }) => BigInt(amount ?? 0))),
+    })
+  })
+}

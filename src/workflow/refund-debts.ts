@@ -1,0 +1,89 @@
+/** What a buyer is owed after a refund has failed, and what went back twice. Orders and billing share these rules. Pure. */
+import { formatMoney } from '../core/money.ts'
+import type { Flag } from './decision.ts'
+
+/** A refund that the seller has not canceled. */
+export interface TrackedRefund {
+  readonly id: string
+  readonly amount: bigint
+  readonly beganMs: number
+  /** `known` are the refunds that were recorded before the failure, or with it. */
+  readonly failure?: { readonly atMs: number; readonly known: readonly string[] } | undefined
+  /** Hookledger made it. An equal refund then proves nothing, because two items can have one price. */
+  readonly isRequested: boolean
+  /** What can still be refunded of its payment. */
+  readonly left: bigint
+  /** It was recorded before 0.9.0, when refunds of any amounts made up for a failure. */
+  readonly isPooled: boolean
+}
+
+export type Debt = Pick<TrackedRefund, 'id' | 'amount'>
+
+/** The evidence that a finding had when it was dismissed. */
+export type Dismissal = Readonly<Record<string, unknown>>
+
+/**
+ * Each failed refund is a debt. A dismissal ends it, and so does the return of the whole payment, or one later refund
+ * of exactly its amount. If that refund fails too, it is owed in the first one's place.
+ */
+export function debtsOf(refunds: readonly TrackedRefund[], dismissal?: Dismissal): Debt[] {
+  const oldestFirst = refunds.toSorted((a, b) => a.beganMs - b.beganMs)
+  const unused = new Map(oldestFirst.map((each) => [each, each.amount]))
+  const dismissed = dismissedIn(dismissal)
+  return oldestFirst.flatMap((failed) => {
+    if (failed.failure === undefined || dismissed.includes(failed.id)) return []
+    let owed = failed.amount
+    for (const [other, rest] of unused) {
+      const fits = (failed.isPooled && other.isPooled) || (!failed.isRequested && rest === owed)
+      if (!fits || !beganAfter(other, failed)) continue
+      unused.set(other, rest - least(rest, owed))
+      owed -= least(rest, owed)
+    }
+    const amount = least(owed, failed.left)
+    return amount > 0n ? { id: failed.id, amount } : []
+  })
+}
+
+/** Providers give whole seconds, and Mollie's failures have the newest refund's time, so arrival decides a tie. */
+function beganAfter(refund: TrackedRefund, { id, failure }: TrackedRefund): boolean {
+  if (failure === undefined || refund.id === id) return false
+  return refund.beganMs === failure.atMs
+    ? !failure.known.includes(refund.id)
+    : refund.beganMs > failure.atMs
+}
+
+/** A finding keeps only its last dismissal, so its evidence carries the refunds of the earlier ones. */
+export function debtFlags(debts: readonly Debt[], currency: string, dismissal?: Dismissal): Flag[] {
+  if (debts.length === 0) return []
+  const amount = debts.reduce((total, each) => total + each.amount, 0n)
+  const ids = debts.map(({ id }) => id).sort()
+  const figures = {
+    reason: `${formatMoney({ amount, currency })} did not reach the buyer`,
+    refunds: ids.join(', '),
+    ...(dismissal && { dismissed: dismissedIn(dismissal).join(', ') }),
+  }
+  return [{ kind: 'refund_failed', figures }]
+}
+
+function dismissedIn(dismissal: Dismissal = {}): string[] {
+  return [dismissal['dismissed'], dismissal['refunds']].flatMap((ids) =>
+    typeof ids === 'string' ? ids.split(', ') : [],
+  )
+}
+
+/** For a payment with a lost dispute. A loss alone is no excess, although an exchange rate can raise it above the payment. */
+export function excessFlags(
+  payment: string,
+  currency: string,
+  { paid, refunded, lost }: Readonly<Record<'paid' | 'refunded' | 'lost', bigint>>,
+): Flag[] {
+  const amount = refunded + least(lost, paid) - paid
+  if (amount <= 0n) return []
+  const excess = formatMoney({ amount, currency })
+  const reason = `refunds and a lost dispute exceed the payment by ${excess}`
+  return [{ kind: 'refund_excess', figures: { payment, excess, reason } }]
+}
+
+function least(a: bigint, b: bigint): bigint {
+  return a < b ? a : b
+}
