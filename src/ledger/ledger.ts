@@ -14,6 +14,7 @@ import { findingId, findingsPart, type FindingPolicy, type FoundDiscrepancy } fr
 import { lockOrders, type LockedOrders, type NewOrder } from './lock-orders.ts'
 import { lookupNames, writeNames, type NameWrite } from './names.ts'
 import { readOrders } from './read-orders.ts'
+import type { SharedNames } from '../workflow/built-in.ts'
 
 /** Decisions, payments, effects and entitlements of one schema. */
 export class Ledger {
@@ -33,8 +34,12 @@ export class Ledger {
     this.#context = { installationId: installation.id, policy, tellsEvents }
   }
 
-  lookupNames(tx: Pick<Executor, 'query'>, names: readonly SourceName[]): Promise<BoundNames> {
-    return lookupNames(this.#db, tx, names)
+  lookupNames(
+    tx: Pick<Executor, 'query'>,
+    names: readonly SourceName[],
+    shared?: SharedNames,
+  ): Promise<BoundNames> {
+    return lookupNames(this.#db, tx, names, shared)
   }
 
   readOrders(tx: Executor, ids: readonly string[]): Promise<ReadonlyMap<string, OrderLedger>> {

@@ -9,6 +9,7 @@ import { nameKey, type SourceName } from '../workflow/order.ts'
 import type { BoundNames } from '../workflow/plan-batch.ts'
 import type { NamedOrder } from '../workflow/resolve-event.ts'
 import { byteOrder } from './byte-order.ts'
+import type { SharedNames } from '../workflow/built-in.ts'
 
 /** The kind under which an order's own id stands in the table of names. */
 export const orderKind = 'order'
@@ -18,14 +19,20 @@ export async function lookupNames(
   db: Database,
   tx: Pick<Executor, 'query'>,
   names: readonly SourceName[],
+  shared?: SharedNames,
 ): Promise<BoundNames> {
   const distinct = [...new Map(names.map((name) => [nameKey(name), name])).values()]
   if (distinct.length === 0) return new Map()
+  const ofTwins =
+    shared &&
+    `and n.order_id is not null union all select n.* from twins t cross join lateral (select * from ${db.schema}order_names
+        where source_id = any (t.ids) and kind = k.kind and name = k.name and order_id is not null offset 0) n
+      where k.source_id = any (t.ids) and k.kind in ('${shared.kinds.join("', '")}') limit 1`
   const rows = await tx.query<SourceName & NamedOrder>({
-    text: `select n.source_id as "sourceId", n.kind, n.name as value, n.order_id as "orderId", o.workflow
+    text: `${shared ? `with twins as materialized (${shared.groupsSql}) ` : ''}select k.source_id as "sourceId", n.kind, n.name as value, n.order_id as "orderId", o.workflow
       from unnest($1::integer[], $2::text[], $3::text[]) as k(source_id, kind, name)
       cross join lateral (select * from ${db.schema}order_names n
-        where n.source_id = k.source_id and n.kind = k.kind and n.name = k.name offset 0) n
+        where n.source_id = k.source_id and n.kind = k.kind and n.name = k.name ${ofTwins ?? 'offset 0'}) n
       cross join lateral (select o.workflow from ${db.schema}orders o where o.order_id = n.order_id offset 0) o`,
     repeated: true,
     values: columnsOf(distinct, 'sourceId', 'kind', 'value'),

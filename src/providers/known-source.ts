@@ -5,6 +5,7 @@ import { readUnadmitted } from '../workflow/unadmitted.ts'
 import { isBilling, isBuiltIn } from '../workflow/workflow.ts'
 import type { Environment, SourceIdentity } from '../workflow/event.ts'
 import type { Source } from './provider.ts'
+import { isSourceName } from '../workflow/own-accounts.ts'
 
 /** A configured source with everything decided. */
 export interface ConfiguredSource {
@@ -68,7 +69,7 @@ export function versionedSources(
 /**
  * Finds the configured source of a stored event: the one whose account it is, else one of the same
  * provider and environment that admits the account (Connect), else the only one of that provider,
- * which does not allow it.
+ * which allows it only if it is a former name.
  */
 export function sourceLookup(sources: ReadonlyMap<string, ConfiguredSource>): SourceLookup {
   const all = [...sources.values()]
@@ -88,7 +89,10 @@ export function sourceLookup(sources: ReadonlyMap<string, ConfiguredSource>): So
           account,
           environment: environment as Environment,
         }),
-        accountAllowed: own !== undefined || admitting !== undefined,
+        accountAllowed:
+          own !== undefined ||
+          admitting !== undefined ||
+          (found !== undefined && isSourceName(provider, account)),
         requestKey: found?.source.requestKey,
         unusable: found?.source.unusable,
       }

@@ -93,3 +93,10 @@ export interface FollowUps {
     late?: 'late',
   ): MadeEvent | undefined
 }
+
+/** Names that lead to their order from every source of a group, because the provider's ids are unique. */
+export interface SharedNames {
+  readonly kinds: readonly string[]
+  /** Selects each group's source ids as the array `ids`. */
+  readonly groupsSql: string
+}

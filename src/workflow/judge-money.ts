@@ -92,11 +92,11 @@ function checkRefunds(change: SortedChange): MoneyVerdict {
   const { ledger, claim } = change
   for (const effect of change.fresh) {
     if (effect.payment === null || effect.amount === null) continue
-    const payment = ledger.payments.find(
-      (each) => each.sourceId === claim.event.sourceId && each.id === effect.payment,
-    )
+    const same = ledger.payments.filter(({ id }) => id === effect.payment)
+    const payment = same.find(({ sourceId }) => sourceId === claim.event.sourceId)
     const named = change.payment?.id === effect.payment ? change.payment : undefined
-    const captured = payment ?? named
+    // A workflow that shares names between sources has checked that it is the same payment.
+    const captured = payment ?? named ?? (change.workflow.builtIn?.sharedNames && same[0])
     if (captured === undefined) {
       return { kind: 'missing', description: `payment ${effect.payment} of order ${ledger.id}` }
     }

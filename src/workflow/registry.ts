@@ -7,7 +7,7 @@ import { invalid } from './workflow-options.ts'
 import { isBilling, type AnyEvent, type AnyHandler, type Workflow } from './workflow.ts'
 import type { Resolution } from './resolution.ts'
 import type { OnCommit, TransactionClient } from './transaction-client.ts'
-import type { FollowUps } from './built-in.ts'
+import { type FollowUps, type SharedNames } from './built-in.ts'
 
 /** A plain function for an event that concerns no order. It counts as one workflow. */
 export interface PlainHandler {
@@ -50,6 +50,7 @@ export interface Registry {
   /** Every type that something handles, by source. */
   readonly types: ReadonlyMap<string, ReadonlySet<string>>
   readonly followUps?: FollowUps | undefined
+  readonly sharedNames?: SharedNames | undefined
 }
 
 /**
@@ -97,6 +98,7 @@ export function createRegistry(
   return {
     workflows: byName,
     types,
+    sharedNames: workflows.map(({ builtIn }) => builtIn?.sharedNames).find(Boolean),
     followUps: workflows.map(({ builtIn }) => builtIn?.followUps).find(Boolean),
     candidates: (source, type) => byType.get(`${source}\n${type}`) ?? null,
   }

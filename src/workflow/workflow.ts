@@ -4,7 +4,13 @@
  */
 import type { Money } from '../core/money.ts'
 import type { KindTable } from './kinds/kind.ts'
-import type { BuiltInSql, FollowUps, Lookup, Projection } from './built-in.ts'
+import {
+  type BuiltInSql,
+  type FollowUps,
+  type Lookup,
+  type Projection,
+  type SharedNames,
+} from './built-in.ts'
 import type { AnyDecision, Decision, MirrorDecision } from './decision.ts'
 import type { EventMeta, InboxEvent } from './event.ts'
 import type { FetchInput, GatherInput, LinkedCustomer } from './gathering.ts'
@@ -115,7 +121,8 @@ export interface EventHandler<
    * changed meanwhile, or the answer is older than a minute, it is called again.
    */
   readonly gather?:
-    ((input: GatherInput<Event, State, Subject, Api>) => Promise<Evidence>) | undefined
+    | ((input: GatherInput<Event, State, Subject, Api>) => Promise<Evidence>)
+    | undefined
   /** The id of the provider's customer whose linked subject `decide` needs. Pure. */
   readonly customer?: ((input: { readonly event: Event }) => string | null | undefined) | undefined
   readonly decide: (
@@ -181,10 +188,12 @@ export interface UserExecutor {
 export interface EffectOptions {
   /** Runs after the effect's insert, once per effect that this transaction newly inserted. */
   readonly apply?:
-    ((input: AppliedEffect & { readonly onCommit: OnCommit }) => Promise<void>) | undefined
+    | ((input: AppliedEffect & { readonly onCommit: OnCommit }) => Promise<void>)
+    | undefined
   /** Runs when the reversal of an effect is recorded, once. */
   readonly reverse?:
-    ((input: AppliedEffect & { readonly onCommit: OnCommit }) => Promise<void>) | undefined
+    | ((input: AppliedEffect & { readonly onCommit: OnCommit }) => Promise<void>)
+    | undefined
   /** The name this effect had in earlier versions. */
   readonly renamedFrom?: string | undefined
 }
@@ -240,7 +249,8 @@ export interface History {
 /** A handler as the engine has it: of `on`, or of `mirror` with `object` and `fetch`. */
 export interface AnyHandler extends Routing<AnyEvent> {
   readonly gather?:
-    ((input: GatherInput<AnyEvent, string, string | null, never>) => Promise<unknown>) | undefined
+    | ((input: GatherInput<AnyEvent, string, string | null, never>) => Promise<unknown>)
+    | undefined
   /** Built-in workflows only: true for an event that is decided without `gather`. */
   readonly skipsGather?: ((event: AnyEvent) => boolean) | undefined
   /** Built-in workflows only. */
@@ -298,7 +308,8 @@ export interface Workflow {
    */
   readonly shadowOf?: Workflow | undefined
   readonly changed?:
-    ((input: StateChange & { readonly onCommit: OnCommit }) => Promise<void>) | undefined
+    | ((input: StateChange & { readonly onCommit: OnCommit }) => Promise<void>)
+    | undefined
   /** Set if Hookledger, and not the app, defines the workflow. */
   readonly builtIn?: BuiltIn | undefined
 }
@@ -309,6 +320,7 @@ interface BuiltIn {
   /** The effect types that a start registers. An earlier release refuses to start beside one that it lacks. Default: all. */
   readonly registeredEffects?: readonly string[]
   readonly followUps?: FollowUps
+  readonly sharedNames?: SharedNames
   /** The kinds that the `flags` of its decisions' extras can name. */
   readonly findingKinds?: KindTable
   /** Writes the feature's own tables in the commit of the decisions. */

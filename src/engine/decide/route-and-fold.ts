@@ -54,7 +54,7 @@ export async function routeEvents<const Batches extends readonly (readonly Inbox
 ): Promise<PerBatch<Batches, Routed>> {
   const context = { registry, environment, mayIgnore }
   const resolved = batches.map((events) => events.map((event) => resolveEvent(event, context)))
-  const reading = ledger.lookupNames(tx, resolved.flatMap(namesOf))
+  const reading = ledger.lookupNames(tx, resolved.flatMap(namesOf), registry.sharedNames)
   meanwhile?.(resolved.flat())
   const stored = await reading
   const bound = assumed === undefined ? stored : new Map([...assumed, ...stored])

@@ -76,7 +76,7 @@ async function fetchCreated(
     async (tx) => {
       const sql = { schema: db.schema, query: tx.query.bind(tx) }
       await storeAnswers(sql, [{ ...answer, sourceId }])
-      return withoutTakenPayments(sql, sourceId, judged)
+      return withoutTakenPayments(setup, sql, sourceId, judged)
     },
     // A worker that has stored the same answer may be running other events' hooks.
     { setup: 'set local lock_timeout = 500' },

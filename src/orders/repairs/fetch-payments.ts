@@ -7,6 +7,7 @@ import { fetchPayment } from '../rules/options/payment-records.ts'
 import { namedOrder } from '../rules/route/find-order.ts'
 import { paymentsNamed, type FindingRow, type SourceRow } from '../../repair/findings/finding.ts'
 import type { OrdersRepairContext } from '../with-orders.ts'
+import { OrderFacts } from '../rules/facts/order-facts.ts'
 
 export interface OrderPayment {
   readonly id: string
@@ -29,7 +30,8 @@ export async function fetchOrderPayments(
   if (orderId === null) return null
   const order = (await db.transaction((tx) => ledger.readOrders(tx, [orderId]))).get(orderId)
   if (order !== undefined && order.workflow !== ordersWorkflowName) return null
-  const recorded = order?.payments ?? []
+  const facts = OrderFacts.of(order)
+  const recorded = [...(order?.payments ?? []).filter(({ applied }) => !applied), ...facts.payments]
   const unrecorded = paymentsNamed(finding)
     .filter((id) => !recorded.some((each) => each.id === id))
     .map((id) => ({ id, sourceId: finding.source?.sourceId ?? 0 }))
@@ -48,7 +50,7 @@ export async function fetchOrderPayments(
     const isRecorded = recorded.some((each) => each.id === id)
     // The record that reconciliation compared, such as a checkout, may be the only one with the tag.
     const asked = isRecorded ? id : (finding.reference?.id ?? id)
-    const account = otherAccount(orders.sources, { name, account: source.account })
+    const account = otherAccount(orders.sources, { ...source, name })
     const fetching =
       payments.fetch && fetchPayment(payments, asked, AbortSignal.timeout(callMs), account)
     const fetched = await fetching?.catch((cause: Error) => {

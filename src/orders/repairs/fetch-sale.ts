@@ -40,7 +40,7 @@ export async function fetchOrderSale(
     values: [wanted.source],
   })) as [StoredSource]
   const source = orders.nameOf(stored)
-  const account = otherAccount(orders.sources, { name: source, account: stored.account })
+  const account = otherAccount(orders.sources, { ...stored, name: source })
   const failed = (why: string): HookledgerError =>
     new HookledgerError(
       'HKL_RECONCILE_UNAVAILABLE',

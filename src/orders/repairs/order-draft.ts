@@ -135,9 +135,8 @@ async function choose(input: Input): Promise<Chosen> {
 }
 
 async function fromProvider(repair: Repair): Promise<OrderChange> {
-  const own = repair.payments.filter(
-    ({ source }) => source.sourceId === repair.finding.source?.sourceId,
-  )
+  const sourceId = OrderFacts.of(repair.held?.before).sourceOf(repair.finding.source?.sourceId ?? 0)
+  const own = repair.payments.filter(({ source }) => source.sourceId === sourceId)
   const { change, isRecorded, notes } = await fold(
     repair,
     own.flatMap(({ fetched }) => (fetched ? fetchedEvent(fetched) : [])),
@@ -184,11 +183,13 @@ async function refund(repair: Repair, about: string | null): Promise<Chosen> {
 function voidPayments({ held, payments, row, asked, choices }: Repair): OrderChange {
   const isDenied = ({ fetched }: OrderPayment): boolean =>
     fetched !== undefined && fetched?.status !== 'paid'
+  const recorded = OrderFacts.of(held?.before)
   const voided = (held?.before.payments ?? []).filter(
     ({ id, sourceId, applied }) =>
       applied &&
       payments.some(
-        (each) => each.id === id && each.source.sourceId === sourceId && isDenied(each),
+        (each) =>
+          each.id === id && each.source.sourceId === recorded.sourceOf(sourceId) && isDenied(each),
       ),
   )
   if (held === null || voided.length === 0)

@@ -53,7 +53,7 @@ export function planRefund(
     throw refused(
       'another payment of the order is disputed, and may go back too: wait for the verdict',
     )
-  if (isExcess && captures.some((each) => each.payment === id && each.source !== sourceId))
+  if (facts.fulfillment && captures.some((each) => each.payment === id && each.source !== sourceId))
     throw refused(
       'two sources have recorded this id, so it may be the only payment: give each account one source',
     )

@@ -19,13 +19,14 @@ import { defineOrders } from './definition.ts'
 import { registeredEffects } from './facts/older-facts.ts'
 import { orderFindingKinds } from './finding-kinds.ts'
 import type { OrdersSetup } from './options/setup.ts'
-import { decideForAccount, otherAccount, requireDistinct } from './route/accounts.ts'
-import { learnedNames, route } from './route/find-order.ts'
+import { decideForAccount, otherAccount, requireDistinct, twinsSql } from './route/accounts.ts'
+import { learnedNames, route, nameKinds } from './route/find-order.ts'
 import { commandType, fetchedType, readReport, type Report } from './route/read-report.ts'
 import { rowLookup } from './rows/lock-rows.ts'
 import { announcementHandler, announcer } from './sales/announce.ts'
 import { announcedType, saleType } from './sales/events.ts'
 import { decideWithSale } from './sales/open.ts'
+import { asFirstSource } from './route/twins.ts'
 
 export function ordersWorkflow(setup: OrdersSetup): Workflow {
   const { creates } = setup.options
@@ -52,6 +53,7 @@ export function ordersWorkflow(setup: OrdersSetup): Workflow {
       findingKinds: orderFindingKinds,
       registeredEffects,
       followUps: announcer(setup),
+      sharedNames: { kinds: nameKinds, groupsSql: twinsSql(setup) },
     } as const,
   })
 }
@@ -81,7 +83,7 @@ function handlerMaker(setup: OrdersSetup): (isInternal: boolean) => AnyHandler {
     lookup,
     decide(given: OrderInput) {
       const report = reportOf(given.event)
-      return decideWithSale(setup.rows, given, report, (input) => {
+      return decideWithSale(setup.rows, asFirstSource(given, report), report, (input) => {
         const decide = (kept: Report): Decision => decideOrder(input, kept, setup)
         return setup.options.accounts ? decideForAccount(input, report, decide) : decide(report)
       })

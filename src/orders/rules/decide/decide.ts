@@ -58,6 +58,7 @@ const noRow: RowContext = {
   requests: [],
   history: noHistory,
   sourceId: 0,
+  twins: [],
   startedMs: 0,
   ageMs: Infinity,
   isAwaited: false,
@@ -77,7 +78,12 @@ export function decideOrder(input: OrderInput, report: Report, setup: OrdersSetu
   const { row, sourceId, ageMs, lostPeriods } = context
   const { payment, command, isPresent, account } = report
   const facts =
-    input.facts ?? new OrderFacts(input.payments as readonly LedgerPayment[], input.effects)
+    input.facts ??
+    new OrderFacts(
+      input.payments as readonly LedgerPayment[],
+      input.effects,
+      input.context?.sameSources,
+    )
   const hadPayments = facts.payments.length > 0
   if (!hadPayments && command === undefined && facts.last('sale') === undefined) {
     if (isFromBefore(input, report, facts))
@@ -212,7 +218,12 @@ function change(
     ((hasNews && isNotable) || snapshot.state !== order.state)
   const hook = hookOf(facts, context, snapshot, { isHookDue, action })
   const hadRow = row !== undefined && facts.last('sale') !== undefined
-  const marks = { ...(awaitsSale && { awaitsSale }), ...(hadRow && { hadRow }) }
+  const sameSources = context?.sameSources
+  const marks = {
+    ...(sameSources && { sameSources }),
+    ...(awaitsSale && { awaitsSale }),
+    ...(hadRow && { hadRow }),
+  }
   facts.append('change', { ...snapshot, problems: hashOf(problems), ...hook, ...marks })
   const refusal = hook.refused ? refusalOf(facts)?.reason : undefined
   const isFulfilling = facts.added.some(({ type }) => type === 'fulfillment')
@@ -310,14 +321,18 @@ function nothingNew(facts: OrderFacts, { payment }: Report, source: number): Dec
   const key = { source, payment: payment.id }
   const recorded = facts.payment(key)
   const { id, amount } = payment
+  const absorbed = fulfill({
+    effects: [{ type: 'change', reference: numbered(facts.all('change').length) }],
+  })
   if (recorded !== undefined && amount !== undefined) {
-    const decision = fulfill({ payment: { id, money: amount } })
+    // The engine would record the payment again under a second source.
+    const decision = facts.hasSameSources ? absorbed : fulfill({ payment: { id, money: amount } })
     if (formatMoney(recorded) === formatMoney(amount)) return decision
     const figures = { payment: id, recorded: formatMoney(recorded), named: formatMoney(amount) }
     return withExtras(decision, { flags: [{ kind: 'amount_differs', figures }] })
   }
   if (facts.lastChange === undefined) return unopened('it reports nothing that counts yet')
-  return fulfill({ effects: [{ type: 'change', reference: numbered(facts.all('change').length) }] })
+  return absorbed
 }
 
 /** Whether the app's previous handler has dealt with the payment. A new payment for a settled row is held instead. */

@@ -16,6 +16,7 @@ import {
   reservedFor,
   rowStates,
 } from './state.ts'
+import { sum } from '../facts/amounts.ts'
 
 /** After this time, a refund that is still pending no longer explains a closed row. */
 const pendingRefundMs = 14 * 86_400_000
@@ -29,7 +30,14 @@ export function rowDifference(
   const refusal = refusalOf(facts)
   if (refusal?.isNewest === true) return refusal.reason
   const state = facts.lastChange?.state ?? 'unpaid'
-  return stateDifference(facts, row, state, nowMs) ?? refusal?.reason ?? null
+  return stateDifference(facts, row, state, nowMs) ?? refusal?.reason ?? countedTwice(facts, row)
+}
+
+function countedTwice(facts: OrderFacts, row: AppRow | undefined): string | null {
+  if (!facts.hasCopies || row?.state !== 'paid' || facts.last('acceptance')) return null
+  return sum(facts.captures.map(({ amount }) => amount)) < BigInt(facts.fulfillment?.total ?? 0)
+    ? 'the order was fulfilled because two sources reported one payment, which does not cover its total'
+    : null
 }
 
 /** The last hold in `changed`, unless `restore` has ended it. */

@@ -10,6 +10,9 @@ export type Fact<Data> = Pick<Effect, 'type' | 'reference' | 'amount' | 'reverse
 /** A payment's id within its source. */
 export type PaymentKey = { readonly source: number; readonly payment: string }
 
+/** Groups of sources that read one account. */
+export type SameSources = readonly (readonly number[])[]
+
 /** The order after a decision. Amounts in an effect's data are strings, so that they stay exact. */
 export type Snapshot = {
   readonly state: OrderState
@@ -158,6 +161,8 @@ export interface FactData extends RequestFacts {
     readonly problems: string
     readonly runsHook: boolean
     readonly restoring?: true
+    /** Set if several sources have reported one id. It is empty if those are different payments. */
+    readonly sameSources?: SameSources
     /** The order is due for its fulfillment, and waits for the fetch of its sale. */
     readonly awaitsSale?: true
     /** Set for a created order, unless a configuration without `creates` found no row for it. */

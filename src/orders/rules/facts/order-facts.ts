@@ -6,8 +6,16 @@ import type { Effect, LedgerPayment, OrderLedger } from '../../../workflow/order
 import { requestsOf, unrecordedRefunds, hasUnplannedReturn } from '../requests/facts.ts'
 import type { OrderStatus } from '../options/options.ts'
 import { amountsOf, largest, type Amounts } from './amounts.ts'
-import type { Fact, FactData, PaymentKey, Sighting, Snapshot } from './fact-data.ts'
+import {
+  type Fact,
+  type FactData,
+  type PaymentKey,
+  type Sighting,
+  type Snapshot,
+  type SameSources,
+} from './fact-data.ts'
 import { inPresentForm } from './older-facts.ts'
+import { firstSource, merged, recordedSameSources, repeatsOf } from './same-sources.ts'
 
 /** A captured payment, and what is left of it. */
 export interface Capture extends PaymentKey, Amounts {
@@ -19,16 +27,43 @@ export interface Capture extends PaymentKey, Amounts {
 export class OrderFacts {
   readonly added: AnyEffectClaim[] = []
   readonly payments: LedgerPayment[]
+  /** An earlier release has recorded one of the payments under two sources. */
+  readonly hasCopies: boolean
   #facts: Fact<unknown>[]
   #captures: { readonly size: number; readonly all: readonly Capture[] } | undefined
 
-  constructor(payments: readonly LedgerPayment[], effects: readonly Effect[]) {
-    this.payments = payments.filter(({ applied }) => applied)
-    this.#facts = inPresentForm(effects, this.payments)
+  readonly #recorded: Parameters<typeof merged>[0]
+  readonly #sameSources: SameSources
+
+  constructor(
+    payments: readonly LedgerPayment[],
+    effects: readonly Effect[],
+    sameSources: SameSources = [],
+  ) {
+    this.#recorded = { payments: payments.filter(({ applied }) => applied), effects }
+    this.#sameSources = [...recordedSameSources(effects), ...sameSources]
+    const once = merged(this.#recorded, this.#sameSources, refundId)
+    this.payments = [...once.payments]
+    this.hasCopies = once.payments.length < this.#recorded.payments.length
+    this.#facts = inPresentForm(once.effects, this.payments)
   }
 
   static of(order: OrderLedger | undefined): OrderFacts {
     return new OrderFacts(order?.payments ?? [], viewEffects(order?.effects ?? [], []))
+  }
+
+  /** The source under which the facts have what this one has reported. */
+  sourceOf(source: number): number {
+    return firstSource(this.#sameSources, source)
+  }
+
+  get hasSameSources(): boolean {
+    return this.#sameSources.length > 0
+  }
+
+  /** Whether several sources have reported one id, and the last decision has not compared them. */
+  get hasUnjudgedRepeats(): boolean {
+    return this.lastChange?.sameSources === undefined && repeatsOf(this.#recorded).length > 0
   }
 
   /** The facts of one type, optionally only those about one payment. */
@@ -166,11 +201,14 @@ export class OrderFacts {
     const asked = requestsOf(this)
     return this.payments.map(({ sourceId: source, id: payment, amount, currency }) => {
       const key = { source, payment }
+      const pending = new Map(
+        this.all('pendingRefund', key).map(({ data }) => [data.refund, data.amount]),
+      )
       const amounts = amountsOf({
         amount,
         refunds: this.all('refund', key).map(amountOfRefund),
-        pendingRefunds: this.all('pendingRefund', key).flatMap(({ data }) =>
-          this.hasEnded(key, data.refund) ? [] : BigInt(data.amount),
+        pendingRefunds: [...pending].flatMap(([id, part]) =>
+          this.hasEnded(key, id) ? [] : BigInt(part),
         ),
         disputes: this.disputes(key).map((each) => ({
           status: each.status,

@@ -204,7 +204,11 @@ function addRefund(facts: OrderFacts, reference: string, data: FactData['earlyRe
     .all('refund', data)
     .map((each) => (each.reversed ? 0n : (each.amount ?? 0n)))
   const amount = money(least(BigInt(data.amount), captured.amount - sum(counted)), data.currency)
-  facts.add('refund', reference, data, { amount, payment: data.payment })
+  // The ledger adds up the refunds that name a payment, and would count their copies too.
+  facts.add('refund', reference, data, {
+    amount,
+    payment: facts.hasCopies ? undefined : data.payment,
+  })
 }
 
 /** A reversal whose money is back with the seller counts as a failed refund. */

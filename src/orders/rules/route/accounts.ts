@@ -18,6 +18,7 @@ import { tagKey } from '../options/options.ts'
 import type { ProviderPayment } from '../options/payments.ts'
 import { refundedOf } from '../options/payment-records.ts'
 import type { OrdersSetup, PayingSource } from '../options/setup.ts'
+import { isSourceName, isSourceNameSql, uniqueIdProviders } from '../../../workflow/own-accounts.ts'
 
 type Sources = ReadonlyMap<string, PayingSource>
 
@@ -26,15 +27,19 @@ function ownAccounts(name: string, source: PayingSource): string[] {
   return source.hasMerchants ? [source.account] : [source.account, name]
 }
 
-/** The account as providers' calls and hooks take it: undefined for the source's own. */
+/** The account as providers' calls and hooks take it: undefined for the source's own. Only a stored source has a `provider`. */
 export function otherAccount(
   sources: Sources,
-  { name, account }: Pick<SourceIdentity, 'name' | 'account'>,
+  {
+    name,
+    account,
+    provider,
+  }: Pick<SourceIdentity, 'name' | 'account'> & { readonly provider?: string },
 ): string | undefined {
   const source = sources.get(name ?? '')
-  return source !== undefined && ownAccounts(name ?? '', source).includes(account)
-    ? undefined
-    : account
+  if (source === undefined) return account
+  const isFormerName = provider !== undefined && isSourceName(provider, account)
+  return isFormerName || ownAccounts(name ?? '', source).includes(account) ? undefined : account
 }
 
 /** A row's `account` must mean one seller. @throws PermanentError for a merchant whose id another source has */
@@ -50,16 +55,28 @@ export function requireDistinct(sources: Sources, { name, account }: SourceIdent
       )
 }
 
-/** SQL for the ids of the stored sources that may pay the row `r`, as JSON. */
-export function payersSql(sources: Sources, schema: string): string {
+/** SQL for the rows of `sources` that are the shop's own, under their present or former names. */
+function ownSourcesSql(sources: Sources, schema: string): string {
   const own = [...sources].flatMap(([name, source]) =>
     ownAccounts(name, source).map(
       (account) => `(${literal(source.provider)}, ${literal(account)})`,
     ),
   )
+  const all = `select source_id, provider, environment from ${schema}sources`
+  return `${all} where (provider, provider_account) in (${own.join(', ')}) union ${all} where ${isSourceNameSql}`
+}
+
+/** SQL for the groups of sources, as arrays `ids`, in which the same id is the same payment. Most shops have none. */
+export function twinsSql({ sources, schema }: Pick<OrdersSetup, 'sources' | 'schema'>): string {
+  return `select array_agg(source_id) as ids from (${ownSourcesSql(sources, schema)}) own
+    where provider in (${uniqueIdProviders.map(literal).join(', ')}) group by provider, environment having count(*) > 1`
+}
+
+/** SQL for the ids of the stored sources that may pay the row `r`, as JSON. */
+export function payersSql(sources: Sources, schema: string): string {
   const providers = [...sources.values()].map(({ provider }) => literal(provider))
   const ids = `select n.source_id from ${schema}sources n where`
-  return `to_json(case when r.account is null then array(${ids} (n.provider, n.provider_account) in (${own.join(', ')}))
+  return `to_json(case when r.account is null then array(select source_id from (${ownSourcesSql(sources, schema)}) own)
     else array(${ids} n.provider in (${providers.join(', ')}) and n.provider_account = r.account::text collate "C") end)::text`
 }
 
@@ -110,7 +127,11 @@ export function decideForAccount(
   if (payment === null) return decide(report)
   if (mayPay === true) return asOwner(input, decide(report))
   const key = { source, payment: payment.id }
-  const facts = new OrderFacts(input.payments as readonly LedgerPayment[], input.effects)
+  const facts = new OrderFacts(
+    input.payments as readonly LedgerPayment[],
+    input.effects,
+    input.context?.sameSources,
+  )
   if (facts.payment(key) !== undefined || wasRequested(facts, source, payment))
     return decide(report)
 

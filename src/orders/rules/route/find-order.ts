@@ -12,6 +12,7 @@ export const capturedName = 'order_payment'
 const attemptName = 'order_attempt'
 /** The checkout or invoice of a created order. */
 export const saleName = 'order_sale'
+export const nameKinds: readonly string[] = [capturedName, attemptName, saleName]
 
 export interface Routing {
   readonly options: OrdersOptions

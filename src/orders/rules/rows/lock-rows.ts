@@ -16,6 +16,8 @@ import { capturedName } from '../route/find-order.ts'
 import { isBrokenQuery, type AppRow } from './app-rows.ts'
 import type { OrdersSetup } from '../options/setup.ts'
 import type { OrderDismissal } from '../decide/dismissals.ts'
+import type { SameSources } from '../facts/fact-data.ts'
+import { twinsSql } from '../route/accounts.ts'
 
 /** What a decision knows besides its order and its event. */
 export interface RowContext {
@@ -24,6 +26,10 @@ export interface RowContext {
   readonly requests: readonly OpenRequest[]
   readonly history: RequestHistory
   readonly sourceId: number
+  /** The groups of the shop's sources in which the same id is the same payment. */
+  readonly twins: SameSources
+  /** Those that have reported the same id for this order. `route/twins.ts` sets it. */
+  readonly sameSources?: SameSources
   /** When `orders` first started. */
   readonly startedMs: number
   /** How long ago the event arrived. Infinite outside a worker, where nothing can wait. */
@@ -53,6 +59,7 @@ export function rowLookup(
   reportOf: (event: AnyEvent) => Report,
 ): Lookup<AnyEvent> {
   const { rows } = setup
+  const twins = twinsSql(setup)
   const lookup: Lookup<AnyEvent> = async (sql, inputs, purpose) => {
     const isBatch = purpose === 'batch'
     const ids = inputs.map(({ orderId }) => orderId)
@@ -60,7 +67,7 @@ export function rowLookup(
     // They run in this order, in one round trip.
     const [locked, read, found] = await Promise.all([
       purpose === 'preview' ? new Set(ids) : selected.lock(isBatch ? 'skip' : 'wait'),
-      readSurroundings(sql, inputs, reportOf),
+      readSurroundings(sql, inputs, reportOf, twins),
       selected.read(),
     ])
     const { nowMs, startedMs, awaited, requests, asking, dismissed, lostPeriods } = read
@@ -87,6 +94,7 @@ export function rowLookup(
         requests: requests.filter(({ order }) => order === orderId),
         history: histories?.get(orderId) ?? noHistory,
         sourceId,
+        twins: read.twins,
         startedMs,
         ageMs: isBatch ? nowMs - sinceMs : Infinity,
         isAwaited:
@@ -114,7 +122,7 @@ export function rowLookup(
 
 interface Surroundings extends Pick<
   RowContext,
-  'startedMs' | 'requests' | 'lostPeriods' | 'dismissals'
+  'startedMs' | 'requests' | 'lostPeriods' | 'dismissals' | 'twins'
 > {
   readonly nowMs: number
   /** The indexes of the inputs for whose payment other events wait. */
@@ -132,6 +140,7 @@ async function readSurroundings(
   sql: BuiltInSql,
   inputs: readonly LookupInput<AnyEvent>[],
   reportOf: (event: AnyEvent) => Report,
+  twins: string,
 ): Promise<Surroundings> {
   const s = sql.schema
   const [read] = await sql.query<{ found: string }>({
@@ -142,6 +151,7 @@ async function readSurroundings(
           where w.kind = '${capturedName}' and w.source_id = k.source_id and w.name = k.name offset 0)),
       'requests', array(select ${requestJsonSql(s)} from ${s}order_requests r
         where r.order_id = any ($3::text[]) and r.due_at is not null order by r.sequence),
+      'twins', array(select to_json(ids) from (${twins}) t),
       'asking', array(select distinct order_id from ${s}order_requests where order_id = any ($3::text[])),
       'dismissed', array(select order_id from ${s}findings
         where order_id = any ($3::text[]) and kind in ('payment_held', 'unexplained_money') and dismissed_until is not null

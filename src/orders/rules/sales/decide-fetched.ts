@@ -32,7 +32,8 @@ export async function compareFetched(
   const [compared] = await Promise.all([
     Promise.all(
       all.map(
-        async ({ fetched, sourceId }) => fetched && withoutTakenPayments(sql, sourceId, fetched),
+        async ({ fetched, sourceId }) =>
+          fetched && withoutTakenPayments(setup, sql, sourceId, fetched),
       ),
     ),
     storeAnswers(sql, answers),

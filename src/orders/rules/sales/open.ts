@@ -22,7 +22,11 @@ export function decideWithSale(
   const { terms, payment, account } = report
   if (!rows.derives || context === undefined) return decide(input)
   const { sourceId: source } = context
-  const facts = new OrderFacts(input.payments as readonly LedgerPayment[], input.effects)
+  const facts = new OrderFacts(
+    input.payments as readonly LedgerPayment[],
+    input.effects,
+    input.context?.sameSources,
+  )
   const isNew =
     terms !== undefined && facts.last('sale') === undefined && facts.payments.length === 0
   // Holding it would let a stranger's refund reach `changed`.

@@ -7,6 +7,8 @@ import type { ProviderPayment } from '../options/payments.ts'
 import { refundedOf } from '../options/payment-records.ts'
 import { saleName } from '../route/find-order.ts'
 import type { SaleParts, Terms } from './events.ts'
+import { twinsSql } from '../route/accounts.ts'
+import type { OrdersSetup } from '../options/setup.ts'
 
 interface Owner {
   readonly payment: string
@@ -20,6 +22,7 @@ interface Owner {
 }
 
 export async function withoutTakenPayments(
+  setup: OrdersSetup,
   sql: BuiltInSql,
   sourceId: number,
   judged: SaleParts,
@@ -30,14 +33,15 @@ export async function withoutTakenPayments(
   if (!hasPayments) return judged
   const payments = parts.map((part) => checkedPayment(part['payment'] as ProviderPayment))
   const owners = await sql.query<Owner>({
-    text: `select k.id as payment, o.order_id as id, o.workflow, exists (select from ${sql.schema}order_names n
-        where n.source_id = $1 and n.kind = '${saleName}' and n.name = any ($3::text[]) and n.order_id = o.order_id offset 0) as is_named,
+    text: `with own as (select $1::integer as id union select unnest(ids) from (${twinsSql(setup)}) t where $1 = any (ids))
+      select k.id as payment, o.order_id as id, o.workflow, exists (select from ${sql.schema}order_names n
+        where n.source_id = any (array(table own)) and n.kind = '${saleName}' and n.name = any ($3::text[]) and n.order_id = o.order_id offset 0) as is_named,
         o.workflow = '${ordersWorkflowName}' and not exists (select from ${sql.schema}fulfillment_effects e
           where e.order_id = o.order_id and e.effect_type = 'sale' offset 0) as is_row
       from unnest($2::text[]) as k(id)
       cross join lateral (select o.order_id, o.workflow from ${sql.schema}ledger_payments p
         join ${sql.schema}orders o on o.order_id = p.order_id
-        where p.source_id = $1 and p.payment_id = k.id collate "C" offset 0) o order by 1`,
+        where p.source_id = any (array(table own)) and p.payment_id = k.id collate "C" limit 1) o order by 1`,
     values: [sourceId, payments.map(({ id }) => id), whole?.names ?? []],
     repeated: true,
   })

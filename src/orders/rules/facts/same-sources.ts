@@ -1,0 +1,91 @@
+/**
+ * A payment counts once, whichever source brings it. If two of the shop's sources report the same payment or sale,
+ * they read one account, and all of the order's facts are read as those of the first. Pure.
+ */
+import { groupBy } from '../../../core/group-by.ts'
+import type { Effect, LedgerPayment } from '../../../workflow/order.ts'
+import type { PaymentKey, SameSources } from './fact-data.ts'
+
+interface Recorded {
+  readonly payments: readonly LedgerPayment[]
+  readonly effects: readonly Effect[]
+}
+
+/** Stands for the id of a sale, of which an order has one. */
+export const saleKey = ''
+
+/** For each id that several sources have reported, those sources. */
+export function repeatsOf(
+  { payments, effects }: Recorded,
+  reported: readonly PaymentKey[] = [],
+): number[][] {
+  const keys = [
+    ...reported,
+    ...payments.map(({ sourceId, id }) => ({ source: sourceId, payment: id })),
+  ]
+  for (const { type, data } of effects) {
+    const { source, payment = saleKey } = data as Partial<PaymentKey>
+    if (source !== undefined && (type === 'sale' || payment !== saleKey))
+      keys.push({ source, payment })
+  }
+  return [...groupBy(keys, ({ payment }) => payment).values()]
+    .map((same) => [...new Set(same.map(({ source }) => source))])
+    .filter((sources) => sources.length > 1)
+}
+
+/** What the decisions so far have found. */
+export function recordedSameSources(effects: readonly Effect[]): SameSources {
+  return effects.flatMap(({ data }) => (data['sameSources'] as SameSources | undefined) ?? [])
+}
+
+/** The lowest id among the sources that read the same account. */
+export function firstSource(groups: SameSources, source: number): number {
+  const same = new Set([source])
+  for (const id of same)
+    for (const other of groups.filter((ids) => ids.includes(id)).flat()) same.add(other)
+  return Math.min(...same)
+}
+
+/** `refundId` removes the suffix with which a refund was recorded a second time. */
+export function merged(
+  { payments, effects }: Recorded,
+  groups: SameSources,
+  refundId: (key: PaymentKey, reference: string) => string,
+): Recorded {
+  if (groups.length === 0) return { payments, effects }
+  const first = (source: number): number => firstSource(groups, source)
+  const copies = payments.filter(
+    (each) =>
+      each !==
+      payments.find(
+        ({ id, sourceId }) => id === each.id && first(sourceId) === first(each.sourceId),
+      ),
+  )
+  const byKey = new Map<string, Effect>()
+  for (const effect of effects) {
+    const { type } = effect
+    const data = { ...effect.data }
+    const key = effect.data as PaymentKey
+    const isShared = groups.flat().includes(key.source)
+    // A copy looked like a second payment. What was concluded from that belongs to no payment.
+    const isAboutCopy =
+      (type === 'latePayment' || type === 'exclusion') &&
+      copies.some(({ id, sourceId }) => id === key.payment && sourceId === key.source)
+    if (isShared) data['source'] = isAboutCopy ? 0 : first(key.source)
+    if (type === 'requestPlan')
+      data['targets'] = (data['targets'] as PaymentKey[]).map((each) => ({
+        ...each,
+        source: first(each.source),
+      }))
+    const isRefund = isShared && (type === 'refund' || type === 'earlyRefund')
+    const reference = isRefund ? refundId(key, effect.reference) : effect.reference
+    const id = `${type} ${key.payment} ${reference}`
+    const known = byKey.get(id) ?? { ...effect, reference, data }
+    byKey.set(id, { ...known, reversed: known.reversed || effect.reversed })
+  }
+  const once = payments.filter((each) => !copies.includes(each))
+  return {
+    payments: once.map((each) => ({ ...each, sourceId: first(each.sourceId) })),
+    effects: [...byKey.values()],
+  }
+}
