@@ -68,6 +68,7 @@ function effectsOf(setup: OrdersSetup): Record<keyof FactData, EffectOptions> {
     reversal: {},
     dispute: {},
     latePayment: {},
+    lowered: {},
     exclusion: {},
     hold: {},
     refundRequest: {},

@@ -10,6 +10,7 @@ import {
   isBrokenQuery,
   noRows,
   type AppRows,
+  openBucketSql,
 } from '../rules/rows/app-rows.ts'
 
 /** How long a statement may take that reads the app's whole table. */
@@ -66,12 +67,16 @@ export async function checkOrders(db: Database, { options, rows }: Routing): Pro
 
 /** Does nothing after the first time. */
 export async function recordEarlierRows(db: Database, rows: AppRows): Promise<void> {
-  await rows.shape(db)
+  const { columns } = await rows.shape(db)
+  const mayHaveDeposit = columns.includes('installments')
+    ? `r.state::text = 'open' and r.installments is true`
+    : 'false'
   const table = `${db.schema}earlier_paid_rows`
   // Only the process that inserts bucket -1 reads the app's table. Others wait for its commit.
   const text = `with first as (insert into ${table} (bucket, hashes) values (-1, '{}') on conflict (bucket) do nothing returning 1)
-    insert into ${table} (bucket, hashes) select ${idHashSql} & ${bucketMask}, array_agg(${idHashSql}) from ${rows.from}
-    where exists (select from first) and r.state::text = 'paid' and r.id is not null group by 1`
+    insert into ${table} (bucket, hashes) select case r.state::text when 'paid' then ${idHashSql} & ${bucketMask} else ${openBucketSql} end,
+      array_agg(${idHashSql}) from ${rows.from}
+    where exists (select from first) and (r.state::text = 'paid' or ${mayHaveDeposit}) and r.id is not null group by 1`
   await db.transaction((tx) => tx.query({ text, withinMs: wholePassMs }), inWholePass)
 }
 

@@ -13,6 +13,7 @@ import {
   problemsOf,
   stateOf,
   usableFor,
+  loweredTo,
 } from './state.ts'
 import { missedHook } from '../sales/row.ts'
 
@@ -23,7 +24,7 @@ const warningMs = 25 * 3_600_000
 export function isOutdated(facts: OrderFacts, row: AppRow | undefined): boolean {
   const last = facts.lastChange
   if (last === undefined) return false
-  if (facts.hasUnjudgedRepeats) return true
+  if (facts.hasUnjudgedRepeats || loweredTo(facts, row) !== null) return true
   if (isHoldOutdated(facts, row) || missedHook(facts, row) || hasUnnoticedFailure(facts))
     return true
   return last.state !== stateOf(facts, row) || last.problems !== hashOf(problemsOf(facts, row))

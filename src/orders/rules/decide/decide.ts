@@ -13,8 +13,8 @@ import { requestFindings } from '../requests/findings.ts'
 import { noHistory } from '../requests/history.ts'
 import { hasReturns, type Command, type Report } from '../route/read-report.ts'
 import { recordExclusions } from './exclusions.ts'
-import type { FactData, PaymentKey, Snapshot } from '../facts/fact-data.ts'
-import { isSame, numbered, OrderFacts, statusOf } from '../facts/order-facts.ts'
+import type { FactData, Snapshot } from '../facts/fact-data.ts'
+import { numbered, OrderFacts, statusOf } from '../facts/order-facts.ts'
 import { aboutOf } from '../hooks/hold.ts'
 import type { RowContext } from '../rows/lock-rows.ts'
 import { tagKey } from '../options/options.ts'
@@ -36,6 +36,7 @@ import {
   stateOf,
   totalOf,
   wasShipped,
+  dueOf,
 } from './state.ts'
 import { refusalOf, stateDifference } from './row-difference.ts'
 import { isOutdated } from './changes-without-event.ts'
@@ -45,6 +46,8 @@ import { unopened } from '../sales/events.ts'
 import { isFree, missedHook } from '../sales/row.ts'
 import type { OrdersSetup } from '../options/setup.ts'
 import { withoutDismissed } from './dismissals.ts'
+import { recordIfLate, recordIfLowered } from './after-fulfillment.ts'
+import { sum } from '../facts/amounts.ts'
 
 export interface OrderInput extends DecideInput {
   /** Undefined in memory, where there are no rows. */
@@ -111,10 +114,11 @@ export function decideOrder(input: OrderInput, report: Report, setup: OrdersSetu
       isAccepted ||
       (autoCapture && wantedRequest(facts, row, isRetry) !== null))
   if (!hasNews && !wasPaused && !isReviewed) return nothingNew(facts, report, sourceId)
+  recordIfLowered(facts, row)
   if (isHoldOutdated(facts, row))
     facts.append('hold', { reason: holdOn(facts, row), rowHash: row.hash })
   if (row && isShipped(facts, row) && isPaidAndCovered(facts, row)) addFulfillment(facts, row)
-  if (isAccepted) addFulfillment(facts, row, true)
+  if (isAccepted) addFulfillment(facts, row, { isShipped: true })
   if (context.wasBlocked && row?.state === 'paid' && facts.fulfillment === undefined)
     facts.append('hold', { reason: blockedReason, rowHash: row.hash })
   const isDue = facts.fulfillment === undefined && stateOf(facts, row) === 'paid'
@@ -126,7 +130,7 @@ export function decideOrder(input: OrderInput, report: Report, setup: OrdersSetu
     return withSaleFetch(nothingNew(facts, report, sourceId), input, facts, missing)
   const isPaused = isOvertaken || missing !== undefined
   const isTried = isDue && !isPaused && row !== undefined
-  if (isTried) fulfillOrHold(facts, row, context)
+  if (isTried) fulfillOrHold(facts, row, context, report)
   if (autoCapture && !isPaused) requestAutomatically(facts, row, isRetry)
   const decision = change(input, facts, {
     captured,
@@ -155,37 +159,22 @@ const untold: readonly string[] = [
   'unrefundable',
   'release',
   'hold',
+  'lowered',
   'request',
   'requestPlan',
   'requestReceipt',
   'requestOverdue',
 ]
 
-/** Notes how a payment after the fulfillment found the row and the order. */
-function recordIfLate(facts: OrderFacts, row: AppRow | undefined, key: PaymentKey): void {
-  if (facts.fulfillment === undefined) return
-  const others = facts.captures.filter((each) => !isSame(each, key))
-  // The row closes because money goes back, so a payment that was made before that found it open.
-  const returnTimes = others.flatMap((each) => [
-    ...facts.refundTimes(each),
-    ...facts.all('pendingRefund', each).map(({ data }) => data.receivedMs),
-    ...facts.disputes(each).flatMap(({ status, atMs }) => (status === 'lost' ? atMs : [])),
-    facts.all('latePayment', each).length === 0 ? (facts.madeMs(each) ?? 0) : 0,
-  ])
-  const wasOpen = (facts.madeMs(key) ?? Infinity) <= Math.max(0, ...returnTimes) - 1000
-  facts.append('latePayment', {
-    ...key,
-    total: totalOf(row)?.toString() ?? facts.fulfillment.total,
-    isClosed: row?.state === 'closed' && !wasOpen,
-    wasRefunded: facts.lastChange?.state === 'refunded' || facts.lastChange?.state === 'held',
-  })
-  recordExclusions(facts, row, [key])
-}
-
-function fulfillOrHold(facts: OrderFacts, row: AppRow, context: RowContext): void {
+function fulfillOrHold(
+  facts: OrderFacts,
+  row: AppRow,
+  context: RowContext,
+  { items }: Report,
+): void {
   const held = context.holds.find((note) => note.hook === 'fulfill' && note.rowHash === row.hash)
   const hold = held ? { reason: held.reason, rowHash: row.hash } : lateDoubt(facts, row, context)
-  if (hold === undefined) addFulfillment(facts, row)
+  if (hold === undefined) addFulfillment(facts, row, items)
   else facts.append('hold', hold)
 }
 
@@ -292,15 +281,28 @@ function applyCommand(
     throw new PermanentError(
       'no payment is left to accept: each is refunded, being refunded or lost',
     )
+  // Accepting ends the hold. It does not say that the buyer meant to pay twice.
+  const own = kept.filter(({ currency }) => currency === row.currency)
+  const isTwice = kept.some(
+    (each) =>
+      !own.includes(each) && kept.some((other) => other !== each && other.amount === each.amount),
+  )
+  const excess = (isTwice || sum(own.map((each) => each.kept)) > dueOf(facts, row)) && {
+    leavesExcess: true as const,
+  }
   for (const { source, payment } of kept)
     if (facts.all('acceptance', { source, payment }).length === 0)
-      facts.append('acceptance', { source, payment })
+      facts.append('acceptance', { source, payment, ...excess })
   const sale = kept.length === 0 ? facts.last('sale') : undefined
   if (sale) facts.append('acceptance', { source: sale.source, payment: row.id })
   addFulfillment(facts, row)
 }
 
-function addFulfillment(facts: OrderFacts, row: AppRow, isDone = false): void {
+function addFulfillment(
+  facts: OrderFacts,
+  row: AppRow,
+  more?: Partial<FactData['fulfillment']>,
+): void {
   if (facts.fulfillment !== undefined) return
   recordExclusions(facts, row, facts.captures)
   const snapshot = snapshotOf(facts, row)
@@ -311,7 +313,8 @@ function addFulfillment(facts: OrderFacts, row: AppRow, isDone = false): void {
     fulfilled: true,
     total: String(totalOf(row)),
     rowHash: row.hash,
-    ...((isDone || wasShipped(facts, row)) && { isShipped: true }),
+    ...(wasShipped(facts, row) && { isShipped: true }),
+    ...more,
   })
 }
 

@@ -19,6 +19,7 @@ import type { OrderState } from '../options/options.ts'
 import type { AppRow } from '../rows/app-rows.ts'
 import { anyRow, isFree } from '../sales/row.ts'
 import { debtProblems, doubleReturns } from './returns.ts'
+import { paidToward, settledOf, stayingOf } from '../facts/settled.ts'
 
 /** The findings about an order's money. Decisions open and close them, under the order's lock. */
 export const moneyKinds: readonly string[] = [
@@ -85,15 +86,22 @@ export function balanceOf(facts: OrderFacts, row: AppRow | undefined): bigint {
   if (row === undefined || flawOf(row) !== null) return 0n
   const total = totalOf(row) ?? 0n
   const own = countedCaptures(facts, row).filter(({ currency }) => currency === row.currency)
-  let settled = facts.fulfillment === undefined ? 0n : recordedTotal(facts.fulfillment, row)
-  // A later payment settles the growth up to its arrival, even if it is refunded afterwards.
-  for (const capture of own)
-    for (const { data } of facts.all('latePayment', capture))
-      settled = largest([settled, least(recordedTotal(data, row), settled + capture.amount)])
+  const paid = facts.fulfillment
+    ? largest([settledOf(facts, own, total), stayingOf(own)])
+    : sum(own.map(({ kept }) => kept))
   const parts = usableFor(facts, row, authorizations(facts)).map((each) =>
     capturedPart(facts, each),
   )
-  return largest([total - sum(parts) - largest([settled, sum(own.map(({ kept }) => kept))])])
+  return largest([total - sum(parts) - paid])
+}
+
+/** What is still settled, if the total has fallen below that and the money has gone back. Otherwise null. */
+export function loweredTo(facts: OrderFacts, row: AppRow | undefined): bigint | null {
+  const total = totalOf(row)
+  if (total === null || row?.currency !== facts.fulfillment?.currency) return null
+  const own = countedCaptures(facts, row).filter(({ currency }) => currency === row?.currency)
+  const amount = largest([total, stayingOf(own)])
+  return amount < settledOf(facts, own, total) ? amount : null
 }
 
 /** Whether the app has marked the row as paid itself, and the captures make up its total. */
@@ -181,10 +189,21 @@ export function problemsOf(facts: OrderFacts, row: AppRow | undefined): Flag[] {
   return [
     ...keptProblems(facts, row),
     ...(unreturned.length === 0 ? [] : [problem('reversal_unreturned', unreturned, reason)]),
+    ...depositProblems(facts, row),
     ...creditProblems(facts, row),
     ...debtProblems(facts),
     ...doubleReturns(facts),
   ]
+}
+
+/** The previous handler may have taken a deposit, and the order would then wait for that money forever. */
+function depositProblems(facts: OrderFacts, row: AppRow | undefined): Flag[] {
+  const sinceMs = row?.openAtStartMs
+  if (sinceMs == null || stateOf(facts, row) !== 'partly_paid') return []
+  if (facts.captures.some((each) => (facts.madeMs(each) ?? Infinity) < sinceMs - 1000)) return []
+  const reason =
+    'the row was open before orders first started, and its payments do not cover it: call orders.confirm for each earlier deposit, or choose keep if there was none'
+  return [problem('payment_held', keptCaptures(facts), reason)]
 }
 
 /** If credit has paid 40 of 49, a refund or lost dispute of the other 9 ends the order, and the buyer may have lost 40. */
@@ -246,32 +265,19 @@ function excessProblems(
   kept: readonly Capture[],
   currency: string,
 ): Flag[] {
-  const open = kept.filter((each) => facts.all('acceptance', each).length === 0)
+  const acceptanceOf = (key: PaymentKey) => facts.all('acceptance', key)[0]?.data
+  const open = kept.filter((each) => !acceptanceOf(each) || acceptanceOf(each)?.leavesExcess)
   const amount = dueOf(facts, row)
+  const own = countedCaptures(facts, row).filter((each) => each.currency === currency)
   const hasExcess =
-    keptIn(kept, currency) + refundedBeforeRepeat(facts, kept) > amount ||
-    open.some((each) => each.currency !== currency)
+    paidToward(facts, own, totalOf(row) ?? 0n) > amount ||
+    open.some((each) => each.currency !== currency && (kept.length > 1 || !acceptanceOf(each)))
   if (open.length === 0 || !hasExcess) return []
-  const isTwice = kept.length > 1 && open.some((each) => facts.all('latePayment', each).length > 0)
+  const isTwice =
+    kept.length > 1 &&
+    open.some((each) => acceptanceOf(each) || facts.all('latePayment', each).length > 0)
   const reason = `the total is ${formatMoney({ amount, currency })}`
   return [problem(isTwice ? 'paid_twice' : 'overpaid', kept, reason)]
-}
-
-/**
- * A refund makes nothing due, so it must not hide a repeat: after 15 have gone back for a damaged item, a balance of
- * 10 that is paid twice still leaves less than the total. A payment of another amount may be for an exchange, whose
- * totals the ledger has not seen. A refund after the repeat is the owner's answer to it.
- */
-function refundedBeforeRepeat(facts: OrderFacts, kept: readonly Capture[]): bigint {
-  const late = facts.last('latePayment')
-  const last = late && kept.find((each) => isSame(each, late))
-  if (!last || !kept.some((each) => each !== last && each.amount === last.amount)) return 0n
-  // A total that has changed since the payment before, and that is now kept exactly, explains this one.
-  const before = facts.inOrder('latePayment').at(-2) ?? facts.fulfillment
-  if (late.total !== before?.total && late.total === String(keptIn(kept, last.currency))) return 0n
-  const times = facts.captures.flatMap((each) => facts.refundTimes(each))
-  const isAnswered = last.refunded > 0n || Math.max(...times) > (facts.madeMs(last) ?? 0)
-  return isAnswered ? 0n : sum(kept.map(({ refunded }) => refunded))
 }
 
 /** What a fulfilled order may keep. A total that falls afterwards, as before a partial refund, is no overpayment. */
@@ -315,7 +321,7 @@ function whyHeld(facts: OrderFacts, row: AppRow): string | null {
 
 export function isCovered(facts: OrderFacts, row: AppRow, reserved = 0n): boolean {
   const own = countedCaptures(facts, row).filter(({ currency }) => currency === row.currency)
-  const staying = sum(own.map(({ kept, leaving, pending }) => kept - largest([leaving, pending])))
+  const staying = stayingOf(own)
   return (staying + reserved > 0n || isFree(facts)) && staying + reserved >= (totalOf(row) ?? 0n)
 }
 

@@ -133,7 +133,11 @@ export interface FactData extends RequestFacts {
     readonly total: string | null
     readonly isClosed: boolean
     readonly wasRefunded: boolean
+    /** The refunds that had begun before it was made. */
+    readonly refunds?: readonly string[]
   }
+  /** The total has fallen and money has gone back, so only `amount` is settled. It follows `after` late payments. */
+  lowered: { readonly amount: string; readonly after: number }
   /** A payment that did not count at the fulfillment, or at its arrival after it. */
   exclusion: PaymentKey & { readonly reason: string }
   /** `fulfill` has refused this version of the row. A null reason ends the hold. */
@@ -145,8 +149,8 @@ export interface FactData extends RequestFacts {
   }
   /** A refund that was sent without a request, so nothing links it to its result. It is complete when the payment's refunds reach `upTo`. */
   refundRequest: PaymentKey & { readonly upTo: string }
-  /** An operator has accepted the payment, despite the row. */
-  acceptance: PaymentKey
+  /** An operator has accepted the payment, despite the row. With `leavesExcess`, the order kept more than its total. */
+  acceptance: PaymentKey & { readonly leavesExcess?: true }
   /** The database has lost nothing at these times, although payments made then are marked `isFromLostPeriod`. */
   notLost: { readonly times: readonly number[] }
   /** With `isShipped`, the app had shipped on an authorization, and `fulfill` does not run. */
@@ -155,6 +159,9 @@ export interface FactData extends RequestFacts {
     readonly total: string | null
     readonly rowHash: string
     readonly isShipped?: true
+    /** The sum of the items that `fulfill` received, and their sale. Takings compare it with the provider's. */
+    readonly itemsTotal?: string
+    readonly itemsOf?: string
   }
   /** `problems` is a hash of the order's findings, and `runsHook` says whether `changed` is called. */
   change: Snapshot & {

@@ -23,6 +23,7 @@ export const registeredEffects: readonly (keyof FactData)[] = [
 interface Stored {
   readonly effect: Effect
   readonly all: readonly Effect[]
+  readonly payments: readonly LedgerPayment[]
   /** That of the fact's payment. XXX is the ISO code for no currency. */
   readonly currency: string
 }
@@ -46,7 +47,11 @@ const additions: {
   // 0.5.0 recorded no sums, so a loss took the whole payment. An upgrade must not change what its orders keep.
   dispute: ({ amount }) =>
     amount === undefined && { amount: null, refunded: null, restored: null, hasFinalSums: true },
-  latePayment: ({ total, wasRefunded = false }) => ({ total: unerased(total), wasRefunded }),
+  latePayment: ({ total, wasRefunded = false, refunds }, stored) => ({
+    total: unerased(total),
+    wasRefunded,
+    refunds: refunds ?? reportedRefunds(stored),
+  }),
   fulfillment: ({ total }) => unerased(total) === null && { total: null },
   // 0.6.0 had no `retries`, so an app repeated a failed request under a new key. It also did not record `captured`.
   request: ({ captured }) => captured === undefined && { mayBeRetry: true },
@@ -55,6 +60,19 @@ const additions: {
 /** Up to 0.5.0, erasing a subject such as `4900` also replaced the totals that equaled it. */
 function unerased(total: string | null | undefined): string | null {
   return /^\d+$/.test(total ?? '') ? (total ?? null) : null
+}
+
+/** Up to 0.8.0, most payments after a refund opened no finding. An upgrade neither opens nor closes one. */
+function reportedRefunds({ effect, all, payments }: Stored): string[] {
+  const earlier = all.slice(0, all.indexOf(effect))
+  const [before, own] = earlier.filter(({ type }) => type === 'change').slice(-2)
+  const isRepeat = (each: LedgerPayment): boolean =>
+    each.id === effect.data['payment'] &&
+    payments.some((other) => other !== each && other.amount === each.amount)
+  const wasReported = !before?.data['problems'] && own?.data['problems'] && payments.some(isRepeat)
+  return wasReported
+    ? earlier.flatMap(({ type, reference }) => (type === 'refund' ? reference : []))
+    : []
 }
 
 function pendingAmount({ effect, all }: Stored): string | undefined {
@@ -76,7 +94,12 @@ export function inPresentForm(
     if (add === undefined) return effect
     const { source, payment } = effect.data as PaymentKey
     const own = payments.find(({ id, sourceId }) => id === payment && sourceId === source)
-    const added = add(effect.data as never, { effect, all, currency: own?.currency ?? 'XXX' })
+    const added = add(effect.data as never, {
+      effect,
+      all,
+      payments,
+      currency: own?.currency ?? 'XXX',
+    })
     return added ? { ...effect, data: { ...effect.data, ...added } } : effect
   })
 }

@@ -9,6 +9,8 @@ import type { FactData, PaymentKey } from '../facts/fact-data.ts'
 import type { Payments, ProviderPayment } from '../options/payments.ts'
 import type { Asked } from '../requests/facts.ts'
 import { madeEvent, type Terms } from '../sales/events.ts'
+import { sum } from '../facts/amounts.ts'
+import type { Sale } from '../options/sale.ts'
 
 /** A payment as it was fetched or listed. */
 export const fetchedType = 'hookledger.payment'
@@ -49,6 +51,7 @@ export interface Report {
   readonly together?: readonly string[] | undefined
   /** Whether `fulfill` can get the sale without a fetch. */
   readonly hasSale?: boolean
+  readonly items?: Pick<FactData['fulfillment'], 'itemsTotal' | 'itemsOf'> | undefined
   /** It is the payment's state when the event was stored, not a webhook that may be out of date. */
   readonly isPresent: boolean
   /** The row does not name the payment's account, so what is left of the report runs no hook. */
@@ -73,8 +76,15 @@ export function readReport(
     terms: isOwn ? (event['terms'] as Terms | undefined) : undefined,
     together: isOwn ? (event['together'] as string[] | undefined) : undefined,
     hasSale: isOwn && event['sale'] !== undefined,
+    items: isOwn ? itemsOf(event['sale'] as Partial<Sale> | undefined) : undefined,
     isPresent: isOwn || (event.synthetic && String(event['id']).startsWith('object:')),
   }
+}
+
+/** A stored sale has its amounts as text. A repair's event has no sale, because its plan must not hold one. */
+function itemsOf({ id = '', items = [] }: Partial<Sale> = {}): Report['items'] {
+  if (items.length === 0) return undefined
+  return { itemsOf: id, itemsTotal: String(sum(items.map(({ total }) => BigInt(total.amount)))) }
 }
 
 /** The same facts give the same id, so they are stored once. */

@@ -24,6 +24,8 @@ export interface AppRow {
   readonly payers?: readonly number[]
   /** It is paid, and already was when `orders` first started. */
   readonly wasPaidEarlier: boolean
+  /** When `orders` first started, if the row was open for installments then. */
+  readonly openAtStartMs?: number | null
   /** The query returns several rows with this id. */
   readonly isAmbiguous: boolean
   /** A hash of its total, currency and state, and of `account`. */
@@ -64,6 +66,8 @@ const idTests: Readonly<Record<string, (id: string) => boolean>> = {
 /** How `earlier_paid_rows` stores the id of row `r`. */
 export const idHashSql = 'hashtextextended(r.id::text collate "C", 0)'
 export const bucketMask = 8191
+/** The rows that were open for installments have the buckets after those of the paid ones. */
+export const openBucketSql: string = `(${idHashSql} & ${bucketMask}) + ${bucketMask + 1}`
 
 /** Stands in for `orders.rows` in an app that has no table. */
 export const noRows =
@@ -178,7 +182,9 @@ export class AppRows {
               ${optional('installments')} is true as installments, ${optional('subject')}::text as subject, ${this.#hashSql}::text as hash,
               ${named(number)}::text as number, extract(epoch from ${named(notBefore)}::timestamptz)::float8 * 1000 as "notBeforeMs",
               (r.state::text = 'paid' and (select ${idHashSql} = any (e.hashes) from ${this.#schema}earlier_paid_rows e
-                where e.bucket = ${idHashSql} & ${bucketMask})) is true as "wasPaidEarlier"
+                where e.bucket = ${idHashSql} & ${bucketMask})) is true as "wasPaidEarlier",
+              case when ${optional('installments')} is true then (select extract(epoch from recorded_at)::float8 * 1000 from ${this.#schema}earlier_paid_rows e
+                where e.bucket = ${openBucketSql} and ${idHashSql} = any (e.hashes)) end as "openAtStartMs"
               ${this.#payersSql ? `, r.account::text as account, ${this.#payersSql} as payers` : ''}
               ${description ? `, left(${named(description)}::text, 200) as description` : ''}
               ${link ? `, ${named(link)}::text as link` : ''}
