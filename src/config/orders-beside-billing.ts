@@ -112,8 +112,7 @@ async function marked(
       const found = await fetchSale(orders, { source, id: sale.id }, signal)
       // A checkout completes a moment after its first invoice.
       if (typeof found === 'string') throw new RetryAfter(1000)
-      // Without `creates`, only a tag announces a sale.
-      if (found === null || !(mayBeCreated || found.metadata[tagKey])) return undefined
+      if (found === null || (creates && !mayBeCreated && !found.metadata[tagKey])) return undefined
       const isOurs = isForOrders(await judgeSale(orders, found, event.occurredAt))
       return isOurs ? found.sale.id : undefined
     }

@@ -9,10 +9,11 @@ import { accountToFetch, allowedAccount } from '../rules/route/accounts.ts'
 import { fetchedEvent, paymentJson } from '../rules/route/read-report.ts'
 import { fetchPayment } from '../rules/options/payment-records.ts'
 import { namedOrder } from '../rules/route/find-order.ts'
-import { saleEvents } from '../rules/sales/events.ts'
+import { saleEvents, type SaleParts } from '../rules/sales/events.ts'
 import { withoutTakenPayments } from '../rules/sales/taken-payments.ts'
-import { partsOf } from '../rules/sales/verdict.ts'
+import { partsOf, type SaleVerdict } from '../rules/sales/verdict.ts'
 import type { OrdersSetup, PayingSource } from '../rules/options/setup.ts'
+import { unlessSettled } from '../rules/sales/inferred-rows.ts'
 
 const { fetchSale } = lazily(() => import('../rules/sales/fetch.ts'))
 const { judgeSale } = lazily(() => import('../rules/sales/judge.ts'))
@@ -43,7 +44,9 @@ export async function fetchConfirmed(
   const account = await accountToFetch(db, setup, source, id)
   if (account === null) return created
   const payment = await fetchPayment(payments, request.payment, signal, account)
-  if (payment === null || namedOrder(setup, payment, source, account) !== id) return created
+  const named = payment ? namedOrder(setup, payment, source, account) : undefined
+  if (named === undefined && !mayCreate) return fetchInvoiced(db, setup, request, account, signal)
+  if (payment === null || named !== id) return created
   const needsSale = setup.options.fetchSale && payment.status === 'paid'
   const found = needsSale
     ? await fetchSale(setup, { source, account, id: request.payment }, signal)
@@ -52,6 +55,31 @@ export async function fetchConfirmed(
     return { account, events: [fetchedEvent(payment)] }
   const parts = [{ payment: paymentJson(payment) }]
   return { account, events: saleEvents({ sale: paymentJson(found.sale), parts }) }
+}
+
+/** The payment of an invoice or a subscription's checkout names no row, so its sale is judged as after a webhook. */
+async function fetchInvoiced(
+  db: Database,
+  setup: OrdersSetup,
+  { id, source, payment: object }: Request,
+  account: string | undefined,
+  signal: AbortSignal,
+): Promise<Fetched> {
+  const { options, sources } = setup
+  if (!(options.creates || options.fetchSale) || !sources.get(source)?.payments.sale)
+    return 'unknown'
+  const found = await fetchSale(setup, { source, account, id: object }, signal)
+  const verdict = found && (await judgeSale(setup, found, null, { object, forRows: true }))
+  if (verdict?.kind !== 'row' || !verdict.rows.includes(id)) return 'unknown'
+  return { account, events: saleEvents(await settled(db, setup, verdict)) }
+}
+
+async function settled(db: Database, setup: OrdersSetup, verdict: SaleVerdict): Promise<SaleParts> {
+  const judged = partsOf(verdict, setup.options)
+  if (judged.inferred === undefined) return judged
+  return db.transaction((tx) =>
+    unlessSettled(setup, { schema: db.schema, query: tx.query.bind(tx) }, judged),
+  )
 }
 
 /** The browser may choose the account, because `creates` still names the seller. */
@@ -67,7 +95,7 @@ async function fetchCreated(
   if (found === 'unpaid') return 'pending'
   if (found === 'failed') return found
   if (found?.sale.id !== id) return 'unknown'
-  const judged = partsOf(await judgeSale(setup, found, null), setup.options)
+  const judged = await settled(db, setup, await judgeSale(setup, found, null))
   const { answer } = judged
   // Only a sale that `creates` was asked about can have an order with this id.
   if (answer === undefined) return 'unknown'

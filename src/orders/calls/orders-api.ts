@@ -222,6 +222,7 @@ async function confirm(
   if (fetched === 'failed') return { outcome: 'decided', ...statusOf(id, neverPaid) }
   if (typeof fetched === 'string') return { outcome: fetched }
   const { account, events } = fetched
+  if (events.length === 0) return resultOf(id, known)
   const onError = (error: unknown): void => report(parts, error)
   const decide = async (...made: MadeEvent[]): Promise<OrderFacts | null> => {
     const keys = await storeMadeEvents(db, 'confirm', namespaceOf(account), made)

@@ -30,7 +30,7 @@ import { kindOfId } from './records/stripe-kinds.ts'
 import { saleOf, saleTypes, sessionMetadata } from './sales/notice.ts'
 import { tagKey } from '../../orders/rules/options/options.ts'
 
-const { fetchReturned, fetchSaleObjects } = lazily(() => import('./sales/fetch.ts'))
+const { fetchReturned, fetchSaleObjects, isFirstCharge } = lazily(() => import('./sales/fetch.ts'))
 
 /** The part that needs no API key. */
 export const stripePaymentEvents: Payments = {
@@ -125,6 +125,7 @@ export function stripePayments(records: Records, access: StripeAccess): Payments
           const { invoiceOfIntent } = await load(import('./origins.ts'))
           return invoiceOfIntent(api, String(intent['id'])).catch(failed)
         },
+        isFirstCharge: () => isFirstCharge(api, objects).catch(failed),
         catalogueIds: () => catalogueIds(api, objects).catch(failed),
       }
     },

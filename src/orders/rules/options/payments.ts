@@ -191,6 +191,8 @@ export interface ProviderSale {
   readonly metadata: Readonly<Record<string, string>>
   /** The invoice that a checkout's payment has paid, if any. */
   attachedTo?(): Promise<string | null>
+  /** Whether it is the first invoice with a price of a subscription whose checkout was free. */
+  isFirstCharge?(): Promise<boolean>
   /** All ids under which billing's catalogue could list one of its lines. */
   catalogueIds(): Promise<readonly string[]>
 }

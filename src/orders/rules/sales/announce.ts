@@ -46,6 +46,19 @@ export function announcer(setup: OrdersSetup): FollowUps {
       if (notice == null) return undefined
       const { id: object, payment, metadata, receiptAmount, usedCredit } = notice
       const tag = metadata[tagKey]
+      // `idOf` or a trial's checkout may name a row. Its own id leaves the sale to a later `creates`.
+      if (
+        !tag &&
+        !options.creates &&
+        options.fetchSale &&
+        receiptAmount !== undefined &&
+        !notice.isFree
+      )
+        return announcedEvent(
+          { object, forRows: true, receiptAmount, usedCredit },
+          occurredAt,
+          'rows',
+        )
       if (!tag)
         return isInTime(occurredAt)
           ? announcedEvent({ object, payment, ...(late && { isLate: true }) }, occurredAt)
@@ -64,9 +77,9 @@ export function announcementHandler(setup: OrdersSetup): AnyHandler {
   const { creates, fetchSale: fetches } = setup.options
   const order: AnyHandler['order'] = ({ event }) => {
     if (!event.synthetic) return notOurs('only Hookledger makes this type')
-    const { object, payment, order, tagged } = bodyOf(event)
+    const { object, payment, order, tagged, forRows } = bodyOf(event)
     // Reconciliation replays it once a configuration has the option again.
-    if (!creates && tagged === undefined && !(fetches && order !== undefined))
+    if (!creates && tagged === undefined && !(fetches && (order !== undefined || forRows)))
       return notOurs('orders.creates or fetchSale is not set')
     const opens = `sale:${object}`
     if (order !== undefined) return { kind: 'order', id: opens }

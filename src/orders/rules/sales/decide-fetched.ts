@@ -11,6 +11,7 @@ import { fetchedEvent } from '../route/read-report.ts'
 import { saleEvents, unopened, type SaleParts } from './events.ts'
 import { reportInvoice, rowExplains } from './tagged-invoices.ts'
 import { withoutTakenPayments } from './taken-payments.ts'
+import { unlessSettled } from './inferred-rows.ts'
 
 /** What was fetched, after its comparison with the ledger. */
 export interface Compared extends SaleParts {
@@ -25,7 +26,12 @@ export async function compareFetched(
   inputs: readonly LookupInput<AnyEvent>[],
   purpose: LookupPurpose,
 ): Promise<(Compared | undefined)[]> {
-  const all = inputs.map((each) => ({ ...each, fetched: each.fetched as SaleParts | undefined }))
+  const all: { fetched: SaleParts | undefined; sourceId: number }[] = []
+  for (const { fetched, sourceId } of inputs)
+    all.push({
+      fetched: fetched ? await unlessSettled(setup, sql, fetched as SaleParts) : undefined,
+      sourceId,
+    })
   const answers = all.flatMap(({ fetched, sourceId }) =>
     fetched?.answer && purpose !== 'preview' ? { ...fetched.answer, sourceId } : [],
   )

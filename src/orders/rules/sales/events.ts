@@ -30,6 +30,8 @@ export interface Announcement {
   readonly isLate?: true
   /** Beside `isLate`: the event reported a refund or a dispute. */
   readonly isReturn?: true
+  /** It can only pay a row, so `creates` is not asked. */
+  readonly forRows?: true
   /** An existing order needs the sale for `fulfill`, so `creates` is not asked. */
   readonly order?: string
 }
@@ -74,6 +76,8 @@ export interface SaleParts {
     readonly rows: readonly [string, ...string[]]
     readonly hasNoPayment: boolean
   }
+  /** Beside `tagged`, if the invoice has no tag itself. `otherwise` applies if the app has settled the row. */
+  readonly inferred?: { readonly paidMs: number; readonly otherwise: SaleParts }
   /** Payments with only their refunds and disputes. They open no order, and are ignored unless one has them. */
   readonly returned?: readonly object[]
   /** The provider no longer has the event, so no retry can succeed. */

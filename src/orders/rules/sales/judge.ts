@@ -11,6 +11,7 @@ import { askCreates } from './ask-creates.ts'
 import type { Announcement, DeclinedRenewal, Terms } from './events.ts'
 import type { FetchedSale } from './fetch.ts'
 import type { SaleVerdict } from './verdict.ts'
+import { tagKey } from '../options/options.ts'
 
 /**
  * The first rule that matches wins. A tag comes first, because it was put there on purpose, and `creates` comes
@@ -26,15 +27,47 @@ export async function judgeSale(
   announced?: Announcement,
 ): Promise<SaleVerdict> {
   if (typeof found === 'string') return { kind: 'incomplete' }
-  const { sale, due, canceled, untracked, metadata } = found
-  const paidAt = eventAt ?? sale.paidAt
-  const payments = found.payments.map((each) => ({
-    ...each,
-    paidAt,
-    metadata: { ...metadata, ...each.metadata },
-  }))
-  const tagged = judgeByTag(setup, found, payments)
-  if (tagged !== undefined) return tagged
+  const paidAt = eventAt ?? found.sale.paidAt
+  const unnamed = async (): Promise<SaleVerdict> =>
+    setup.options.creates && !announced?.forRows
+      ? judgeUnnamed(setup, found, paidAt, announced)
+      : { kind: 'no_row' }
+  const named = judgeByTag(setup, found, paidAt)
+  const row = named ?? (await judgeByTrial(setup, found, paidAt))
+  if (row === undefined) return unnamed()
+  // Any other invoice may be one that the app settles itself, which `inferred-rows.ts` checks.
+  const isCertain =
+    named && (found.metadata[tagKey] || setup.options.creates || found.sale.invoice === null)
+  if (isCertain || row.kind !== 'row') return row
+  if (await isBillings(setup, found)) return { kind: 'billing' }
+  return { ...row, inferred: { paidMs: paidAt.getTime(), otherwise: await unnamed() } }
+}
+
+function paymentsOf({ payments, metadata }: FetchedSale, paidAt: Date): ProviderPayment[] {
+  return payments.map((each) => ({ ...each, paidAt, metadata: { ...metadata, ...each.metadata } }))
+}
+
+/** A checkout with a trial collects nothing, so the row that it names is paid by the first invoice that does. */
+async function judgeByTrial(
+  setup: OrdersSetup,
+  found: FetchedSale,
+  paidAt: Date,
+): Promise<SaleVerdict | undefined> {
+  const { checkout, firstCheckout } = found.sale
+  if (checkout !== null || firstCheckout === null) return undefined
+  const metadata = { ...firstCheckout.metadata, ...found.metadata }
+  const verdict = judgeByTag(setup, { ...found, metadata }, paidAt)
+  return verdict?.kind === 'row' && (await found.isFirstCharge?.()) ? verdict : undefined
+}
+
+async function judgeUnnamed(
+  setup: OrdersSetup,
+  found: FetchedSale,
+  paidAt: Date,
+  announced: Announcement | undefined,
+): Promise<SaleVerdict> {
+  const { sale, due, canceled, untracked } = found
+  const payments = paymentsOf(found, paidAt)
   const fromMs = createsFromMs(setup)
   // An untagged sale is announced only if it is in time. If `createsFrom` has moved past it since, it is held.
   const wasInTime = announced !== undefined && announced.tagged === undefined
@@ -68,11 +101,8 @@ export async function judgeSale(
 }
 
 /** Undefined unless a tag or `idOf` says whose the sale is. Each payment of an invoice can name its own row. */
-function judgeByTag(
-  setup: OrdersSetup,
-  found: FetchedSale,
-  payments: readonly ProviderPayment[],
-): SaleVerdict | undefined {
+function judgeByTag(setup: OrdersSetup, found: FetchedSale, paidAt: Date): SaleVerdict | undefined {
+  const payments = paymentsOf(found, paidAt)
   const { sale, metadata } = found
   const named = (payments.length > 0 ? payments : [{ id: sale.id, metadata }]).map((each) =>
     namedOrder(setup, each, sale.source, sale.account ?? undefined),

@@ -29,6 +29,8 @@ export type SaleVerdict =
       readonly untracked: string | undefined
       /** It has a price, and was settled from credit, by a credit note or outside the provider. */
       readonly hasNoPayment: boolean
+      /** As in `SaleParts`. */
+      readonly inferred?: { readonly paidMs: number; readonly otherwise: SaleVerdict }
     }
   /** `creates` accepted it for another seller than the one who was paid. It opens `foreign_account`. */
   | {
@@ -48,6 +50,7 @@ export type SaleVerdict =
 const reasons = {
   other_app: "the sale has another app's tag",
   billing: 'the sale belongs to billing',
+  no_row: 'the sale names no row',
   too_early: 'the sale was paid before createsFrom',
   buys_nothing: 'the invoice buys nothing',
   incomplete: 'the sale is not complete, and a later event announces it',
@@ -60,7 +63,7 @@ export function isForOrders(verdict: SaleVerdict): boolean {
 }
 
 /** The verdict as plain data. Each part becomes a sale event, which its order decides. */
-export function partsOf(verdict: SaleVerdict, { fetchSale }: OrdersOptions): SaleParts {
+export function partsOf(verdict: SaleVerdict, options: OrdersOptions): SaleParts {
   switch (verdict.kind) {
     case 'order': {
       const { answer, terms, sale, payments } = verdict
@@ -78,7 +81,7 @@ export function partsOf(verdict: SaleVerdict, { fetchSale }: OrdersOptions): Sal
       }
     }
     case 'row': {
-      const { rows, sale, payments, untracked, hasNoPayment } = verdict
+      const { rows, sale, payments, untracked, hasNoPayment, inferred } = verdict
       return {
         reason: 'a tag or idOf names the order of the sale',
         parts: payments.map((each, index) => {
@@ -89,7 +92,10 @@ export function partsOf(verdict: SaleVerdict, { fetchSale }: OrdersOptions): Sal
           }
         }),
         tagged: { sale: sale.id, rows, hasNoPayment },
-        ...(payments.length > 0 && fetchSale && { sale: paymentJson(sale) }),
+        ...(inferred && {
+          inferred: { ...inferred, otherwise: partsOf(inferred.otherwise, options) },
+        }),
+        ...(payments.length > 0 && options.fetchSale && { sale: paymentJson(sale) }),
         ...(untracked && { uncounted: { row: rows[0], sale: sale.id, reason: untracked } }),
       }
     }

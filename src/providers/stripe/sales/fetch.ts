@@ -47,6 +47,25 @@ export async function fetchReturned(api: Stripe, event: string): Promise<Json | 
   return (await unlessMissing(read())) as Json | null
 }
 
+/** An earlier invoice that is still open does not count, because it may never be paid. */
+export async function isFirstCharge(
+  api: Stripe,
+  { invoice, firstSession }: SaleObjects,
+): Promise<boolean> {
+  const { id: subscription } = subscriptionDetails(invoice ?? {})
+  if (invoice === null || subscription === null || firstSession?.['amount_total'] !== 0)
+    return false
+  const listed = await allOf('GET /v1/invoices', (page) =>
+    api.invoices.list({ subscription, ...page }),
+  )
+  const paidAt = (each: Json): number => Number(objectIn(each, 'status_transitions')['paid_at'])
+  // The list has the newest first, and may still lack this one.
+  const [first] = [...listed.toReversed(), invoice]
+    .filter((each) => each['status'] === 'paid' && Number(each['total']) > 0)
+    .sort((a, b) => paidAt(a) - paidAt(b))
+  return first?.['id'] === invoice['id']
+}
+
 /** Reads each object of one sale once. */
 class SaleReader {
   readonly #api: Stripe
