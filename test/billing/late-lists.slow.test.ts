@@ -355,14 +355,15 @@ describe("a checkout's payment that is attached to an invoice", () => {
 
   it.each([
     ['workshop', []],
-    ['lifetime', ['fulfilled_twice']],
+    ['lifetime', []],
+    ['pack', ['fulfilled_twice']],
   ])(
     'grants only once if the checkout sold something, and the invoice a %s',
     async (sold, findings) => {
       const store = await open()
       const customer = store.stripe.createCustomer().id
       const price =
-        sold === 'workshop' ? store.stripe.createPrice({ unitAmount: 4900 }).id : 'price_lifetime'
+        sold === 'workshop' ? store.stripe.createPrice({ unitAmount: 4900 }).id : `price_${sold}`
       const { id } = store.stripe.createInvoice({ customer, lines: [{ price }], metadata })
       const { paymentIntent } = store.buy('lifetime', { customer })
       await store.deliver()

@@ -51,6 +51,12 @@ export interface BillingContext {
    * checkout's payment to an invoice. A checkout does not fetch earlier refunds, so such an invoice must have none.
    */
   readonly emptySale?: string | null
+  /** That order's sale, and the products that it has granted. */
+  readonly paidSale?: {
+    readonly id: string
+    readonly record: string
+    readonly items: readonly string[]
+  } | null
   /** When billing first ran, in milliseconds since 1970. */
   readonly cutoverMs: number
   /** How far a test has moved billing's clock. */
@@ -119,6 +125,11 @@ function contextSql(s: string): string {
         and (select bool_and(e.effect_type = 'sale' and e.data ->> 'record' = 'checkout.session') filter (where e.effect_type in ('sale', 'item'))
             or bool_and(e.effect_type = 'sale' and e.data @> '{"isAdHoc": true}') from ${s}fulfillment_effects e
           where e.order_id = p.order_id and e.effect_type in ('sale', 'item', 'refund', 'dispute')) limit 1) as "emptySale",
+      (select jsonb_build_object('id', e.data -> 'id', 'record', e.data -> 'record', 'items', array(
+          select concat(i.data ->> 'quantity', ' ', i.data ->> 'product') from ${s}fulfillment_effects i
+          where i.order_id = p.order_id and i.effect_type = 'item' and not i.data ? 'isSupplement'))
+        from ${s}ledger_payments p cross join lateral (select data from ${s}fulfillment_effects where order_id = p.order_id and effect_type = 'sale' limit 1) e
+        where p.source_id = k.source and p.payment_id = k.payment and p.order_id <> k.own) as "paidSale",
       case when k.since is not null and exists (select from ${s}erasures)
         then ${s}erased_subject(k.claimed, k.tagged, k.source, k.customer, k.since) end as "erasedAs",
       ${cutoverSql(s, '$2')} as "cutoverMs", ${clockOffsetSql(s)} as "clockOffsetMs",
@@ -139,7 +150,7 @@ export function contextLookup(
   queryOf: (event: AnyEvent, fetched: unknown) => ContextQuery,
 ): Lookup<AnyEvent> {
   const mark = catalogueMark(version, catalogue)
-  return async (sql, inputs) => {
+  return async (sql, inputs, purpose) => {
     const queries = inputs.map(
       ({ event, fetched }): ContextQuery =>
         unlessUnreadable(() => queryOf(event, fetched)) ?? { names: [], items: [] },
@@ -174,9 +185,14 @@ export function contextLookup(
         keys.map(({ key }) => key),
       ],
     })
-    return inputs.map(({ event }, index) => {
+    const firstOrders = new Map(keys.toReversed().map(({ payment, own }) => [payment, own]))
+    return inputs.map(({ event, orderId }, index) => {
       const row = rows[index]
       if (row?.isReserved === true) return 'leave'
+      // The second sale of a payment must see what the first has recorded.
+      const payment = keys[index]?.payment
+      if (purpose === 'batch' && payment !== undefined && firstOrders.get(payment) !== orderId)
+        return 'leave'
       if (row?.mayLeave !== true || commandOf(event) !== undefined) return row
       const items = recalled(queries[index]?.items ?? [], row.memo)
       return unknownIds(catalogue, event.source.name ?? '', items).length > 0 ? 'leave' : row

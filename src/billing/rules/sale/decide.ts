@@ -65,11 +65,12 @@ export function decideSale(
   if (facts.awaits !== undefined)
     return withExtras(skip('the checkout is not paid yet'), { learn: facts.awaits })
   // It is recorded, so that reconciliation does not take it for a missed sale.
-  if (recorded === undefined && facts.receipt !== undefined)
+  const receipt = facts.receipt ?? repeatedSale(catalogue, input)
+  if (recorded === undefined && receipt !== undefined)
     return fulfill({
       to: 'receipt',
-      reason: `it is the receipt of sale ${facts.receipt.of}`,
-      effects: [{ type: 'receipt', reference: facts.receipt.id }],
+      reason: `it is the receipt of sale ${receipt.of}`,
+      effects: [{ type: 'receipt', reference: receipt.id }],
     })
   const record =
     recorded ??
@@ -108,6 +109,22 @@ export function decideSale(
   const isForeign = ownership === 'foreign'
   const binds = bindsAny(isForeign) || isOurs
   return apply(catalogue, input, record, { subject, isForeign, binds, grants: !isForeign, isNew })
+}
+
+/** An app can write its own invoice for a checkout, and attach the payment. The same products are then one sale. */
+function repeatedSale(
+  catalogue: Catalogue,
+  { event, facts: { sale }, context }: SaleInput,
+): SaleFacts['receipt'] {
+  const other = context?.paidSale
+  if (!sale || !other || other.record === sale.record || sale.subscription !== undefined)
+    return undefined
+  const items = sale.lines.flatMap((line) => {
+    const product = productOf(catalogue, event.source.name ?? '', line)
+    return product ? `${line.quantity} ${product.name}` : []
+  })
+  const isSame = items.length > 0 && items.sort().join() === other.items.toSorted().join()
+  return isSame ? { id: sale.id, of: other.id } : undefined
 }
 
 /** Refunds and disputes wait for the sale. A record whose status is unknown leaves its order pending. */
