@@ -103,7 +103,12 @@ it.each<[string, Step[], string, number]>([
     'paid fulfilled',
     8900,
   ],
-  ['an exchange', [paid(), refund(900), paid(900, 'p2')], 'paid fulfilled', 4900],
+  [
+    'an exchange that leaves the row unchanged',
+    [paid(), refund(900), paid(900, 'p2')],
+    'paid fulfilled paid_twice',
+    4900,
+  ],
   ['a failed refund', [paid(), refund(900), failed], 'paid fulfilled refund_failed', 4900],
   [
     'a failure that comes first',
@@ -118,7 +123,12 @@ it.each<[string, Step[], string, number]>([
     3999,
   ],
   ['a smaller second try', [paid(), failed, refund(300)], 'paid fulfilled refund_failed', 4600],
-  ['a third try', [paid(), failed, refund(901, 'failed'), refund(902)], 'paid fulfilled', 3998],
+  [
+    'a larger refund for another item',
+    [paid(), failed, refund(902)],
+    'paid fulfilled refund_failed',
+    3998,
+  ],
   ['a failure and a lost dispute', [paid(), failed, dispute('lost')], 'lost fulfilled', 0],
   ['a canceled refund', [paid(), refund(900, 'pending'), withdrawn], 'paid fulfilled', 4900],
   [

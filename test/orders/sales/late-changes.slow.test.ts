@@ -1,5 +1,5 @@
 /** What happens to a sale long after its payment, or while it waits. */
-import { hold, stripe } from 'hookledger'
+import { hold } from 'hookledger'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { dismissFinding } from '../../../src/reconciliation/findings/actions.ts'
 import { club, ebook, useSalesShop } from './scene.ts'
@@ -31,7 +31,11 @@ const delays = {
 describe.each(Object.keys(delays))('a sale that %s has delayed', (delay) => {
   it.each([
     ['nothing', () => {}, 'paid delivered'],
-    ['a restore', (shop) => noticeRestore(shop, true), 'held database_went_back payment_held'],
+    [
+      'a restore',
+      (shop) => noticeRestore(shop, true),
+      `held database_went_back payment_held${delay === 'a dispute' ? '' : ' refund_failed'}`,
+    ],
   ])('is judged by %s that has happened since', async (_, meanwhile, expected) => {
     const shop = await open()
     shop.agoMs = 600_000
@@ -56,7 +60,7 @@ it.each(['keep', 'dismiss'])('asks again after %s, and can then be accepted', as
     : dismissFinding(shop.parts.database(), id, until, by))
   end()
   await shop.deliver().then(() => shop.reconcile())
-  expect(await shop.summary()).toBe('held payment_held')
+  expect(await shop.summary()).toBe('held payment_held refund_failed')
   await shop.repair('accept')
   expect(await shop.summary()).toBe('paid delivered')
 })
@@ -69,7 +73,7 @@ it('keeps the hold of a refunded sale when a possible loss is dismissed', async 
   await dismissRestore(shop).then(() => shop.reconcile())
   end()
   await shop.deliver().then(() => shop.reconcile())
-  expect(await shop.summary()).toBe('held payment_held')
+  expect(await shop.summary()).toBe('held payment_held refund_failed')
 })
 
 it('holds a sale that still waits when createsFrom moves past it', async () => {
@@ -298,22 +302,6 @@ describe('the refund of a second payment', () => {
     shop.stripe.openDispute({ paymentIntent: first })
     await shop.deliver()
     await expect(refund()).rejects.toThrow('another payment of the order is disputed')
-  })
-
-  it('is refused if two sources have recorded one payment', async () => {
-    const shop = await open(withoutCreates)
-    const sources = { stripe: stripe(shop.access), second: stripe(shop.access) }
-    await shop.deploy(withoutCreates, { sources })
-    await shop.rows(`insert into shop.carts (id) values ('7')`)
-    shop.buy({ metadata: { hookledger_order: 'shop:7' } })
-    for (const source of Object.keys(sources)) await shop.deliver(shop.events, { source })
-    const [id] = await shop.column(`select finding_id from findings where kind = 'paid_twice'`)
-    const applying = (await shop.parts.repairs()).apply(
-      id,
-      { reason: 'twice', actor: 'ada' },
-      { choice: 'refund' },
-    )
-    await expect(applying).rejects.toThrow('two sources have recorded this id')
   })
 })
 

@@ -1,0 +1,161 @@
+/** An order's sums agree with the provider's, or a finding is open. */
+import { describe, expect, it } from 'vitest'
+import { repeatedSources } from '../../src/orders/checks/repeated-sources.ts'
+import { dismissFinding } from '../../src/reconciliation/findings/actions.ts'
+import { paid, refund, useOwnShop } from './own-scene.ts'
+import { openWith, providers } from './requests/scene.ts'
+
+const openShop = useOwnShop()
+const reasons = (shop) =>
+  shop.column(`select evidence ->> 'reason' from findings where state = 'open'`)
+const amount = async (shop, member) => Number((await shop.hookledger.orders.get(1))[member].amount)
+const rewrite = (shop, sql) =>
+  shop.rows(`begin; set local session_replication_role = replica; ${sql}; commit`)
+const asOlder = `update fulfillment_effects set data = data - '{known,createdMs,refunds,sameSources}'::text[]`
+
+describe('a failed refund', () => {
+  it('is owed without those that were dismissed', async () => {
+    const shop = await openShop()
+    await shop.play(paid())
+    for (const cents of [1500, 500, 700]) {
+      await shop.play(refund(cents), refund(cents, 'failed'))
+      expect(await reasons(shop)).toEqual([`${cents / 100}.00 EUR did not reach the buyer`])
+      const [id] = await shop.column('select finding_id from findings')
+      await dismissFinding(shop.parts.database(), id, new Date('2200-01-01'), {
+        actor: 'ada',
+        reason: 'paid',
+      })
+    }
+    expect(await shop.reconcile().then(shop.summary)).toBe('paid fulfilled')
+  })
+
+  it.each([
+    ['0.8.0 has made up in parts', [refund(400), refund(500)], asOlder, []],
+    [
+      '0.7.0 has stored',
+      [],
+      `${asOlder}; delete from fulfillment_effects where effect_type = 'failedRefund'`,
+      ['9.00 EUR did not reach the buyer'],
+    ],
+  ])('is judged from what %s', async (_, later, sql, expected) => {
+    const shop = await openShop()
+    await shop.play(paid(), refund(900), refund(900, 'failed'), ...later)
+    await rewrite(
+      shop,
+      `${sql}; delete from findings; update fulfillment_effects set data = data || '{"problems": ""}' where effect_type = 'change'`,
+    )
+    await shop.reconcile()
+    expect(await reasons(shop)).toEqual(expected)
+  })
+
+  it('has the rest stored as the amount of its retry', async () => {
+    const account = await providers.stripe()
+    const shop = await openWith(openShop, { pay: account })
+    account.pay()
+    await shop.deliverAll()
+    await shop.ask('refund', { key: 'a', amount: 1500 }).then(shop.send)
+    account.failRefund(account.double.all('refund')[0].id)
+    await shop.deliverAll()
+    await shop.ask('refund', { key: 'b', amount: 500, retries: 'a' })
+    for (const result of ['added', 'existed'])
+      expect(await shop.ask('refund', { key: 'c', retries: 'a' })).toBe(result)
+    expect(await shop.column('select amount from order_requests order by key')).toEqual([
+      '1500',
+      '500',
+      '1000',
+    ])
+  })
+})
+
+describe('the total', () => {
+  it.each([
+    ['a refund', ['total = 4000', refund(900)], 1900],
+    ['a pending refund', ['total = 4000', refund(900, 'pending')], 1900],
+    ['a refund that precedes the fall', [refund(900), 'total = 4000'], 1900],
+    ['a fall without a refund', ['total = 4000'], 1000],
+    ['a refund without a fall', [refund(900)], 1000],
+  ])('says what is due after %s', async (_, steps, due) => {
+    const shop = await openShop()
+    await shop.play(paid(), ...steps)
+    await shop.reconcile()
+    await shop.play('total = 5900')
+    expect(await amount(shop, 'due')).toBe(due)
+    await shop.play(paid(due, 'p2'))
+    expect([await shop.summary(), await amount(shop, 'due')]).toEqual(['paid fulfilled', 0])
+  })
+
+  it('is reported as short until a deposit from before the first start is confirmed', async () => {
+    const shop = await openShop({
+      before: 'insert into shop.carts (id, installments) values (1, true)',
+    })
+    await shop.play(paid(3000, 'p2'))
+    expect(await shop.summary()).toBe('partly_paid payment_held')
+    shop.provider.change({ ...paid(1900), paidAt: new Date('2020-01-01') })
+    await shop.hookledger.orders.confirm({ id: 1, source: 'pay', payment: 'p1', timeoutMs: 60_000 })
+    expect(await shop.summary()).toBe('paid fulfilled')
+  })
+})
+
+describe.each(Object.entries(providers))('two sources on one account of %s', (provider, create) => {
+  async function open() {
+    const account = await create()
+    const shop = await openWith(openShop, { pay: account, cards: account })
+    const deliver = async (...names) => {
+      const webhooks = account.webhooks.splice(0)
+      for (const name of names) {
+        for (const webhook of webhooks) await shop.post(name, webhook)
+        await shop.decide()
+      }
+    }
+    await shop.play('installments = true')
+    return { account, shop, deliver }
+  }
+
+  it('count a payment once, and take its refund from either', async () => {
+    const { account, shop, deliver } = await open()
+    account.start({ cents: 2450 })
+    await deliver('pay', 'cards')
+    expect(await shop.summary()).toBe('partly_paid')
+    const balance = account.start({ cents: 2450 })
+    await deliver('cards')
+    account.refund(balance, 900)
+    await deliver('pay')
+    expect(await amount(shop, 'kept')).toBe(4000)
+    await shop.ask('refund', { amount: 500 }).then(shop.send)
+    await deliver('cards', 'pay').then(shop.reconcile)
+    expect([await shop.summary(), await shop.statuses(), await amount(shop, 'kept')]).toEqual([
+      'paid fulfilled',
+      ['done'],
+      3500,
+    ])
+    expect(await repeatedSources(shop.parts.database(), shop.parts.config)).toEqual([
+      expect.stringContaining('read one account'),
+    ])
+  })
+
+  it.each([
+    [4900, 'paid fulfilled'],
+    [2450, 'paid fulfilled row_differs'],
+  ])('count the stored copy of a payment of %i once', async (cents, summary) => {
+    const { account, shop, deliver } = await open()
+    const payment = account.start({ cents })
+    account.refund(payment, 1)
+    await shop.play('total = 4898')
+    const webhooks = [...account.webhooks]
+    await deliver('pay')
+    // While the first source has another provider, the second records the payment again.
+    await rewrite(shop, `update sources set provider = 'other' where provider_account = 'pay'`)
+    account.webhooks.push(...webhooks)
+    await deliver('cards')
+    await rewrite(
+      shop,
+      `update sources set provider = '${provider}' where provider = 'other'; ${asOlder}`,
+    )
+    expect(await amount(shop, 'kept')).toBe(2 * (cents - 1))
+    await shop.reconcile()
+    expect(await amount(shop, 'kept')).toBe(cents - 1)
+    account.refund(payment, 900)
+    await deliver('cards', 'pay').then(shop.reconcile)
+    expect([await shop.summary(), await amount(shop, 'kept')]).toEqual([summary, cents - 901])
+  })
+})
