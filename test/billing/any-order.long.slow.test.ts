@@ -125,7 +125,8 @@ test.each(seeds)('seed %i', async (seed) => {
   expect(new Set(store.hooks.map(({ key }) => key)).size).toBe(store.hooks.length)
   // Every canceled subscription had more seats than any invoice billed.
   const canceled = store.stripe.all('subscription').filter(({ status }) => status === 'canceled')
-  expect((await store.findings()).filter((kind) => kind !== 'refunded_but_running')).toEqual(
+  const ofReturns = ['refunded_but_running', 'refund_failed', 'refund_excess']
+  expect((await store.findings()).filter((kind) => !ofReturns.includes(kind))).toEqual(
     loss === 'none' ? [] : canceled.map(() => 'money_forfeited'),
   )
   expect(await store.failedChecks()).toEqual([])

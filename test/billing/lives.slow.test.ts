@@ -156,8 +156,11 @@ test.each([1, 2, 3])('credits match money, and access what was paid (seed %i)', 
   // The second run sees the bills that the first one fetched for its suspects.
   await store.reconcile()
   await store.reconcile()
-  expect(
-    await store.bench.rows(`select kind, evidence from findings where state = 'open'`),
-  ).toEqual([])
+  const found = await store.bench.rows(`select kind, evidence from findings where state = 'open'`)
+  const failed = store.stripe.all('refund').filter(({ status }) => status === 'failed')
+  expect(found.filter(({ kind }) => kind !== 'refund_failed')).toEqual([])
+  expect(found.flatMap(({ evidence }) => evidence.refunds.split(', ')).sort()).toEqual(
+    failed.map(({ id }) => id).sort(),
+  )
   expect(await store.failedChecks()).toEqual([])
 })

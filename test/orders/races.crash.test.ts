@@ -249,8 +249,7 @@ function faultsOf({ provider, parcels }: Shop, order: Outcome, canceled: Set<num
   // With two payments, the app may have shipped on one that then ended, and been paid by the other.
   const mayBeReported = isRefusing || isPaidAgain || (isShipped && second)
   // The race decides whether a refund fails before the fulfillment, or after it, when the buyer is owed that money.
-  const mayBeOwed =
-    (fulfilled || isShipped) && payments.some(({ refunds }) => refunds?.[0]?.status === 'failed')
+  const mayBeOwed = payments.some(({ refunds }) => refunds?.[0]?.status === 'failed')
   const others = findings.filter((kind) => kind !== 'refund_failed')
   const faults = {
     'fulfilled twice': fulfillments.length + Number(isShipped) > 1 || sent > fulfillments.length,

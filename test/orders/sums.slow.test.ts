@@ -144,7 +144,10 @@ describe.each(Object.entries(providers))('two sources on one account of %s', (pr
     const webhooks = [...account.webhooks]
     await deliver('pay')
     // While the first source has another provider, the second records the payment again.
-    await rewrite(shop, `update sources set provider = 'other' where provider_account = 'pay'`)
+    await rewrite(
+      shop,
+      `update sources set provider = 'other' where (provider, provider_account) = ('${provider}', 'pay')`,
+    )
     account.webhooks.push(...webhooks)
     await deliver('cards')
     await rewrite(

@@ -73,6 +73,7 @@ export const histories = {
       yield
       stripe.failRefund(failing.id)
     },
+    { findings: ['refund_failed'] },
   ),
   stripePack: {
     right: { tokens: 500 },
@@ -136,6 +137,7 @@ export const histories = {
     },
   },
   stripeFailedRefund: {
+    findings: ['refund_failed'],
     right: { seats: 2, tokens: 100 },
     *history({ store }) {
       const { paymentIntent } = store.buy('bundle')

@@ -1,0 +1,51 @@
+/** Billing's failed refunds, and money that went back twice. */
+import { expect, it } from 'vitest'
+import { useStore } from '../store.ts'
+
+const open = useStore()
+
+it('reports what each buyer is owed or got twice, until the sale is settled', async () => {
+  const store = await open()
+  const { stripe } = store
+  const names = ['made up', 'other amount', 'earlier', 'canceled', 'requested', 'disputed']
+  const sales = Object.fromEntries(names.map((name) => [name, store.buy('pack')]))
+  const refund = (name, amount, status?) => stripe.refund({ ...sales[name], amount, status }).id
+  await store.deliver()
+  const [order] = await store.column(
+    `select order_id from ledger_payments where payment_id = '${sales.requested.paymentIntent}'`,
+  )
+  await store.billing.refund({ order, amount: 105, key: 'ticket', reason: 'asked', actor: 'ada' })
+  const failing = [
+    stripe.all('refund')[0].id,
+    refund('made up', 101),
+    refund('other amount', 102),
+    refund('earlier', 103),
+  ]
+  refund('earlier', 103)
+  stripe.cancelRefund(refund('canceled', 104, 'pending'))
+  refund('disputed', 106)
+  const { amount } = stripe.find('payment_intent', sales.disputed.paymentIntent)
+  stripe.closeDispute(stripe.openDispute({ ...sales.disputed, amount }).id, 'lost')
+  await store.deliver()
+  for (const id of failing) stripe.failRefund(id)
+  await store.deliver()
+  refund('made up', 101)
+  refund('other amount', 200)
+  refund('requested', 105)
+  const reported = async () => {
+    await store.deliver()
+    await store.reconcile()
+    return store.column(
+      `select concat(kind, ' ', substring(evidence ->> 'reason' from '[0-9.]+')) from findings where state = 'open' order by 1`,
+    )
+  }
+  expect(await reported()).toEqual([
+    'refund_excess 1.06',
+    'refund_failed 1.02',
+    'refund_failed 1.03',
+    'refund_failed 1.05',
+  ])
+  refund('other amount', 102)
+  refund('requested', undefined)
+  expect(await reported()).toEqual(['refund_excess 1.06', 'refund_failed 1.03'])
+})
