@@ -362,9 +362,14 @@ describe("a checkout's payment that is attached to an invoice", () => {
     async (sold, findings) => {
       const store = await open()
       const customer = store.stripe.createCustomer().id
-      const price =
-        sold === 'workshop' ? store.stripe.createPrice({ unitAmount: 4900 }).id : `price_${sold}`
-      const { id } = store.stripe.createInvoice({ customer, lines: [{ price }], metadata })
+      const listed = sold === 'workshop' ? [] : [store.stripe.find('price', `price_${sold}`)]
+      const rest = 4900 - (listed[0]?.unit_amount ?? 0)
+      const prices = [
+        ...listed,
+        ...(rest > 0 ? [store.stripe.createPrice({ unitAmount: rest })] : []),
+      ]
+      const lines = prices.map(({ id: price }) => ({ price }))
+      const { id } = store.stripe.createInvoice({ customer, lines, metadata })
       const { paymentIntent } = store.buy('lifetime', { customer })
       await store.deliver()
       store.stripe.attachPayment(id, paymentIntent)

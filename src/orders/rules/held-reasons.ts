@@ -17,6 +17,12 @@ const known: readonly (HeldReason & { readonly wording: RegExp })[] = [
       'The payment is held, because it is too small, as after a promotion code or a changed price.',
   },
   {
+    wording: /^the row was open before orders first started/,
+    title: 'An earlier deposit may be missing',
+    summary:
+      'The order is only partly paid, and deposits from before the first start are not recorded.',
+  },
+  {
     wording: /^the total of .+ is in another currency/,
     title: 'A buyer paid in another currency',
     summary: 'The payment is held, because the checkout and the order differ in their currency.',

@@ -8,7 +8,9 @@ it('reports what each buyer is owed or got twice, until the sale is settled', as
   const store = await open()
   const { stripe } = store
   const names = ['made up', 'other amount', 'earlier', 'canceled', 'requested', 'disputed']
-  const sales = Object.fromEntries(names.map((name) => [name, store.buy('pack')]))
+  const sales = Object.fromEntries(
+    names.map((name) => [name, { paymentIntent: store.buy('pack').paymentIntent }]),
+  )
   const refund = (name, amount, status?) => stripe.refund({ ...sales[name], amount, status }).id
   await store.deliver()
   const [order] = await store.column(
