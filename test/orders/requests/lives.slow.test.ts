@@ -141,7 +141,10 @@ const attemptsOf = ({ shop }: World) =>
 
 /** Returns each life's notes, with the errors that its steps threw. Adds the calls that a restore loses to `attempts`. */
 async function playLives(world: World, attempts: string[]) {
-  const all = Array.from({ length: size }, (_, at) => ({ ...(at % 3 === 2 && !world.isRestored ? sumLifeOf : lifeOf)(world, at + 1), errors: [] }))
+  const all = Array.from({ length: size }, (_, at) => ({
+    ...(at % 3 === 2 && !world.isRestored ? sumLifeOf : lifeOf)(world, at + 1),
+    errors: [],
+  }))
   const checked = new Set<string>()
   const check = async () => (await checkedOrders(world)).forEach((id) => checked.add(id))
   let restore
@@ -215,7 +218,12 @@ it.each(shops)(
         outcome.requests.map(({ key }) => key),
       )
       const books = { ...account.books(notes.order), made }
-      const own = [...errors, ...(notes.sums ? sumFaultsOf(notes.sums, books, outcome) : faultsOf(notes, books, outcome, refusal))]
+      const own = [
+        ...errors,
+        ...(notes.sums
+          ? sumFaultsOf(notes.sums, books, outcome)
+          : faultsOf(notes, books, outcome, refusal)),
+      ]
       if (own.length > 0) {
         const trace = await traceOf(world, notes.order)
         faults.push(`${own.join(', ')}: ${JSON.stringify({ notes, books, outcome, trace })}`)
