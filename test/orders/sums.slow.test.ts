@@ -84,6 +84,19 @@ describe('the total', () => {
     expect([await shop.summary(), await amount(shop, 'due')]).toEqual(['paid fulfilled', 0])
   })
 
+  it('is exceeded by two held payments after accept, until the repair refunds one', async () => {
+    const shop = await openShop()
+    await shop.play(`status = 'canceled'`, paid(), paid(4900, 'p2'))
+    await shop.repair('payment_held', { choice: 'accept' })
+    expect(await shop.summary()).toBe('paid fulfilled paid_twice')
+    await shop.repair('paid_twice', { choice: 'refund:p2' }).then(shop.send)
+    await shop.play(refund(4900, 'succeeded', 'p2'))
+    expect([await shop.summary(), shop.provider.refunds]).toMatchObject([
+      'paid fulfilled',
+      [{ amount: { amount: 4900n } }],
+    ])
+  })
+
   it('is reported as short until a deposit from before the first start is confirmed', async () => {
     const shop = await openShop({
       before: 'insert into shop.carts (id, installments) values (1, true)',

@@ -61,7 +61,7 @@ it.each(['keep', 'dismiss'])('asks again after %s, and can then be accepted', as
   end()
   await shop.deliver().then(() => shop.reconcile())
   expect(await shop.summary()).toBe('held payment_held refund_failed')
-  await shop.repair('accept')
+  await shop.repair('accept').then(() => shop.reconcile())
   expect(await shop.summary()).toBe('paid delivered')
 })
 
