@@ -29,11 +29,22 @@ export const adoptCommand: CommandDef = command(
     return withDatabase(world, args.config, async (db, { parts }) => {
       const adoption = new Adoption(db, parts.config, resolve(world.cwd, args.file))
       const checked = await adoption.check((lines) => out.progress(`${lines} lines checked`))
+      const { unusedColumns } = checked
+      const unused = unusedColumns.length > 0 && { unused_columns: unusedColumns }
+      if (unused) out.warn(`unused columns: ${unusedColumns.join(', ')}`)
       requireGood(out, args.file, checked)
       if (by === null) {
         const { orders, events, totals, differing, differingCount } = checked
         out.result(
-          { orders, events, totals, problems: [], differing_count: differingCount, differing },
+          {
+            orders,
+            events,
+            totals,
+            problems: [],
+            differing_count: differingCount,
+            differing,
+            ...unused,
+          },
           (safe) =>
             [
               `${plural(safe.orders, 'order')} and ${plural(safe.events, 'event')} can be adopted`,
@@ -49,7 +60,7 @@ export const adoptCommand: CommandDef = command(
           signal,
           onProgress: (lines) => out.progress(`${lines} lines adopted`),
         })
-        out.result(report, reportText)
+        out.result({ ...report, ...unused }, reportText)
         return report.complete ? 0 : 130
       })
     })

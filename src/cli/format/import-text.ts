@@ -24,6 +24,7 @@ export function rowsLines(report: RowsReport, asksToFinish: boolean): string[] {
     : `would make ${grants}`
   const lines = [
     `Read ${plural(report.subjects, 'subject')}; ${done}.`,
+    ...section('Unused columns', report.unused_columns ?? []),
     skipped > 0 && `Skipped: ${skipped} whose customer is in no row.`,
     report.unknown_prices.length > 0 &&
       'Add those prices to the catalogue, then run "hookledger billing sync --apply".',

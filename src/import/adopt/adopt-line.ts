@@ -79,7 +79,8 @@ export function readAdoptLine({ read, line }: FileRecord, known: AdoptKnown): Ad
   throw new LineError('it names neither an "order" nor an "event"')
 }
 
-const orderKeys = [
+export const eventKeys: readonly string[] = ['event', 'type', 'source', 'account', 'occurredAt']
+export const orderKeys: readonly string[] = [
   'order',
   'workflow',
   'state',
@@ -91,7 +92,7 @@ const orderKeys = [
   'payments',
   'effects',
   'entitlements',
-] as const
+]
 
 function orderLine(value: Fields, line: number, known: AdoptKnown): OrderLine {
   checkKeys(value, orderKeys, 'an order')
@@ -141,7 +142,7 @@ function orderLine(value: Fields, line: number, known: AdoptKnown): OrderLine {
 }
 
 function eventLine(value: Fields, line: number, known: AdoptKnown): EventLine {
-  checkKeys(value, ['event', 'type', 'source', 'account', 'occurredAt'], 'an event')
+  checkKeys(value, eventKeys, 'an event')
   return {
     kind: 'event',
     line,

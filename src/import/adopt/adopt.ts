@@ -32,6 +32,8 @@ export interface AdoptCheck {
   readonly events: number
   /** The payments' sum in each currency, to compare with the app's own. */
   readonly totals: readonly Money[]
+  /** The headers of a CSV file that are not read. */
+  readonly unusedColumns: readonly string[]
   /** Of the lines, at most {@link shownProblems}. */
   readonly problems: readonly AdoptProblem[]
   /** All of them. */
@@ -85,7 +87,9 @@ export class Adoption {
     }
     const hash = createHash('sha256')
     const sums = new Map<string, bigint>()
+    let unusedColumns: readonly string[] = []
     for await (const record of fileRecords(this.#file, hash)) {
+      unusedColumns = record.unusedColumns ?? unusedColumns
       try {
         const line = readAdoptLine(record, this.#known)
         requireNew(seen, line)
@@ -109,7 +113,17 @@ export class Adoption {
     const totals = [...sums].map(([currency, amount]) => ({ amount, currency }))
     await judge()
     problems.sort((a, b) => a.line - b.line)
-    return { sha256, orders, events, totals, problems, problemCount, differing, differingCount }
+    return {
+      sha256,
+      orders,
+      events,
+      totals,
+      unusedColumns,
+      problems,
+      problemCount,
+      differing,
+      differingCount,
+    }
   }
 
   /**

@@ -4,6 +4,8 @@ import { parse, type Info } from 'csv-parse'
 import { parseJsonText } from '../../core/json-values.ts'
 import { longestLine } from '../text-file.ts'
 import { manglingOf } from '../mangled-name.ts'
+import { meantColumn, shiftedRow } from '../extra-columns.ts'
+import { eventKeys, orderKeys } from './adopt-line.ts'
 import { parseRecord, type FileRecord } from './json-records.ts'
 
 /** Where the table starts, and its separator. */
@@ -24,6 +26,9 @@ const shortNames = new Map([
   ['quantity', 'entitlements.quantity'],
   ['validUntil', 'entitlements.validUntil'],
 ])
+
+/** Columns whose loss nothing else would show, so a header such as `reversed` is not skipped. */
+const paths = ['expected.amount', 'names.kind', 'effects.amount', 'effects.reversed']
 
 function fieldName(header: string): string {
   const name = header
@@ -57,11 +62,37 @@ export async function* csvRecords(
   chunks: AsyncIterable<string>,
   layout: CsvLayout,
 ): AsyncGenerator<FileRecord> {
-  let known: string[] | undefined
+  let known: Columns | undefined
   for await (const { line, header, cells } of csvCells(chunks, layout)) {
-    const names = (known ??= header.map(fieldName))
-    yield { line, read: () => rowOf(names, cells) }
+    const columns = (known ??= columnsOf(header))
+    yield { line, unusedColumns: columns.unused, read: () => rowOf(columns, cells) }
   }
+}
+
+interface Columns {
+  /** The field of each column. Null for an unused one. */
+  readonly names: readonly (string | null)[]
+  readonly unused: readonly string[]
+  /** Why a value in the column at this index is refused. */
+  readonly problems: ReadonlyMap<number, string>
+}
+
+function columnsOf(header: readonly string[]): Columns {
+  const given = header.map(fieldName)
+  const has = (column: string): boolean =>
+    given.some((name) => `${name.replace(/\.\d+/, '')}.`.startsWith(`${fieldName(column)}.`))
+  const keys = [...(has('order') ? orderKeys : []), ...(has('event') ? eventKeys : [])]
+  const known = has('order') ? [...shortNames.keys(), ...keys, ...paths] : keys
+  const problems = new Map<number, string>()
+  const names = header.map((text, index) => {
+    const name = fieldName(text)
+    if (name === '' || keys.includes(name.split('.')[0] ?? '')) return name
+    const meant = meantColumn(text, known, has)
+    if (meant === undefined) return null
+    problems.set(index, `unknown column "${text}", did you mean "${meant}"? Rename or remove it`)
+    return name
+  })
+  return { names, problems, unused: header.filter((_, index) => names[index] === null) }
 }
 
 /** Each row below the header that is not blank and does not repeat the header. */
@@ -102,13 +133,16 @@ async function* withoutTitle(chunks: AsyncIterable<string>, lines: number): Asyn
 type Fields = Record<string, unknown>
 const fields = (): Fields => Object.create(null) as Fields
 
-function rowOf(names: readonly string[], cells: readonly string[]): Fields {
-  if (names.slice(cells.length).some(Boolean))
+function rowOf({ names, unused, problems }: Columns, cells: readonly string[]): Fields {
+  if (names.slice(cells.length).some((name) => name !== ''))
     throw new Error(`it has ${cells.length} of the header's ${names.length} columns`)
+  if (unused.length > 0 && cells.length > names.length) throw new Error(shiftedRow)
   const row = fields()
   for (const [index, cell] of cells.entries()) {
     if (cell === '' || cell === 'NULL' || cell === '\\N') continue
     const name = names[index]
+    if (name === null) continue
+    if (problems.has(index)) throw new Error(problems.get(index))
     if (!name) throw new Error(`column ${index + 1} has a value but no header`)
     if (names.some((other, at) => at !== index && cells[at] && `${other}.`.startsWith(`${name}.`)))
       throw new Error(`more than one column gives "${name}"`)

@@ -7,6 +7,8 @@ import { longestLine } from '../text-file.ts'
 /** One record of an import file. `read` throws if it is malformed, so that the others can still be checked. */
 export interface FileRecord {
   readonly line: number
+  /** The headers of a CSV file whose cells `read` leaves out. */
+  readonly unusedColumns?: readonly string[]
   read(): unknown
 }
 

@@ -21,7 +21,7 @@ async function read(text) {
       ...balances.map(({ balance }) => balance),
     ].join(' '),
   )
-  return { subjects, problems: rows.problems }
+  return { subjects, problems: rows.problems, unused: rows.unusedColumns }
 }
 
 const header = 'subject,customer,product,quantity,manual,balance.tokens'
@@ -49,6 +49,7 @@ it.each([
   expect(await read(text)).toEqual({
     subjects: ['t:1 cus_1 77 pro 3 paid 12500', 't:2 pro 1 import:t:2:pro 0'],
     problems: [],
+    unused: [],
   })
 })
 
@@ -74,6 +75,42 @@ it('lists every problem with its row and column', async () => {
   ])
   expect(problems[3].message).toContain('did you mean "pro"')
   expect(problems[7].message).toContain('may separate thousands or decimals')
+})
+
+it('skips and names the extra columns of a spreadsheet', async () => {
+  const unused = ['Notes', 'Name', 'Email', 'Customer name', 'Annual', 'Project', 'id', '#', '備考']
+  expect(await read(`${unused},${header}\n${unused},t:1,cus_1,pro,3,,5`)).toEqual({
+    subjects: ['t:1 cus_1 pro 3 paid 5'],
+    problems: [],
+    unused,
+  })
+})
+
+it.each(
+  Object.entries({
+    quantiy: 'quantity',
+    Qty: 'quantity',
+    untli: 'until',
+    valid_until: 'until',
+    Products: 'product',
+    is_manual: 'manual',
+    stripe_customer_id: 'customer',
+    balance_tokens: 'balance.tokens',
+    balance: 'balance.tokens',
+    Tokens: 'balance.tokens',
+  }),
+)('refuses the column %s, which looks like %s', async (column, meant) => {
+  expect((await read(`subject,${column}\nt:1,1`)).problems).toEqual([
+    { row: 2, column, message: expect.stringContaining(`did you mean "${meant}"`) },
+  ])
+})
+
+it.each([
+  ['subject,balance.tokens,notes\nt:1,1,000,', 'more cells than the header'],
+  ['subject,balance.minutes\nt:1,5', 'no such credit'],
+  ['{"subject":"t:1","notes":"a"}', 'it is unknown'],
+])('does not skip a value of %j', async (text, message) => {
+  expect((await read(text)).problems).toMatchObject([{ message: expect.stringContaining(message) }])
 })
 
 it('names the cause if there is no header', async () => {

@@ -53,6 +53,26 @@ it.each([
   expect(await read(content)).toEqual([{ ...clean, line }])
 })
 
+it('skips and names the extra columns of a spreadsheet', async () => {
+  const unused = [
+    'Notes',
+    'Notes',
+    'Name',
+    'Date',
+    'Type',
+    'Status',
+    'No.',
+    'id',
+    'data',
+    'Payment method',
+    'Discount',
+  ]
+  const content = `${unused},${header}\n${unused.map(() => '1.2E+7')},${row}`
+  expect(await read(content)).toEqual(await read(csv))
+  const records = fileRecords(writeTemporary(content), createHash('sha256'))
+  for await (const record of records) expect(record.unusedColumns).toEqual(unused)
+})
+
 it('keeps the data of effects, across the chunks of a large array', async () => {
   const data = { amount: 1.5, id: 7, note: '\\"],{"amount":1.0 ü' }
   const orders = Array(600).fill({ ...order, effects: [{ type: 'license', data }] })
@@ -75,6 +95,14 @@ it.each([
   ['8 of the header', csv.replace(/,2027.*/, '')],
   ['no header', `${header}\n${row},more`],
   ['more than one column', `${header},Amount\n${row},1`],
+  ['did you mean "validUntil"', csv.replace('validUntil', 'valid_untl')],
+  ['"Until", did you mean', csv.replace('validUntil', 'Until')],
+  ['did you mean "subject"', csv.replace('subject', 'subjcet')],
+  ['did you mean "payment"', csv.replace('payment', 'payment_id')],
+  ['did you mean "effects"', `${header},efects.1.type\n${row},license`],
+  ['did you mean "effects.reversed"', `${header},reversed\n${row},true`],
+  ['did you mean "occurredAt"', 'event,occured_at\nevt_1,2026-01-01'],
+  ['more cells than the header', `${header},quantity,notes\n${row},1,000,`],
   ['neither JSON nor CSV', row],
 ])('refuses a file and names %s', async (cause, content) => {
   await expect(read(content)).rejects.toThrow(cause)

@@ -4,6 +4,7 @@ import { isPlaceholder } from '../../rules/subject.ts'
 import { nearest } from '../../../core/nearest.ts'
 import { maxKeyBytes } from '../../../workflow/checked-text.ts'
 import type { FileRecord } from '../../../import/adopt/json-records.ts'
+import { meantColumn, shiftedRow } from '../../../import/extra-columns.ts'
 import { flagCell, isEmpty, nameCell, numberCell, timeCell } from './cells.ts'
 import { CsvRow } from './read-rows.ts'
 
@@ -52,6 +53,8 @@ export class AppRows {
   readonly subjects: Map<string, AppSubject> = new Map()
   readonly byCustomer: Map<string, AppSubject> = new Map()
   readonly problems: RowProblem[] = []
+  /** The headers of a CSV file that are not read. */
+  readonly unusedColumns: string[] = []
   readonly #catalogue: Catalogue
   readonly #credits: readonly string[]
   /** The column that each header names. Null for an unknown one, which is reported once. */
@@ -139,16 +142,17 @@ export class AppRows {
         return undefined
       }
     }
-    const { cells, delimiter } = attempt(null, () => cellsOf(record.read())) ?? {}
+    const { cells, delimiter, isLonger } = attempt(null, () => cellsOf(record.read())) ?? {}
     if (cells === undefined) return undefined
     const values = new Map<string, unknown>()
     for (const [header, value] of cells) {
-      const column = this.#columnOf(header, line)
+      const column = this.#columnOf(header, line, delimiter === undefined ? undefined : cells)
       if (column === null || isEmpty(value)) continue
       if (values.has(column)) refuse(column, 'more than one column gives it')
       values.set(column, value)
     }
     if (cells.every(([, value]) => isEmpty(value))) return undefined
+    if (isLonger && this.unusedColumns.length > 0) refuse(null, shiftedRow)
     if (!values.has('subject')) refuse('subject', 'it is required')
     const read: Row['read'] = (column, as) =>
       values.has(column) ? attempt(column, () => as(values.get(column))) : undefined
@@ -156,7 +160,12 @@ export class AppRows {
     return { line, read, number, refuse }
   }
 
-  #columnOf(header: string, row: number): string | null {
+  /** Only a CSV file, whose row is `csv`, may have extra columns. A query or JSON is written for the import. */
+  #columnOf(
+    header: string,
+    row: number,
+    csv?: readonly (readonly [string, unknown])[],
+  ): string | null {
     const seen = this.#columns.get(header)
     if (seen !== undefined) return seen
     const all = [...columns, ...this.#credits.map((credit) => `balance.${credit}`)]
@@ -166,10 +175,16 @@ export class AppRows {
       all.find((each) => each.toLowerCase() === name.toLowerCase()) ??
       null
     this.#columns.set(header, column)
-    const what = /^balance\./i.test(name) ? 'the catalogue has no such credit' : 'it is unknown'
-    if (column === null)
-      this.problems.push({ row, column: name, message: `${what}: use ${all.join(', ')}` })
-    return column
+    if (column !== null) return column
+    const has = (known: string): boolean =>
+      csv?.some(([each]) => each.toLowerCase() === known.toLowerCase()) === true
+    const meant = meantColumn(name, all, has)
+    const isCredit = /^balance\./i.test(name)
+    const what = isCredit ? 'the catalogue has no such credit' : 'it is unknown'
+    const fix = meant ? `did you mean "${meant}"? Rename or remove it` : `use ${all.join(', ')}`
+    if (csv && !meant && !isCredit) this.unusedColumns.push(name)
+    else this.problems.push({ row, column: name, message: `${what}: ${fix}` })
+    return null
   }
 }
 
@@ -190,6 +205,7 @@ function subjectCell(value: unknown): string {
 function cellsOf(given: unknown): {
   readonly cells: readonly (readonly [string, unknown])[]
   readonly delimiter?: string
+  readonly isLonger?: boolean
 } {
   if (given instanceof CsvRow) return given
   if (typeof given !== 'object' || given === null || Array.isArray(given))

@@ -30,6 +30,8 @@ export interface RowsOptions extends Omit<ImportOptions, 'link' | 'scope'> {
 /** The import's report, and the comparison. */
 export interface RowsReport extends ImportReport {
   readonly subjects: number
+  /** The headers of a CSV file that were not read, if there are any. */
+  readonly unused_columns?: readonly string[]
   /** Sales and subscriptions that were left out, because their customer is in no row. */
   readonly without_subject: number
   readonly manual_grants: number
@@ -89,10 +91,12 @@ export async function importRows(parts: BillingParts, options: RowsOptions): Pro
   const { scope, imported, kept } = await linkAndImport(run, isFinished)
   // An import can take an hour. Against rows that old, every subject that has paid since would be busy.
   const snapshot = kept ?? (await takeSnapshot(run))
+  const { unusedColumns } = snapshot.rows
   const report: RowsReport = {
     ...imported,
     unknown_prices: [...new Set([...imported.unknown_prices, ...(await flaggedPrices(db))])],
     subjects: snapshot.rows.subjects.size,
+    ...(unusedColumns.length > 0 && { unused_columns: unusedColumns }),
     without_subject: scope.skipped,
     booked: 0,
     finished: isFinished,

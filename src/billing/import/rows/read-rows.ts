@@ -14,10 +14,13 @@ import { textOf } from '../../../import/text-file.ts'
 export class CsvRow {
   readonly cells: readonly (readonly [column: string, value: string])[]
   readonly delimiter: string
+  /** Whether empty cells follow the last column of the header. */
+  readonly isLonger: boolean
 
-  constructor(cells: CsvRow['cells'], delimiter: string) {
+  constructor(cells: CsvRow['cells'], delimiter: string, isLonger: boolean) {
     this.cells = cells
     this.delimiter = delimiter
+    this.isLonger = isLonger
   }
 }
 
@@ -117,7 +120,7 @@ async function* csvRows(
           `column ${stray + 1} has a value but no header: name it, or quote values that contain the separator`,
         )
       const named = header.flatMap((name, i) => (name ? [[name, cells[i] ?? ''] as const] : []))
-      return new CsvRow(named, layout.delimiter)
+      return new CsvRow(named, layout.delimiter, cells.length > header.length)
     }
     yield { line, read }
   }
