@@ -1,6 +1,7 @@
 /** A customer on a test clock of their own, and what a life or probe does to them through Stripe's API. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type Stripe from 'stripe'
+import { Unexpected } from './surprise.ts'
 
 export const hour = 3600
 export const day: number = 24 * hour
@@ -62,7 +63,7 @@ export class Buyer {
         return found.status !== 'advancing' && found
       })
       if (clock?.status !== 'ready' || clock.frozen_time <= this.now)
-        throw new Error(
+        throw new Unexpected(
           `the test clock did not advance (${clock?.status ?? 'still advancing after three minutes'})`,
         )
       this.now = clock.frozen_time

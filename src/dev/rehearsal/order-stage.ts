@@ -21,6 +21,8 @@ interface Noted {
 const accountLists =
   /^\/v1\/(?:charges|checkout\/sessions|disputes|events|invoices|payment_intents|refunds|webhook_endpoints)\?/
 
+const customerLists = /^\/v1\/(?:charges|checkout\/sessions|payment_intents)\?.*created/
+
 function hooks(schema: string): Omit<OrdersOptions, 'rows'> {
   const text = `insert into ${schema}.rehearsed (id, state, sale) values ($1, $2, $3)`
   const json = (sale: Sale | null | undefined): string =>
@@ -79,7 +81,8 @@ export class OrderStage extends Stage {
     })
     await this.app.runOnce({ budgetMs: 60_000, checks: false })
     const sent = this.options.relay.exchanges.findLast(({ path }) => path === '/v1/refunds')
-    if (sent && sent.status !== 200) throw new Error('the refund was refused')
+    if (sent && sent.status !== 200)
+      throw Object.assign(new Error('the refund was refused'), { requestId: sent.requestId })
   }
 
   /** Compares the orders with what they should be, their sales with the session, and their money with the charges. */
@@ -126,9 +129,12 @@ export class OrderStage extends Stage {
   /** While Hookledger reconciles, the account's lists show only this life's objects, so it reads nobody else's. */
   async narrow(target: Target, call: Call): Promise<Reply> {
     if (!this.#isReconciling || !accountLists.test(call.path)) return target(call)
+    // Stripe may list a test clock's objects only if the request names their customer.
+    const isOnClock = this.session.customer && customerLists.test(call.path)
+    const path = isOnClock ? `${call.path}&customer=${this.buyer.id}` : call.path
     const own: object[] = []
     for (let after = ''; ;) {
-      const reply = await target({ ...call, path: call.path + after })
+      const reply = await target({ ...call, path: path + after })
       if (reply.status !== 200) return reply
       const page = reply.body as Stripe.ApiList<Stripe.Event>
       own.push(
@@ -200,6 +206,7 @@ export class OrderStage extends Stage {
   }
 
   #query<R extends object>(text: string): Promise<R[]> {
-    return partsOf(this.app).database().query<R>({ text })
+    const db = partsOf(this.app).database()
+    return db.transaction((tx) => tx.query<R>({ text }), { setup: 'set local jit = off' })
   }
 }

@@ -3,6 +3,7 @@ import type Stripe from 'stripe'
 import { sdkVersion } from '../../providers/stripe/sdk.ts'
 import { poll } from './buyer.ts'
 import { errorText } from './relay.ts'
+import { Unexpected } from './surprise.ts'
 
 export type Session = Stripe.Checkout.Session
 export type Offer = Stripe.Checkout.SessionCreateParams
@@ -76,7 +77,10 @@ export async function sell(
     isByHand = instruct !== undefined && opened.url !== null
     if (isByHand)
       instruct!(`within ten minutes, pay with ${methods[method].at(-1)} at ${opened.url}`)
-    else refused = new NotRun(`Checkout could not be paid without a person: ${errorText(error)}`)
+    else
+      refused = new NotRun(`Checkout could not be paid without a person: ${errorText(error)}`, {
+        cause: error,
+      })
   })
   if (!watch) await paying
   const needsInvoice = opened.mode === 'subscription' || opened.invoice_creation?.enabled === true
@@ -92,7 +96,7 @@ export async function sell(
   if (last.status === 'complete') return last
   throw isByHand
     ? new NotRun('nobody paid within ten minutes')
-    : new Error(`the session is still ${last.status}`)
+    : new Unexpected(`the session is still ${last.status}`)
 }
 
 /** A session that would create a customer gets the till's, so that nothing outlives the run. Any other has a guest. */

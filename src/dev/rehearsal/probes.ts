@@ -2,6 +2,7 @@
 import type Stripe from 'stripe'
 import { idOf } from '../../workflow/resolution.ts'
 import { billedUnits, hour, poll, type Buyer } from './buyer.ts'
+import { NotRun } from './pay.ts'
 import { errorText } from './relay.ts'
 
 /** What a probe works with. */
@@ -202,12 +203,18 @@ export const probes: Readonly<Record<string, Probe>> = {
         proration_behavior: quantity === 4 ? 'none' : 'create_prorations',
       })
     await buyer.advance(buyer.now + hour)
-    const { data } = await api.events.list({ type: 'invoiceitem.created', limit: 100 })
-    const shown = data
-      .map((event) => event.data.object as Stripe.InvoiceItem)
-      .filter(({ customer }) => customer === buyer.id)
-      .map(({ quantity, amount }) => `${quantity} for ${amount} cents`)
-    return shown.sort().join(', ') || 'none'
+    let shown: string[] = []
+    // The change makes a credit and a charge, whose events may be listed late, and one at a time.
+    await poll(lab.seconds, async () => {
+      const { data } = await api.events.list({ type: 'invoiceitem.created', limit: 100 })
+      shown = data
+        .map((event) => event.data.object as Stripe.InvoiceItem)
+        .filter(({ customer }) => customer === buyer.id)
+        .map(({ quantity, amount }) => `${quantity} for ${amount} cents`)
+      return shown.length >= 2
+    })
+    if (shown.length === 0) throw new NotRun('no event of an invoice item arrived in time')
+    return shown.sort().join(', ')
   },
   async 'scheduled-update'({ api, ...lab }) {
     const price = await lab.price()

@@ -4,6 +4,7 @@ import { patienceMs } from '../../providers/stripe/origins.ts'
 import { poll } from './buyer.ts'
 import { debitOnly, NotRun, offer, sell, type Method, type Offer, type Session } from './pay.ts'
 import { outcome, type Lab, type Probe } from './probes.ts'
+import { Unexpected } from './surprise.ts'
 
 const monthly = { mode: 'subscription' } as const
 const withReceipt = { invoice_creation: { enabled: true } }
@@ -28,7 +29,7 @@ async function intentOf(
 ): Promise<Stripe.PaymentIntent> {
   if (id) return api.paymentIntents.retrieve(id as string)
   const [own] = (await api.paymentIntents.list({ customer: buyer.id })).data
-  if (own === undefined) throw new Error('the buyer has no PaymentIntent')
+  if (own === undefined) throw new Unexpected('the buyer has no PaymentIntent')
   return own
 }
 
@@ -72,6 +73,8 @@ async function partialViews(lab: Lab): Promise<unknown[]> {
     if (!invoice && (isCharged || status === 'complete')) statuses.push(status)
     isCharged ||= (await lab.api.charges.list({ customer: lab.buyer.id })).data.length > 0
   })
+  // The reads can miss a short gap, so this does not show that there is none.
+  if (statuses.length === 0) throw new NotRun('no read fell between the payment and its invoice')
   return statuses
 }
 
@@ -81,7 +84,7 @@ async function paidInvoice({ api, buyer, price }: Lab): Promise<string> {
 
 /** Every probe, by the name of its question. */
 export const saleProbes: Readonly<Record<string, Probe>> = {
-  'objects-appear': async (lab) => ((await partialViews(lab)).length > 0 ? 'in-steps' : 'together'),
+  'objects-appear': (lab) => partialViews(lab).then(() => 'in-steps'),
   async 'subscription-order'(lab) {
     await buy(lab, monthly)
     const events = await eventsOf(lab, lab.buyer.id, 'charge.succeeded', 'invoice.created')
@@ -90,7 +93,6 @@ export const saleProbes: Readonly<Record<string, Probe>> = {
   },
   async 'session-completes'(lab) {
     const statuses = await partialViews(lab)
-    if (statuses.length === 0) throw new NotRun('no read fell between the payment and its invoice')
     return statuses.includes('complete') ? 'before-invoice' : 'after-invoice'
   },
   'subscription-reference': reference(monthly),

@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { OrderStage } from '../../../src/dev/rehearsal/order-stage.ts'
 import { parseRecording } from '../../../src/dev/rehearsal/recording.ts'
 import { cleanSandbox } from '../../../src/dev/rehearsal/rehearse.ts'
 import { drawStripeAnswers } from '../../../src/simulators/stripe/questions/answers.ts'
@@ -192,6 +193,31 @@ test('an unexpected response ends one life, and shows the request, the response 
     expect.stringContaining('refund the rest not run'),
   ])
   expect([report.ok, report.lives[0].steps[0].result]).toEqual([false, 'ok'])
+})
+
+test("lives hold and replay if the account's list omits the charges of a test clock", async () => {
+  const shop = await openShop()
+  const send = globalThis.fetch
+  vi.stubGlobal('fetch', async (target, init) =>
+    String(target).startsWith(`${shop.url}/v1/charges?`) &&
+    !/customer=|payment_intent=/.test(target)
+      ? Response.json({ object: 'list', data: [], has_more: false })
+      : send(target, init),
+  )
+  onTestFinished(() => void vi.unstubAllGlobals())
+  const only = ['subscription', 'partial-refund']
+  const { report, recording } = await play(shop, { only })
+  const replayed = await play({ recording: parseRecording(Buffer.from(recording())) }, { only })
+  expect([troubles(report), troubles(replayed.report), report.ok]).toEqual([[], [], true])
+})
+
+test('an error of the database quotes no request', async () => {
+  const check = vi
+    .spyOn(OrderStage.prototype, 'check')
+    .mockRejectedValue(new Error('Query read timeout'))
+  onTestFinished(() => check.mockRestore())
+  const { report } = await play(await openShop(), { only: ['free-sale'] })
+  expect(troubles(report)).toEqual(['free-sale/buy error: Query read timeout'])
 })
 
 test('without the undocumented requests, a life is not run unless a person pays', async () => {

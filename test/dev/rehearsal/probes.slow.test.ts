@@ -10,7 +10,7 @@ import { questions } from '../../../src/simulators/stripe/questions/questions.ts
 import { serveWithClient } from '../../simulators/stripe/stripe-client.ts'
 
 /** The simulator's time stands still until a probe repeats a request for a list, so no result depends on speed. */
-async function ask(name, options = {}, change = (_request, reply) => reply) {
+async function ask(name, { seconds = 1, ...options } = {}, change = (_request, reply) => reply) {
   let now = Date.now()
   await using served = await serveWithClient({ clock: () => now, ...options })
   const { double } = served
@@ -29,7 +29,7 @@ async function ask(name, options = {}, change = (_request, reply) => reply) {
   }, new AbortController().signal)
   const saveCard = () => double.saveCardInPortal(double.all('customer').at(-1).id)
   const instruct = name === 'portal-card' ? saveCard : undefined
-  const lab = { name: 'hookledger-rehearsal-test', isRestricted: true, seconds: 1, instruct }
+  const lab = { name: 'hookledger-rehearsal-test', isRestricted: true, seconds, instruct }
   const answer = await runProbe(name, relay, lab).finally(() => relay.close())
   const [{ answered, detail }] = questionTable([answer], false)
   return answered ?? detail
@@ -37,7 +37,8 @@ async function ask(name, options = {}, change = (_request, reply) => reply) {
 
 test.each(
   Object.entries(simulatedQuestions).flatMap(([name, { answers }]) =>
-    answers.map((answer) => [name, answer]),
+    // No read can prove `together`.
+    answers.filter((answer) => answer !== 'together').map((answer) => [name, answer]),
   ),
 )('%s reports %s', async (name, answer) => {
   const older = name === 'older-taxes' && { endpointApiVersion: '2025-02-24.acacia' }
@@ -130,5 +131,16 @@ test.each(
 test('a probe that cannot pay, or that sees no step, gives no answer', async () => {
   expect(await ask('free-status', {}, refuse(/payment_pages/, 404))).toContain('It was not tried')
   const together = { answers: { 'objects-appear': 'together' } }
-  expect(await ask('session-completes', together)).toContain('no read fell between')
+  for (const name of ['session-completes', 'objects-appear'])
+    expect(await ask(name, together)).toContain('It was not tried: no read fell between')
+  expect(await ask('free-change', {}, lists(/events/, []))).toContain('It was not tried')
+})
+
+test('free-change waits for events that are listed one at a time', async () => {
+  let reads = 0
+  const late = (request, reply) =>
+    request.includes('/events')
+      ? { ...reply, body: { data: reply.body.data.slice(0, reads++) } }
+      : reply
+  expect(await ask('free-change', { seconds: 60 }, late)).toBe('present-quantities')
 })
