@@ -18,6 +18,9 @@ export const db = new pg.Pool({ connectionString: DATABASE_URL }).on('error', co
 const page = (html) => \`<!doctype html><meta name="viewport" content="width=device-width"><title>Shop</title>
   <body style="max-width: 420px; margin: 64px auto; padding: 16px; font-family: system-ui">\${html}\`
 
+// Express 4 would end the process if an async route failed.
+const route = (handler) => (request, response, next) => handler(request, response).catch(next)
+
 const app = express()
 app.post(['/api/webhooks/:source', '/webhooks/:source'], createExpressHandler(hookledger))
 // Serves /ops/console once CONSOLE_PASSWORD has 16 characters. "hookledger dev" prints a console that needs none.
@@ -28,7 +31,7 @@ const choices = Object.entries(products).map(([price, { name, amount }]) =>
 app.get(['/', '/buy'], (_, response) => response.send(page(\`<h1>Shop</h1><form method="post" action="/checkout">\${choices.join('')}
   <p><label>Quantity <input type="number" name="quantity" value="1" min="1" max="99"></label> <button>Buy</button></form>\`)))
 
-app.post('/checkout', express.urlencoded({ extended: false }), async ({ body: { price, quantity } = {} }, response) => {
+app.post('/checkout', express.urlencoded({ extended: false }), route(async ({ body: { price, quantity } = {} }, response) => {
   if (!Object.hasOwn(products, price) || !/^[1-9]\\d?$/.test(quantity)) return response.sendStatus(400)
   const session = await stripe.checkout.sessions.create({
     mode: 'payment',
@@ -36,9 +39,9 @@ app.post('/checkout', express.urlencoded({ extended: false }), async ({ body: { 
     success_url: \`\${new URL('/success', siteUrl)}?id={CHECKOUT_SESSION_ID}\`,
   })
   response.redirect(303, session.url)
-})
+}))
 
-app.get('/success', async ({ query: { id } }, response) => {
+app.get('/success', route(async ({ query: { id } }, response) => {
   if (typeof id !== 'string' || !/^cs_\\w{1,190}$/.test(id)) return response.sendStatus(404)
   const { outcome, state } = await hookledger.orders.confirm({ id, source: 'stripe', payment: id })
   if (outcome === 'unknown') return response.sendStatus(404)
@@ -48,13 +51,13 @@ app.get('/success', async ({ query: { id } }, response) => {
   const { rows } = await db.query('select product, quantity from public.downloads where order_id = $1 order by 1', [id])
   const items = rows.map(({ product, quantity }) => \`<p>\${quantity} × \${product.replaceAll('<', '&lt;')}\`)
   response.send(page(\`<h1>Thank you!</h1>\${items.join('')}<p>Your download link is on its way by email.\`))
-})
+}))
 
-app.get('/download/:token', async ({ params: { token } }, response) => {
+app.get('/download/:token', route(async ({ params: { token } }, response) => {
   const valid = 'select file from public.downloads where token = $1 and not revoked'
   const [row] = /^[\\w-]+$/.test(token) ? (await db.query(valid, [token])).rows : []
   return row ? response.download(row.file, { root: 'private' }) : response.sendStatus(404)
-})
+}))
 
 await hookledger.start()
 export const server = app.listen(PORT)
