@@ -114,6 +114,9 @@ function bundle(format, dir, names) {
   })
 }
 
+const needsStripe =
+  /^(?!\s*\/?\*).*(?: from "stripe";|Stripe\.Invoice(?:Payment|\.Parent)|StripeEvents\[["']).*$/gm
+
 /** Writes the declarations that the entry points refer to, for both formats. */
 function declare() {
   const names = new Set(entries)
@@ -125,8 +128,8 @@ function declare() {
       names.add(join(dirname(name), path))
       return `${path}.js`
     })
-    // Without the optional package, its types become `any`.
-    const lenient = linked.replace(/^import .* from "stripe";$/gm, '// @ts-ignore\n$&')
+    // Without the optional package, its types become `any`. So do those that stripe 17 lacks.
+    const lenient = linked.replace(needsStripe, '// @ts-ignore\n$&')
     for (const folder of ['.', 'cjs']) write(`${folder}/${name}.d.ts`, lenient)
   }
 }

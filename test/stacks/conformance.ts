@@ -159,6 +159,21 @@ export function describeInApp(name: string, scene: Scene, connect) {
       ])
     })
 
+    it('keeps concurrent transactions apart', async () => {
+      const { outbox } = scene.bench.another({})
+      const keys = [...'abcdef']
+      const send = (key, n) =>
+        app.transaction(async (tx) => {
+          await outbox.add(tx, { to: 'email', key, body: {} })
+          if (n % 2 === 1) throw new Error('planned')
+        })
+      await Promise.allSettled(keys.map(send))
+      const again = (key) => app.transaction((tx) => outbox.add(tx, { to: 'email', key, body: {} }))
+      expect(await Promise.all(keys.map(again))).toEqual(
+        keys.map((_, n) => (n % 2 === 1 ? 'added' : 'existed')),
+      )
+    })
+
     it("stores an order's request with the transaction", async () => {
       const { orders } = scene.bench.another({
         workflows: [],

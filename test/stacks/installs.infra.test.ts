@@ -1,67 +1,33 @@
 /** The packed package under the dependency versions, bundlers and runtimes that applications have. */
 import { rmSync } from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { build } from 'esbuild'
 import { bundleBudgetMb, bundleMb } from '../../bench/quiet-day/bundle.ts'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
-import { signStripe } from '../../src/simulators/sign.ts'
-import { serveStripeDouble } from '../../src/simulators/stripe/serve.ts'
-import { createStripeDouble } from '../../src/simulators/stripe/stripe-double.ts'
 import { program } from '../infrastructure/support/packages.ts'
-import { createHookledgerDatabase } from '../support/hookledger-database.ts'
-import { createProject, installPacked, pinned, root, type Project } from '../support/packed.ts'
-import { apiVersion } from '../../src/simulators/stripe/state/object-kinds.ts'
+import {
+  createProject,
+  installPacked,
+  packedTarball,
+  pinned,
+  root,
+  type Project,
+} from '../support/packed.ts'
+import { tools } from '../support/tools.ts'
 import { frameworkRoutes } from '../../src/cli/commands/init-routes.ts'
+import { expectAppToWork, openDatabase, secret } from './installed-app.ts'
 
-const secret = 'whsec_0123456789abcdef'
-const node24 = () => program(['/opt/hookledger/node-24/bin/node'], 'nodejs 24')
+const node24 = () => program([`${tools}/node-24/bin/node`], 'nodejs 24')
+/** The environment in which `node` and `npm` are those of this release. */
+function stockNode(major: number) {
+  const node = program([`${tools}/node-${major}/bin/node`], `nodejs ${major}`)
+  return { PATH: `${dirname(node)}:${process.env.PATH}` }
+}
 const tool = (name: string) => join(root, 'node_modules/.bin', name)
 
 function temporary(project: Project): Project {
   onTestFinished(() => project.remove())
   return project
-}
-
-async function openDatabase() {
-  const database = await createHookledgerDatabase()
-  onTestFinished(() => database.drop())
-  return database
-}
-
-/** Runs fixtures/app with a repeated webhook, a lost one, and one whose handler tries to commit. */
-async function expectAppToWork(project: Project, command: string[]) {
-  const database = await openDatabase()
-  await database
-    .pool()
-    .query(`update hookledger.installation set created_at = now() - interval '1 hour'`)
-  let agoMs = 1_800_000
-  const double = createStripeDouble({ signingSecret: secret, clock: () => Date.now() - agoMs })
-  const served = await serveStripeDouble(double)
-  onTestFinished(() => served.close())
-  double.createCustomer({ email: 'lost@example.com' })
-  agoMs = 0
-  const deliveries = ['zoë', 'zoë', 'commit'].map((name) => {
-    const data = { object: { id: name, email: `${name}@example.com` } }
-    const body = JSON.stringify({
-      id: `evt_${name.length}`,
-      type: 'customer.created',
-      livemode: false,
-      data,
-    })
-    return { body, headers: signStripe(Buffer.from(body), secret) }
-  })
-  const env = {
-    DATABASE_URL: database.url,
-    STRIPE_API_BASE: served.url,
-    API_VERSION: apiVersion,
-    DELIVERY: JSON.stringify(deliveries),
-  }
-  expect(JSON.parse(await project.run(command, env))).toEqual({
-    emails: ['lost@example.com', 'zoë@example.com'],
-    operations: 1,
-    failures: [],
-    script: 200,
-  })
 }
 
 describe('with the newest pg and stripe', () => {
@@ -178,13 +144,11 @@ describe('with the newest pg and stripe', () => {
   })
 })
 
-it('runs on pg 8.11.0 and stripe 17.0.0, and refuses older releases', async () => {
-  const project = temporary(
-    await installPacked(['pg@8.11.0', 'stripe@17.0.0'], 'test/stacks/fixtures/app'),
-  )
-  await expectAppToWork(project, ['node', 'app.mjs'])
+it('refuses a pg or stripe that is too old', async () => {
   // An app that is tied to an old SDK can still install the package.
-  await project.install('stripe@13.11.0')
+  const project = temporary(
+    await installPacked(['pg@8.11.0', 'stripe@13.11.0'], 'test/stacks/fixtures/app'),
+  )
   await expect(expectAppToWork(project, ['node', 'app.mjs'])).rejects.toThrow(
     '17 or newer is required',
   )
@@ -194,12 +158,52 @@ it('runs on pg 8.11.0 and stripe 17.0.0, and refuses older releases', async () =
   )
 })
 
-it('builds itself when installed from a git URL, and bundles without the optional packages', async () => {
+const npx = (name: string, bin: string) => ['npx', '--yes', '--prefer-offline', '-p', name, bin]
+
+it.each([
+  ['npm 10', ['npm'], ['exec', '--']],
+  ['pnpm 9', npx('pnpm@9.15.2', 'pnpm'), ['exec']],
+  ['pnpm 12', npx('pnpm@12.31.0', 'pnpm'), ['exec']],
+  ['Yarn 1', npx('yarn@1.22.22', 'yarn'), ['--silent']],
+  ["Yarn 4 and Plug'n'Play", npx('@yarnpkg/cli-dist@4.19.0', 'yarn'), []],
+])('installs from its tarball with %s', async (name, manager, exec) => {
   const project = temporary(createProject('test/stacks/fixtures/app'))
-  const commit = (await project.run(['git', '-C', root, 'rev-parse', 'HEAD'])).trim()
-  await project.install(`git+file://${root}#${commit}`)
-  expect(await project.run(['node_modules/.bin/hookledger', '--version'])).toMatch(/^\d+\.\d+/)
-  const entryPoints = [join(project.dir, 'app.mjs')]
-  const bundled = await build({ entryPoints, bundle: true, platform: 'node', write: false })
-  expect(bundled.warnings).toEqual([])
-}, 400_000)
+  const registry = (await project.run(['npm', 'config', 'get', 'registry'])).trim()
+  const env = {
+    ...stockNode(22),
+    // Yarn has a registry of its own, and Yarn 1 would reuse an earlier tarball of the same version.
+    [name === 'Yarn 1' ? 'YARN_REGISTRY' : 'YARN_NPM_REGISTRY_SERVER']: registry,
+    YARN_CACHE_FOLDER: join(project.dir, '.cache'),
+    YARN_ENABLE_TELEMETRY: '0',
+  }
+  await project.run(
+    [...manager, 'add', await packedTarball(), ...['pg', 'stripe'].map(pinned)],
+    env,
+  )
+  // Plug'n'Play has no node_modules, so Yarn must start Node.
+  const node = name.startsWith('Yarn 4') ? [...manager, 'node'] : ['node']
+  await expectAppToWork(project, [...node, 'app.mjs'], env)
+  const cli = [...manager, ...exec, 'hookledger']
+  await project.run([...cli, 'init'], env)
+  project.write('.env', `DATABASE_URL=${(await openDatabase()).url}`)
+  expect(await project.run([...cli, 'audit'], env)).toContain('stripe has never been reconciled')
+})
+
+it.each([
+  [10, 22],
+  [11, 24],
+])(
+  'builds itself from a git URL with npm %i, and bundles without the optional packages',
+  async (npm, node) => {
+    const project = temporary(createProject('test/stacks/fixtures/app'))
+    const env = { ...stockNode(node), npm_config_prefer_offline: 'true' }
+    expect(parseInt(await project.run(['npm', '--version'], env))).toBe(npm)
+    const commit = (await project.run(['git', '-C', root, 'rev-parse', 'HEAD'])).trim()
+    await project.run(['npm', 'install', '--no-audit', `git+file://${root}#${commit}`], env)
+    expect(await project.run(['node_modules/.bin/hookledger', '--version'])).toMatch(/^\d+\.\d+/)
+    const entryPoints = [join(project.dir, 'app.mjs')]
+    const bundled = await build({ entryPoints, bundle: true, platform: 'node', write: false })
+    expect(bundled.warnings).toEqual([])
+  },
+  900_000,
+)

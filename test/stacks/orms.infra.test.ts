@@ -1,34 +1,37 @@
+/** The ORMs on both ends of the supported versions. */
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { checkOutRelease } from '../compatibility/released.ts'
+import { blocks, page } from '../docs/pages.ts'
 import { createHookledgerDatabase } from '../support/hookledger-database.ts'
-import { installPacked, pinned, root, type Project } from '../support/packed.ts'
+import { installPacked, root, type Project } from '../support/packed.ts'
 import { applyOnce, describeInApp, describeInHandler, useScene } from './conformance.ts'
 import { compare, expectSameRows, ormClients } from './differential.ts'
 import { describeJoinablePrisma, describeJoinableTypeOrm } from './joinable-orms.ts'
 import { features } from './old-programs.ts'
+import { describeQueryBuilders } from './query-builder-cases.ts'
+import { describeSequelize } from './sequelize-cases.ts'
 import { expectEveryStatementInPlace, misplaced, runUntilKilled } from './shared-traffic.ts'
+import { ends, packagesOf, versionOf } from './supported-versions.ts'
 import { describeTypeOrm } from './typeorm-cases.ts'
 
 const scene = useScene()
 const nest = ['common', 'core', 'platform-express'].map((name) => `@nestjs/${name}@12.6.3`)
 
-describe.each([
-  ['7.10.1', '1.1.4'],
-  ['6.19.3', '0.3.27'],
-])('Prisma %s and TypeORM %s', (prisma, typeorm) => {
+describe.each(ends)('the %s supported ORMs', (end) => {
+  const prisma = versionOf('prisma', end)
   let project: Project
   const load = (name: string) => createRequire(join(project.dir, 'package.json'))(name)
 
   beforeAll(async () => {
-    const packages = ['prisma', '@prisma/client', '@prisma/adapter-pg'].map(
-      (name) => `${name}@${prisma}`,
-    )
+    const packages = ['@prisma/client', '@prisma/adapter-pg'].map((name) => `${name}@${prisma}`)
     project = await installPacked(
-      [...packages, `typeorm@${typeorm}`, ...nest, pinned('pg')],
+      [...packages, ...packagesOf('orms', end), ...nest],
       'test/stacks/fixtures/orms',
     )
+    for (const { file, text } of blocks(page('docs/reference/orms.md')))
+      if (file) project.write(file, text)
     if (prisma.startsWith('6')) {
       const schema = project.read('schema.prisma')
       project.write(
@@ -42,7 +45,7 @@ describe.each([
       PRISMA_SCHEMA_ENGINE_BINARY: 'no-engine',
       PRISMA_QUERY_ENGINE_LIBRARY: 'no-engine',
     })
-  }, 300_000)
+  }, 600_000)
   afterAll(() => project?.remove())
 
   describeInHandler('Prisma', scene, {
@@ -63,6 +66,14 @@ describe.each([
     expect(state.last_error).toContain('hookledger/prisma')
   })
 
+  it('refuses a joinable pool in PrismaPg', async () => {
+    const pool = load('hookledger').joinable(
+      new (load('pg').Pool)({ connectionString: scene.bench.database.url }),
+    )
+    const connect = async () => new (load('@prisma/adapter-pg').PrismaPg)(pool).connect()
+    await expect(connect()).rejects.toMatchObject({ code: 'HKL_CLIENT_UNSUPPORTED' })
+  })
+
   describeInApp('Prisma', scene, (connectionString) => {
     const adapter = new (load('@prisma/adapter-pg').PrismaPg)({ connectionString })
     const root = new (load('@prisma/client').PrismaClient)({ adapter })
@@ -71,12 +82,15 @@ describe.each([
   })
 
   describeTypeOrm(scene, (name) => load(name))
+  describeQueryBuilders(scene, load)
+  describeSequelize(scene, load)
 
   describeJoinablePrisma(scene, load)
   describeJoinableTypeOrm(scene, load)
 
-  it.each(['Prisma', 'TypeORM'])('keeps handlers and requests apart on joinable %s', (library) =>
-    expectEveryStatementInPlace(project, library),
+  it.each(['pg', 'Drizzle', 'Kysely', 'Knex', 'Prisma', 'TypeORM'])(
+    'keeps handlers and requests apart on joinable %s',
+    (library) => expectEveryStatementInPlace(project, library),
   )
 
   const clients = ormClients(load)
@@ -84,7 +98,7 @@ describe.each([
     expectSameRows(clients[library]),
   )
 
-  it.runIf(typeorm.startsWith('1')).each(features)(
+  it.runIf(end === 'newest').each(features)(
     'would see that 0.7.0 differs in %s',
     async (feature) => {
       const { released } = await checkOutRelease('0.7.0')

@@ -13,11 +13,12 @@ import { testCertificate } from '../outbox/destinations/test-certificate.ts'
 import { freePort } from '../support/free-port.ts'
 import { createHookledgerDatabase } from '../support/hookledger-database.ts'
 import { installPacked, pinned, type Project } from '../support/packed.ts'
+import { tools } from '../support/tools.ts'
 
 const secret = 'whsec_0123456789abcdef'
 const subject = 'user:1'
 const patience = { timeout: 120_000, interval: 200 }
-const tool = (path: string) => program([`/opt/hookledger/${path}`], 'what .ci/run installs')
+const tool = (path: string) => program([`${tools}/${path}`], 'what .ci/setup installs')
 
 let project: Project
 beforeAll(async () => {

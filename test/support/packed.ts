@@ -39,6 +39,8 @@ async function runIn(cwd: string, [command, ...args]: string[], env = {}): Promi
 
 /** The path of the tarball. The first test file of a run builds it while the others wait. */
 export async function packedTarball(): Promise<string> {
+  // To save the build while you work on a test, name a tarball that you have packed.
+  if (process.env['HOOKLEDGER_TARBALL']) return process.env['HOOKLEDGER_TARBALL']
   const lock = new pg.Client(databaseUrl('postgres'))
   await lock.connect()
   try {
@@ -64,7 +66,8 @@ export function createProject(from?: string) {
   const project = {
     dir,
     /** Resolves with stdout. Rejects with all output if the command fails. */
-    run: (command: string[], env: NodeJS.ProcessEnv = {}) => runIn(dir, command, env),
+    run: (command: string[], env: NodeJS.ProcessEnv = {}, folder = '.') =>
+      runIn(join(dir, folder), command, env),
     install: (...packages: string[]) =>
       runIn(dir, ['npm', 'install', '--no-audit', '--no-fund', '--prefer-offline', ...packages]),
     read: (path: string) => fs.readFileSync(join(dir, path), 'utf8'),
