@@ -15,11 +15,17 @@ export interface PlanNode {
 /** One statement that ran, with all nodes of its plan. */
 export interface CapturedPlan {
   readonly text: string
+  readonly cost: number
+  /** Whether the setting `jit` was on. */
+  readonly hasJit: boolean
   readonly nodes: readonly PlanNode[]
 }
 
 /** A pool that explains whatever runs on it, and what it has explained so far. */
-export function createExplainingPool(database: TestDatabase): {
+export function createExplainingPool(
+  database: TestDatabase,
+  more: Record<string, string> = {},
+): {
   readonly pool: pg.Pool
   readonly plans: CapturedPlan[]
 } {
@@ -33,6 +39,8 @@ export function createExplainingPool(database: TestDatabase): {
     'auto_explain.log_format': 'json',
     'auto_explain.log_level': 'notice',
     'auto_explain.log_parameter_max_length': '0',
+    'auto_explain.log_settings': 'on',
+    ...more,
   }
   const options = Object.entries(settings).map(([name, value]) => `-c ${name}=${value}`)
   const pool = database.pool({ max: 8, options: options.join(' ') })
@@ -40,11 +48,21 @@ export function createExplainingPool(database: TestDatabase): {
     client.on('notice', ({ message = '' }) => {
       const start = message.indexOf('plan:\n')
       if (start === -1) return
-      const { 'Query Text': text, Plan: plan } = JSON.parse(message.slice(start + 6)) as {
+      const {
+        'Query Text': text,
+        Plan: plan,
+        Settings,
+      } = JSON.parse(message.slice(start + 6)) as {
         'Query Text': string
         Plan: JsonPlan
+        Settings?: { jit?: string }
       }
-      plans.push({ text, nodes: flatten(plan) })
+      plans.push({
+        text,
+        cost: plan['Total Cost'],
+        hasJit: Settings?.jit !== 'off',
+        nodes: flatten(plan),
+      })
     })
   })
   return { pool, plans }
@@ -52,6 +70,7 @@ export function createExplainingPool(database: TestDatabase): {
 
 interface JsonPlan {
   readonly 'Node Type': string
+  readonly 'Total Cost': number
   readonly 'Relation Name'?: string
   readonly 'Index Name'?: string
   readonly 'Actual Rows'?: number
