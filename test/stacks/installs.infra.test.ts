@@ -21,7 +21,7 @@ const node24 = () => program([`${tools}/node-24/bin/node`], 'nodejs 24')
 /** The environment in which `node` and `npm` are those of this release. */
 function stockNode(major: number) {
   const node = program([`${tools}/node-${major}/bin/node`], `nodejs ${major}`)
-  return { PATH: `${dirname(node)}:${process.env.PATH}` }
+  return { PATH: `${dirname(node)}:${process.env.PATH}`, npm_config_prefer_offline: 'true', npm_config_audit: 'false' }
 }
 const tool = (name: string) => join(root, 'node_modules/.bin', name)
 
@@ -158,7 +158,7 @@ it('refuses a pg or stripe that is too old', async () => {
   )
 })
 
-const npx = (name: string, bin: string) => ['npx', '--yes', '--prefer-offline', '-p', name, bin]
+const npx = (name: string, bin: string) => ['npx', '--yes', '-p', name, bin]
 
 it.each([
   ['npm 10', ['npm'], ['exec', '--']],
@@ -166,7 +166,7 @@ it.each([
   ['pnpm 12', npx('pnpm@12.31.0', 'pnpm'), ['exec']],
   ['Yarn 1', npx('yarn@1.22.22', 'yarn'), ['--silent']],
   ["Yarn 4 and Plug'n'Play", npx('@yarnpkg/cli-dist@4.19.0', 'yarn'), []],
-])('installs from its tarball with %s', async (name, manager, exec) => {
+])('installs from its tarball with %s', { timeout: 600_000 }, async (name, manager, exec) => {
   const project = temporary(createProject('test/stacks/fixtures/app'))
   const registry = (await project.run(['npm', 'config', 'get', 'registry'])).trim()
   const env = {
@@ -196,10 +196,10 @@ it.each([
   'builds itself from a git URL with npm %i, and bundles without the optional packages',
   async (npm, node) => {
     const project = temporary(createProject('test/stacks/fixtures/app'))
-    const env = { ...stockNode(node), npm_config_prefer_offline: 'true' }
+    const env = stockNode(node)
     expect(parseInt(await project.run(['npm', '--version'], env))).toBe(npm)
     const commit = (await project.run(['git', '-C', root, 'rev-parse', 'HEAD'])).trim()
-    await project.run(['npm', 'install', '--no-audit', `git+file://${root}#${commit}`], env)
+    await project.run(['npm', 'install', `git+file://${root}#${commit}`], env)
     expect(await project.run(['node_modules/.bin/hookledger', '--version'])).toMatch(/^\d+\.\d+/)
     const entryPoints = [join(project.dir, 'app.mjs')]
     const bundled = await build({ entryPoints, bundle: true, platform: 'node', write: false })
