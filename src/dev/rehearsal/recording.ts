@@ -177,9 +177,9 @@ export function parseRecording(bytes: Uint8Array): Recording {
 /** Serves the recorded writes in order, and for a read its latest response before the next write. */
 export function replayTarget(exchanges: readonly Exchange[]): Target {
   // Whether reconciliation fetches a payment depends on the second in which it runs. The sale's own fetch has the
-  // same response, although the SDK writes `expand[0]` for `expand[]`. `narrow` adds a customer that is not recorded.
+  // same response, although the SDK writes `expand[0]` for `expand[]`.
   const routeOf = ({ method, path }: { method: string; path: string }): string =>
-    `${method} ${path.replaceAll(/(?:created[^=]*|start_time|end_time)=\d+|(?<=expand)[^=]*|(?<=created.*)&customer=\w+$/g, '')}`
+    `${method} ${unnarrowed(path).replaceAll(/(?:created[^=]*|start_time|end_time)=\d+|(?<=expand)[^=]*/g, '')}`
   const operations = new Map<string, string>()
   let written = -1
   return async (call) => {
@@ -217,6 +217,11 @@ export function replayTarget(exchanges: readonly Exchange[]): Target {
       body: renamed({ ...(found.body as object), ...moved }, operations),
     }
   }
+}
+
+/** `narrow` adds a customer to the lists of a period, after the relay has recorded the path. */
+function unnarrowed(path: string): string {
+  return path.includes('created') ? path.replace(/&customer=\w+$/, '') : path
 }
 
 function renamed(body: unknown, operations: ReadonlyMap<string, string>): unknown {
