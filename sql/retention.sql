@@ -200,7 +200,7 @@ $$;
 -- Identities and their traces, long after any provider resends. Unfinished ones are never touched; the
 -- walk ends at the first that is young enough, so that it costs what it drops.
 create or replace function /* schema */drop_identities(keep_days integer, at_most integer) returns integer
-language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+language plpgsql security definer set search_path = pg_catalog, pg_temp set jit = off as $$
 declare
   cutoff timestamptz := now() - make_interval(days =>
     coalesce((select /* schema */kept_days(keep_days, r.identity_days) from /* schema */retention r), 36500));

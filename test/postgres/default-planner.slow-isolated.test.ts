@@ -43,9 +43,9 @@ const commands = [
   ...['dead list', 'dead errors', 'outbox list --state all', 'outbox show {operation_id}'],
   ...exportNames.map((name) => `export ${name} --since 1d`),
   ...['billing import', 'billing sync', 'erase user:76', 'prune', 'migrate', 'reconcile'],
-  'replay --all-dead --dry-run',
+  'replay --dry-run --since 2h',
   `findings assign {finding_id} --owner ada ${by}`,
-  `findings dismiss {finding_id} ${by}`,
+  `findings dismiss {finding_id} --until ${new Date(Date.now() + 7 * 86_400_000).toISOString().slice(0, 10)} ${by}`,
   `outbox retry --destination email ${by}`,
   `grant user:76 --entitlement pro ${by}`,
   `credits grant user:76 tokens 5 --key a ${by}`,
@@ -126,8 +126,8 @@ describe.each([
     vi.stubGlobal('hookledger', create())
     const config = writeTemporary('export default globalThis.hookledger', 'config.mjs')
     const { code, stderr } = await run([...filled(line).split(' '), '--config', config])
-    // With 3, a command has run and found something.
-    expect([0, 3], stderr).toContain(code)
+    // With 3, a command has run and found something. The count exits with 1 until Stripe's lists were read.
+    expect(line === 'takings count' ? [0, 1] : [0, 3], stderr).toContain(code)
     expect(plans).not.toEqual([])
     expect(compiled()).toEqual([])
   })

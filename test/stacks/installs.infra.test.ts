@@ -21,7 +21,11 @@ const node24 = () => program([`${tools}/node-24/bin/node`], 'nodejs 24')
 /** The environment in which `node` and `npm` are those of this release. */
 function stockNode(major: number) {
   const node = program([`${tools}/node-${major}/bin/node`], `nodejs ${major}`)
-  return { PATH: `${dirname(node)}:${process.env.PATH}`, npm_config_prefer_offline: 'true', npm_config_audit: 'false' }
+  return {
+    PATH: `${dirname(node)}:${process.env.PATH}`,
+    npm_config_prefer_offline: 'true',
+    npm_config_audit: 'false',
+  }
 }
 const tool = (name: string) => join(root, 'node_modules/.bin', name)
 

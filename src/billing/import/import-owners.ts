@@ -51,10 +51,13 @@ export async function readKnown(
     claimed: claims[index]?.[0]?.orderId,
     names: [...own, ...names({ subscription })],
   }))
-  return db.query<Known>({
-    text: knownSql(db.schema),
-    values: [JSON.stringify(keys), provider, account, environment],
-  })
+  // A transaction has JIT off. Otherwise PostgreSQL would compile this for every page.
+  return db.transaction((tx) =>
+    tx.query<Known>({
+      text: knownSql(db.schema),
+      values: [JSON.stringify(keys), provider, account, environment],
+    }),
+  )
 }
 
 /** The buyer's pseudonym, if the object precedes their erasure. Without it, `--link` would store the name again. */

@@ -206,7 +206,8 @@ export class OrderStage extends Stage {
   }
 
   #query<R extends object>(text: string): Promise<R[]> {
+    // A transaction has JIT off, also behind a pooler.
     const db = partsOf(this.app).database()
-    return db.transaction((tx) => tx.query<R>({ text }), { setup: 'set local jit = off' })
+    return db.transaction((tx) => tx.query<R>({ text }))
   }
 }

@@ -24,7 +24,7 @@ export function setStatementTimeout(pool: object, ms: number): void {
 const isUsualSql = `current_setting('DateStyle') like 'ISO%' and current_setting('standard_conforming_strings') = 'on'
   and current_setting('default_transaction_isolation') = 'read committed'`
 
-/** Detects a pooler and unusual settings, and applies the pool's timeout. Sends one statement per connection. */
+/** Detects a pooler and unusual settings, and gives our own pool its timeout and no JIT. Sends one statement per connection. */
 export async function configureSession(pool: object, client: pg.PoolClient): Promise<void> {
   if (configured.has(client) || !isOutside(client)) return
   // A pooler announces a process id of its own. Only a wrapped client has none.
@@ -34,7 +34,7 @@ export async function configureSession(pool: object, client: pg.PoolClient): Pro
   const applied =
     timeout === undefined
       ? 'null'
-      : `case when ${isDirect} then set_config('statement_timeout', '${timeout}', false) end`
+      : `case when ${isDirect} then set_config('statement_timeout', '${timeout}', false) || set_config('jit', 'off', false) end`
   const text = `select (${isUsualSql})::text as is_usual, (${isDirect})::text as is_direct, ${applied} as timeout`
   const [row] = (await send(client, text, undefined)).rows as Record<string, string | null>[]
   configured.add(client)
@@ -58,6 +58,8 @@ export function needsTransaction(pool: object): boolean {
 export function localSettings(pool: object): Settings {
   const timeout = behindPooler.has(pool) ? timeouts.get(pool) : undefined
   return {
+    // Subqueries make our estimates high, and compiling a statement then takes far longer than running it.
+    jit: 'off',
     ...(timeout !== undefined && { statement_timeout: timeout }),
     ...(unusual.has(pool) && { DateStyle: 'ISO', standard_conforming_strings: 'on' }),
   }

@@ -1,6 +1,7 @@
 /** The tests' server has JIT off, but PostgreSQL's default is on. */
 import { expect, it, onTestFinished } from 'vitest'
 import { claimSettings, claimStatement } from '../../../src/engine/claim/claim.ts'
+import { createDatabase, createPool } from '../../../src/postgres/connection/pool.ts'
 import { setLocal } from '../../../src/postgres/keyed-plans.ts'
 import { closeDecidedEvents } from '../../../src/reconciliation/checks/events.ts'
 import { benchOver, createHookledgerDatabase } from '../../support/hookledger-database.ts'
@@ -32,4 +33,14 @@ it('closes the findings of decided events without JIT', async () => {
   expect(await bench.rows(`select jit, current_setting('jit') as usual from public.seen`)).toEqual([
     { jit: 'off', usual: 'on' },
   ])
+})
+
+it("turns JIT off in transactions and on its own pool, but not in the app's sessions", async () => {
+  const database = await createHookledgerDatabase()
+  const own = createPool({ connectionString: `${database.url}?options=-c%20jit%3Don` })
+  onTestFinished(() => own.end().then(() => database.drop()))
+  const read = async (db) => (await db.query({ text: 'show jit' }))[0].jit
+  const shared = createDatabase(database.pool({ max: 1, options: '-c jit=on' }), 'hookledger')
+  expect([await shared.transaction(read), await read(shared)]).toEqual(['off', 'on'])
+  expect(await read(createDatabase(own, 'hookledger'))).toBe('off')
 })
