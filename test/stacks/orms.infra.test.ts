@@ -30,7 +30,7 @@ describe.each(ends)('the %s supported ORMs', (end) => {
       [...packages, ...packagesOf('orms', end), ...nest],
       'test/stacks/fixtures/orms',
     )
-    for (const { file, text } of blocks(page('docs/reference/orms.md')))
+    for (const { file, text } of blocks(page('docs/guides/orms.md')))
       if (file) project.write(file, text)
     if (prisma.startsWith('6')) {
       const schema = project.read('schema.prisma')

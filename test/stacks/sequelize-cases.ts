@@ -1,4 +1,4 @@
-/** Sequelize in both directions, with the recipe as the reference prints it. */
+/** Sequelize in both directions, with the recipe as the manual prints it. */
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { applyOnce, describeInApp, describeInHandler } from './conformance.ts'
 
