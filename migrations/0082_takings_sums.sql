@@ -4,7 +4,9 @@ alter table /* schema */takings_sources
   -- The kinds of line that have a list of their own.
   add column lists text[] not null default '{payment,sale,refund,dispute}',
   -- The ids of earlier names of the provider's sources, under which a payment may be recorded too.
-  add column former_ids integer[] not null default '{}';
+  add column former_ids integer[] not null default '{}',
+  -- The settled lines before this time are still to be judged again. Null if none are.
+  add column review_before timestamptz;
 
 alter table /* schema */takings_lines
   -- For a payment, what the provider has refunded or is refunding. Null if that is unknown.

@@ -5,7 +5,7 @@ import { query, transaction, unsettled, type TakingsRun } from './context.ts'
 import { dayMs, outcomeSql, periodMs } from './outcomes.ts'
 
 const pageSize = 1000
-const rejudgedWeeks = 5
+const reviewedDays = 35
 const prunedAtOnce = 2000
 
 interface Key {
@@ -13,17 +13,14 @@ interface Key {
   readonly id: string
 }
 
-/**
- * Judges the unsettled lines, and with `isAll` those of 35 days too. Returns whether an outcome changed, and stops
- * early if `signal` is aborted.
- */
+/** Judges the unsettled lines. Returns whether an outcome changed, and stops early if `signal` is aborted. */
 export async function judgeLines(
   db: Database,
   source: string,
-  { isAll = false, signal }: { readonly isAll?: boolean; readonly signal?: AbortSignal },
+  { signal }: { readonly signal?: AbortSignal },
 ): Promise<boolean> {
   let isChanged = false
-  for await (const keys of keysToJudge(db, source, isAll))
+  for await (const keys of keysToJudge(db, source))
     for (const page of inSlices(keys, pageSize)) {
       isChanged = (await judgePage(db, page)) || isChanged
       if (signal?.aborted) return isChanged
@@ -31,7 +28,7 @@ export async function judgeLines(
   return isChanged
 }
 
-async function* keysToJudge(db: Database, source: string, isAll: boolean): AsyncGenerator<Key[]> {
+async function* keysToJudge(db: Database, source: string): AsyncGenerator<Key[]> {
   const s = db.schema
   const ofSource = `l.source_id in (select source_id from ${s}takings_accounts where source = $1)`
   const lines = `select l.source_id, l.id from ${s}takings_lines l where ${ofSource}`
@@ -52,11 +49,42 @@ async function* keysToJudge(db: Database, source: string, isAll: boolean): Async
         and x.answered_at > (select counted_at - interval '5 minutes' from ${s}takings_sources where source = $1)`,
     values: [source],
   })
-  for (let week = 0; isAll && week < rejudgedWeeks; week++)
-    yield await query<Key>(db, {
-      text: `${lines} and l.occurred_at >= now() - interval '${week + 1} weeks' and l.occurred_at < now() - interval '${week} weeks'`,
-      values: [source],
+}
+
+/** Stores that the lines of 35 days are to be judged again. Without `restarts`, an unfinished review keeps its place. */
+export async function planReview({ db, owner }: TakingsRun, restarts: boolean): Promise<void> {
+  await query(db, {
+    text: `update ${db.schema}takings_sources set review_before = 'infinity' where source = $1 and ($2 or review_before is null)`,
+    values: [owner.source, restarts],
+  })
+}
+
+/** Judges at least one page, newest first, and stores its place after each. Returns false if no review was due. */
+export async function continueReview({ db, owner, run }: TakingsRun): Promise<boolean> {
+  const s = db.schema
+  let [place] = await query<{ before: string | null }>(db, {
+    text: `select review_before::text as before from ${s}takings_sources where source = $1`,
+    values: [owner.source],
+  })
+  if (!place?.before) return false
+  while (place?.before) {
+    const keys: (Key & { at: string })[] = await query(db, {
+      text: `select source_id, id, occurred_at::text as at from ${s}takings_lines
+        where source_id + 0 = any (array(select source_id from ${s}takings_accounts where source = $1))
+          and occurred_at < $2::timestamptz and occurred_at >= now() - interval '${reviewedDays} days'
+        order by occurred_at desc fetch first ${pageSize} rows with ties`,
+      values: [owner.source, place.before],
     })
+    for (const page of inSlices(keys, pageSize)) await judgePage(db, page)
+    // Another run may have moved the place or restarted the review, and then continues it.
+    ;[place] = await query<{ before: string | null }>(db, {
+      text: `update ${s}takings_sources set review_before = $3::timestamptz where source = $1 and review_before = $2::timestamptz
+        returning review_before::text as before`,
+      values: [owner.source, place.before, keys[pageSize - 1]?.at ?? null],
+    })
+    if (run.signal.aborted) break
+  }
+  return true
 }
 
 function judgePage(db: Database, keys: readonly Key[]): Promise<boolean> {

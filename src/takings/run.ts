@@ -12,7 +12,7 @@ import { ownershipOf, type TakingsConfig } from './coverage.ts'
 import { examine } from './examine.ts'
 import type { Feed, LineToExamine } from './feed.ts'
 import { closeFindings, openFindings, readUnexplained } from './findings.ts'
-import { judgeLines, prune, storeCounts } from './judge.ts'
+import { continueReview, judgeLines, planReview, prune, storeCounts } from './judge.ts'
 import { keptMs, readLists } from './lists.ts'
 import { mollieFeed } from './mollie-feed.ts'
 import { hourMs } from './outcomes.ts'
@@ -33,14 +33,17 @@ export async function runTakings(
     isThorough: options.how !== 'scheduled',
     readerOf: createReaders(run, config.reconcileByHand),
   }
-  const isAll = (await registerSource(context)) || context.isThorough
+  const isReconfigured = await registerSource(context)
+  const isAll = isReconfigured || context.isThorough
+  if (isAll) await planReview(context, isReconfigured || !options.isDue)
   // A provider that has just failed reconciliation is not asked again.
   const fetcher = new Fetcher(context, steps.isStopped ? (steps.problems.at(-1) ?? null) : null)
   // The lists have a budget of their own, so that one that does not end cannot keep a finding from opening.
   if (!steps.isStopped)
     await readLists({ ...context, readerOf: createReaders(run, config.reconcileByHand) })
 
-  let isChanged = await judgeLines(db, source.name, { isAll, signal })
+  let isChanged = await judgeLines(db, source.name, { signal })
+  if (isAll && !signal.aborted) await continueReview(context)
   const judgeAfter = async (lines: readonly LineToExamine[]): Promise<void> => {
     if (await fetcher.fetch(lines))
       isChanged = (await judgeLines(db, source.name, { signal })) || isChanged
@@ -54,7 +57,9 @@ export async function runTakings(
   )
   await closeFindings(context)
   if (unexplained.length > 0) await openFindings(context, (line) => fetcher.has(line))
-  await storeCounts(db, source.name, isChanged || isAll)
+  // The rest of an earlier run's review comes last, so that it delays no finding about a new sale.
+  const hasContinued = !isAll && !signal.aborted && (await continueReview(context))
+  await storeCounts(db, source.name, isChanged || isAll || hasContinued)
   const problem =
     fetcher.problem ?? (signal.aborted ? 'the time ran out, and the next run continues' : null)
   // The problem of a refused fetch stays until its line is fetched again, because no finding can open before that.
@@ -66,7 +71,7 @@ export async function runTakings(
       text: `update ${db.schema}takings_sources set problem = $2 where source = $1 and problem is distinct from $2`,
       values: [source.name, problem?.slice(0, 500) ?? null],
     })
-  if (options.how === 'deep' && !signal.aborted) await prune(context, keptMs)
+  if ((options.how === 'deep' || hasContinued) && !signal.aborted) await prune(context, keptMs)
 }
 
 function feedOf({ sources }: TakingsConfig, { source }: SourceRun): Feed {

@@ -182,6 +182,22 @@ describe('the reading of takings', () => {
     expect(paths(await shop.takings('scheduled'))).toBe('')
   })
 
+  it('continues to judge older lines after a deep run that had no time for them', async () => {
+    const shop = await open()
+    const { id } = pay(shop)
+    await shop.deliver().then(shop.settle)
+    await shop.asOwner(`update ledger_payments set amount = 49;
+      update takings_lines set occurred_at = now() - interval '28 days';
+      insert into takings_lines (source_id, id, kind, payments, amount, currency, status, occurred_at, outcome)
+        select source_id, 'ch_' || n, kind, array['pi_' || n], amount, currency, 'failed', now() - n * interval '1 minute', 'returned'
+        from takings_lines, generate_series(1, 1001) n`)
+    await shop.takings('deep', { signal: AbortSignal.abort() })
+    expect((await shop.stored()).counts.payment.unexplained).toBe(0)
+    await shop.takings('scheduled')
+    await shop.takings('scheduled')
+    expect(await shop.unexplained()).toMatchObject([{ evidence: { payment: id } }])
+  })
+
   it('reads an earlier period on request, and claims no more than it read', async () => {
     const shop = await open()
     const day = 86_400_000
