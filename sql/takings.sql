@@ -127,14 +127,15 @@ left join lateral (
       select from /* schema */ledger_decisions x join /* schema */inbox_events y using (event_key)
       where x.decision_id = e.decision_id and x.evidence -> 'shadow' is null and y.event_id not like 'object:import:%' offset 0)) as is_current
   from /* schema */fulfillment_effects e where o.feature = 'billing' and e.order_id = o.order_id and e.effect_type = 'sale' limit 1) b on true
+left join lateral (select e.decision_id, e.data from /* schema */fulfillment_effects e
+  where o.feature = 'orders' and e.order_id = o.order_id and e.effect_type = 'fulfillment' limit 1) done on true
 -- An order is not a delivery. This looks for the delivery of this very sale.
 cross join lateral (select case
     when o.feature is null then o.order_id is not null
     -- A tag names the row to serve. `fulfill` is skipped only for a row that the app itself has marked as paid.
-    when o.feature = 'orders' then (l.kind = 'sale' or coalesce(o.order_id = any (t.order_ids), true)) and exists (
-      select from /* schema */fulfillment_effects e where e.order_id = o.order_id and e.effect_type = 'fulfillment'
-        and (e.data -> 'isShipped' is null or not exists (select from /* schema */ledger_decisions x
-          where x.decision_id = e.decision_id and x.evidence ->> 'row_state' = 'open' offset 0)))
+    when o.feature = 'orders' then (l.kind = 'sale' or coalesce(o.order_id = any (t.order_ids), true)) and done.decision_id is not null
+      and (done.data -> 'isShipped' is null or not exists (select from /* schema */ledger_decisions x
+        where x.decision_id = done.decision_id and x.evidence ->> 'row_state' = 'open' offset 0))
     when t.has_other_subject or b.is_current and b.data -> 'imported' = 'true' then false
     when b.sale is null then l.id like 'cs\_%' and exists (
       select from /* schema */fulfillment_effects e where e.order_id = o.order_id and e.effect_type = 'subscribed')
@@ -233,8 +234,7 @@ cross join lateral (select case
     when l.kind in ('payment', 'sale') then case when m.is_returned then null
       when o.feature = 'billing' then case when t.has_other_subject then 'subject' end
       -- `fulfill` gets one sale, so a row with several payments does not show which.
-      when exists (select from /* schema */fulfillment_effects e where e.order_id = o.order_id and e.effect_type = 'fulfillment'
-          and not (e.data ->> 'itemsTotal')::bigint <@ any (t.items_totals))
+      when not (done.data ->> 'itemsTotal')::bigint <@ any (t.items_totals)
         and (o.order_id in (k.session, k.invoice) or c.is_rows and l.amount > 0 and (
           select count(distinct x.payment_id) = 1 and min(x.amount) = l.amount from /* schema */ledger_payments x where x.order_id = o.order_id)) then 'items' end
     -- The other checks concern a refund or dispute that is recorded, and not one of another app's sale.
@@ -251,7 +251,7 @@ cross join lateral (select case
     when l.detail is distinct from 'owed' or r.is_reversal or h.is_refunded or h.is_disputed or h.refunds + h.losses >= p.amount
       or o.state in ('refunded', 'lost', 'disputed', 'partly_paid') or b.data -> 'imported' = 'true' and b.decision_id >= r.failed_by
       -- Money whose refund failed before the fulfillment has paid for the order.
-      or exists (select from /* schema */fulfillment_effects e where e.order_id = o.order_id and e.effect_type = 'fulfillment' and e.decision_id >= r.failed_by)
+      or done.decision_id >= r.failed_by
       or exists (select from /* schema */findings g where g.order_id = o.order_id
         and (g.kind = 'request_failed' or g.kind = 'refund_failed' and g.dismissed_until is not null) and g.last_seen_at >= r.failed_at) then null
     -- Refunds that only add up to the debt end it as retries, or where release 0.8 has counted them.

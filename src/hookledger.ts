@@ -175,7 +175,7 @@ export interface Hookledger<B = Billing> {
    */
   reconcile(options?: ReconcileRequest): Promise<ReconcileReport>
   /**
-   * Counts what Stripe took in a period by its outcome, as far as reconciliation has read it. It sends no request.
+   * Counts what your providers took in a period by its outcome, as far as reconciliation has read it. It sends no request.
    *
    * @throws HookledgerError HKL_TAKINGS_INVALID for an invalid period
    */

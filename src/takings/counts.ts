@@ -4,7 +4,7 @@ import { warnUnknown } from '../core/unknown-options.ts'
 import type { Database } from '../postgres/executor.ts'
 import { readOnlySetup } from '../postgres/keyed-plans.ts'
 import { coverageOf, displayNames, type TakingsConfig } from './coverage.ts'
-import { countsOf, hourMs, periodMs, type CountRow, type TakingsCounts } from './outcomes.ts'
+import { countsOf, hourMs, outcomeSql, periodMs, type CountRow, type TakingsCounts } from './outcomes.ts'
 
 /** The argument of `takings`. */
 export interface TakingsPeriod {
@@ -54,8 +54,8 @@ export async function countTakings(
   const rows = await db.transaction(
     (tx) =>
       tx.query<CountRow>({
-        text: `select kind, outcome, count(distinct (id, coalesce(account, own_ids::text)))::integer as lines
-          from ${db.schema}takings join ${db.schema}takings_sources using (source)
+        text: `select kind, ${outcomeSql} as outcome, count(distinct (id, coalesce(account, own_ids::text)))::integer as lines
+          from ${db.schema}takings_verdicts v join ${db.schema}takings_sources using (source)
           where occurred_at >= ${fromSql} and occurred_at < coalesce($2::timestamptz, 'infinity') and source = any ($3::text[])
           group by 1, 2`,
         values: [from, to, covered],

@@ -161,6 +161,7 @@ export class DevSession {
       env_file: envFile,
       ...(sendsEmails && { email_url: resend ? `${provider.url}/emails` : mail.url }),
     })
+    keepCounting(project, provider.url, this.#closing, this.#out)
     const { simulated: orders, report: fullReport } = options
     if (orders !== null)
       await withConnection(this.#world, project, (db) =>
@@ -181,7 +182,6 @@ export class DevSession {
       )
     else if (options.worker) reconcileOnce(project, provider.url, this.#closing, this.#out)
     else this.#out.note('no worker: events wait until your app calls hookledger.start()')
-    keepCounting(project, provider.url, this.#closing, this.#out)
     serving.setLogLevel(this.#logLevel(false))
     await this.#shutdown.requested
     this.#out.note('stopping: finishing current work')
