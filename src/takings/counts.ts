@@ -4,7 +4,14 @@ import { warnUnknown } from '../core/unknown-options.ts'
 import type { Database } from '../postgres/executor.ts'
 import { readOnlySetup } from '../postgres/keyed-plans.ts'
 import { coverageOf, displayNames, type TakingsConfig } from './coverage.ts'
-import { countsOf, hourMs, outcomeSql, periodMs, type CountRow, type TakingsCounts } from './outcomes.ts'
+import {
+  countsOf,
+  hourMs,
+  outcomeSql,
+  periodMs,
+  type CountRow,
+  type TakingsCounts,
+} from './outcomes.ts'
 
 /** The argument of `takings`. */
 export interface TakingsPeriod {

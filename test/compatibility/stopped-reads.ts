@@ -20,6 +20,9 @@ export const reworded = [
   /^(GET \/api\/overview|status|doctor) \S+\.causes\[\d+\]\.(text|action): /,
   /^GET \/api\/overview \S+\.(todo\[\d+\]|first|verdict)/,
   /^GET \/api\/findings\/\S+ \S+\.summary\.(action|happened): /,
+  // Takings claimed what they had not counted, and their sentences knew only Stripe.
+  /^(GET \/api\/overview|status|doctor) \S+\.takings\.(headline|all_served): /,
+  /^(GET \/api\/takings\/summary|takings) \S+\.(headline|all_served|means|notes\[0\]): /,
 ]
 
 /** Stops the database's clock, by putting functions of the same names before the built-in ones. */

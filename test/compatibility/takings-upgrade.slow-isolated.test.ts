@@ -1,4 +1,4 @@
-/** A month that release 0.7.0 handled correctly gets its outcomes after the upgrade, and no finding. */
+/** A month that an earlier release handled correctly gets its outcomes after the upgrade, and no finding. */
 import { join } from 'node:path'
 import { createHookledger, stripe as stripeSource } from 'hookledger'
 import { createStripeDouble, serveStripeDouble } from 'hookledger/testing'
@@ -42,8 +42,8 @@ function playDay(stripe) {
   return plain.payment_intent
 }
 
-it('explains 30 days of sales, with those that creates declined', async () => {
-  const { released } = await checkOutRelease('0.7.0')
+it.each(['0.7.0', '0.8.0'])('explains 30 days of sales and declines of %s', async (version) => {
+  const { released } = await checkOutRelease(version)
   const database = await createTestDatabase()
   onTestFinished(database.drop)
   let agoMs = 0
@@ -84,14 +84,21 @@ it('explains 30 days of sales, with those that creates declined', async () => {
     for (const event of JSON.parse(readFileSync('${file}', 'utf8')))
       await hookledger.ingest(stripeDelivery(event, { secret: '${secret}' }))
     await hookledger.runOnce({ budgetMs: 120000, checks: false })
+    if (${version !== '0.7.0'} && process.argv.includes('count')) await hookledger.reconcile()
     await hookledger.stop()`
-  const deliver = () => {
+  const deliver = (...args) => {
     writeFileSync(file, JSON.stringify(events.splice(0)))
-    return runIn(released, ['--input-type=module', '--eval', program])
+    return runIn(released, ['--input-type=module', '--eval', program, ...args])
   }
   await deliver()
-  for (const paymentIntent of payments) stripe.refund({ paymentIntent, amount: 100 })
+  const [failing] = payments.map((paymentIntent) => stripe.refund({ paymentIntent, amount: 100 }))
+  stripe.cancelRefund(stripe.refund({ paymentIntent: payments[1], status: 'pending' }).id)
   await deliver()
+  // Two smaller refunds make up for one that has failed.
+  stripe.failRefund(failing.id)
+  agoMs -= 60_000
+  for (const amount of [40, 60]) stripe.refund({ paymentIntent: payments[0], amount })
+  await deliver('count')
   await pool.query(
     `update workflow_versions set first_registered_at = now() - interval '29.5 days'`,
   )
@@ -116,7 +123,7 @@ it('explains 30 days of sales, with those that creates declined', async () => {
     counts: {
       payment: { served: 15, declined: 9, other_app: 3, waiting: 0, unexplained: 0 },
       sale: { served: 21, declined: 12, other_app: 3, waiting: 0, unexplained: 0 },
-      refund: { recorded: 3 },
+      refund: { recorded: 6 },
     },
   })
 })
