@@ -98,6 +98,17 @@ it.each([422, 429, 500])(
   },
 )
 
+it('replaces no operation with another key, even the only one of its destination', async () => {
+  const to = 'warehouse@example.com'
+  const fulfill = ({ outbox }) => outbox.add({ to: 'email', key: 'ship', body: { to } })
+  const { shop, sent, resend } = await sell({ fulfill }, { [to]: 429 })
+  await resend('operator')
+  expect(sent).toEqual([email])
+  expect(await shop.rows(`select name from outbox_operations where state = 'discarded'`)).toEqual(
+    [],
+  )
+})
+
 it('sends the email again once per key, at any age, and keeps another address out of the audit log', async () => {
   const { shop, sent, resend, expire } = await sell()
   await expire()

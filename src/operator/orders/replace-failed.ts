@@ -13,7 +13,7 @@ interface Earlier {
 
 /**
  * An order can have other emails, such as one to the seller. So each operation of `resend` replaces only its own
- * earlier copies, and the one of `fulfill` that has its key or is the only one for its destination.
+ * earlier copies, and the one of `fulfill` that has its key.
  *
  * @param added the operations of `resend`, in order and with the app's keys
  */
@@ -31,13 +31,11 @@ export async function replaceFailed(
     values: [order],
   })
   const isCopy = ({ name }: Earlier): boolean => name.startsWith('again:')
-  const isOnly = ({ destination, name }: Earlier): boolean =>
-    earlier.every((each) => each.destination !== destination || each.name === name || isCopy(each))
   for (const old of earlier) {
     const isReplaced = added.some(
       ({ to, key }, index) =>
         to === old.destination &&
-        (isCopy(old) ? old.name.endsWith(`:${index + 1}`) : old.name === key || isOnly(old)),
+        (isCopy(old) ? old.name.endsWith(`:${index + 1}`) : old.name === key),
     )
     if (isReplaced && old.failed !== null)
       await discardFrom(s, tx, old.id, old.failed, { actor, reason: 'Send again has replaced it' })
