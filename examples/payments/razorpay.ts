@@ -178,7 +178,7 @@ async function listPayments(api: ReturnType<typeof reader>, { from, to, signal }
   const disputes = await api.all('disputes?', signal)
   const recent = disputes.filter((each) => each.created_at > +from / 1000 - 180 * 86_400)
   const payments = new Map<string, ProviderPayment>()
-  const unreadable = []
+  const unreadable = new Map<string, { id: string; reason: string }>()
   for (const each of [...refunds, ...recent, ...created]) {
     if (payments.has(each.payment_id ?? each.id)) continue
     const payment = each.payment_id ? await api.payment(each.payment_id, signal) : each
@@ -190,10 +190,10 @@ async function listPayments(api: ReturnType<typeof reader>, { from, to, signal }
       payments.set(payment.id, translate(payment, own, disputes))
     } catch (error) {
       if (!(error instanceof PermanentError)) throw error
-      unreadable.push({ id: payment.id, reason: error.message })
+      unreadable.set(payment.id, { id: payment.id, reason: error.message })
     }
   }
-  return { payments: [...payments.values()], unreadable, next: null }
+  return { payments: [...payments.values()], unreadable: [...unreadable.values()], next: null }
 }
 
 function reader(apiBase: string, headers: Record<string, string>) {

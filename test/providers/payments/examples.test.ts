@@ -74,3 +74,30 @@ it('captures a Razorpay payment once, and finds its own refund', async () => {
   const receipt = await refund.call({ ...request, amount: money(100, 'eur') })
   expect(await refund.lookup(request)).toEqual({ kind: 'present', receipt })
 })
+
+const lastHour = () => ({
+  from: new Date(Date.now() - 3_600_000),
+  to: new Date(),
+  cursor: null,
+  signal,
+})
+
+it("reads the failure of a Razorpay payment's only refund", async () => {
+  const { source, pay, refund, failRefund, change } = await razorpayAccount()
+  const id = pay()
+  const refunds = [{ id: failRefund(refund(id, 900)), status: 'failed' }]
+  change(id, { amount_refunded: 0 })
+  expect(await source.payments.fetch(id, signal)).toMatchObject({ refunds })
+  expect(await source.payments.list(lastHour())).toMatchObject({ payments: [{ refunds }] })
+})
+
+it('names an unreadable Razorpay payment once, and lists the others', async () => {
+  const { source, pay, refund, change } = await razorpayAccount()
+  const [odd, oddRefund, good] = [pay(), pay(), pay()]
+  change(odd, { status: 'novel', captured: false })
+  change(refund(oddRefund, 900), { status: 'novel' })
+  expect(await source.payments.list(lastHour())).toMatchObject({
+    payments: [{ id: good }],
+    unreadable: [{ id: oddRefund }, { id: odd }],
+  })
+})
