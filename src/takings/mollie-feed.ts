@@ -23,6 +23,7 @@ const paymentShape = z.object({
   ...{ createdAt: time, paidAt: maybe(time), authorizedAt: maybe(time) },
   status: z.enum(['open', 'pending', 'authorized', 'paid', 'canceled', 'expired', 'failed']),
   captureMode: maybe(z.string()),
+  description: maybe(z.string()),
   metadata: z.optional(z.unknown()),
   _embedded: embedded,
 })
@@ -122,7 +123,10 @@ function readPayment(seen: PaymentLines, object: unknown): void {
       ...(captured?.amount && !isPending ? captured : payment.amount),
       status: isPending ? 'pending' : status === 'paid' || captured?.amount ? 'paid' : 'failed',
     },
-    textsOf(payment.metadata),
+    {
+      ...(payment.description && { description: payment.description }),
+      ...textsOf(payment.metadata),
+    },
   )
   for (const each of returns?.['refunds'] ?? []) readRefund(seen, each)
   for (const each of returns?.['chargebacks'] ?? []) readChargeback(seen, each)

@@ -180,3 +180,12 @@ describe("takings on the app's own adapter", () => {
     ])
   })
 })
+
+it('reports a lost Mollie payment that idOf finds by its description', async () => {
+  const { source, pay } = await mollieAccount()
+  const idOf = ({ metadata }) => metadata.description
+  const shop = await open({ sources: { pay: source }, orders: { idOf } })
+  const payment = pay('paid', { metadata: null, description: '1' })
+  await shop.settle()
+  expect(await shop.unexplained()).toMatchObject([{ evidence: { payment } }])
+})
