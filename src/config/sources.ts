@@ -26,6 +26,7 @@ export function inboxSources(
         forAccount: source.forAccount && merchantSources(source, environment),
         prepare: source.prepare,
         unpack: source.unpack,
+        hasCopies: source.records?.changesOf !== undefined,
         reply: source.reply,
         invalidSignatureStatus: source.invalidSignatureStatus,
         priorityOf: hasBilling(registry)
@@ -56,6 +57,7 @@ function merchantSources(
       accountFor: () => account,
       prepare: own.prepare,
       unpack: own.unpack,
+      hasCopies: own.records?.changesOf !== undefined,
       reply: own.reply,
     }
   }

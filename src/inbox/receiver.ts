@@ -12,11 +12,13 @@ import type { SignalMap, Signals } from '../core/signals.ts'
 import type { Tracing } from '../core/tracing.ts'
 import { warnUnknown } from '../core/unknown-options.ts'
 import type { Database } from '../postgres/executor.ts'
+import { withTimeout } from '../runtime/timeout.ts'
 import type { IncomingDelivery } from './intake-statement.ts'
 import { toIncoming } from './intake-events.ts'
 import type { StoredEvent } from './intake-store.ts'
 import type { IntakeOptions, NotStored } from './intake.ts'
 import { Intake } from './intake.ts'
+import { withRecoveredId } from './late-copy.ts'
 import type { HeadersInput } from './request-headers.ts'
 import { headerLookup } from './request-headers.ts'
 import { Rejections, unknownSource } from './rejections.ts'
@@ -143,6 +145,9 @@ export class Receiver {
       } as const
       return this.refuse(request.source, 'unknown_object', nothing)
     }
+    if (source.hasCopies === true) bodies = await this.#withRecoveredIds(source, bodies)
+    if (bodies === null)
+      return this.refuse(request.source, 'unavailable', unavailable('unavailable'))
     const accountFor = (named: string): string =>
       source.accountFor?.(named, delivery, nowMs) ?? named
     const store = (rawBody: Uint8Array): Promise<IngestOutcome> => {
@@ -197,6 +202,15 @@ export class Receiver {
     const signer = await check(await configured.forAccount(account, 'cached'))
     // The merchant may have a new secret.
     return signer === 'mismatch' ? check(await configured.forAccount(account, 'recent')) : signer
+  }
+
+  /** Null if the database does not answer. */
+  #withRecoveredIds(
+    source: InboxSource,
+    bodies: readonly Uint8Array[],
+  ): Promise<Uint8Array[] | null> {
+    const all = bodies.map((body) => withRecoveredId(this.#options.database, source, body))
+    return withTimeout(this.#fetchMs, Promise.all(all), () => null).catch(() => null)
   }
 
   #emitVerdict(source: string, verdict: SignalMap['inbox.request.answered']['verdict']): void {

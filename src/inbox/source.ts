@@ -49,6 +49,8 @@ export interface InboxSource {
         signal: AbortSignal,
       ) => readonly Uint8Array[] | null | Promise<readonly Uint8Array[] | null>)
     | undefined
+  /** True if `unpack` returns copies of objects, which reconciliation may have recovered under another id. */
+  readonly hasCopies?: boolean | undefined
   readonly reply?: string | undefined
   readonly invalidSignatureStatus?: 400 | 401 | undefined
   /** Names the events of a verified delivery. */

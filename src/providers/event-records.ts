@@ -7,7 +7,7 @@ import {
 } from '../workflow/records.ts'
 
 /** An event with the id, type and body under which its webhook is stored. */
-export interface ListedEvent {
+export interface ListedEvent extends Pick<ProviderRecord, 'recipient'> {
   readonly id: string
   readonly time: Date
   readonly body: object
@@ -53,6 +53,6 @@ export function eventRecords({ typeField, list, fetch, ...more }: EventList): Re
   }
 }
 
-function recordOf({ id, time, body }: ListedEvent, account: string): ProviderRecord {
-  return { kind, id, account, createdAt: time, object: { ...body } }
+function recordOf({ id, time, body, recipient }: ListedEvent, account: string): ProviderRecord {
+  return { kind, id, account, createdAt: time, object: { ...body }, recipient }
 }

@@ -18,6 +18,8 @@ export interface ProviderRecord {
   readonly account: string
   /** The provider's own JSON, deeply frozen or never changed. */
   readonly object: Readonly<Record<string, unknown>>
+  /** With `changesOf`, where its webhook goes. It is then recovered only if a delivery has had the same recipient. */
+  readonly recipient?: string | undefined
 }
 
 /** A record to look at again. */

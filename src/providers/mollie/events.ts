@@ -23,7 +23,7 @@ export function mollieEvents(calls: ProviderApi, webhookUrl: string | undefined)
     async fetch(eventId, signal) {
       const [id = ''] = eventId.split(':')
       const payment = await fetchPayment(calls, id, signal, priority.background).catch(failed)
-      return payment && callsWebhook(payment, webhookUrl) ? listed(payment) : null
+      return payment && callsWebhook(payment, webhookUrl) ? listed(payment, webhookUrl) : null
     },
     changesOf: ({ body }) => changesOf(body['data'] as MolliePayment),
   })
@@ -46,16 +46,18 @@ async function listChanged(
   const changed = payments.filter((each) =>
     changesOf(each).some(({ at }) => +at >= oldestMs && at < query.to),
   )
-  return { events: changed.map(listed), next }
+  return { events: changed.map((each) => listed(each, webhookUrl)), next }
 }
 
-/** A subscription holds the webhook's URL for its payments, so they need not show one. */
-function callsWebhook(
-  { webhookUrl: url, subscriptionId }: MolliePayment,
-  own: string | undefined,
-): boolean {
-  if (own === undefined) return Boolean(url ?? subscriptionId)
-  return typeof url === 'string' && url.split('?')[0] === own.split('?')[0]
+/** A subscription holds the URL for its payments, so they need not show one. `delivered_recipients` has the same rule. */
+function recipientOf({ webhookUrl, subscriptionId }: MolliePayment): string | undefined {
+  const recipient = webhookUrl ?? subscriptionId
+  return typeof recipient === 'string' ? recipient.split('?')[0] : undefined
+}
+
+function callsWebhook(payment: MolliePayment, own: string | undefined): boolean {
+  const recipient = recipientOf(payment)
+  return own === undefined ? Boolean(recipient) : recipient === own.split('?')[0]
 }
 
 function changesOf(payment: MolliePayment): AnnouncedChange[] {
@@ -71,22 +73,30 @@ function changesOf(payment: MolliePayment): AnnouncedChange[] {
   })
 }
 
-function listed(payment: MolliePayment): ListedEvent {
+function listed(payment: MolliePayment, own: string | undefined): ListedEvent {
   const body = eventOf(payment)
-  return { id: body.id, time: dateOfText(lastChange(payment)) ?? new Date(), body }
+  const recipient = own === undefined ? recipientOf(payment) : undefined
+  return { id: body.id, time: dateOfText(lastChange(payment)) ?? new Date(), body, recipient }
 }
 
-/** The id covers only the facts, so a repeated request is a duplicate even if a link or a settlement has changed. */
-export function eventOf(data: MolliePayment): MollieEvent {
+/**
+ * The id covers only the facts, so a repeated request is a duplicate even if a link or a settlement has changed.
+ * `stateHash` also leaves out the metadata, and matches a late webhook with its recovered event.
+ */
+export function eventOf(data: MolliePayment): MollieEvent & { readonly stateHash: string } {
   const { refunds = [], chargebacks = [] } = data['_embedded'] ?? {}
   const returns = [...refunds, ...chargebacks].map(({ id, status, reversedAt }) =>
     [id, status, reversedAt].join(),
   )
-  const facts = [data.status, data.amount, data.amountCaptured, data.metadata, returns.sort()]
+  const hashWith = (metadata: unknown): string => {
+    const facts = [data.status, data.amount, data.amountCaptured, metadata, returns.sort()]
+    return hash('sha256', JSON.stringify(facts)).slice(0, 24)
+  }
   return {
-    id: `${data.id}:${hash('sha256', JSON.stringify(facts)).slice(0, 24)}`,
+    id: `${data.id}:${hashWith(data.metadata)}`,
     type: 'payment.updated',
     data,
+    stateHash: hashWith(null),
   }
 }
 

@@ -33,8 +33,8 @@ export interface MollieOptions extends Omit<SourceOptions, 'toleranceSeconds'> {
   /** The most fetches that webhooks can cause in each process. Other reads have the same limit. Default: 1,200. */
   readonly callsPerMinute?: number | undefined
   /**
-   * Set it if other apps share the profile. Handlers then get lost webhooks only for payments with this `webhookUrl`,
-   * whatever its query. Default: for every payment that has one.
+   * Handlers get lost webhooks only for payments with this `webhookUrl`, whatever its query.
+   * Default: the URLs of the payments whose webhooks have arrived.
    */
   readonly webhookUrl?: string | undefined
 }

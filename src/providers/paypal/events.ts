@@ -3,13 +3,22 @@ import type { RecordQuery } from '../../workflow/records.ts'
 import { dateOfText } from '../event-naming.ts'
 import type { EventPage, ListedEvent } from '../event-records.ts'
 import { orMissing, path } from '../seller/rest-api.ts'
-import { readEvents, unitOf, withPayee, type Reader } from './reads.ts'
+import { fetchWebhooks, readEvents, unitOf, withPayee, type Reader } from './reads.ts'
 import { resourceKinds, type PayPalEvent } from './translate.ts'
 
-export async function listEvents(api: Reader, query: RecordQuery): Promise<EventPage> {
+/** The list covers every webhook of the PayPal app. An event to which ours does not subscribe was not lost. */
+export async function listEvents(
+  api: Reader,
+  query: RecordQuery,
+  webhookIds: readonly string[],
+): Promise<EventPage> {
   const page = await readEvents(api, query)
+  const webhooks = page.events.length > 0 ? await fetchWebhooks(api, webhookIds) : []
+  // A webhook that was deleted has lost every event.
+  const isSubscribed = ({ event_type: type }: PayPalEvent): boolean =>
+    webhooks.length === 0 || webhooks.some(({ types }) => types?.includes(type) ?? true)
   const events: ListedEvent[] = []
-  for (const event of page.events) events.push(await listed(api, event))
+  for (const event of page.events.filter(isSubscribed)) events.push(await listed(api, event))
   return { events, next: page.next }
 }
 

@@ -80,7 +80,7 @@ export function paypalApi(
   }
   const records = eventRecords({
     typeField: 'event_type',
-    list: (query) => listEvents(reader(query.signal), query).catch(failed),
+    list: (query) => listEvents(reader(query.signal), query, webhookIds).catch(failed),
     fetch: (id, signal) => fetchEvent(reader(signal), id).catch(failed),
     endpoints: (_, signal) => fetchWebhooks(reader(signal), webhookIds).catch(failed),
   })

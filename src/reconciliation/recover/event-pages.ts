@@ -8,6 +8,7 @@ import type { MadeEvent } from '../../workflow/records.ts'
 import type { PreparePage, RecordList } from '../scan/page.ts'
 import { type RecoveryFilter, eventMissing, type RecoveredEvents } from './recovered-events.ts'
 import { lostChanges } from './lost-changes.ts'
+import { ownRecords } from './own-records.ts'
 import { requireStorable } from './storable-event.ts'
 import type { RunDeps } from '../run-deps.ts'
 
@@ -34,8 +35,9 @@ export function eventPages(
     api.upgradeEvent !== undefined && isHandled(event)
       ? api.upgradeEvent(event, (kind, id) => client.fetch({ kind, id, account: list.account }))
       : event
+  const own = ownRecords(db, list.sourceId)
   return async (records) => {
-    const listed = records
+    const listed = (await own(records))
       .flatMap((record) => api.eventsOf(record))
       .filter((event) => settings.events === 'all' || isHandled(event) || isFollowed(event))
     listed.forEach(requireStorable)
@@ -43,7 +45,7 @@ export function eventPages(
     const known = await knownEvents(db, db.schema, list.sourceId, ids)
     const absent: MadeEvent[] = []
     const unknown = listed.filter(({ eventId }) => !known.has(eventId))
-    for (const event of await lostChanges({ db }, run, list, unknown))
+    for (const event of await lostChanges({ db, own }, run, list, unknown))
       absent.push(await upgrade(event))
     const notLost = new Set(await target.notLost(absent))
     const isLost = (event: MadeEvent): boolean => isHandled(event) && !notLost.has(event)

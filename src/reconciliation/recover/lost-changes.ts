@@ -6,10 +6,11 @@ import type { MadeEvent } from '../../workflow/records.ts'
 import type { RunDeps } from '../run-deps.ts'
 import type { RecordList } from '../scan/page.ts'
 import type { SourceRun } from '../schedule/source-run.ts'
+import type { OwnRecords } from './own-records.ts'
 
 /** Returns a fresh copy of each object that has an announced change which no stored event shows. */
 export async function lostChanges(
-  { db }: Pick<RunDeps, 'db'>,
+  { db, own }: Pick<RunDeps, 'db'> & { readonly own: OwnRecords },
   { source, client, options }: SourceRun,
   { kind, account, sourceId, notBefore }: RecordList,
   absent: readonly MadeEvent[],
@@ -35,7 +36,7 @@ export async function lostChanges(
   const fresh: MadeEvent[] = []
   for (const { eventId: id } of await withUnseenChange(absent)) {
     const record = await client.fetch({ kind, id, account })
-    if (record !== null) fresh.push(...records.eventsOf(record))
+    for (const each of await own(record ? [record] : [])) fresh.push(...records.eventsOf(each))
   }
   // The list can be behind the object, and a webhook can have arrived meanwhile.
   return withUnseenChange(fresh)

@@ -15,6 +15,15 @@ export async function withRecoveryStart(
 ): Promise<RecordList> {
   if (list.holds !== 'events' || source.source.records.isForHandlers !== true) return list
   const s = db.schema
+  // An event whose id has expired would look lost. The start is stored, because a longer retention brings no id back.
+  await retryTransient(() =>
+    db.query({
+      text: `insert into ${s}check_rotations as r select 'handler-recovery', extract(epoch from kept_from)::text
+        from (select date_trunc('hour', now()) + make_interval(days => -identity_days, hours => 2) as kept_from from ${s}retention) k
+        where kept_from > (select created_at from ${s}installation)
+        on conflict (name) do update set after_order = excluded.after_order where r.after_order::numeric < excluded.after_order::numeric`,
+    }),
+  )
   const [row] = await retryTransient(() =>
     db.query<{ ms: number }>({
       text: `select floor(extract(epoch from greatest(created_at, $2::timestamptz,

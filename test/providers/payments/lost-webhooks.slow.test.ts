@@ -1,7 +1,7 @@
 /** Handlers on PayPal and Mollie get the webhooks that never arrived. */
 import { readdirSync, readFileSync } from 'node:fs'
 import { createHookledger, handle } from 'hookledger'
-import { paypal, perAccount } from 'hookledger/providers'
+import { mollie, paypal, perAccount } from 'hookledger/providers'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { partsOf } from '../../../src/hookledger.ts'
 import { shopOrders, shopTables } from '../../orders/own-shop.ts'
@@ -46,7 +46,12 @@ async function open({ source, webhooks }, type = 'payment.updated', more = {}) {
     async deliver() {
       for (const { headers, body } of webhooks.splice(0))
         expect(
-          await hookledger.ingest({ source: 'pay', headers, rawBody: Buffer.from(body) }),
+          await hookledger.ingest({
+            source: 'pay',
+            account: 'm1',
+            headers,
+            rawBody: Buffer.from(body),
+          }),
         ).toMatchObject({ status: 200 })
       await hookledger.runOnce({ budgetMs: 60_000, checks: false })
       return handled.length
@@ -55,7 +60,11 @@ async function open({ source, webhooks }, type = 'payment.updated', more = {}) {
 }
 
 describe.each([
-  ['payment.updated', mollieAccount, (account) => account.pay('paid', renewal)],
+  [
+    'payment.updated',
+    () => mollieAccount({ webhookUrl }),
+    (account) => account.pay('paid', renewal),
+  ],
   [
     'PAYMENT.SALE.COMPLETED',
     paypalAccount,
@@ -94,7 +103,7 @@ describe.each([
 
 describe('Mollie', () => {
   it('recovers only the changes for which it calls the webhook', async () => {
-    const account = await mollieAccount()
+    const account = await mollieAccount({ webhookUrl })
     const { reconcile, deliver } = await open(account)
     const id = account.pay('open', { ...renewal, createdAt: ago(5 * 86_400_000) })
     const after = (object: string, fields: object) => (account.change(object, fields), reconcile())
@@ -112,6 +121,65 @@ describe('Mollie', () => {
     expect(await after(id, { metadata: null })).toBe(4)
     await bench.rows('delete from payloads')
     expect(await reconcile()).toBe(4)
+  })
+
+  describe.each([
+    ['one profile', (account) => account],
+    [
+      'a merchant',
+      (account) => ({
+        ...account,
+        source: perAccount(mollie, { find: () => account.options, list: () => ['m1'] }),
+      }),
+    ],
+  ])('without options, for %s', (_, configured) => {
+    it('recovers only for the recipients that deliveries have shown', async () => {
+      const account = await mollieAccount()
+      const { reconcile, deliver } = await open(configured(account))
+      account.refund(account.pay('paid', { webhookUrl: `${webhookUrl}-other` }), 900)
+      account.pay('paid', { subscriptionId: 'sub_other' })
+      account.pay('paid', renewal)
+      account.webhooks.length = 0
+      expect(await reconcile()).toBe(0)
+      account.pay('paid', { ...renewal, webhookUrl: `${webhookUrl}?order=1` })
+      account.pay('paid', { subscriptionId: 'sub_own' })
+      expect([await deliver(), await reconcile()]).toEqual([2, 3])
+      await bench.rows('delete from payloads')
+      account.pay('paid', renewal)
+      account.pay('paid', { subscriptionId: 'sub_own' })
+      expect(await reconcile()).toBe(5)
+    })
+
+    it('takes a late webhook as a duplicate if only the metadata was edited', async () => {
+      const account = await mollieAccount()
+      const { reconcile, deliver } = await open(configured(account))
+      const delivered = account.pay('paid', renewal)
+      await deliver()
+      const id = account.pay('paid', renewal)
+      const chargeback = account.openDispute(id)
+      expect(await reconcile()).toBe(2)
+      account.change(id, { metadata: { invoice: 7 } })
+      expect([await deliver(), await reconcile()]).toEqual([2, 2])
+      account.closeDispute(chargeback, 'won')
+      expect(await deliver()).toBe(3)
+      // Without a recovery, posting the id after an edit is a new event.
+      account.change(delivered, { metadata: { invoice: 6 } })
+      expect(await deliver()).toBe(4)
+    })
+  })
+
+  it('does not take an event whose id has expired for a lost one', async () => {
+    const account = await mollieAccount({ webhookUrl })
+    const { reconcile } = await open(account)
+    await reconcile()
+    await bench.rows(`update installation set created_at = now() - interval '60 days'`)
+    await bench.rows('update retention set payload_days = 7, identity_days = 7')
+    for (const days of [8, 5])
+      account.pay('paid', { ...renewal, createdAt: ago(days * 86_400_000) })
+    expect(await reconcile()).toBe(1)
+    await bench.rows('update retention set payload_days = 30, identity_days = 400')
+    expect(await reconcile()).toBe(1)
+    await bench.rows(`update installation set created_at = now() - interval '1 hour'`)
   })
 
   it("leaves out another app's payments", async () => {
@@ -134,4 +202,14 @@ it("checks the payee of a merchant's recovered PayPal event", async () => {
   }
   expect(await reconcile()).toBe(1)
   expect(await bench.rows('select from inbox_dead')).toHaveLength(1)
+})
+
+it("leaves out the PayPal events that only another site's webhook subscribes to", async () => {
+  const account = await paypalAccount()
+  const { reconcile } = await open(account, 'PAYMENT.SALE.COMPLETED')
+  account.emit('PAYMENT.SALE.COMPLETED', { id: 'S1' })
+  account.state.subscribed = ['PAYMENT.CAPTURE.COMPLETED']
+  expect(await reconcile()).toBe(0)
+  account.state.subscribed = ['PAYMENT.SALE.COMPLETED']
+  expect(await reconcile()).toBe(1)
 })
