@@ -15,3 +15,46 @@ create table /* schema */dispute_turns (
   constraint dispute_turns_pkey primary key (source_id, dispute_id),
   constraint dispute_turns_due_check check (due_at < '9999-01-01')
 );
+
+-- The sales that `creates` declined or that nothing claimed. Each run of takings derives them from the lines and the
+-- answers, and removes those that were served or refunded, or that need no answer and are 30 days old.
+create table /* schema */skipped_sales (
+  source text collate "C" not null,
+  sale text collate "C" not null,
+  source_id integer not null,
+  -- The source and the price or, without a reusable price, the outcome.
+  group_id text collate "C" not null,
+  outcome text not null,
+  price text,
+  -- The ids of its lines, and of the objects by which an event can name it.
+  lines text[] not null,
+  objects text[] not null,
+  amount bigint not null,
+  currency text not null,
+  occurred_at timestamptz not null,
+  seen_at timestamptz not null,
+  -- `new`, `free`, `processed` (by a handler), `earlier`, `open`, or an answer: `other_app` or `handled`.
+  state text not null default 'new',
+  constraint skipped_sales_pkey primary key (source, sale)
+);
+create index skipped_sales_open_idx on /* schema */skipped_sales (source) where state in ('new', 'open');
+
+-- The state that each further sale of a group gets: `earlier` if the group is older than this migration, `other_app`
+-- if the owner has marked it, and `open` after any other answer.
+create table /* schema */skipped_groups (
+  group_id text collate "C" not null,
+  state text not null,
+  constraint skipped_groups_pkey primary key (group_id)
+);
+
+-- When the skipped sales were last derived, and how many of the counted lines are marked as another app's.
+alter table /* schema */takings_sources add column skipped_at timestamptz, add column marked jsonb;
+-- A sale's first reusable price. For a declined sale, also its total and the time of its payment.
+alter table /* schema */takings_objects add column price text;
+alter table /* schema */creates_answers add column paid jsonb;
+create index takings_lines_skipped_idx on /* schema */takings_lines (occurred_at) where outcome in ('declined', 'unclaimed');
+create index creates_answers_declined_idx on /* schema */creates_answers (answered_at) where not accepted;
+
+-- These are fetched once more for their prices. Otherwise their next renewals would form new groups, and raise an alarm.
+update /* schema */takings_lines set fetched_at = null, wants_fetch = true
+where kind = 'sale' and outcome = 'unclaimed' and fetched_at is not null and occurred_at > now() - interval '30 days';

@@ -618,6 +618,11 @@ interface Requests {
     }
     body: undefined
   }
+  'GET /takings/skipped': {
+    params: Record<string, never>
+    query: Record<string, never>
+    body: undefined
+  }
   'GET /takings/summary': {
     params: Record<string, never>
     query: {
@@ -1182,6 +1187,15 @@ interface Requests {
        * @maxItems 10
        */
       sales: string[]
+      reason: string
+    }
+  }
+  'POST /takings/mark': {
+    params: Record<string, never>
+    query: Record<string, never>
+    body: {
+      group: string
+      as: 'other_app' | 'handled' | 'unanswered'
       reason: string
     }
   }
@@ -3294,6 +3308,27 @@ interface Responses {
       next: string | null
     }
   }
+  'GET /takings/skipped': {
+    answer: {
+      groups: {
+        group: string
+        source: string
+        outcome: 'declined' | 'unclaimed'
+        price: string | null
+        product: string | null
+        title: string
+        state: 'open' | 'earlier' | 'other_app'
+        count: number
+        money: {
+          amount: string
+          currency: string
+        }[]
+        since: string | null
+        sales: string[]
+        may_confirm: boolean
+      }[]
+    }
+  }
   'GET /takings/summary': {
     answer: {
       unlisted: {
@@ -4039,6 +4074,12 @@ interface Responses {
         result: 'fulfilled' | 'unfulfilled' | 'declined' | 'not_offered' | 'unfinished'
         detail: string
       }[]
+    }
+  }
+  'POST /takings/mark': {
+    answer: {
+      group: string
+      changed: boolean
     }
   }
 }

@@ -116,6 +116,12 @@ const failed: Problem = {
 function isOfDatabase(error: unknown): boolean {
   if (sqlstateOf(error) !== undefined)
     return ['unavailable', 'unknown', 'retry'].includes(classify(error))
+  // The driver gives no code to a connection that was closed, or that never opened.
+  if (
+    error instanceof Error &&
+    /^Connection terminated|^timeout exceeded when trying to connect/.test(error.message)
+  )
+    return true
   const code = (error as { readonly code?: unknown } | null)?.code
   return typeof code === 'string' && /^E(CONN|PIPE|TIMEDOUT|HOST|NOTFOUND|AI_AGAIN)/.test(code)
 }

@@ -9,6 +9,7 @@ import { inboxSignals, type InboxSignals } from './signals/inbox.ts'
 import { outboxSignals, type OutboxSignals } from './signals/outbox.ts'
 import { reconciliationSignals, type ReconciliationSignals } from './signals/reconciliation.ts'
 import { ms, type SignalSql } from './signals/signal.ts'
+import { skippedSignals, type SkippedSignals } from './signals/skipped.ts'
 import { upkeepSignals, type UpkeepSignals } from './signals/upkeep.ts'
 import { webhookSignals, type WebhookSignals } from './signals/webhooks.ts'
 
@@ -19,6 +20,7 @@ type Signals = DisputeSignals &
   InboxSignals &
   OutboxSignals &
   ReconciliationSignals &
+  SkippedSignals &
   UpkeepSignals &
   WebhookSignals
 
@@ -30,6 +32,7 @@ const signals: SignalSql<Signals> = {
   ...inboxSignals,
   ...outboxSignals,
   ...reconciliationSignals,
+  ...skippedSignals,
   ...upkeepSignals,
   ...webhookSignals,
 }

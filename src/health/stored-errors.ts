@@ -50,7 +50,10 @@ export type CallFailure =
 /** Why a call to a provider or a destination failed. */
 export function callFailureOf(error: string): CallFailure {
   const status = statusIn(error) ?? 0
-  if (/apiKey (?:may be of another|belongs to the) account/.test(error)) return 'other_account'
+  if (
+    /apiKey (?:may be of another|belongs to the) account|the API key is of the account/.test(error)
+  )
+    return 'other_account'
   if (/apiKey (?:is of the other mode|belongs to the \w+ environment)/.test(error))
     return 'other_mode'
   if (status === 429) return 'rate_limit'

@@ -54,6 +54,8 @@ export interface ReconcileSettings {
   readonly stuckAfterMs: number
   /** What a mirror follows and was not looked at for so long is looked at again. */
   readonly relookMs: number
+  /** Whether paid sales that no code took raise the cause `buyers_skipped`. Default: true. */
+  readonly askAboutSkipped?: boolean
 }
 
 /** The defaults. */
@@ -72,6 +74,7 @@ export const defaultReconcileSettings: ReconcileSettings = Object.freeze({
   objects: 'deep',
   stuckAfterMs: 86_400_000,
   relookMs: 86_400_000,
+  askAboutSkipped: true,
 })
 
 /** What is wrong with settings, in words that name the option; null: nothing. */
@@ -80,6 +83,10 @@ export function settingsProblem(settings: ReconcileSettings): string | null {
     if (name === 'events') {
       if (value !== 'all' && value !== 'handled')
         return `reconcile.events must be 'all' or 'handled'`
+      continue
+    }
+    if (name === 'askAboutSkipped') {
+      if (typeof value !== 'boolean') return 'reconcile.askAboutSkipped must be true or false'
       continue
     }
     if (name === 'objects') {

@@ -40,6 +40,8 @@ export interface TakingsSummary extends Takings {
   readonly isOn: boolean
   /** False until each covered source has stored its counts. */
   readonly hasRun: boolean
+  /** The counted lines that the owner has marked as another app's. */
+  readonly marked: readonly (CountRow & { readonly hasPrice: boolean })[]
   /** The ledger has a payment from after `readThrough`. */
   readonly hasNewer: boolean
   /** The selling sources as a sentence names them, such as `PayPal`. */
@@ -97,6 +99,7 @@ function checked(period: TakingsPeriod): [from: string | null, to: string | null
 interface SourceState {
   readonly source: string
   readonly counts: string | null
+  readonly marked: string | null
   readonly problem: string | null
   readonly since: string | null
   readonly read_through: string | null
@@ -134,7 +137,7 @@ export async function takingsSummary(
   const states = !isOn
     ? []
     : await db.query<SourceState>({
-        text: `select n.source, t.counts::text, t.problem, own.*,
+        text: `select n.source, t.counts::text, t.marked::text, t.problem, own.*,
               exists (select from ${s}findings f where f.kind = 'account_unreadable' and f.state in ('open', 'repairing')
                 and f.evidence ->> 'source' = n.source and $6) as has_unreadable,
               $2::timestamptz is null and exists (
@@ -179,6 +182,11 @@ export async function takingsSummary(
   return {
     ...{ isOn, complete: notes.length === 0, notes, uncovered },
     hasRun: isOn && states.every(({ counts }) => counts !== null),
+    // The marks were counted for the default period, and only while the question is on.
+    marked:
+      (from ?? to) !== null || !config.reconcileByHand.askAboutSkipped
+        ? []
+        : states.flatMap(({ marked }) => JSON.parse(marked ?? '[]') as TakingsSummary['marked']),
     hasNewer: states.some((each) => each.has_newer),
     names: {
       covered: displayNames(config, covered),

@@ -1,6 +1,6 @@
 /** The sentence that an owner can check against the provider. It never claims more than was read. */
 import type { Takings, TakingsSummary } from './counts.ts'
-import { outcomes, type TakingsOutcome } from './outcomes.ts'
+import { outcomes, type TakingsCounts, type TakingsOutcome } from './outcomes.ts'
 
 /** The outcomes with which a buyer may have paid for nothing, although no open finding says so. */
 const doubtful: readonly TakingsOutcome[] = [
@@ -27,11 +27,25 @@ const phrases: Readonly<Partial<Record<TakingsOutcome, string>>> = {
 
 /** Whether takings allow the claim that every paid customer is served. Open findings must allow it too. */
 export function isAllServed(summary: TakingsSummary): boolean {
-  const { complete, uncovered } = summary
+  const { complete, uncovered, marked } = summary
+  // A marked group without a price could hide a tag that a deploy has dropped.
+  if (marked.some(({ hasPrice }) => !hasPrice)) return false
   return complete && uncovered.length === 0 && isCounted(summary) && !hasDoubtful(summary)
 }
 
-function hasDoubtful({ counts }: Takings): boolean {
+/** The counts, with the lines that the owner has marked moved to `other_app`. */
+function withMarks({ counts, marked }: TakingsSummary): TakingsCounts {
+  const result = { ...counts }
+  for (const { kind, outcome, lines } of marked) {
+    const own = result[kind]
+    const moved = Math.min(lines, own[outcome])
+    result[kind] = { ...own, [outcome]: own[outcome] - moved, other_app: own.other_app + moved }
+  }
+  return result
+}
+
+function hasDoubtful(summary: TakingsSummary): boolean {
+  const counts = withMarks(summary)
   return doubtful.some((each) => counts.payment[each] + counts.sale[each] > 0)
 }
 
@@ -75,8 +89,8 @@ export function quietVerdict(takings: TakingsStanding | null): string {
 
 /** For example, "Stripe took 54 payments: 53 were served, and 1 was skipped by your code." */
 export function takingsHeadline(summary: TakingsSummary): string {
-  const { isOn, counts, since, names } = summary
-  const { payment, sale } = counts
+  const { isOn, since, names } = summary
+  const { payment, sale } = withMarks(summary)
   // A sale that credit or a coupon paid has no payment, and one with a payment would only repeat its outcome.
   const ofSales = listed(sale, (each) => doubtful.includes(each) && sale[each] > payment[each])
   return [
@@ -92,7 +106,8 @@ export function takingsHeadline(summary: TakingsSummary): string {
 }
 
 function paymentsSentence(summary: TakingsSummary): string {
-  const { complete, counts, names } = summary
+  const { complete, names } = summary
+  const counts = withMarks(summary)
   if (!isCounted(summary)) return `${paymentsOf(names.covered)} have not been counted yet.`
   const total = totalOf(summary)
   const start = `${complete ? '' : 'In the part that was read, '}${joined(names.covered)} took`

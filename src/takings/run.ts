@@ -18,6 +18,7 @@ import { mollieFeed } from './mollie-feed.ts'
 import { hourMs } from './outcomes.ts'
 import { paypalFeed } from './paypal-feed.ts'
 import { createReaders, isPassing } from './reader.ts'
+import { findSkipped } from './skipped.ts'
 import { stripeFeed } from './stripe-feed.ts'
 
 export async function runTakings(
@@ -60,6 +61,7 @@ export async function runTakings(
   // The rest of an earlier run's review comes last, so that it delays no finding about a new sale.
   const hasContinued = !isAll && !signal.aborted && (await continueReview(context))
   await storeCounts(db, source.name, isChanged || isAll || hasContinued)
+  if (config.reconcileByHand.askAboutSkipped) await findSkipped(db, source.name)
   const problem =
     fetcher.problem ?? (signal.aborted ? 'the time ran out, and the next run continues' : null)
   // The problem of a refused fetch stays until its line is fetched again, because no finding can open before that.

@@ -21,16 +21,16 @@ export async function storeSightings(
       `case when excluded.app is not null and ($3 or o.app is null) then excluded.${column} else o.${column} end`
     const link = (column: string): string => `coalesce(excluded.${column}, o.${column})`
     const next = [
-      ...['session', 'invoice', 'event_id', 'is_listed', 'items_total'].map(link),
+      ...['session', 'invoice', 'event_id', 'price', 'is_listed', 'items_total'].map(link),
       ...['app', 'order_ids'].map(tag),
     ]
     await tx.query({
-      text: `insert into ${s}takings_objects as o (source_id, object_id, session, invoice, event_id, is_listed, items_total, app, order_ids)
+      text: `insert into ${s}takings_objects as o (source_id, object_id, session, invoice, event_id, price, is_listed, items_total, app, order_ids)
         select $1, g.* from jsonb_to_recordset($2::text::jsonb)
-          g(object_id text, session text, invoice text, event_id text, is_listed boolean, items_total int8range, app text, order_ids text[])
+          g(object_id text, session text, invoice text, event_id text, price text, is_listed boolean, items_total int8range, app text, order_ids text[])
         order by g.object_id
-        on conflict (source_id, object_id) do update set (session, invoice, event_id, is_listed, items_total, app, order_ids) = (${next.join()})
-        where (o.session, o.invoice, o.event_id, o.is_listed, o.items_total, o.app, o.order_ids) is distinct from (${next.join()})`,
+        on conflict (source_id, object_id) do update set (session, invoice, event_id, price, is_listed, items_total, app, order_ids) = (${next.join()})
+        where (o.session, o.invoice, o.event_id, o.price, o.is_listed, o.items_total, o.app, o.order_ids) is distinct from (${next.join()})`,
       values: [sourceId, storable(JSON.stringify(objects)), isFetched],
     })
   }

@@ -13,6 +13,8 @@ export interface Mark extends Tag {
   readonly session?: string | null
   readonly invoice?: string | null
   readonly event_id?: string | undefined
+  /** A price that other sales can have too. */
+  readonly price?: string
   /** It has a price from the catalogue. */
   readonly is_listed?: true
   readonly items_total?: string
@@ -77,6 +79,7 @@ const returnShape = z.object({
 
 const priceShape = z.object({
   id,
+  active: maybe(z.boolean()),
   lookup_key: maybe(text),
   product: named,
 })
@@ -294,6 +297,9 @@ export class Sightings {
     const ids = this.#account === null ? lines.flatMap(pricesOf) : []
     const isListed = ids.some((each) => this.#owner.catalogueIds.includes(each))
     if (isListed) this.marks.push({ object_id: sale, is_listed: true })
+    const price = lines.find((line) => line.price?.active)?.price?.id
+    if (price && !isListed && this.#owner.billingApp !== null)
+      this.marks.push({ object_id: sale, price })
     return isListed
   }
 

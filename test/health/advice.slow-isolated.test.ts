@@ -12,7 +12,12 @@ import { signingSecret } from './site-options.ts'
 import { useSite } from './site.ts'
 
 const open = useSite()
-const why = ['--reason', 'as advised']
+const why = [
+  '--reason',
+  'as advised',
+  '--until',
+  new Date(Date.now() + 7 * 86_400_000).toISOString(),
+]
 const gauge = async (site, name) =>
   (await gauges(site.bench.db)).find((each) => each.name === name).values[0].value
 const repair = (site, { id }, choice) =>
@@ -67,7 +72,7 @@ it('names a key of another account', async () => {
   })
   await site.sell()
   await site.keepRunning(6)
-  await site.expectFirst('api_key_refused', /another account/)
+  await site.expectFirst('api_key_refused', /does not know cs_/, /belong to another account/)
   fault.remove()
   await site.invoke((hookledger) => hookledger.reconcile())
   await site.expectOver()
@@ -128,7 +133,10 @@ it('announces a used-up quota as such, beside an older bad address', async () =>
   )
   delete site.broken.mail
   await site.invoke(async (hookledger) =>
-    (await startApi(hookledger)).post(`/orders/${id}/resend`, { reason: 'a typo' }),
+    (await startApi(hookledger)).post(`/orders/${id}/resend`, {
+      reason: 'a typo',
+      key: crypto.randomUUID(),
+    }),
   )
   await site.expectOver()
 })
@@ -184,7 +192,7 @@ it('names a missing Connect endpoint without waiting for doctor', async () => {
     apiBase: site.apiBase,
   }
   site.broken.options = {
-    sources: { stripe: stripe({ ...access, connect: ['acct_ann'] }) },
+    sources: { stripe: stripe({ ...access, connect: true }) },
     orders: { ...orders, accounts: true },
   }
   await site.tick()
@@ -232,6 +240,30 @@ it.each([undefined, 'billing'])(
   },
 )
 
+it('keeps the newest turn of a PayPal dispute, and skips an unreadable one', async () => {
+  const site = await open('cron')
+  const store = async (status, day, due = '2030-01-01T00:00:00Z') => {
+    const resource = {
+      dispute_id: 'PP-D-1',
+      status,
+      seller_response_due_date: due,
+      disputed_transactions: [{ seller_transaction_id: 'C1' }],
+    }
+    await site.rows(
+      `with e as (insert into inbox_events (source_id, event_id, event_type, occurred_at, body_sha256, body_bytes)
+          select min(source_id), gen_random_uuid(), 'CUSTOMER.DISPUTE.UPDATED', now() + interval '${day} days', sha256($1), 1 from sources returning *)
+        insert into payloads (event_key, received_on, body) select event_key, (received_at at time zone 'UTC')::date, $1 from e`,
+      [Buffer.from(JSON.stringify({ resource }))],
+    )
+    await site.rows('select index_customers(10)')
+    return (await site.rows('select needs_response from dispute_turns'))[0].needs_response
+  }
+  expect(await store('WAITING_FOR_SELLER_RESPONSE', 1)).toBe(true)
+  expect(await store('UNDER_REVIEW', 3)).toBe(false)
+  expect(await store('WAITING_FOR_SELLER_RESPONSE', 2)).toBe(false)
+  expect(await store('OPEN', 4, 'soon')).toBe(false)
+})
+
 describe('the database', () => {
   /** Without a row to count in, only the call in an hour's first minute sends a message. */
   async function callAtFullHour(site) {
@@ -259,6 +291,25 @@ describe('the database', () => {
     await set('off')
     await site.tick()
     expect(await site.causes()).toEqual([])
+  })
+
+  it('is named once by a worker that can no longer report', async () => {
+    const site = await open('worker', { hasRun: false })
+    vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })
+    onTestFinished(() => void vi.useRealTimers())
+    const { watch } = partsOf(site.instance())
+    const report = watch.jobs('worker').find(({ name }) => name === 'report')
+    const silence = async () => {
+      await report.turn()
+      vi.advanceTimersByTime(180_000)
+      await watch.close()
+      return site.notifications.map(({ name }) => name)
+    }
+    expect(await silence()).toEqual([])
+    const holder = await site.bench.pool.connect()
+    onTestFinished(() => holder.release(true))
+    await holder.query('begin; lock table hookledger.orders in share mode')
+    for (let times = 0; times < 2; times++) expect(await silence()).toEqual(['database_blocked'])
   })
 
   it('may be read through a read-only connection while the host works', async () => {
@@ -310,6 +361,6 @@ describe('the database', () => {
         code: 1,
         stderr: expect.stringContaining('cannot reach PostgreSQL'),
       })
-    await expect(site.overview()).rejects.toThrow('cannot reach PostgreSQL')
+    await expect(site.overview()).rejects.toThrow(/503.+the database is unavailable/)
   })
 })

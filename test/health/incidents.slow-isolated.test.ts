@@ -29,20 +29,16 @@ describe.each(['cron', 'worker'] as const)('with a %s', (host) => {
     expect(await site.causes()).toEqual([])
   })
 
-  it('counts a declined sale in the headline, without an alarm', async () => {
+  it('counts a declined sale in the headline, and asks about it', async () => {
     const site = await open(host)
     await site.sell()
     await site.sell(true, { metadata: { declined: 'yes' } })
     await site.keepRunning(90)
     const headline = 'Stripe took 2 payments: 1 was served, and 1 was skipped by your code.'
-    expect((await site.overview()).verdict).toMatch(/Payments after .+ UTC are not counted yet/)
-    expect(await site.overview()).toMatchObject({
-      verdict: expect.stringContaining(headline),
-      causes: [],
-    })
+    await site.tick()
+    await site.expectFirst('buyers_skipped', /^1 buyer paid, and your code skipped them/)
     for (const command of ['status', 'doctor'])
       expect((await site.cli(command)).stdout).toContain(headline)
-    expect(site.notifications).toEqual([])
   })
 
   it('names a payment that nobody served', async () => {

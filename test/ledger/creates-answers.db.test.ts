@@ -12,6 +12,8 @@ const item = { price: 'price_1', product: 'prod_1', quantity: 2 }
 const checkout = (id: string) => ({
   id: `cs_${id}`,
   items: [{ ...item, description: 'For Ada' }],
+  total: { amount: 4900n, currency: 'USD' },
+  paidAt: new Date(0),
   raw: {
     session: { id: `cs_${id}`, invoice: `in_${id}` },
     invoice: null,

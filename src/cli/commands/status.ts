@@ -5,6 +5,8 @@ import { allKinds } from '../../features/finding-kinds.ts'
 import { describeRollback } from '../../maintenance/rollbacks.ts'
 import { installation } from '../../postgres/schema/migrate.ts'
 import { status, statusSignals, type StatusReport } from '../../operator/status/status.ts'
+import { shopFigures } from '../../operator/ledger/figures.ts'
+import { figuresText } from '../format/figures-text.ts'
 import { flag } from '../args.ts'
 import type { Style } from '../format/output.ts'
 import { command } from '../command.ts'
@@ -41,7 +43,12 @@ export const statusCommand: CommandDef = command(
         ...(await status(db, facts)),
         ...(rollback !== undefined && { rollback }),
       }
-      out.result(report, withNeverRun(statusText))
+      // The sums read 30 days of payments, which a monitor should not pay for.
+      const figures = args.check || args.json ? [] : figuresText(await shopFigures(db))
+      out.result(
+        report,
+        withNeverRun((_, style) => statusText(report, style, figures)),
+      )
       return code
     })
   },
@@ -51,6 +58,7 @@ export const statusCommand: CommandDef = command(
 export function statusText(
   report: StatusReport & Partial<DiagnosisReport> & { readonly rollback?: string },
   style: Style,
+  figures: readonly string[] = [],
 ): string {
   const { events, pending, waiting, deliveries, workers } = report
   const ofPending = joined(
@@ -77,6 +85,7 @@ export function statusText(
       : `, the last new event ${relative(deliveries.last_new_event_at)}`
   return joinLines([
     ...headText(report, style),
+    ...figures,
     ...takingsText(report.takings ?? null, style),
     style.strong(`${report.schema} (${report.environment}), migration ${report.migration}`),
     '',

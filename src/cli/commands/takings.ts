@@ -7,12 +7,15 @@ import {
   type SaleToConfirm,
 } from '../../operator/takings/confirm.ts'
 import { findDeclined, listLines, type TakingsLine } from '../../operator/takings/lines.ts'
+import { moneyText } from '../../health/causes/cause.ts'
+import { printable } from '../../observe/printable.ts'
+import { answers, listSkipped, markGroup, salesOfGroup } from '../../operator/takings/skipped.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { countTakings, takingsSummary } from '../../takings/counts.ts'
 import { notCountedAfter } from '../../takings/headline.ts'
 import { lineKinds, outcomes, periodMs, type TakingsOutcome } from '../../takings/outcomes.ts'
 import { actorOf, byArgs } from '../actor.ts'
-import { flag, oneOf, option, optionalPositional } from '../args.ts'
+import { flag, oneOf, option, optionalPositional, positional } from '../args.ts'
 import { commandGroup, usageError } from '../command.ts'
 import { columns, plural } from '../format/table.ts'
 import { linesText, takingsText } from '../format/takings-text.ts'
@@ -67,6 +70,7 @@ const confirmCommand: CommandDef = databaseCommand(
   {
     sale: optionalPositional('Ids of checkouts, invoices or payments, separated by commas'),
     all: flag('Offer every sale of the period that has the outcome'),
+    group: option('Offer the sales of one group that "skipped" lists', 'GROUP'),
     outcome: oneOf('The outcome for --all (default: declined)', ['declined', 'unexplained']),
     ...periodArgs,
     reason: option('Reason for the audit log (default: the command)'),
@@ -74,10 +78,12 @@ const confirmCommand: CommandDef = databaseCommand(
   },
   async ({ args, out, world, db, parts }) => {
     const ids = (args.sale ?? '').split(',').flatMap((id) => id.trim() || [])
-    if (ids.length > 0 === (args.all === true)) throw usageError('give either SALE or --all')
-    if (ids.length > 0 && (args.outcome ?? args.since ?? args.until) !== undefined)
+    if ([ids.length, args.all, args.group].filter(Boolean).length !== 1)
+      throw usageError('give either SALE or --all, or one --group')
+    if (!args.all && (args.outcome ?? args.since ?? args.until) !== undefined)
       throw usageError('--outcome, --since and --until need --all')
     const sales = args.all ? await salesWith(db, args.outcome ?? 'declined', args) : []
+    if (args.group) sales.push(...(await salesOfGroup(db, args.group)))
     for (const id of ids) sales.push(await findSale(parts, id))
     const { reason = 'hookledger takings confirm', actor = actorOf(world) } = args
     const results = await confirmSales(parts, sales, { reason, actor }, ({ sale, result }) =>
@@ -91,9 +97,55 @@ const confirmCommand: CommandDef = databaseCommand(
   },
 )
 
+const skippedCommand: CommandDef = databaseCommand(
+  'List the groups of paid sales that no code took',
+  {},
+  async ({ out, db, parts }) => {
+    out.rows(await listSkipped(db, parts.config), (groups) => {
+      const rows = groups.map(({ group, state, count, money, product, sales }) =>
+        [group, state, String(count), moneyText(money), product ?? '', sales[0] ?? ''].map((cell) =>
+          printable(cell),
+        ),
+      )
+      return rows.length === 0
+        ? 'no skipped sales'
+        : columns([['group', 'state', 'sales', 'paid', 'product', 'first sale'], ...rows], [2])
+    })
+  },
+)
+
+const markCommand: CommandDef = databaseCommand(
+  "Mark a group of skipped sales as another app's, or as served by hand",
+  {
+    group: positional('A group that "skipped" lists'),
+    as: oneOf('Give this answer; unanswered takes other_app back (default: other_app)', answers),
+    reason: option('Reason for the audit log (default: the command)'),
+    actor: byArgs.actor,
+  },
+  async ({ args, out, world, db }) => {
+    const {
+      group,
+      as = 'other_app',
+      reason = 'hookledger takings mark',
+      actor = actorOf(world),
+    } = args
+    const changed = await markGroup(db, group, as, { reason, actor })
+    out.result(
+      { group, changed },
+      () => `${printable(group)}: ${changed ? `marked as ${as}` : 'nothing changed'}`,
+    )
+  },
+)
+
 export const takingsCommand: CommandDef = commandGroup(
   'Show what became of every payment that Stripe took',
-  { count: countCommand, list: listCommand, confirm: confirmCommand },
+  {
+    count: countCommand,
+    list: listCommand,
+    skipped: skippedCommand,
+    confirm: confirmCommand,
+    mark: markCommand,
+  },
   'count',
 )
 

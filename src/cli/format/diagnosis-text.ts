@@ -7,6 +7,7 @@ import type { Style } from './output.ts'
 /** Where the console links, the command line names a command. */
 function commandFor({ code, kind, id }: Cause): string | null {
   if (code === 'hook_fails' && kind === 'event') return 'dead errors'
+  if (code === 'buyers_skipped') return 'payments skipped'
   if (kind === 'finding') return `findings show ${id?.slice(0, 8)}`
   if (kind === 'operation') return `outbox show ${id}`
   return id === null ? null : `explain ${kind === 'event' ? id.slice(id.indexOf('/') + 1) : id}`
@@ -38,7 +39,7 @@ export function takingsText(takings: DiagnosisReport['takings'], style: Style): 
   if (takings === null) return []
   const { headline, doubtful, notes } = takings
   return [
-    doubtful ? `${style.warning(headline)} See: hookledger takings` : headline,
+    doubtful ? `${style.warning(headline)} See: hookledger payments` : headline,
     ...notes.map((note) => `${style.faint('note')} ${printable(note)}`),
     '',
   ]

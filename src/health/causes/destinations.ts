@@ -57,7 +57,7 @@ export function destinationCause({
   error,
   order,
   ...about
-}: Facts['failingOperations'][number]): FoundCause {
+}: Facts['failingOperations'][number], { config }: Facts): FoundCause {
   const { count } = about
   const failure = callFailureOf(error)
   const [reason, step] = wordsOf(name, failure)
@@ -71,7 +71,7 @@ export function destinationCause({
     // A retry sends the same bytes, which the service would reject again.
     dead > 0 &&
       (failure === 'refused'
-        ? `${isEmail ? 'use Send again on the order with the right address' : 'send a corrected one'}, or discard it`
+        ? `${isEmail && config.orders?.options.resend ? 'use Send again on the order with the right address' : 'send a corrected one'}, or discard it`
         : `run hookledger outbox retry --destination ${name}`),
   ].filter(Boolean)
   return quoting(error, {

@@ -18,6 +18,7 @@ export const causeSignals = [
   'sources',
   'webhooks',
   'disputes',
+  'openSkipped',
   'unverifiedRepairs',
   'retention',
   'hasRestoreCheck',

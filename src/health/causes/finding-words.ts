@@ -35,7 +35,7 @@ export function wordsFor({
 
 function firstSentence(markdown: string): string {
   return markdown
-    .replace(/\[(.+?)\]\(.+?\)/g, '$1')
+    .replace(/\[([^[\]]+)\]\([^()]+\)/g, '$1')
     .replaceAll('`', '')
     .replace(/(?<=\.) .*/, '')
 }

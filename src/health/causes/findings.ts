@@ -4,7 +4,7 @@ import { groupBy } from '../../core/group-by.ts'
 import { adviceFor, allKinds, causeOf } from '../../features/finding-kinds.ts'
 import { recordOf } from '../../workflow/kinds/kind.ts'
 import type { FindingGroup } from '../signals/findings.ts'
-import { total } from '../signals/signal.ts'
+import { byCurrency, total } from '../signals/signal.ts'
 import { cause, moneyText, plural, titleWith, type FoundCause } from './cause.ts'
 import { wordsFor } from './finding-words.ts'
 
@@ -34,23 +34,15 @@ export function rankOf({ kind, severity, evidence }: FindingGroup): Rank {
 
 /** Groups with the same title become one cause, because an app can hold each sale with a text of its own. */
 export function findingCauses(groups: readonly FindingGroup[]): FoundCause[] {
-  return [...groupBy(groups, (each) => `${each.kind} ${wordsFor(each).title}`).values()].map(
-    (alike) => {
-      const amounts = groupBy(
-        alike.flatMap(({ money }) => money),
-        ({ currency }) => currency,
-      )
-      return findingCause({
-        ...(alike[0] as FindingGroup),
-        count: total(alike, ({ count }) => count),
-        overdue: total(alike, ({ overdue }) => overdue),
-        newestAt: alike.reduce((newest, { newestAt }) => Math.max(newest, newestAt), 0),
-        money: [...amounts].map(([currency, parts]) => ({
-          amount: String(parts.reduce((sum, { amount }) => sum + BigInt(amount), 0n)),
-          currency,
-        })),
-      })
-    },
+  const byTitle = groupBy(groups, (each) => `${each.kind} ${wordsFor(each).title}`)
+  return [...byTitle.values()].map((alike) =>
+    findingCause({
+      ...(alike[0] as FindingGroup),
+      count: total(alike, ({ count }) => count),
+      overdue: total(alike, ({ overdue }) => overdue),
+      newestAt: alike.reduce((newest, { newestAt }) => Math.max(newest, newestAt), 0),
+      money: byCurrency(alike.flatMap(({ money }) => money)),
+    }),
   )
 }
 
@@ -62,8 +54,9 @@ function findingCause(found: FindingGroup): FoundCause {
     order === null
       ? ''
       : ` ${count > 1 ? 'The first is' : 'It is'} about order ${order}${subject === null ? '' : ` (customer ${subject})`}.`
+  const detail = causeOf(found) ?? reason
   // Some kinds begin their sentence with their label, which the head has just said.
-  const why = (causeOf(found) ?? reason).replace(`${label}: `, 'The reason: ')
+  const why = detail.replace(`${label}: `, 'The reason: ')
   return cause({
     ...{ title, count, since, newestAt, money, id },
     code: kind === 'database_went_back' || kind === 'unexplained_money' ? kind : 'finding_open',
@@ -74,7 +67,7 @@ function findingCause(found: FindingGroup): FoundCause {
     order_id: order,
     link: `/findings?state=unfinished&kind=${encodeURIComponent(kind)}`,
     text: `${head} ${why}${whose}`,
-    reason: title === label || why === reason ? why : `${reason} ${causeOf(found)}`,
+    reason: title === label || detail === reason ? detail : `${reason} ${detail}`,
     // A check's own advice, like the rest of the evidence, can name a customer.
     action: 'fix' in evidence ? adviceFor(found) : action,
     brief: `${titleWith(title, [count > 1 && plural(count, 'case'), moneyText(money)])}. ${reason} ${action}`,

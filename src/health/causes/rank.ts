@@ -11,6 +11,7 @@ import { findingCauses, needsPerson, rankOf, type Rank } from './findings.ts'
 import { hookCauses } from './hooks.ts'
 import { hostOf, notRunning, startCause } from './host.ts'
 import { providerCauses } from './providers.ts'
+import { skippedCauses } from './skipped.ts'
 import { failedJob, lateWork, otherCauses, rollbackCause } from './symptoms.ts'
 import { connectCause, webhookCause } from './webhooks.ts'
 
@@ -20,7 +21,7 @@ export function causesOf(facts: Facts): FoundCause[] {
   const stopped = databaseCause(facts.server, idle !== undefined) ?? startCause(facts)
   const silent = stopped ? undefined : idle
   const failing = [...providerCauses(facts), ...hookCauses(facts)]
-  const destinations = facts.failingOperations.map(destinationCause)
+  const destinations = facts.failingOperations.map((each) => destinationCause(each, facts))
   const restore = facts.findings.find(({ kind }) => kind === 'database_went_back')
   // After a restore, every event since the backup is recovered, although no webhook was lost.
   const webhooks = (restore ? [] : facts.webhooks).flatMap(
@@ -41,6 +42,7 @@ export function causesOf(facts: Facts): FoundCause[] {
     ...destinations,
     ...webhooks.filter(({ code }) => code === 'webhooks_refused'),
     ...ranked('serious'),
+    ...skippedCauses(facts),
     connectCause(facts),
     ...webhooks.filter(({ code }) => code === 'webhooks_missing'),
     disputeCause(facts),

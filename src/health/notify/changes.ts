@@ -224,7 +224,8 @@ function causeChange(
 ): Change[] {
   const { code, count, brief, newestAt } = cause
   const hasGrown = count > Number(known?.total) || newestAt > Number(known?.notified_ms)
-  if (known !== undefined && !(known.may_repeat && hasGrown))
+  // A question is asked once, because another app may sell all day.
+  if (known !== undefined && !(known.may_repeat && hasGrown && code !== 'buyers_skipped'))
     return known.is_over === null
       ? []
       : [{ writes: [onRow(`update ${s}announced_causes set gone_at = null`, known)] }]

@@ -41,10 +41,12 @@ const event = (s: string, key: string): string => `lateral (
 const arrival = (s: string, key: string): string =>
   `(select ${ms('received_at')} from ${s}inbox_events where event_key = ${key})`
 
-/** A finding names the order only if the event has one, and each case has its own index. */
+/** One scan finds those with an open finding. The others are looked up, by their order if their finding names one. */
 function deadNeedingAction(s: string): string {
   const ended = `select from ${s}findings f where f.event_key = x.event_key and f.kind = 'dead_event' and f.state in ('dismissed', 'closed')`
-  return `${s}inbox_dead x where not exists (${ended} and f.order_id is null union all ${ended} and f.order_id = x.order_id offset 0)`
+  return `${s}inbox_dead x where event_key = any (array(
+      select event_key from ${s}findings where kind = 'dead_event' and state in ('open', 'repairing') limit 1000))
+    or not exists (${ended} and f.order_id is null union all ${ended} and f.order_id = x.order_id offset 0)`
 }
 
 export const inboxSignals: SignalSql<InboxSignals> = {

@@ -38,6 +38,13 @@ export function total<T>(rows: readonly T[], of: (row: T) => number): number {
   return rows.reduce((sum, row) => sum + of(row), 0)
 }
 
+export function byCurrency(amounts: readonly Amount[]): Amount[] {
+  const totals = new Map<string, bigint>()
+  for (const { amount, currency } of amounts)
+    totals.set(currency, (totals.get(currency) ?? 0n) + BigInt(amount))
+  return [...totals].map(([currency, amount]) => ({ amount: String(amount), currency }))
+}
+
 export function earliest(times: readonly (number | null)[]): number | null {
   const known = times.filter((each) => each !== null)
   return known.length === 0 ? null : Math.min(...known)

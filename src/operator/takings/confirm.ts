@@ -8,6 +8,7 @@ import type { HookledgerParts } from '../../parts.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { coverageOf } from '../../takings/coverage.ts'
 import { judgeLines, storeCounts } from '../../takings/judge.ts'
+import { findSkipped } from '../../takings/skipped.ts'
 import { text, type View } from '../shared/columns.ts'
 import { findDeclined, listLines, type TakingsLine } from './lines.ts'
 import { notFound } from '../shared/errors.ts'
@@ -66,8 +67,10 @@ export async function confirmSales(
     results.push(result)
     onResult?.(result)
   }
-  for (const source of coverageOf(parts.config).covered)
+  for (const source of coverageOf(parts.config).covered) {
     await storeCounts(db, source, await judgeLines(db, source, {}))
+    if (parts.config.reconcileByHand.askAboutSkipped) await findSkipped(db, source)
+  }
   return results
 }
 

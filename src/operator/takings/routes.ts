@@ -11,6 +11,7 @@ import { defineList } from '../shared/list.ts'
 import { actionRoute, readRoute, type ApiRoute } from '../shared/route.ts'
 import { confirmedSale, confirmSales, findSale } from './confirm.ts'
 import { lineFilters, listLines, meanings, takingsLine, takingsStory } from './lines.ts'
+import { skippedRoutes } from './skipped.ts'
 
 export const takingsRoutes: readonly ApiRoute[] = [
   ...defineList({
@@ -87,6 +88,7 @@ export const takingsRoutes: readonly ApiRoute[] = [
       }
     },
   }),
+  ...skippedRoutes,
   actionRoute({
     path: '/takings/confirm',
     summary: 'Offer up to 10 sales to `creates` again, and fulfill those that it accepts.',

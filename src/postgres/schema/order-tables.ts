@@ -1,7 +1,7 @@
 /** The tables of the `orders` option, with the worker's rights on each. The console may read them. */
 export const orderTables: Readonly<Record<string, string>> = {
   creates_answers:
-    'select, insert (source_id, object_id, sale, accepted, items), update (accepted, answered_at), delete',
+    'select, insert (source_id, object_id, sale, accepted, items, paid), update (accepted, answered_at), delete',
   earlier_paid_rows: 'select, insert (bucket, hashes)',
   unsettled_orders: 'select, insert, delete, update (fetched_at)',
   waiting_orders: 'select, insert, delete, update (fetched_at)',
@@ -16,6 +16,8 @@ export const takingsTables: readonly string[] = [
   'takings_positions',
   'takings_lines',
   'takings_objects',
+  'skipped_sales',
+  'skipped_groups',
 ]
 
 /** The public functions that store a request. */

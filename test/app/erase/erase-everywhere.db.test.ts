@@ -168,13 +168,15 @@ const byTable: Readonly<Record<string, readonly string[]>> = {
   // A request's key stays, like an operation's name, because a changed one would refund again.
   order_requests: ['key', 'payment', 'origin', 'retries'],
   // the id of a sale, and its items, whose erasure test/takings/declined.db.test.ts checks
-  creates_answers: ['sale', 'items'],
+  creates_answers: ['paid', 'sale', 'items'],
   // Stripe's ids, the names of apps, prices, counts, and errors that quote no value
   takings_accounts: ['account'],
   takings_lines: ['id', 'payments', 'subscription', 'status', 'detail'],
   takings_objects: ['session', 'invoice', 'app'],
+  skipped_groups: ['group_id'],
+  skipped_sales: ['sale', 'group_id', 'lines', 'objects'],
   takings_positions: ['problem'],
-  takings_sources: ['apps', 'catalogue_ids', 'access_ids', 'counts', 'problem', 'lists'],
+  takings_sources: ['apps', 'catalogue_ids', 'access_ids', 'counts', 'marked', 'problem', 'lists'],
   // product names and price ids
   credit_lots: ['aliases'],
   card_purchases: ['add_ons'],

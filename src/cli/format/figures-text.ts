@@ -1,0 +1,25 @@
+/** What a shop took and served, as `status` prints it. */
+import { moneyText } from '../../health/causes/cause.ts'
+import { byCurrency, total } from '../../health/signals/signal.ts'
+import type { shopFigures } from '../../operator/ledger/figures.ts'
+import { plural } from './table.ts'
+
+/** Empty without a payment in 30 days. */
+export function figuresText({ today, days }: Awaited<ReturnType<typeof shopFigures>>): string[] {
+  const line = (rows: typeof days): string => {
+    if (rows.length === 0) return 'no payments'
+    const money = moneyText(
+      byCurrency(rows.map(({ sales: amount, currency }) => ({ amount, currency }))),
+    )
+    return `${money} in ${plural(
+      total(rows, (row) => row.payments),
+      'payment',
+    )}, ${total(rows, (row) => row.served)} served`
+  }
+  if (days.length === 0) return []
+  return [
+    `Today (UTC): ${line(days.filter(({ day }) => day === today))}`,
+    `30 days: ${line(days)}`,
+    '',
+  ]
+}

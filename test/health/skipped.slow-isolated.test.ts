@@ -1,0 +1,155 @@
+/** A paid buyer whom no code took is a question, until the owner has answered it. */
+import { handle } from 'hookledger'
+import { expect, it } from 'vitest'
+import { salesOfGroup } from '../../src/operator/takings/skipped.ts'
+import { startApi } from '../support/console-api.ts'
+import { useSite } from './site.ts'
+
+const open = useSite()
+const group = 'stripe:price_ebook'
+const declined = { metadata: { declined: 'yes' } }
+const untagged = { paymentIntentMetadata: {}, metadata: {} }
+const api = (site, work) => site.invoke(async (hookledger) => work(await startApi(hookledger)))
+const groups = async (site) => (await api(site, (each) => each.get('/takings/skipped'))).groups
+
+/** The lists are read hourly. The next run judges their new lines, and the call after it notifies. */
+async function readLists(site) {
+  for (const minutes of [130, 11, 1]) await site.keepRunning(minutes)
+}
+
+it('asks once about a declined price, within 15 minutes, until its sales are served or refunded', async () => {
+  const site = await open('cron', { creates: () => false })
+  const product = site.stripe.createProduct({ name: 'Workbook <b>' }).id
+  const lines = [
+    { price: site.stripe.createPrice({ id: 'price_new', unitAmount: 1900, product }).id },
+  ]
+  const [first] = [await site.sell(true, { lines }), await site.sell(true, { lines })]
+  await site.keepRunning(11)
+  await site.tick()
+  const { causes } = await site.expectFirst(
+    'buyers_skipped',
+    /^2 buyers paid for Workbook <b>, and your code skipped them/,
+  )
+  expect(causes).toMatchObject([
+    { name: 'stripe:price_new', money: [{ amount: '3800', currency: 'USD' }] },
+  ])
+  for (let sales = 0; sales < 2; sales++) await site.sell(true, { lines })
+  site.stripe.refund({ paymentIntent: first.payment_intent })
+  await site.deliver()
+  await site.keepRunning(130)
+  const [{ sales, count }] = await groups(site)
+  expect([count, site.notifications.length, await site.rows('select kind from findings')]).toEqual([
+    3,
+    1,
+    [],
+  ])
+  expect(await salesOfGroup(site.bench.db, 'stripe:price_new')).toMatchObject(
+    sales.map((sale) => ({ sale })),
+  )
+  delete site.broken.creates
+  await api(site, (each) => each.post('/takings/confirm', { sales, reason: 'a new price' }))
+  await site.expectOver()
+  expect(await site.rows('select from shop.delivered')).toHaveLength(3)
+  expect((await site.cli('status')).stdout).toMatch(
+    /^Every paid customer is served[^]+30 days: 57.00 USD in 3 payments, 3 served[^]+pending/,
+  )
+})
+
+it('counts a marked price as explained, until the mark is taken back', async () => {
+  const site = await open('cron')
+  await site.sell(true, declined)
+  await site.keepRunning(11)
+  expect((await site.cli('takings', 'mark', 'stripe:typo')).stderr).toContain('there is no group')
+  for (let times = 0; times < 2; times++)
+    expect((await site.cli('takings', 'mark', group)).code).toBe(0)
+  await site.sell(true, declined)
+  await site.keepRunning(130)
+  expect(await site.overview()).toMatchObject({
+    summary: { tone: 'good' },
+    takings: { headline: expect.stringContaining('2 belong to another app') },
+  })
+  expect(await site.rows('select distinct outcome from takings')).toEqual([{ outcome: 'declined' }])
+  await api(site, (each) => each.post('/takings/mark', { group, as: 'unanswered', reason: 'ours' }))
+  expect((await site.cli('takings', 'skipped')).stdout).toMatch(
+    /stripe:price_ebook +open +2 +98.00 USD/,
+  )
+  expect(await site.rows(`select from operator_acts where act = 'takings mark'`)).toHaveLength(2)
+  site.broken.options = { reconcile: { askAboutSkipped: false } }
+  expect(await site.causes()).toEqual([])
+})
+
+it('names a dropped tag, and claims nothing once untagged payments are marked', async () => {
+  const site = await open('cron', { shop: 'rows' })
+  await site.sell(true, untagged)
+  await readLists(site)
+  await site.expectFirst('buyers_skipped', /^1 buyer paid, and no code served them.+no tag/)
+  await site.cli('takings', 'mark', 'stripe:unclaimed', '--as', 'handled')
+  await site.expectOver()
+  await site.sell(true, untagged)
+  await readLists(site)
+  expect(await groups(site)).toMatchObject([{ state: 'open', count: 1, may_confirm: false }])
+  await site.cli('takings', 'mark', 'stripe:unclaimed')
+  expect(await site.overview()).toMatchObject({ causes: [], takings: { all_served: false } })
+})
+
+it.each([
+['groups by price what billing leaves alone', true, ['1 price_monthly', '1 price_once']],
+['does not repeat the finding about an unknown price', false, []],
+])('%s', async (_, sharedAccount, expected) => {
+  const site = await open('cron', { shop: 'billing', billing: { sharedAccount } })
+  site.stripe.createPrice({ id: 'price_once', unitAmount: 100 })
+  site.stripe.createPrice({ id: 'price_monthly', unitAmount: 200, interval: 'month' })
+  await site.sell(true, { metadata: {}, lines: [{ price: 'price_once' }] })
+  await site.sell(true, { metadata: {}, mode: 'subscription', lines: [{ price: 'price_monthly' }] })
+  await readLists(site)
+  expect((await groups(site)).map(({ price, count }) => `${count} ${price}`).sort()).toEqual(expected)
+})
+
+it('does not ask about a payment that a handler processed', async () => {
+  const handlers = [handle('stripe', 'payment_intent.succeeded', async () => {})]
+  const site = await open('cron', { shop: 'rows', options: { handlers } })
+  await site.sell(true, untagged)
+  await readLists(site)
+  expect([await site.rows('select state from skipped_sales'), site.notifications]).toEqual([
+    [{ state: 'processed' }],
+    [],
+  ])
+})
+
+it.each([
+  ['an upgrade', 'update migrations set applied_at = now()', 'earlier'],
+  ['an install', `update installation set created_at = now() + interval '1 second'`, 'open'],
+])('lists what %s finds without an alarm', async (_, begin, afterNextSale) => {
+  const site = await open('cron')
+  await site.sell(true, declined)
+  await site.rows(`begin; set local session_replication_role = replica; ${begin};
+    update creates_answers set paid = paid || jsonb_build_object('at', now() - interval '1 hour'); commit`)
+  await site.keepRunning(11)
+  expect([await groups(site), site.notifications]).toMatchObject([
+    [{ group, state: 'earlier' }],
+    [],
+  ])
+  await site.sell(true, declined)
+  await site.keepRunning(11)
+  expect(await groups(site)).toMatchObject([{ count: 2, state: afterNextSale }])
+})
+
+it(
+  'stays silent for 35 days on a shared account whose owner has answered',
+  { timeout: 240_000 },
+  async () => {
+    const site = await open('cron')
+    await site.sell(true, declined)
+    await site.keepRunning(11)
+    await site.cli('takings', 'mark', group)
+    await site.expectOver()
+    site.notifications.length = 0
+    for (let day = 1; day <= 35; day++)
+      await site.expectQuietDay(
+        day,
+        ['invocations', 'reconciliation_runs'],
+        day % 2 ? declined : {},
+      )
+    expect(await site.rows('select from shop.delivered')).toHaveLength(17)
+  },
+)
