@@ -97,6 +97,10 @@ export function appCodeOf(instance: object): AppCode {
 const isApps = (namespace: string): string =>
   `oid >= 16384 and ${namespace} is distinct from to_regnamespace('hookledger')::oid`
 
+/** Under another name, Hookledger's schema is known by a table. Its `repairs` must not be taken for the app's. */
+const isOurNamesake = `relnamespace = any (array(select relnamespace from pg_class where relname = 'inbox_batches'))
+  and not pg_table_is_visible(oid) and relname = any (array(select relname from tables group by 1 having count(*) > 1))`
+
 const nameOf = (id: string): string =>
   `(select quote_ident(relname) from pg_class where oid = ${id})`
 
@@ -160,7 +164,7 @@ const reading = `with tables as (
     select * from (select * from pg_class where relname = any ($1::name[]) offset 0) c where oid >= 16384 and relkind in ('r', 'p', 'v', 'f')),
   pieces as (
     select verb || lower(c.relname) as "on", rights, body, field, forwards, defers
-    from (select * from tables where ${isApps('relnamespace')}) c, lateral (${tablePieces} offset 0) p
+    from (select * from tables where ${isApps('relnamespace')} and not (${isOurNamesake})) c, lateral (${tablePieces} offset 0) p
     union select 'call ' || lower(proname), case when prosecdef then 'owner' else 'caller' end,
       concat(prosrc, ${uses('prosqlbody::text', `'pg_proc'::regclass`, 'f.oid', '0')}), null, false, false
     from (select * from pg_proc where proname = any ($1::name[]) offset 0) f where ${hasSource}

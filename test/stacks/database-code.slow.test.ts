@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { joinable } from 'hookledger'
 import { beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
-import { follow } from '../../src/engine/run/reach.ts'
+import { follow, reachOf } from '../../src/engine/run/reach.ts'
 import { anyFunction, AppCode } from '../../src/postgres/app-code.ts'
 import { probe, until, workOff } from '../support/probe.ts'
 import { applyOnce, processed, useScene } from './conformance.ts'
@@ -286,6 +286,32 @@ describe('a deferred trigger', () => {
     expect([early, await booked()]).toEqual([[], ['', 'a', '', 'b']])
   })
 
+  it('keeps the tenant of a committed write when db changes to another', async () => {
+    const state = await applyOnce(scene, async ({ db }) => {
+      for (const work of [() => pay(db, 1), () => payAs(db, 2, 'x')]) {
+        await db.query('begin')
+        await work()
+        await db.query('commit')
+      }
+      await enter(db, 'a')
+      await pay(pool, 3)
+      await enter(db, 'b')
+      await pay(pool, 4)
+      await enter(db, 'c')
+    })
+    expect([state, await booked()]).toEqual([processed, ['', 'x', 'a', 'b']])
+  })
+
+  it('does not get a tenant that the transaction beside it sets later', async () => {
+    const run = () =>
+      transaction(async (tx) => {
+        await pay(tx, 1)
+        await pay(pool, 2)
+        await enter(tx, 'a')
+      })
+    expect([await applyOnce(scene, run), await booked()]).toEqual([dead('deferred trigger'), []])
+  })
+
   it('is refused beside a transaction that has queued one with other settings', async () => {
     const run = () => transaction((tx) => payAs(tx, 1, 'a').then(() => pay(pool, 2)))
     expect([await applyOnce(scene, run), await booked()]).toEqual([dead('deferred trigger'), []])
@@ -444,6 +470,18 @@ describe('a statement beside an open transaction', () => {
   })
 })
 
+it("does not take a table in Hookledger's renamed schema for the app's", async () => {
+  const client = await poolOf('', 1, '').connect()
+  onTestFinished(() => client.query('rollback').then(() => client.release()))
+  const read = async (statement) => (await client.query(statement)).rows
+  const login = async () =>
+    (await reachOf(new AppCode(), 'insert into repairs values (1)', read)).login
+  await client.query('begin; alter schema hookledger rename to payments')
+  expect(await login()).toBe('repairs')
+  await client.query('create table public.repairs (id int)')
+  expect(await login()).toBeUndefined()
+})
+
 it('looks through the code only once for statements that assemble SQL', () => {
   let looks = 0
   const piece = (on, text) => ({
@@ -486,6 +524,13 @@ describe('the real connections of a client', () => {
     let rows
     await applyOnce(scene, async () => void (rows = (await own.query(`show ${name}`)).rows))
     expect(rows).toEqual([{ [name]: 'eu' }])
+  })
+
+  it('from before the function write nothing through a query with a callback', async () => {
+    const held = await pool.connect()
+    onTestFinished(() => held.release())
+    const run = () => new Promise((resolve) => held.query('select swallow()', resolve))
+    expect([await applyOn(poolOf(''), run), await stock()]).toEqual([dead('taken before'), [0, 0]])
   })
 
   it.each([

@@ -251,6 +251,24 @@ describe('settings', () => {
     expect(await inHook(async () => [await step(), await step()])).toEqual([1, 1])
   })
 
+  it("keeps db's temporary table beyond a nested commit", async () => {
+    const create = 'create temp table if not exists lines (n int) on commit drop'
+    let rows
+    await applyOnce(scene, async ({ db }) => {
+      for (const text of [
+        create,
+        'insert into lines values (1)',
+        'begin',
+        create,
+        'commit',
+        create,
+      ])
+        await db.query(text)
+      rows = (await db.query('table lines')).rows
+    })
+    expect(rows).toEqual([{ n: 1 }])
+  })
+
   it('takes no text in a string for a statement', async () => {
     const text = `select 'set_config(x), pg_advisory_lock(1)' as a, $q$ set_config( $q$ as b`
     expect((await inHook(() => pool.query(text))).rows).toEqual([

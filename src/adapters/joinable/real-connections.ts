@@ -18,9 +18,10 @@ function watch(client: PoolClient): void {
     const call = currentScope()?.call
     const isHeld = call?.isOpen && loans.has(Reflect.get(client, 'release'))
     const checked = isHeld ? call.checkHeld?.(String(text)) : undefined
-    // The check may have to read the catalog. Only a query that returns a promise can wait for that.
-    const canWait = typeof args.at(-1) !== 'function' && !('submit' in Object(args[0]))
-    return checked && canWait ? checked.then(() => query(...args)) : query(...args)
+    // The check may have to read the catalog. A cursor or stream cannot wait for that.
+    if (!checked || 'submit' in Object(args[0])) return query(...args)
+    const [result, callback] = [checked.then(() => query(...args)), args.at(-1)]
+    return typeof callback === 'function' ? void result.catch(callback as () => void) : result
   }
   Object.assign(client, { query: watching })
 }

@@ -1,49 +1,89 @@
 /**
  * On its own connection, a write would wait for the row locks of a transaction that is open beside it. Savepoints
- * share their locks, so a write to one of that transaction's tables waits for its end instead.
+ * share their locks, so a write that may need one of them waits for that transaction's end instead.
  */
+import type { Statement } from '../../postgres/executor.ts'
 import { besideRefusal, type Owner } from './nested-transactions.ts'
 import type { Reach } from './reach.ts'
+import { rowKeyOf } from './row-key.ts'
 
 /** The statement has not run, and should wait for another's transaction. */
 export class Overlap extends Error {}
 
-/** A table that an open transaction has written or locked. */
-interface Held {
-  /** The transaction has received rows of it, from which it may compute a later write. */
-  isRead?: boolean
-  /** Another connection has written to it since then. */
-  isStale?: boolean
+interface Sent {
+  readonly statement: Statement
+  readonly reach: Reach
+  /** The app has received rows, from which it may compute a later write. */
+  readonly hasRows?: boolean
 }
 
-/** The tables that the open transactions of one function's joinable clients hold. */
+interface Transaction {
+  readonly sent: Sent[]
+  /** The tables that it has read, and that a statement has changed since without waiting for its locks. */
+  readonly stale: Set<string>
+}
+
+/** What the open transactions of one function's joinable clients hold. */
 export class OpenWrites {
-  readonly #open = new Map<Owner, Map<string, Held>>()
+  readonly #open = new Map<Owner, Transaction>()
 
   /**
    * Call it before a statement runs. One that cannot wait any longer runs as if the transaction had ended.
    *
    * @throws Overlap if it should wait, or HKL_TRANSACTION_CONTROL if it could lose an update or miss a lock
    */
-  admit(sender: Owner, { locked, skipsLocks }: Reach, mayWait: boolean): void {
-    for (const [owner, tables] of this.#open)
-      for (const held of [...locked].flatMap((table) => tables.get(table) ?? [])) {
-        if (owner !== sender && mayWait) throw new Overlap()
-        if (owner === sender ? held.isStale : skipsLocks)
-          throw besideRefusal('a statement needed the row locks of a nested transaction')
-        if (owner !== sender && held.isRead) held.isStale = true
-      }
+  admit(sender: Owner, next: Sent, mayWait: boolean): void {
+    for (const [owner, transaction] of this.#open) {
+      if (owner !== sender) runBeside(transaction, next, mayWait)
+      else if ([...transaction.stale].some((table) => holds(next, table))) throw refusal()
+    }
   }
 
   /** Records a statement that has run in its sender's transaction. */
-  note(sender: Owner, { locked, writes, reads }: Reach, hasRows: boolean): void {
-    const tables = this.#open.get(sender) ?? new Map<string, Held>()
-    this.#open.set(sender, tables)
-    for (const table of [...locked, ...writes]) if (!tables.has(table)) tables.set(table, {})
-    for (const [table, held] of tables) held.isRead ||= hasRows && reads.has(table)
+  note(sender: Owner, sent: Sent): void {
+    if (!this.#open.has(sender)) this.#open.set(sender, { sent: [], stale: new Set() })
+    this.#open.get(sender)?.sent.push(sent)
   }
 
   end(sender: Owner): void {
     this.#open.delete(sender)
   }
+}
+
+function runBeside({ sent, stale }: Transaction, next: Sent, mayWait: boolean): void {
+  const { locked, writes, skipsLocks } = next.reach
+  const wanted = hidesTables(next)
+    ? new Set(sent.flatMap(({ reach }) => [...reach.locked, ...reach.writes]))
+    : locked
+  for (const table of wanted) {
+    const near = sent.filter((each) => !hasOtherRows(each, next, table))
+    if (!near.some((each) => holds(each, table))) continue
+    if (mayWait) throw new Overlap()
+    if (skipsLocks) throw refusal()
+    if (!near.some((each) => each.hasRows && reads(each, table))) continue
+    // A lock on an account may also guard another table, such as its entries.
+    for (const changed of [table, ...writes])
+      if (sent.some((each) => reads(each, changed))) stale.add(changed)
+  }
+}
+
+/** A function that assembles SQL may use any table. A trigger that does so usually only writes a log. */
+const hidesTables = ({ statement, reach }: Sent): boolean =>
+  reach.isOpenEnded === true && !/^\s*(?:insert|update|delete)\b/i.test(statement.text)
+
+const reads = (sent: Sent, table: string): boolean =>
+  sent.reach.reads.has(table) || hidesTables(sent)
+
+const holds = (sent: Sent, table: string): boolean =>
+  sent.reach.locked.has(table) || sent.reach.writes.has(table) || hidesTables(sent)
+
+function hasOtherRows(first: Sent, second: Sent, table: string): boolean {
+  const [a, b] = [first, second].map((each) =>
+    each.reach.indirect.has(table) || hidesTables(each) ? undefined : rowKeyOf(each.statement),
+  )
+  return a?.column === b?.column && a?.value !== b?.value
+}
+
+function refusal(): Error {
+  return besideRefusal('a statement needed the row locks of a nested transaction')
 }

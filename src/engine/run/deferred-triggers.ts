@@ -10,7 +10,12 @@ import type { Reach } from './reach.ts'
 import { Session, type Sessions, type Values } from './sessions.ts'
 
 interface Queue {
-  readonly owner: Session
+  /** Whose open transaction has work in it. Undefined once all of it counts as committed. */
+  readonly owner?: Session
+  /** That work is from `db` outside a nested transaction, so only the function's end commits it. */
+  readonly isOutermost?: boolean
+  /** The queue that the owner has added to. */
+  readonly outer?: Queue | undefined
   /** The settings of earlier work that is still in the queue. */
   readonly inherited?: Values | undefined
 }
@@ -33,37 +38,42 @@ export class DeferredTriggers {
   }
 
   /** Call it before a statement that may queue a trigger. */
-  async admit(session: Session, { settings, catches }: Reach): Promise<void> {
+  async admit(session: Session, { settings, catches }: Reach, isOutermost: boolean): Promise<void> {
     for (const [name, isLocal] of settings) this.#reach.settings.set(name, isLocal)
     this.#reach.catches ||= catches
-    const { owner } = this.#queue ?? {}
+    const outer = this.#queue
+    const { owner, inherited } = outer ?? {}
     if (owner === session) return
     const left = this.#earlier.hasLeftTriggers ? {} : undefined
-    const queued = owner ? this.#sessions.settingsOf(owner) : left
+    const queued = owner ? this.#sessions.settingsOf(owner) : (inherited ?? left)
     const isSame = isDeepStrictEqual(queued, this.#sessions.settingsOf(session))
+    if (isSame) this.#requireOnly(queued)
     // Only `db` owns the queue outside a transaction.
     if (owner !== undefined && owner !== this.#sessions.db) {
-      if (isSame) return
-      throw mixed()
+      if (!isSame) throw mixed()
+      this.#queue = { ...outer, inherited: queued }
+      return
     }
     if (queued && !isSame) await this.#fire(queued)
-    const inherited = isSame ? (this.#queue?.inherited ?? queued) : undefined
-    this.#queue = { owner: session, inherited }
+    this.#queue = { owner: session, isOutermost, ...(isSame && { outer, inherited: queued }) }
   }
 
   /** Call it where the session's own connection would commit. What has the settings of `db` stays deferred. */
   async commit(session: Session, values: Values): Promise<void> {
     if (this.#queue?.owner !== session) return
     const { db } = this.#sessions
-    if (isDeepStrictEqual(values, session === db ? db.lasting : this.#sessions.settingsOf(db)))
-      this.#queue = { ...this.#queue, owner: db }
-    else await this.#fire(values)
+    if (!isDeepStrictEqual(values, session === db ? db.lasting : this.#sessions.settingsOf(db)))
+      return this.#fire(values)
+    this.#requireOnly(values)
+    if (!this.#queue.isOutermost) this.#queue = { ...this.#queue.outer, inherited: values }
   }
 
   /** Call it at the function's end. What has no settings waits for the real commit. */
   async finish(): Promise<void> {
     if (this.#queue === undefined) return
-    const values = this.#sessions.settingsOf(this.#queue.owner)
+    const { owner, inherited = {} } = this.#queue
+    const values = owner ? this.#sessions.settingsOf(owner) : inherited
+    this.#requireOnly(values)
     if (Object.keys(values).length > 0) await this.#fire(values)
     else this.#earlier.hasLeftTriggers = true
   }
@@ -75,8 +85,12 @@ export class DeferredTriggers {
     this.#saved.length = depth
   }
 
-  async #fire(values: Values): Promise<void> {
+  #requireOnly(values: Values | undefined): void {
     if (!isDeepStrictEqual(this.#queue?.inherited ?? values, values)) throw mixed()
+  }
+
+  async #fire(values: Values): Promise<void> {
+    this.#requireOnly(values)
     const sending = { session: new Session(), values, reach: this.#reach, isInTransaction: true }
     await this.#sessions.run({ text: fire, extended: true }, sending, (each) =>
       this.#tx.execute(each),

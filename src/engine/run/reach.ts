@@ -16,6 +16,8 @@ export interface Reach {
   /** The tables that it may write, and those whose existing rows it may lock, as an update does. */
   readonly writes: Set<string>
   readonly locked: Set<string>
+  /** The names that it uses through the app's code, where its own condition does not limit the rows. */
+  readonly indirect: Set<string>
   /** The names that it uses with the rights of the current role. */
   readonly asCaller: Set<string>
   /** For each setting that it may change, whether the change is local. Undefined if that is unknown. A computed name is `anySetting`. */
@@ -113,6 +115,7 @@ export function follow(code: AppCode, text: string): Reach {
     reads: new Set(),
     writes: new Set(),
     locked: new Set(),
+    indirect: new Set(),
     asCaller: new Set(),
     settings: new Map(),
     catches: false,
@@ -124,6 +127,8 @@ export function follow(code: AppCode, text: string): Reach {
     const body = withoutComments(given)
     noteBody(reach, source, body, rights)
     const uses = verb ? new Map(wordsOf(body).map((word) => [`${verb} ${word}`, []])) : usesOf(body)
+    if (queue.length > 0 && rights !== 'rare')
+      for (const word of wordsOf(body)) reach.indirect.add(word)
     queue.push({ uses, rights })
   }
   const isBlock = /^do\b/i.test(withoutLeadingComments(text))

@@ -52,6 +52,8 @@ export class UserSession {
   readonly #earlier: Earlier
   readonly #writes = new OpenWrites()
   readonly #triggers: DeferredTriggers
+  /** The temporary tables that `db` has created outside a nested transaction. They last until the function ends. */
+  readonly #lastDrops = new Set<string>()
   readonly #listeners: EndListener[]
   /** For each listener, how many of the function's own savepoints enclose it. */
   readonly #marks: { depth: number; isUndone: boolean }[] = []
@@ -124,7 +126,7 @@ export class UserSession {
     if (this.#failure !== null) throw this.#failure.error
     if (this.hasTransaction('db')) throw refused('finish the nested transaction before returning')
     await this.#triggers.finish()
-    await this.#dropTables(this.sessions.db)
+    await this.#dropTables(this.sessions.db, this.#lastDrops)
     for (const statement of this.sessions.switchTo({}))
       await this.#tx.execute({ ...statement, later })
   }
@@ -214,7 +216,7 @@ export class UserSession {
       try {
         if (control.test(text)) return await this.#control(text, owner)
         const changes = sessionChangesOf(text, statement.values)
-        const reach = await this.#admit(text, owner, mayWait)
+        const reach = await this.#admit({ ...statement, text }, owner, mayWait)
         const isInTransaction = this.hasTransaction(owner)
         isGuarded = owner !== 'db' && /^insert\b/i.test(text) && !isInTransaction
         const sending = { session, changes, isInTransaction, reach }
@@ -222,9 +224,10 @@ export class UserSession {
           isGuarded ? this.#insert(each) : this.#tx.execute(each),
         )
         isGuarded = false
-        if (changes?.drops) session.drops.push(changes.drops)
+        if (changes?.drops) this.#dropLater(changes.drops, owner)
         if (owner === 'db') return result
-        if (isInTransaction) this.#writes.note(owner, reach, result.rows.length > 0)
+        if (isInTransaction)
+          this.#writes.note(owner, { statement, reach, hasRows: result.rows.length > 0 })
         else await this.#commit(session, this.sessions.applied)
         return result
       } catch (error) {
@@ -238,7 +241,8 @@ export class UserSession {
   }
 
   /** Finds what a statement can do, and prepares the transaction for it. */
-  async #admit(text: string, owner: Sender, mayWait?: () => boolean): Promise<Reach> {
+  async #admit(statement: Statement, owner: Sender, mayWait?: () => boolean): Promise<Reach> {
+    const { text } = statement
     const [session, code, read] = [this.#sessionOf(owner), this.#code, this.#readCatalog]
     // The words of a SET name no table.
     const reach = await reachOf(code, /^(?:re)?set\b/i.test(text) ? '' : text, read)
@@ -248,8 +252,9 @@ export class UserSession {
       code,
       read,
     )
-    if (mayWait) this.#writes.admit(owner, reach, mayWait())
-    if (reach.defers) await this.#triggers.admit(session, reach)
+    if (mayWait) this.#writes.admit(owner, { statement, reach }, mayWait())
+    if (reach.defers)
+      await this.#triggers.admit(session, reach, owner === 'db' && !this.hasTransaction(owner))
     this.#requireOpen()
     if (this.#savepoints.length > 0 && mayWrite(text)) noteWrite(this.#savepoints, owner)
     for (const table of reach.writes) this.#earlier.writes.add(table)
@@ -273,11 +278,16 @@ export class UserSession {
   /** Does what a real commit of this session would do, and the release of a savepoint does not. */
   async #commit(session: Session, settings: Values): Promise<void> {
     await this.#triggers.commit(session, settings)
-    await this.#dropTables(session)
+    await this.#dropTables(session, session.drops.splice(0))
   }
 
-  async #dropTables(session: Session): Promise<void> {
-    for (const table of session.drops.splice(0)) {
+  #dropLater(table: string, owner: Sender): void {
+    if (owner === 'db' && !this.hasTransaction(owner)) this.#lastDrops.add(table)
+    if (!this.#lastDrops.has(table)) this.#sessionOf(owner).drops.push(table)
+  }
+
+  async #dropTables(session: Session, tables: Iterable<string>): Promise<void> {
+    for (const table of tables) {
       const before = this.sessions.switchTo(this.sessions.settingsOf(session))
       await this.#tx.execute({ text: `drop table if exists pg_temp.${table} cascade`, before })
     }
