@@ -23,6 +23,7 @@ interface Picture {
 const otherPages = [
   'inbox/failures',
   'ledger',
+  'payments',
   'reconciliation',
   'findings',
   'bulk',
@@ -79,8 +80,8 @@ try {
   await demo?.stop()
 }
 
-// The demo sells through its own workflows, so billing's pages and dialogs come from browser tests.
-execFileSync('npx', ['vitest', 'run', 'test/console/billing'], {
+// The demo sells through its own workflows, so the pages of billing and of a shop come from browser tests.
+execFileSync('npx', ['vitest', 'run', 'test/console/billing', 'test/console/overview'], {
   env: { ...process.env, HOOKLEDGER_SCREENSHOTS: folder },
   stdio: 'inherit',
 })

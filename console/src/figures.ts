@@ -55,3 +55,9 @@ export function minorUnitsOf(text: string, currency: string): number | null {
   if (whole === undefined || fraction.length > digits) return null
   return Number(whole + fraction.padEnd(digits, '0'))
 }
+
+/** `pi_3Mtw…a3tqPa`: enough of a long id to recognize it. */
+export function shortId(id: string): string {
+  const letters = Array.from(id)
+  return letters.length <= 16 ? id : `${letters.slice(0, 7).join('')}…${letters.slice(-6).join('')}`
+}

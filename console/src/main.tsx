@@ -10,6 +10,7 @@ import './styles/parts.css'
 import './styles/lists.css'
 import './styles/stories.css'
 import './styles/pages.css'
+import './styles/overview.css'
 import './styles/billing.css'
 import { ErrorBoundary } from './components/error-boundary.tsx'
 

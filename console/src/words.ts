@@ -68,3 +68,8 @@ export function sentence(name: string): string {
   const text = wordsOf(name)
   return text.slice(0, 1).toUpperCase() + text.slice(1)
 }
+
+/** A subject that is an email address is shown as that address. */
+export function buyerText(subject: string): string {
+  return subject.startsWith('erased:') ? 'Erased buyer' : subject.replace(/^email:/, '')
+}

@@ -231,8 +231,8 @@ it('lists customers, orders and sales, whose totals equal the exports', async ()
     .rows(`insert into findings (finding_id, class, kind, severity, state, owner, evidence, due_at)
     values (gen_random_uuid(), 'contradiction', 'access_missing', 'high', 'open', 'operations', '{}', now())`)
   await expect
-    .poll(() => page.locator('.todo li').first().innerText(), { timeout: 30_000 })
-    .toContain('Paid, but no access: 1 finding')
+    .poll(() => page.locator('.cause').first().innerText(), { timeout: 30_000 })
+    .toContain('Paid, but no access')
 
   for (const path of ['/subjects/ada', '/sales']) {
     await go(path)

@@ -18,8 +18,8 @@ it('shows a shop with a cron route its causes as text, and leads to all failures
   const capture = async (name: string) =>
     folder && page.screenshot({ path: `${folder}/causes-${name}.png`, fullPage: true })
   await go('/')
-  expect(await page.locator('.verdict').innerText()).toMatch(
-    /^Stripe took 2 payments.+1 was skipped/,
+  expect(await page.locator('main').innerText()).toMatch(
+    /your code skipped[^]+Stripe took 2 payments.+1 was skipped/,
   )
   await capture('declined')
 
@@ -33,8 +33,8 @@ it('shows a shop with a cron route its causes as text, and leads to all failures
   for (let sales = 0; sales < 2; sales++) await site.sell()
   await site.keepRunning(6)
   await expect
-    .poll(() => go('/').then(() => page.locator('.verdict').innerText()))
-    .toMatch(/fulfill fails for 2 sales: TypeError: <b>no key<\/b>[^]+1 dispute is open, due/)
+    .poll(() => go('/').then(() => page.locator('.verdict').textContent()))
+    .toMatch(/fulfill fails for 2 sales.+TypeError: <b>no key<\/b>[^]+1 dispute needs a response/)
   expect(await page.locator('main').innerText()).toMatch(/Cron route\s+Last call/)
   expect(await page.locator('main').innerText()).not.toMatch(/start a worker|heartbeat/i)
   expect(await barriersOf(page)).toEqual([])

@@ -107,7 +107,7 @@ describe('one night', () => {
   it('begins well: everybody who paid is served, and the first page says so', async () => {
     for (const order of ['1001', '1002', '1003']) expect(await pays(order)).toBe(200)
     await open('/')
-    await expect.poll(verdict).toContain('No paid customer is known to be waiting')
+    await expect.poll(verdict).toContain('No problems found')
   })
 
   it('the worker dies, the endpoint goes on to answer 200, and the first page says what to do', async () => {
@@ -122,7 +122,8 @@ describe('one night', () => {
       update hookledger.processes set seen_at = seen_at - interval '1 hour' where roles && '{work}';
       update hookledger.ledger_decisions set decided_at = decided_at - interval '1 hour';
       commit`)
-    await expect.poll(verdict).toContain('Not every paid customer is served')
+    await expect.poll(verdict).toContain('No worker is running')
+    await page.getByRole('button', { name: 'No worker is running' }).click()
     await expect.poll(verdict).toContain('Restart the worker')
     expect(await verdict()).toContain('hookledger start --roles work')
     const { stdout } = await runProcess(['status', ...config], env)
@@ -134,9 +135,7 @@ describe('one night', () => {
   it('a worker is started, and the page shows the backlog go without being touched', async () => {
     await open('/')
     worker = (await start('work,dispatch')).process
-    await expect
-      .poll(verdict, { timeout: 30_000 })
-      .toContain('No paid customer is known to be waiting')
+    await expect.poll(verdict, { timeout: 30_000 }).toContain('No problems found')
     expect(await rows('select 1 from hookledger.inbox_ready')).toEqual([])
     expect(await rows(`select 1 from hookledger.orders where state = 'paid'`)).toHaveLength(7)
   })
@@ -146,8 +145,7 @@ describe('one night', () => {
     const { code, stdout } = await runProcess(['reconcile', ...config], env)
     expect([code, stdout]).toEqual([0, expect.stringContaining('findings: 1 opened')])
     await expect.poll(verdict).toMatch(/finding|mismatch|changed outside/i)
-    expect(await verdict()).toContain('order 1003')
-    await page.getByRole('link', { name: /Changed outside Hookledger: 1 finding/ }).click()
+    await page.getByRole('link', { name: /Changed outside Hookledger/ }).click()
     await page.getByRole('button', { name: 'Plan a repair' }).waitFor()
     expect(await page.locator('main').innerText()).toContain('1003')
   })

@@ -41,7 +41,7 @@ it('shows what became of each payment, and serves the declined ones', async () =
   }
   await go(`/search?q=${id}`)
   await offer('Offer again', '1 of 1 sale fulfilled.')
-  await offer('Offer all declined again', '4 of 4 sales fulfilled.')
+  await offer('Offer all skipped again', '4 of 4 sales fulfilled.')
   await page.getByText('Stripe took 8 payments: 6 were served').waitFor()
   await go(`/search?q=${unlisted.id}`)
   await offer('Offer again', '1 of 1 sale fulfilled.')

@@ -19,6 +19,21 @@ export function Money({
   )
 }
 
+/** A sum with one amount for each currency. */
+export function Amounts({
+  of,
+}: {
+  of: readonly { amount: string; currency: string }[]
+}): ReactNode {
+  return (
+    <span className="amounts">
+      {of.map((each) => (
+        <Money key={each.currency} {...each} />
+      ))}
+    </span>
+  )
+}
+
 /** A whole number with its thousands set apart; exact, also as text of digits. */
 export function Count({ of }: { of: number | string }): ReactNode {
   return <span className="count">{groupedText(of)}</span>

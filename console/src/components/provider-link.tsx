@@ -1,5 +1,6 @@
 /** A provider's id, linked to the provider's dashboard where it has a page. */
 import type { ReactNode } from 'react'
+import { shortId } from '../figures.ts'
 import { visibleText } from '../visible-text.ts'
 
 const stripePages = new Map([
@@ -33,21 +34,29 @@ function dashboardUrl(source: string, id: string): string | null {
 export function ProviderLink({
   source = '',
   id,
+  short = false,
 }: {
   source: string | undefined
   id: string
+  short?: boolean
 }): ReactNode {
   const url = dashboardUrl(source, id)
-  if (url === null) return <span className="id-text">{visibleText(id)}</span>
+  const text = visibleText(short ? shortId(id) : id)
+  if (url === null)
+    return (
+      <span className="id-text" title={visibleText(id)}>
+        {text}
+      </span>
+    )
   return (
     <a
       className="id-text"
       href={url}
       target="_blank"
       rel="noreferrer"
-      title="Open in the provider’s dashboard"
+      title={`Open ${visibleText(id)} in the provider’s dashboard`}
     >
-      {visibleText(id)} ↗
+      {text} ↗
     </a>
   )
 }

@@ -1,29 +1,41 @@
-/** The first page: is every paid customer served, and if not, where to begin; then how everything stands. */
+/** The first page: the verdict with its causes, then what was sold, and the queues last. */
 import type { ReactNode } from 'react'
 import { Page } from '../components/page.tsx'
 import { Read } from '../components/read.tsx'
+import { useSession } from '../session.tsx'
 import { useGet } from '../use-api.ts'
 import { OverTime } from './overview/over-time.tsx'
+import { ShopFigures } from './overview/shop-figures.tsx'
 import { stagesOf } from './overview/stages-of.ts'
 import { Stages } from './overview/stages.tsx'
 import { Standing } from './overview/standing.tsx'
 import { Verdict } from './overview/verdict.tsx'
 
+const demoNote = (
+  <p className="demo-note">
+    <strong>This is a demo.</strong> Its problems were planted, so that you can try fixing them.
+  </p>
+)
+
 /** The page. */
 export function OverviewPage(): ReactNode {
+  const { is_demo: isDemo, unused_pages: unused } = useSession()
   const overview = useGet('GET /overview', {}, { refresh: 5 })
   return (
-    <Page title="Overview">
+    <Page title="Overview" actions={isDemo ? demoNote : undefined}>
       <Read of={overview} lines={6}>
         {(data) => (
           <>
-            <Verdict overview={data} />
+            {/* An old verdict must not reassure anyone while the database cannot be read. */}
+            {overview.error === null && <Verdict overview={data} />}
+            {!unused.includes('sales') && <ShopFigures takings={data.takings} />}
+            <h2 className="overview-part">Queues</h2>
             <Stages stages={stagesOf(data)} />
+            <OverTime />
+            <Standing overview={data} />
           </>
         )}
       </Read>
-      <OverTime />
-      {overview.data !== undefined && <Standing overview={overview.data} />}
     </Page>
   )
 }

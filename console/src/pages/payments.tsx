@@ -1,32 +1,33 @@
-/** What Stripe took, and what became of each item. */
+/** What the providers took, and what became of each item. */
 import type { ReactNode } from 'react'
 import { Link } from 'wouter'
-import { get, post, type Answer, type ItemOf } from '../api.ts'
+import { get, type Answer, type ItemOf } from '../api.ts'
 import { Acts, type Act } from '../components/acts.tsx'
 import { Banner } from '../components/banner.tsx'
-import { ConfirmDialog } from '../components/confirm-dialog.tsx'
 import type { Column } from '../components/data-table.tsx'
 import { EmptyState } from '../components/empty-state.tsx'
 import type { Filter } from '../components/filters.tsx'
+import { Icon } from '../components/icons.tsx'
 import { ListView } from '../components/list-view.tsx'
 import { Moment } from '../components/moment.tsx'
-import { Count, Money } from '../components/money.tsx'
+import { Money } from '../components/money.tsx'
 import { Page, Tabs } from '../components/page.tsx'
 import { ProviderLink } from '../components/provider-link.tsx'
 import { Read } from '../components/read.tsx'
 import { StateBadge } from '../components/state-badge.tsx'
-import { countOf } from '../figures.ts'
+import { groupedText, shortId } from '../figures.ts'
 import { linkTo } from '../links.ts'
 import { useUrlQuery } from '../location.ts'
-import { Problem } from '../problem.ts'
 import { useMay } from '../session.tsx'
-import { useAct, useGet } from '../use-api.ts'
+import { useGet } from '../use-api.ts'
 import { visibleText } from '../visible-text.ts'
-import type { Tone } from '../words.ts'
+import { buyerText, sentence, wordsOf, type Tone } from '../words.ts'
+import { OfferAgain } from './payments/offer-again.tsx'
+import { SkippedSales } from './payments/skipped.tsx'
 
-type Line = ItemOf<'GET /takings'>
+type Line = ItemOf<'GET /takings/purchases'>
+type BareLine = ItemOf<'GET /takings'>
 type Summary = Answer<'GET /takings/summary'>
-type Result = Answer<'POST /takings/confirm'>['results'][number]
 
 const tones: Readonly<Record<Line['outcome'], Tone>> = {
   served: 'good',
@@ -42,6 +43,11 @@ const tones: Readonly<Record<Line['outcome'], Tone>> = {
   too_early: 'calm',
 }
 
+/** At a provider, "declined" means that the card failed, whereas this buyer has paid. */
+function outcomeText(outcome: string): string {
+  return outcome === 'declined' ? 'paid, but skipped' : wordsOf(outcome)
+}
+
 const kinds: Readonly<Record<Line['kind'], string>> = {
   payment: 'Payments',
   sale: 'Checkouts and invoices',
@@ -50,34 +56,50 @@ const kinds: Readonly<Record<Line['kind'], string>> = {
 }
 
 const filters: readonly Filter[] = [
-  { kind: 'choice', name: 'outcome', label: 'Outcome', choices: Object.keys(tones) },
+  {
+    kind: 'choice',
+    name: 'outcome',
+    label: 'Outcome',
+    choices: Object.keys(tones).map((value) => ({ value, text: outcomeText(value) })),
+  },
   { kind: 'text', name: 'id', label: 'Id', hint: 'cs_, in_ or pi_' },
   { kind: 'time', name: 'from', label: 'From' },
   { kind: 'time', name: 'to', label: 'Until' },
 ]
 
+const none = <span className="none">—</span>
+
 const columns: readonly Column<Line>[] = [
-  { head: 'When', cell: (line) => <Moment at={line.occurred_at} /> },
+  { head: 'Buyer', wide: true, cell: Buyer },
+  {
+    head: 'Product',
+    wide: true,
+    cell: ({ product, bought }) => {
+      const text = visibleText(product ?? bought ?? '')
+      return text === '' ? none : <span title={text}>{text}</span>
+    },
+  },
   {
     head: 'Amount',
     align: 'end',
     cell: (line) => <Money amount={line.amount} currency={line.currency} />,
   },
+  { head: 'Outcome', cell: Outcome },
+  { head: 'When', cell: (line) => <Moment at={line.occurred_at} /> },
   {
-    head: 'Outcome',
-    cell: ({ outcome }) => <StateBadge quiet state={outcome} tone={tones[outcome]} />,
+    head: 'Payment',
+    cell: (line) => <ProviderLink short source={line.namespace} id={line.payment ?? line.id} />,
   },
-  {
-    head: 'At Stripe',
-    wide: true,
-    cell: (line) => <ProviderLink source={line.namespace} id={line.payment ?? line.id} />,
-  },
-  { head: 'Details', wide: true, cell: Details },
 ]
 
 const actionColumn: Column<Line> = {
   head: 'Action',
-  cell: (line) => <Acts of={[isOfferable(line) && offerOf(line.id)]} />,
+  cell: (line) =>
+    isOfferable(line) && (
+      <span className="line-actions">
+        <Acts of={[offerOf(line.id)]} />
+      </span>
+    ),
 }
 
 function offerOf(id: string): Act {
@@ -93,7 +115,7 @@ function Unlisted(props: { sale: string; bought: string | null; mayOffer: boolea
   return (
     <Banner tone="warn" action={props.mayOffer && <Acts of={[offerOf(props.sale)]} />}>
       <span className="wraps">
-        Sale {visibleText(props.sale)} was paid, but <code>creates</code> declined it. It is not
+        Sale {visibleText(props.sale)} was paid, but skipped by <code>creates</code>. It is not
         listed yet. {visibleText(props.bought ?? '')}
       </span>
     </Banner>
@@ -101,7 +123,7 @@ function Unlisted(props: { sale: string; bought: string | null; mayOffer: boolea
 }
 
 /** Only a declined sale has `bought`, and a declined renewal can have a finding. */
-function isOfferable({ kind, outcome, order_id: order, bought }: Line): boolean {
+function isOfferable({ kind, outcome, order_id: order, bought }: BareLine): boolean {
   const isOpen = outcome === 'unexplained' || (outcome === 'reported' && bought !== null)
   return (
     (kind === 'payment' || kind === 'sale') &&
@@ -109,14 +131,26 @@ function isOfferable({ kind, outcome, order_id: order, bought }: Line): boolean 
   )
 }
 
-function Details({ finding_id: finding, order_id: order, bought, account }: Line): ReactNode {
+/** This cell is the link to the order, so it shows that order's id where the buyer is unknown or hidden. */
+function Buyer({ buyer, order_id: order, account }: Line): ReactNode {
   return (
-    <span className="wraps">
-      {finding !== null && <Link to={linkTo('finding', { finding_id: finding })}>Finding</Link>}{' '}
-      {order !== null && <Link to={linkTo('order', { order_id: order })}>Order</Link>}{' '}
-      {visibleText(bought ?? '')}{' '}
-      {account !== null && <span className="muted">on {visibleText(account)}</span>}
-    </span>
+    <>
+      {order === null ? (
+        <span className="muted">No order</span>
+      ) : (
+        visibleText(buyer === null ? `Order ${shortId(order)}` : buyerText(buyer))
+      )}
+      {account !== null && <span className="muted"> on {visibleText(account)}</span>}
+    </>
+  )
+}
+
+function Outcome({ outcome, finding_id: finding }: Line): ReactNode {
+  const badge = <StateBadge quiet state={outcomeText(outcome)} tone={tones[outcome]} />
+  return finding === null ? (
+    badge
+  ) : (
+    <Link to={linkTo('finding', { finding_id: finding })}>{badge} ›</Link>
   )
 }
 
@@ -132,16 +166,16 @@ export function PaymentsPage(): ReactNode {
   return (
     <Page
       title="Payments"
-      lead="Everything that Stripe took, and what became of it. New payments appear within about an hour."
+      lead="What your provider took, and what became of it. New payments appear within about an hour."
       actions={
         <Acts
           of={[
             mayOffer &&
               hasDeclined && {
-                name: 'Offer all declined again',
+                name: 'Offer all skipped again',
                 open: (close) => (
                   <OfferAgain
-                    title="Offer the declined sales of 30 days again"
+                    title="Offer the skipped sales of 30 days again"
                     sales={declinedSales}
                     close={close}
                   />
@@ -162,15 +196,18 @@ export function PaymentsPage(): ReactNode {
       />
       <Outcomes counts={read.data?.counts.filter((each) => each.kind === kind) ?? []} />
       <ListView
-        route="GET /takings"
+        route="GET /takings/purchases"
         label="Payments"
         columns={mayOffer ? [...columns, actionColumn] : columns}
         filters={filters}
         query={kind === undefined ? {} : { kind }}
         exported="takings"
         keyOf={(line) => `${line.namespace} ${line.id}`}
+        linkOf={({ order_id: id }) => id && linkTo('order', { order_id: id })}
         empty={
-          <EmptyState title="Nothing yet">Reconciliation reads this list from Stripe.</EmptyState>
+          <EmptyState title="Nothing yet">
+            Reconciliation reads this list from your provider.
+          </EmptyState>
         }
       />
     </Page>
@@ -186,54 +223,69 @@ function Standing({ summary }: { summary: Summary }): ReactNode {
     read_through: through,
     counts,
   } = summary
-  if (!isOn)
-    return (
-      <Banner tone="calm">
-        This page needs <code>orders</code> or <code>billing</code>, and a Stripe source with an API
-        key.
-      </Banner>
-    )
   const has = (outcome: Line['outcome']): boolean => counts.some((each) => each.outcome === outcome)
+  const quiet = isAllServed ? 'good' : 'calm'
+  const tone = has('unexplained') ? 'bad' : summary.doubtful || has('reported') ? 'warn' : quiet
   return (
-    <Banner tone={has('unexplained') ? 'bad' : isAllServed && !has('reported') ? 'good' : 'warn'}>
-      <strong>{visibleText(headline)}</strong>{' '}
-      <span className="muted">
-        This covers at most the last 30 days
-        {through !== null && (
-          <>
-            , up to <Moment at={through} show="clock" />
-          </>
-        )}
-        .
-      </span>
+    <section className="verdict" data-tone={tone} aria-label="Count of payments">
+      <div className="verdict-head">
+        <span className="verdict-sign">
+          <Icon name={tone === 'good' ? 'check' : tone === 'calm' ? 'clock' : 'alert'} />
+        </span>
+        <div className="banner-text">
+          {isOn
+            ? visibleText(headline)
+            : 'This list needs orders or billing, and a source whose payments can be listed, such as Stripe with an API key.'}{' '}
+          <span className="muted" hidden={counts.length === 0}>
+            This covers at most the last 30 days
+            {through !== null && (
+              <>
+                , up to <Moment at={through} show="clock" />
+              </>
+            )}
+            .
+          </span>
+        </div>
+      </div>
+      <SkippedSales />
       {notes.map((note) => (
-        <p key={note}>Incomplete: {visibleText(note)}.</p>
+        <p key={note} className="overview-note">
+          Incomplete: {visibleText(note)}.
+        </p>
       ))}
-    </Banner>
+    </section>
   )
 }
 
+/** Each count is a filter, and the chosen one is explained. */
 function Outcomes({ counts }: { counts: Summary['counts'] }): ReactNode {
+  const { values, set } = useUrlQuery()
+  const chosen = counts.find(({ outcome }) => outcome === values['outcome'])
   if (counts.length === 0) return null
   return (
-    <ul className="hits" aria-label="Outcomes of 30 days">
-      {counts.map(({ kind, outcome, lines, means }) => (
-        <li key={outcome} className="hit">
-          <StateBadge state={outcome} tone={tones[outcome]} />
-          <Link to={linkTo('payments', {}, { kind, outcome })} className="row-link">
-            <Count of={lines} />
-          </Link>
-          <span className="muted">{means}</span>
-        </li>
+    <div className="counts" role="group" aria-label="Outcomes of 30 days">
+      {counts.map(({ outcome, lines, means }) => (
+        <button
+          key={outcome}
+          type="button"
+          className="count-button"
+          title={means}
+          data-tone={tones[outcome]}
+          aria-pressed={outcome === chosen?.outcome}
+          onClick={() => set({ outcome: outcome === chosen?.outcome ? null : outcome })}
+        >
+          <strong>{groupedText(lines)}</strong> {outcomeText(outcome)}
+        </button>
       ))}
-    </ul>
+      {chosen && <span className="outcome-meaning">{sentence(chosen.means)}.</span>}
+    </div>
   )
 }
 
 /** Oldest first, so that a subscription's first sale comes before its renewals. */
 async function declinedSales(): Promise<string[]> {
   const from = new Date(Date.now() - 30 * 86_400_000).toISOString()
-  const sales = new Map<string, Line>()
+  const sales = new Map<string, BareLine>()
   for (const outcome of ['declined', 'reported'] as const) {
     let cursor: string | undefined
     do {
@@ -247,39 +299,4 @@ async function declinedSales(): Promise<string[]> {
   return [...sales.values()]
     .sort((a, b) => a.occurred_at.localeCompare(b.occurred_at))
     .map(({ id }) => id)
-}
-
-/** Few enough for one request to end within a serverless function's time. */
-const salesPerRequest = 3
-
-function OfferAgain(props: {
-  title: string
-  sales(): Promise<string[]>
-  close(): void
-}): ReactNode {
-  const last = useAct('POST /takings/confirm')
-  const act = async ({ reason }: { reason: string }): Promise<string> => {
-    const waiting = await props.sales()
-    const results: Result[] = []
-    while (waiting.length > 0) {
-      const body = { sales: waiting.splice(0, salesPerRequest), reason }
-      // Only the last request reloads the page.
-      const sent =
-        waiting.length > 0 ? post('POST /takings/confirm', { body }) : last.mutateAsync({ body })
-      results.push(...(await sent).results)
-    }
-    const others = results.filter(({ result }) => result !== 'fulfilled')
-    const said = `${results.length - others.length} of ${countOf(results.length, 'sale')} fulfilled.`
-    const [first] = others
-    if (first === undefined) return said
-    throw new Problem(0, 'HKL_TAKINGS_INVALID', `${said} ${first.sale} was not: ${first.detail}.`)
-  }
-  return (
-    <ConfirmDialog title={props.title} verb="Offer again" close={props.close} act={act}>
-      <p>
-        The deployed <code>creates</code> decides again, and what it accepts is fulfilled once.
-        Check first that nothing else has served the buyer.
-      </p>
-    </ConfirmDialog>
-  )
 }

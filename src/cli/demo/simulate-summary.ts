@@ -33,7 +33,7 @@ export function simulationSummary(report: SimulationReport, next: NextSteps, sty
       `Someone edited ${plural(tampered.length, 'order')} in the database. Hookledger reported every edit.`,
   ]
   const steps = [
-    next.consoleUrl && [`See ${plural(findings, 'problem')} it reported`, next.consoleUrl],
+    next.consoleUrl && [`See ${plural(findings, 'case')} it reported`, next.consoleUrl],
     catalogue && ['Buy something yourself', catalogue.store_url],
     tickets && ['Order tickets', tickets.shop_url],
     example && ['Follow a double payment', `${next.program} explain ${example}`],

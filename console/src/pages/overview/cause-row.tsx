@@ -1,0 +1,77 @@
+/** A cause in one row: what is wrong, for whom, how often and for how much. Its advice opens on demand. */
+import { useState, type ReactNode } from 'react'
+import { Link } from 'wouter'
+import { Icon } from '../../components/icons.tsx'
+import { Moment } from '../../components/moment.tsx'
+import { Amounts } from '../../components/money.tsx'
+import { shortCount, shortId } from '../../figures.ts'
+import { linkOf } from '../../links.ts'
+import { useGet } from '../../use-api.ts'
+import { visibleText } from '../../visible-text.ts'
+import { buyerText } from '../../words.ts'
+import type { Overview } from '../types.ts'
+
+type Cause = Overview['causes'][number]
+
+/** A single finding or operation opens directly, because its page has the buttons that end it. */
+function pageOf({ kind, id, count, link }: Cause): string | null {
+  const first = kind === null || id === null ? null : linkOf(kind, id)
+  return count === 1 && kind !== 'event' ? (first ?? link) : (link ?? first)
+}
+
+export function CauseRow({ cause, isFirst }: { cause: Cause; isFirst: boolean }): ReactNode {
+  const [isOpen, setOpen] = useState(false)
+  const toggle = { 'aria-expanded': isOpen, onClick: () => setOpen(!isOpen) }
+  const [title, to] = [visibleText(cause.title), pageOf(cause)]
+  const verb = cause.code === 'buyers_skipped' ? 'Answer' : 'Review'
+  const button = `button small cause-button${isFirst ? ' primary' : ''}`
+  return (
+    <li className="cause" data-tone={cause.severity}>
+      <span className="cause-count">{shortCount(cause.count)}</span>
+      <div className="cause-about">
+        <button type="button" className="cause-title" {...toggle}>
+          {title}
+          <Icon name="right" />
+        </button>
+        {cause.order_id !== null && <Purchase order={cause.order_id} others={cause.count - 1} />}
+      </div>
+      <Amounts of={cause.money} />
+      {to === null ? (
+        <button type="button" className={button} {...toggle}>
+          Advice
+        </button>
+      ) : (
+        <Link to={to} className={button} aria-label={`${verb}: ${title}`}>
+          {verb}
+        </Link>
+      )}
+      <div className="cause-advice" hidden={!isOpen}>
+        <p>{visibleText(cause.reason)}</p>
+        <p>
+          <strong>Next step:</strong> {visibleText(cause.action)}
+        </p>
+        {cause.since !== null && (
+          <p className="muted">
+            Began <Moment at={cause.since} />
+          </p>
+        )}
+      </div>
+    </li>
+  )
+}
+
+function Purchase({ order, others }: { order: string; others: number }): ReactNode {
+  const { data } = useGet(
+    'GET /orders/{order_id}/purchase',
+    { params: { order_id: order } },
+    { refresh: 60 },
+  )
+  const buyer = data?.buyer ? buyerText(data.buyer) : `order ${shortId(order)}`
+  const text = visibleText([buyer, data?.product].filter(Boolean).join(' · '))
+  return (
+    <span className="cause-purchase" title={text}>
+      {text}
+      {others > 0 && `, and ${shortCount(others)} more`}
+    </span>
+  )
+}
