@@ -93,8 +93,8 @@ it('names a dropped tag, and claims nothing once untagged payments are marked', 
 })
 
 it.each([
-['groups by price what billing leaves alone', true, ['1 price_monthly', '1 price_once']],
-['does not repeat the finding about an unknown price', false, []],
+  ['groups by price what billing leaves alone', true, ['1 price_monthly', '1 price_once']],
+  ['does not repeat the finding about an unknown price', false, []],
 ])('%s', async (_, sharedAccount, expected) => {
   const site = await open('cron', { shop: 'billing', billing: { sharedAccount } })
   site.stripe.createPrice({ id: 'price_once', unitAmount: 100 })
@@ -102,7 +102,9 @@ it.each([
   await site.sell(true, { metadata: {}, lines: [{ price: 'price_once' }] })
   await site.sell(true, { metadata: {}, mode: 'subscription', lines: [{ price: 'price_monthly' }] })
   await readLists(site)
-  expect((await groups(site)).map(({ price, count }) => `${count} ${price}`).sort()).toEqual(expected)
+  expect((await groups(site)).map(({ price, count }) => `${count} ${price}`).sort()).toEqual(
+    expected,
+  )
 })
 
 it('does not ask about a payment that a handler processed', async () => {

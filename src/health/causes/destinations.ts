@@ -50,14 +50,10 @@ function wordsOf(name: string, failure: CallFailure): Words {
   return failures[failure]
 }
 
-export function destinationCause({
-  destination: name,
-  dead,
-  unknown,
-  error,
-  order,
-  ...about
-}: Facts['failingOperations'][number], { config }: Facts): FoundCause {
+export function destinationCause(
+  { destination: name, dead, unknown, error, order, ...about }: Facts['failingOperations'][number],
+  { config }: Facts,
+): FoundCause {
   const { count } = about
   const failure = callFailureOf(error)
   const [reason, step] = wordsOf(name, failure)
