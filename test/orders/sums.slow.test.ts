@@ -1,6 +1,6 @@
 /** An order's sums agree with the provider's, or a finding is open. */
 import { describe, expect, it } from 'vitest'
-import { repeatedSources } from '../../src/orders/checks/repeated-sources.ts'
+import { repeatedSources } from '../../src/health/setup/repeated-sources.ts'
 import { dismissFinding } from '../../src/reconciliation/findings/actions.ts'
 import { paid, refund, useOwnShop } from './own-scene.ts'
 import { openWith, providers } from './requests/scene.ts'

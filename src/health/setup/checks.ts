@@ -16,6 +16,7 @@ import { connectProblems } from './connect-endpoints.ts'
 import { destinationProblems } from './destination-problems.ts'
 import { diagnoseUpkeep } from './upkeep.ts'
 import { fenceLimits, wentBackProblems } from './went-back.ts'
+import { repeatedSources } from './repeated-sources.ts'
 
 interface SetupParts {
   readonly config: ResolvedConfig
@@ -61,6 +62,7 @@ export async function checkSetup(
       destinationProblems(await parts.destinations(), queues),
     ),
     ...setupNotes('connect', 'problem', await connectProblems(parts.config)),
+    ...setupNotes('sources', 'note', facts ? await repeatedSources(db, parts.config) : []),
     ...setupNotes('roles', 'note', await adviseRoles(db)),
     ...(facts ? await fenceNotes(db, parts) : []),
   ]

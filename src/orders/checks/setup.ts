@@ -4,18 +4,15 @@ import type { ResolvedConfig } from '../../config/options.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { checkOrders } from '../start/first-start.ts'
-import { repeatedSources } from './repeated-sources.ts'
 
 export async function checkOrdersSetup(
   config: ResolvedConfig,
   db: Database | undefined,
 ): Promise<SetupNote[]> {
-  if (db === undefined) return []
-  const repeated = setupNotes('orders', 'note', await repeatedSources(db, config))
-  if (config.orders === null) return repeated
+  if (db === undefined || config.orders === null) return []
   const problems = await checkOrders(db, config.orders).catch((error: unknown) => {
     if (error instanceof HookledgerError) return [error.message]
     throw error
   })
-  return [...setupNotes('orders', 'problem', problems), ...repeated]
+  return setupNotes('orders', 'problem', problems)
 }
