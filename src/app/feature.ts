@@ -20,7 +20,7 @@ export interface Feature extends ReconcileFeature {
 
 /** One result of a check in `doctor`. Only a `problem` changes the exit code. */
 export interface SetupNote {
-  readonly area: 'catalogue' | 'connect' | 'destinations' | 'fence' | 'orders' | 'roles'
+  readonly area: 'catalogue' | 'connect' | 'destinations' | 'fence' | 'orders' | 'roles' | 'sources'
   readonly severity: 'problem' | 'note'
   readonly message: string
 }

@@ -118,7 +118,7 @@ it('fulfills a payment whose row appears after it was reported', async () => {
 
 it.each<[string, Step[], string, string]>([
   ['accept', [cancel, paid(100)], 'paid fulfilled', 'closed'],
-  ['accept', [paid(), cancel, paid(100, 'p2'), markPaid], 'paid fulfilled', 'closed'],
+  ['accept', [paid(), cancel, paid(100, 'p2'), markPaid], 'paid fulfilled paid_twice', 'closed'],
   ['keep', [cancel, paid()], 'held', 'dismissed'],
 ])('applies %s to a held payment', async (choice, steps, expected, finding) => {
   const shop = await openShop()

@@ -92,7 +92,8 @@ describe.each(Object.entries(accounts))('%s', (provider, create) => {
       '4000',
     ])
     account.dispute(id, 'lost')
-    expect(await reconcile()).toBe('lost fulfilled')
+    // Only PayPal's dispute leaves out what was refunded.
+    expect(await reconcile()).toBe(`lost fulfilled${provider === 'paypal' ? '' : ' refund_excess'}`)
   })
 
   it('confirms only a captured payment of this order', async () => {

@@ -82,8 +82,8 @@ export function readReport(
 }
 
 /** A stored sale has its amounts as text. A repair's event has no sale, because its plan must not hold one. */
-function itemsOf({ id = '', items = [] }: Partial<Sale> = {}): Report['items'] {
-  if (items.length === 0) return undefined
+function itemsOf({ id = '', items = [], checkout, invoice }: Partial<Sale> = {}): Report['items'] {
+  if (items.length === 0 && !checkout && !invoice) return undefined
   return { itemsOf: id, itemsTotal: String(sum(items.map(({ total }) => BigInt(total.amount)))) }
 }
 
