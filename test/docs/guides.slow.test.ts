@@ -241,7 +241,7 @@ describe('the recipes for a Checkout shop', () => {
     // The example assigns these, so they must be restored.
     for (const name of ['STRIPE_API_KEY', 'STRIPE_API_BASE', 'DOWNLOAD_SECRET'])
       vi.stubEnv(name, '')
-    const { directory, load } = await open('docs/reference/sales.md')
+    const { directory, load } = await open('docs/guides/checkout.md')
     writeFileSync(join(directory, 'hookledger.config.ts'), configFile({}, false, 'checkout'))
     await load('sale.mts')
     expect(await rowsOf('select revoked from public.downloads')).toEqual([{ revoked: false }])

@@ -1,4 +1,4 @@
-/** Plays docs/reference/porting.md as it is printed, on the simulated Stripe. */
+/** Plays docs/guides/porting.md as it is printed, on the simulated Stripe. */
 import { createHookledger, stripe } from 'hookledger'
 import { recordOperations, simulateStripe } from 'hookledger/testing'
 import { expect, it, onTestFinished, vi } from 'vitest'
@@ -7,7 +7,7 @@ import { writeExamples } from './example-project.ts'
 import { page } from './pages.ts'
 
 async function open() {
-  const { path, text } = page('docs/reference/porting.md')
+  const { path, text } = page('docs/guides/porting.md')
   const switchedAt = new Date(Date.now() - 60_000).toISOString().slice(0, 19)
   const project = writeExamples({ path, text: text.replace('2026-12-01T09:00:00', switchedAt) })
   const database = await createHookledgerDatabase()

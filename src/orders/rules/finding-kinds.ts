@@ -33,7 +33,7 @@ export const orderFindingKinds: KindTable<FindingKind> = {
   payment_held: {
     ...contradiction('high'),
     meaning:
-      'A payment for [one of your orders](orders.md#states) does not fit its row, as after a cancellation, or `fulfill` holds it.',
+      'A payment for [one of your orders](../guides/orders.md#states) does not fit its row, as after a cancellation, or `fulfill` holds it.',
     cause: heldCause,
     advice: heldAdvice,
     unserved: 'the payment is held',
@@ -42,7 +42,7 @@ export const orderFindingKinds: KindTable<FindingKind> = {
   request_failed: {
     ...contradiction('high'),
     meaning:
-      'A [refund, capture or cancellation](order-requests.md#statuses) for one of your orders did not happen. The app can also make it again with `retries`.',
+      'A [refund, capture or cancellation](../guides/order-requests.md#statuses) for one of your orders did not happen. The app can also make it again with `retries`.',
     cause: 'A {request} request failed: {reason}.',
     advice:
       'Repair this to make the request again, or act in the provider’s dashboard and dismiss this.',
@@ -60,7 +60,7 @@ export const orderFindingKinds: KindTable<FindingKind> = {
     ...contradiction('high'),
     label: 'row and payments disagree',
     meaning:
-      'Your row and its payments [disagree](orders.md#reconciliation) about whether the order is paid.',
+      'Your row and its payments [disagree](../guides/orders.md#findings-and-repairs) about whether the order is paid.',
     cause: 'The app and the payments disagree: {reason}.',
     advice: `Have a developer check that orders.rows gives the row the right state. ${externalRowAdvice} Do not restore such a row, because your app would be told that it is unpaid. Otherwise correct the order in your app, or plan a repair.`,
     repairs: { plain: null, others: ['restore', 'refund', 'keep'] },
@@ -93,7 +93,7 @@ export const orderFindingKinds: KindTable<FindingKind> = {
   renewal_declined: {
     ...contradiction('high'),
     meaning:
-      "`creates` declined a [subscription's later invoice](sales.md#subscriptions), and would accept it with the metadata of the first checkout.",
+      "`creates` declined a [subscription's later invoice](../guides/recurring-sales.md), and would accept it with the metadata of the first checkout.",
     cause:
       'Invoice {sale} was paid, and your code declined it because it lacks the metadata of its checkout.',
     advice:
@@ -103,7 +103,7 @@ export const orderFindingKinds: KindTable<FindingKind> = {
   fulfilled_without_items: {
     ...contradiction('high'),
     meaning:
-      'A bare payment became an order and was fulfilled, and [its checkout or invoice appeared afterwards](sales.md#when-a-sale-waits). Or two sales shared a payment, and only one got an order.',
+      'A bare payment became an order and was fulfilled, and [its checkout or invoice appeared afterwards](../guides/checkout.md#when-a-sale-waits). Or two sales shared a payment, and only one got an order.',
     cause: 'The order of this payment was made without the items of {sale}.',
     advice:
       'Look up in the provider’s dashboard what was bought, deliver what is missing, and dismiss this. Have creates decline a sale that has no items, unless you sell by bare payments.',

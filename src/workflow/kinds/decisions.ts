@@ -72,7 +72,7 @@ export const decisionKinds: KindTable<DecisionKind> = {
   foreign_account: {
     ...contradiction('high'),
     meaning:
-      "The event's account is not allowed. Or a [merchant](../guides/merchants.md#ordersaccounts) has paid an order whose row does not name it, or has a [sale](sales.md#creates) that `creates` gives to another. Nothing was granted. See [allowing an account](../operations/security.md#the-webhook-endpoint).",
+      "The event's account is not allowed. Or a [merchant](../guides/merchants.md#ordersaccounts) has paid an order whose row does not name it, or has a [sale](../guides/checkout.md#choose-your-sales) that `creates` gives to another. Nothing was granted. See [allowing an account](../operations/security.md#the-webhook-endpoint).",
     cause: 'Payment rejected: it went to another provider account.',
     advice: 'Have a developer check which account was paid, and allow it if it is yours.',
     repairs: anyRepair,
