@@ -25,7 +25,10 @@ function stated(pattern) {
 
 it('names the current version in the tarball, the changelog and the upgrade guide', () => {
   expect(stated(/hookledger-([\d.]+)\.tgz/g)).toEqual([version])
-  expect(headings(page('CHANGELOG.md').text)[1].title).toBe(version)
+  const released = headings(page('CHANGELOG.md').text).find(
+    ({ level, title }) => level === 2 && title !== 'Unreleased',
+  )
+  expect(released.title).toBe(version)
   expect(page('docs/operations/upgrading.md').text).toContain(`(upgrades/${version}.md)`)
 })
 
