@@ -91,7 +91,8 @@ function collectSql(s: string): string {
       cross join lateral (select case when x.paid is not null then x.paid ->> 'price' else coalesce(x.items #>> '{0,price}', k.price) end as price) p
       where not exists (select from ${s}creates_answers where source_id = k.source_id and object_id = any (k.objects) and accepted offset 0)),
     gone as (
-      delete from ${s}skipped_sales where source = $1
+      -- A sale that was served by hand stays for a year, so that it is not offered again.
+      delete from ${s}skipped_sales where source = $1 and (state <> 'handled' or occurred_at < now() - interval '1 year')
         and sale = any (array(select sale from ${s}skipped_sales where source = $1 except select sale from present)))
     insert into ${s}skipped_sales as k (source, sale, source_id, group_id, outcome, price, lines, objects, amount, currency, occurred_at, seen_at)
     select $1, * from present order by sale

@@ -78,6 +78,20 @@ it('counts a marked price as explained, until the mark is taken back', async () 
   expect(await site.causes()).toEqual([])
 })
 
+it('offers no sale again that was served by hand, unless that is taken back', async () => {
+  const site = await open('cron', { creates: () => false })
+  const sales = [(await site.sell()).id]
+  await site.keepRunning(11)
+  delete site.broken.creates
+  const offerAfter = (...answers) =>
+    api(site, async ({ post }) => {
+      for (const as of answers) await post('/takings/mark', { group, as, reason: 'checked' })
+      return (await post('/takings/confirm', { sales, reason: 'checked' })).results[0].result
+    })
+  expect(await offerAfter('handled', 'other_app', 'unanswered')).toBe('not_offered')
+  expect(await offerAfter('unanswered')).toBe('fulfilled')
+})
+
 it('names a dropped tag, and claims nothing once untagged payments are marked', async () => {
   const site = await open('cron', { shop: 'rows' })
   await site.sell(true, untagged)

@@ -118,7 +118,7 @@ const markCommand: CommandDef = databaseCommand(
   "Mark a group of skipped sales as another app's, or as served by hand",
   {
     group: positional('A group that "skipped" lists'),
-    as: oneOf('Give this answer; unanswered takes other_app back (default: other_app)', answers),
+    as: oneOf('Give this answer; unanswered takes the last back (default: other_app)', answers),
     reason: option('Reason for the audit log (default: the command)'),
     actor: byArgs.actor,
   },

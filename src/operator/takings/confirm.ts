@@ -79,6 +79,11 @@ async function confirmSale(
   db: Database,
   { sale: id, source, account }: SaleToConfirm,
 ): Promise<Omit<ConfirmedSale, 'sale'>> {
+  const handled = await db.query({
+    text: `select from ${db.schema}skipped_sales where source = $1 and state = 'handled' and $2 = any (objects || sale)`,
+    values: [source, id],
+  })
+  if (handled.length > 0) return { result: 'not_offered', detail: 'it is marked as served by hand' }
   // `confirm` reports a failure as `pending`, and only its signal has the cause.
   let cause = 'it is not paid or not decided yet'
   const stop = parts.signals.on('worker.loop.failed', ({ loop, message }) => {

@@ -81,7 +81,7 @@ type Answer = (typeof answers)[number]
 const changedBy: Readonly<Record<Answer, readonly string[]>> = {
   other_app: ['new', 'free', 'open', 'earlier'],
   handled: ['open', 'earlier'],
-  unanswered: ['other_app'],
+  unanswered: ['other_app', 'handled'],
 }
 
 /** Only `other_app` also covers future sales. Returns whether anything changed. @throws HookledgerError HKL_NOT_FOUND */
@@ -96,7 +96,9 @@ export async function markGroup(
   const isChanged = await db.transaction(async (tx) => {
     await lockSkipped(tx, s, source)
     const { rowCount: sales } = await tx.execute({
-      text: `update ${s}skipped_sales set state = $2 where group_id = $1 and state = any ($3::text[])`,
+      text: `update ${s}skipped_sales set state = $2 where group_id = $1 and state = any ($3::text[])
+        -- Only the latest answer is taken back.
+        and not (state = 'handled' and exists (select from ${s}skipped_groups g where g.group_id = $1 and g.state = 'other_app'))`,
       values: [group, answer === 'unanswered' ? 'new' : answer, changedBy[answer]],
     })
     if (answer === 'handled' && sales === 0) return false
@@ -131,7 +133,7 @@ export const skippedRoutes: readonly ApiRoute[] = [
   actionRoute({
     path: '/takings/mark',
     summary:
-      "Mark a group as another app's or its sales as served by hand, or take the first mark back.",
+      "Mark a group as another app's or its sales as served by hand, or take the last mark back.",
     shape: {
       body: z.strictObject({ group: idText, as: z.enum(answers), reason: reasonText }),
       answer: z.strictObject({ group: text, changed: flag }),
