@@ -961,10 +961,7 @@ cross join lateral (select case
     when u.over_at <= l.fetched_at then 'refunded'
     when l.kind in ('payment', 'sale') then case when m.is_returned then null
       when o.feature = 'billing' then case when t.has_other_subject then 'subject' end
-      -- `fulfill` gets one sale, so a row with several payments does not show which.
-      when not (done.data ->> 'itemsTotal')::bigint <@ any (t.items_totals)
-        and (o.order_id in (k.session, k.invoice) or c.is_rows and l.amount > 0 and (
-          select count(distinct x.payment_id) = 1 and min(x.amount) = l.amount from /* schema */ledger_payments x where x.order_id = o.order_id)) then 'items' end
+      when done.data ->> 'itemsOf' in (k.session, k.invoice) and not (done.data ->> 'itemsTotal')::bigint <@ any (t.items_totals) then 'items' end
     -- The other checks concern a refund or dispute that is recorded, and not one of another app's sale.
     when r.agrees is not true or l.currency <> upper(p.currency) or o.feature = 'billing' and (s.billing_from = 'infinity' or not exists (
       select from /* schema */fulfillment_effects e where e.order_id = o.order_id and e.effect_type = 'item')) then null

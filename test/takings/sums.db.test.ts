@@ -97,6 +97,17 @@ describe('takings of billing', () => {
     )
   })
 
+  it("accept the app's own invoice for a checkout", async () => {
+    const shop = await openBilling()
+    const invoice = shop.invoice()
+    const { customer } = shop.stripe.find('invoice', invoice)
+    const { payment_intent: payment } = shop.buy({ customer })
+    await shop.deliver()
+    shop.stripe.attachPayment(invoice, payment)
+    await shop.deliver().then(shop.settle)
+    expect(await shop.outcomes()).toBe('payment served, sale served, sale served')
+  })
+
   it('accept a plan that one without access has replaced at once', async () => {
     const shop = await openBilling()
     shop.stripe.createPrice({ id: 'price_lite', unitAmount: 400, interval: 'month' })
@@ -140,6 +151,20 @@ describe('takings of orders', () => {
     })
     await shop.deliver().then(shop.settle)
     expect(await shop.outcomes()).toBe('sale unclaimed')
+  })
+
+  it("follow the first charged invoice after a trial to its checkout's row", async () => {
+    const shop = await open({ rows: withoutCreates.rows })
+    await shop.rows(`insert into shop.carts (id, total) values ('1', 900)`)
+    const metadata = { hookledger_order: 'shop:1' }
+    const { subscription } = shop.buy({ lines: club, trialDays: 7, metadata })
+    await shop.deliver()
+    shop.stripe.renewSubscription(subscription)
+    await shop.deliver().then(shop.settle)
+    expect(await shop.rows('select kind, evidence from findings')).toEqual([])
+    expect(await shop.column('select distinct order_id, outcome from takings')).toEqual([
+      '1 served',
+    ])
   })
 
   it('wait for the next run if a held sale is refunded', async () => {
