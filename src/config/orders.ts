@@ -2,7 +2,7 @@
 import { joinableWorkflow } from '../billing/rules/joined-transaction.ts'
 import type { BillingOptions } from '../billing/rules/options.ts'
 import { money } from '../core/money.ts'
-import { payersSql } from '../orders/rules/route/accounts.ts'
+import { payersSql } from '../orders/rules/route/own-sources.ts'
 import { ordersWorkflowName, type OrdersOptions } from '../orders/rules/options/options.ts'
 import type { Payments } from '../orders/rules/options/payments.ts'
 import { withPaymentRecords } from '../orders/rules/options/payment-records.ts'

@@ -1,4 +1,4 @@
-/** `hookledger takings`: what Stripe took, and what became of it. */
+/** `hookledger takings`: what your providers took, and what became of it. */
 import type { CommandDef } from 'citty'
 import {
   confirmSales,
@@ -45,7 +45,7 @@ const countCommand: CommandDef = databaseCommand(
 )
 
 const listCommand: CommandDef = databaseCommand(
-  'List what Stripe took, newest first',
+  'List what your providers took, newest first',
   {
     outcome: oneOf('Limit to this outcome (default: all)', outcomes),
     kind: oneOf('Limit to this kind (default: all)', lineKinds),
@@ -138,7 +138,7 @@ const markCommand: CommandDef = databaseCommand(
 )
 
 export const takingsCommand: CommandDef = commandGroup(
-  'Show what became of every payment that Stripe took',
+  'Show what became of every payment that your providers took',
   {
     count: countCommand,
     list: listCommand,

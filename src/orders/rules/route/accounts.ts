@@ -1,7 +1,6 @@
 /** The rules of `orders.accounts`: a row names the only account that may pay it. */
 import { PermanentError } from '../../../core/errors.ts'
 import type { Database } from '../../../postgres/executor.ts'
-import { literal } from '../../../postgres/literal.ts'
 import { skip, type Decision } from '../../../workflow/decision.ts'
 import type { SourceIdentity } from '../../../workflow/event.ts'
 import { extrasOf, withExtras } from '../../../workflow/extras.ts'
@@ -17,15 +16,9 @@ import { OrderFacts } from '../facts/order-facts.ts'
 import { tagKey } from '../options/options.ts'
 import type { ProviderPayment } from '../options/payments.ts'
 import { refundedOf } from '../options/payment-records.ts'
-import type { OrdersSetup, PayingSource } from '../options/setup.ts'
-import { isSourceName, isSourceNameSql, uniqueIdProviders } from '../../../workflow/own-accounts.ts'
-
-type Sources = ReadonlyMap<string, PayingSource>
-
-/** Events that were stored before a source got its `account` option have its name as their account. */
-function ownAccounts(name: string, source: PayingSource): string[] {
-  return source.hasMerchants ? [source.account] : [source.account, name]
-}
+import type { OrdersSetup } from '../options/setup.ts'
+import { isSourceName } from '../../../workflow/own-accounts.ts'
+import { ownAccounts, type Sources } from './own-sources.ts'
 
 /** The account as providers' calls and hooks take it: undefined for the source's own. Only a stored source has a `provider`. */
 export function otherAccount(
@@ -53,31 +46,6 @@ export function requireDistinct(sources: Sources, { name, account }: SourceIdent
       throw new PermanentError(
         `the merchant's id is also an account of source "${other}": give the merchant another id`,
       )
-}
-
-/** SQL for the rows of `sources` that are the shop's own, under their present or former names. */
-function ownSourcesSql(sources: Sources, schema: string): string {
-  const own = [...sources].flatMap(([name, source]) =>
-    ownAccounts(name, source).map(
-      (account) => `(${literal(source.provider)}, ${literal(account)})`,
-    ),
-  )
-  const all = `select source_id, provider, environment from ${schema}sources`
-  return `${all} where (provider, provider_account) in (${own.join(', ')}) union ${all} where ${isSourceNameSql}`
-}
-
-/** SQL for the groups of sources, as arrays `ids`, in which the same id is the same payment. Most shops have none. */
-export function twinsSql({ sources, schema }: Pick<OrdersSetup, 'sources' | 'schema'>): string {
-  return `select array_agg(source_id) as ids from (${ownSourcesSql(sources, schema)}) own
-    where provider in (${uniqueIdProviders.map(literal).join(', ')}) group by provider, environment having count(*) > 1`
-}
-
-/** SQL for the ids of the stored sources that may pay the row `r`, as JSON. */
-export function payersSql(sources: Sources, schema: string): string {
-  const providers = [...sources.values()].map(({ provider }) => literal(provider))
-  const ids = `select n.source_id from ${schema}sources n where`
-  return `to_json(case when r.account is null then array(select source_id from (${ownSourcesSql(sources, schema)}) own)
-    else array(${ids} n.provider in (${providers.join(', ')}) and n.provider_account = r.account::text collate "C") end)::text`
 }
 
 /**

@@ -17,7 +17,7 @@ import { isBrokenQuery, type AppRow } from './app-rows.ts'
 import type { OrdersSetup } from '../options/setup.ts'
 import type { OrderDismissal } from '../decide/dismissals.ts'
 import type { SameSources } from '../facts/fact-data.ts'
-import { twinsSql } from '../route/accounts.ts'
+import { twinsSql } from '../route/own-sources.ts'
 
 /** What a decision knows besides its order and its event. */
 export interface RowContext {

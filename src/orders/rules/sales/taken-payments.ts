@@ -7,7 +7,7 @@ import type { ProviderPayment } from '../options/payments.ts'
 import { refundedOf } from '../options/payment-records.ts'
 import { saleName } from '../route/find-order.ts'
 import type { SaleParts, Terms } from './events.ts'
-import { twinsSql } from '../route/accounts.ts'
+import { twinsSql } from '../route/own-sources.ts'
 import type { OrdersSetup } from '../options/setup.ts'
 
 interface Owner {
