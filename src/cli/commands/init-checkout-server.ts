@@ -18,8 +18,8 @@ export const db = new pg.Pool({ connectionString: DATABASE_URL }).on('error', co
 const page = (html) => \`<!doctype html><meta name="viewport" content="width=device-width"><title>Shop</title>
   <body style="max-width: 420px; margin: 64px auto; padding: 16px; font-family: system-ui">\${html}\`
 
-// Express 4 would end the process if an async route failed.
-const route = (handler) => (request, response, next) => handler(request, response).catch(next)
+// Express 4 would end the process if an async route failed. The new error keeps Stripe's status and headers out of the response.
+const route = (handler) => (request, response, next) => handler(request, response).catch((cause) => next(new Error(cause.message, { cause })))
 
 const app = express()
 app.post(['/api/webhooks/:source', '/webhooks/:source'], createExpressHandler(hookledger))
