@@ -4,6 +4,8 @@ import { applyOnce, describeInApp, describeInHandler, processed } from './confor
 
 export function describeQueryBuilders(scene, load) {
   const drizzle = (options) => load('drizzle-orm/node-postgres').drizzle(options)
+  // Version 4 is an ES module.
+  const postgresJs = () => load('postgres').default ?? load('postgres')
   const drizzlePostgresJs = (options) => load('drizzle-orm/postgres-js').drizzle(options)
   const kysely = (db) => load('hookledger/kysely').kysely(db)
   let teams, items, builder
@@ -69,7 +71,8 @@ export function describeQueryBuilders(scene, load) {
     expect(await scene.column('select id from teams order by id')).toEqual([1, 2])
   })
 
-  for (const [driver, open] of Object.entries({ pg: drizzle, 'postgres.js': drizzlePostgresJs })) {
+  const onPostgresJs = (url) => drizzlePostgresJs({ client: postgresJs()(url) })
+  for (const [driver, open] of Object.entries({ pg: drizzle, 'postgres.js': onPostgresJs })) {
     describeInApp(`Drizzle on ${driver}`, scene, (url) => {
       const root = open(url)
       return {
@@ -81,8 +84,7 @@ export function describeQueryBuilders(scene, load) {
   }
 
   describeInApp('postgres.js', scene, (url) => {
-    const postgres = load('postgres')
-    const root = postgres(url, { transform: postgres.camel })
+    const root = postgresJs()(url, { transform: postgresJs().camel })
     return { root, transaction: (work) => root.begin(work), close: () => root.end() }
   })
 
