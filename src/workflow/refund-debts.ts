@@ -1,4 +1,5 @@
 /** What a buyer is owed after a refund has failed, and what went back twice. Orders and billing share these rules. Pure. */
+import { groupBy } from '../core/group-by.ts'
 import { formatMoney } from '../core/money.ts'
 import type { Flag } from './decision.ts'
 
@@ -11,13 +12,14 @@ export interface TrackedRefund {
   readonly failure?: { readonly atMs: number; readonly known: readonly string[] } | undefined
   /** Hookledger made it. An equal refund then proves nothing, because two items can have one price. */
   readonly isRequested: boolean
+  readonly payment: string
   /** What can still be refunded of its payment. */
   readonly left: bigint
   /** It was recorded before 0.9.0, when refunds of any amounts made up for a failure. */
   readonly isPooled: boolean
 }
 
-export type Debt = Pick<TrackedRefund, 'id' | 'amount'>
+export type Debt = Pick<TrackedRefund, 'id' | 'amount' | 'payment' | 'left'>
 
 /** The evidence that a finding had when it was dismissed. */
 export type Dismissal = Readonly<Record<string, unknown>>
@@ -39,8 +41,7 @@ export function debtsOf(refunds: readonly TrackedRefund[], dismissal?: Dismissal
       unused.set(other, rest - least(rest, owed))
       owed -= least(rest, owed)
     }
-    const amount = least(owed, failed.left)
-    return amount > 0n ? { id: failed.id, amount } : []
+    return owed > 0n && failed.left > 0n ? { ...failed, amount: owed } : []
   })
 }
 
@@ -55,7 +56,10 @@ function beganAfter(refund: TrackedRefund, { id, failure }: TrackedRefund): bool
 /** A finding keeps only its last dismissal, so its evidence carries the refunds of the earlier ones. */
 export function debtFlags(debts: readonly Debt[], currency: string, dismissal?: Dismissal): Flag[] {
   if (debts.length === 0) return []
-  const amount = debts.reduce((total, each) => total + each.amount, 0n)
+  // If refunds of 30 and then of all 49 have failed, the buyer is owed 49.
+  let amount = 0n
+  for (const same of groupBy(debts, ({ payment }) => payment).values())
+    amount += same.reduce((total, each) => least(total + each.amount, each.left), 0n)
   const ids = debts.map(({ id }) => id).sort()
   const figures = {
     reason: `${formatMoney({ amount, currency })} did not reach the buyer`,

@@ -48,6 +48,31 @@ describe('a failed refund', () => {
     expect(await reasons(shop)).toEqual(expected)
   })
 
+  it('is not owed beyond its payment together with another', async () => {
+    const shop = await openShop()
+    await shop.play(paid(), refund(3000, 'failed'), refund(4900, 'failed'))
+    expect(await reasons(shop)).toEqual(['49.00 EUR did not reach the buyer'])
+  })
+
+  it.each([
+    ['a part', 900, 'paid fulfilled refund_failed'],
+    ['the whole payment', 4900, 'paid fulfilled'],
+  ])('of %s is judged again when a held order is accepted', async (_, cents, summary) => {
+    const shop = await openShop()
+    await shop.play(`status = 'canceled'`, paid(), refund(cents, 'failed'))
+    await shop.repair('payment_held', { choice: 'accept' })
+    expect(await shop.reconcile().then(shop.summary)).toBe(summary)
+  })
+
+  it.each(Object.keys(providers))('is owed if %s reports it before its payment', async (name) => {
+    const account = await providers[name]()
+    const shop = await openWith(openShop, { pay: account })
+    account.failRefund(account.refund(account.start({ cents: 4900 }), 900))
+    account.webhooks.reverse()
+    await shop.deliverAll().then(shop.reconcile)
+    expect(await shop.summary()).toBe('paid fulfilled refund_failed')
+  })
+
   it('has the rest stored as the amount of its retry', async () => {
     const account = await providers.stripe()
     const shop = await openWith(openShop, { pay: account })
@@ -82,6 +107,32 @@ describe('the total', () => {
     expect(await amount(shop, 'due')).toBe(due)
     await shop.play(paid(due, 'p2'))
     expect([await shop.summary(), await amount(shop, 'due')]).toEqual(['paid fulfilled', 0])
+  })
+
+  it('holds no earlier payment while an exchange waits for its own', async () => {
+    const shop = await openShop()
+    await shop.play(paid(), 'total = 5900', paid(1000, 'p2'))
+    await shop.play('total = 5000', refund(900, 'pending'), 'total = 6000', refund(900))
+    expect([await shop.summary(), await amount(shop, 'due')]).toEqual(['paid fulfilled', 1000])
+  })
+
+  it('stays exceeded when it grows, and that is paid too', async () => {
+    const shop = await openShop()
+    await shop.play(paid(), refund(1500), paid(1000, 'p2'), 'total = 5500', paid(600, 'p3'))
+    expect(await shop.summary()).toBe('paid fulfilled paid_twice')
+    await shop.play(refund(1000, 'succeeded', 'p2'))
+    expect(await shop.summary()).toBe('paid fulfilled')
+  })
+
+  it('is reported when its row closes, although the owner has denied an earlier deposit', async () => {
+    const shop = await openShop({
+      before: 'insert into shop.carts (id, installments) values (1, true)',
+    })
+    await shop.play(paid(3000))
+    await shop.repair('payment_held', { choice: 'keep' })
+    expect(await shop.reconcile().then(shop.summary)).toBe('partly_paid')
+    await shop.play(`status = 'canceled'`)
+    expect(await shop.reconcile().then(shop.summary)).toBe('held payment_held')
   })
 
   it('is exceeded by two held payments after accept, until the repair refunds one', async () => {

@@ -16,7 +16,7 @@ import {
 } from '../../workflow/refund-debts.ts'
 import { recordOf } from '../rules/sale/record.ts'
 
-interface StoredRefund extends Omit<TrackedRefund, 'amount' | 'left' | 'failure'> {
+interface StoredRefund extends Omit<TrackedRefund, 'amount' | 'payment' | 'left' | 'failure'> {
   readonly order: string
   readonly amount: string
   readonly failure: TrackedRefund['failure'] | null
@@ -52,14 +52,15 @@ function flagsOf(order: OrderLedger, stored: readonly StoredRefund[]): Flag[] {
   // An invoice can collect more than its total, such as an earlier balance.
   const paid = sum(order.payments) > total ? sum(order.payments) : total
   const left = disputes.some(({ status }) => status === 'open') ? 0n : paid - refunded - lost
+  const payment = order.payments[0]?.id ?? sale.id
   const refunds = stored.map((each) => ({
     ...each,
     amount: BigInt(each.amount),
     failure: each.failure ?? undefined,
+    payment,
     left,
   }))
   const dismissal = stored[0]?.dismissal ?? undefined
-  const payment = order.payments[0]?.id ?? sale.id
   return [
     ...debtFlags(debtsOf(refunds, dismissal), currency, dismissal),
     ...(lost > 0n ? excessFlags(payment, currency, { paid, refunded, lost }) : []),

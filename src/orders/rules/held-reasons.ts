@@ -9,6 +9,8 @@ interface HeldReason {
   readonly summary: string
 }
 
+export const depositWording: RegExp = /^the row was open before orders first started/
+
 const known: readonly (HeldReason & { readonly wording: RegExp })[] = [
   {
     wording: /^the payments do not cover |^credit notes canceled |^the sale is for .+ minimum/,
@@ -17,7 +19,7 @@ const known: readonly (HeldReason & { readonly wording: RegExp })[] = [
       'The payment is held, because it is too small, as after a promotion code or a changed price.',
   },
   {
-    wording: /^the row was open before orders first started/,
+    wording: depositWording,
     title: 'An earlier deposit may be missing',
     summary:
       'The order is only partly paid, and deposits from before the first start are not recorded.',

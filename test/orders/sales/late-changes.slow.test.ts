@@ -30,7 +30,7 @@ const delays = {
 
 describe.each(Object.keys(delays))('a sale that %s has delayed', (delay) => {
   it.each([
-    ['nothing', () => {}, 'paid delivered'],
+    ['nothing', () => {}, `paid delivered${delay === 'a partial refund' ? ' refund_failed' : ''}`],
     [
       'a restore',
       (shop) => noticeRestore(shop, true),
@@ -62,7 +62,7 @@ it.each(['keep', 'dismiss'])('asks again after %s, and can then be accepted', as
   await shop.deliver().then(() => shop.reconcile())
   expect(await shop.summary()).toBe('held payment_held refund_failed')
   await shop.repair('accept').then(() => shop.reconcile())
-  expect(await shop.summary()).toBe('paid delivered')
+  expect(await shop.summary()).toBe('paid delivered refund_failed')
 })
 
 it('keeps the hold of a refunded sale when a possible loss is dismissed', async () => {

@@ -2,6 +2,7 @@
 import type { Flag } from '../../../workflow/decision.ts'
 import type { Dismissal } from '../../../workflow/refund-debts.ts'
 import type { OrderFacts } from '../facts/order-facts.ts'
+import { depositWording } from '../held-reasons.ts'
 import { debtProblems } from './returns.ts'
 
 /** A dismissal that has not expired. `state` is the finding's, which may have opened again since. */
@@ -25,6 +26,12 @@ export function withoutDismissed(
         return (
           evidence['payment'] === figures['payment'] && evidence['excess'] === figures['excess']
         )
+      // Saying that there was no earlier deposit is no choice about a later hold.
+      if (
+        depositWording.test(String(evidence['reason'])) &&
+        evidence['reason'] !== figures['reason']
+      )
+        return false
       // A new hold means that the order has become due, which is a new question.
       const holds = facts.inOrder('hold').map(({ reason }) => reason)
       const isNewHold =

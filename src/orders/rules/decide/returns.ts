@@ -32,8 +32,10 @@ function trackedRefunds(facts: OrderFacts, capture: Capture): TrackedRefund[] {
   const retries = requestsOf(facts).filter((each) => each.retries !== undefined)
   return refundsOf(facts, capture).flatMap(({ id, status, key, amount: { amount } }) => {
     const failure = status === 'failed' ? failureOf(facts, capture, id) : undefined
-    // The money of a refund that failed before the fulfillment has paid for the order.
-    const isOwed = failure !== undefined && !(failure.isEarly && facts.fulfillment)
+    // A later fulfillment replaces a full refund, but not a partial one. Before 0.9.0, it replaced both.
+    const isReplaced =
+      failure?.isEarly && facts.fulfillment && (amount >= capture.amount || !failure.known)
+    const isOwed = failure !== undefined && !isReplaced
     const hasOtherPurpose =
       retries.some((each) => each.key === key) ||
       facts.all('reversal', capture).some(({ data }) => data.refund === id)
@@ -45,6 +47,7 @@ function trackedRefunds(facts: OrderFacts, capture: Capture): TrackedRefund[] {
       beganMs: Math.min(beganMs(facts, capture, id), failure?.atMs ?? Infinity),
       failure: failure && { atMs: failure.atMs, known: failure.known ?? [] },
       isRequested: key !== null,
+      payment: `${capture.source} ${capture.payment}`,
       left: capture.left,
       isPooled: failure
         ? failure.known === undefined

@@ -19,7 +19,7 @@ import type { OrderState } from '../options/options.ts'
 import type { AppRow } from '../rows/app-rows.ts'
 import { anyRow, isFree } from '../sales/row.ts'
 import { debtProblems, doubleReturns } from './returns.ts'
-import { paidToward, settledOf, stayingOf } from '../facts/settled.ts'
+import { lowered, paidToward, settledOf, stayingOf } from '../facts/settled.ts'
 
 /** The findings about an order's money. Decisions open and close them, under the order's lock. */
 export const moneyKinds: readonly string[] = [
@@ -244,7 +244,8 @@ function shortProblems(
   const late = facts.last('latePayment')
   const last = late && kept.find((each) => isSame(each, late))
   if (!row || row.installments || !last || facts.all('acceptance', last).length > 0) return []
-  const amount = least(totalOf(row) ?? 0n, recordedTotal(late, row))
+  const asked = least(totalOf(row) ?? 0n, recordedTotal(late, row))
+  const amount = lowered(facts, asked, facts.all('latePayment').length)
   if (balanceOf(facts, { ...row, total: String(amount) }) <= reservedFor(facts, row)) return []
   const total = formatMoney({ amount, currency: last.currency })
   return [problem('payment_held', [last], `the payments do not cover the new total of ${total}`)]

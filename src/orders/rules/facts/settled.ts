@@ -17,20 +17,24 @@ export function settledOf(
   upTo: number = Infinity,
 ): bigint {
   if (facts.fulfillment === undefined) return 0n
-  const lowered = (amount: bigint, after: number): bigint =>
-    facts
-      .all('lowered')
-      .flatMap(({ data }) => (data.after === after ? BigInt(data.amount) : []))
-      .reduce(least, amount)
-  let settled = lowered(BigInt(facts.fulfillment.total ?? present), 0)
+  let settled = lowered(facts, BigInt(facts.fulfillment.total ?? present), 0)
   for (const [index, late] of facts.inOrder('latePayment').slice(0, upTo).entries()) {
     const amount = own.find((each) => isSame(each, late))?.amount ?? 0n
     settled = lowered(
+      facts,
       largest([settled, least(BigInt(late.total ?? present), settled + amount)]),
       index + 1,
     )
   }
   return settled
+}
+
+/** The amount, or the lowest that was still settled between `after` late payments and the next. */
+export function lowered(facts: OrderFacts, amount: bigint, after: number): bigint {
+  return facts
+    .all('lowered')
+    .flatMap(({ data }) => (data.after === after ? BigInt(data.amount) : []))
+    .reduce(least, amount)
 }
 
 /** What is kept, without the refunds that are under way. */
@@ -44,27 +48,27 @@ export function stayingOf(captures: readonly Capture[]): bigint {
  * owner's answer to it.
  */
 export function paidToward(facts: OrderFacts, own: readonly Capture[], present: bigint): bigint {
-  const kept = sum(own.map((each) => each.kept))
   const lates = facts.inOrder('latePayment')
-  const index = lates.findLastIndex((late) =>
-    own.some((each) => isSame(each, late) && each.kept > 0n),
-  )
-  const late = lates[index]
-  const last = late && own.find((each) => isSame(each, late))
-  if (!last || facts.all('acceptance', last).length > 0) return kept
-  const others = own.filter((each) => !lates.slice(index).some((one) => isSame(one, each)))
-  const refunds = others
-    .flatMap((each) => refundsOf(facts, each))
-    .filter(({ id, status }) => status !== 'failed' && late.refunds?.includes(id))
-  const refunded = sum(refunds.map(({ amount }) => amount.amount))
-  const pending = sum(
-    refunds.map(({ amount, status }) => (status === 'pending' ? amount.amount : 0n)),
-  )
-  const before = sum(others.map(({ amount }) => amount)) - refunded
-  // One update can replace an item, and no decision then sees the total fall.
-  const completesNewTotal =
-    late.total !== (lates[index - 1] ?? facts.fulfillment)?.total &&
-    late.total === String(before + last.amount)
-  const forgiven = least(refunded, largest([settledOf(facts, own, present, index) - before]))
-  return kept - pending + (completesNewTotal ? 0n : forgiven)
+  let [pending, forgiven] = [0n, 0n]
+  for (const [index, late] of lates.entries()) {
+    const capture = own.find((each) => isSame(each, late) && each.kept > 0n)
+    if (capture === undefined) continue
+    const isAccepted = facts.all('acceptance', capture).length > 0
+    const others = own.filter((each) => !lates.slice(index).some((one) => isSame(one, each)))
+    const refunds = others
+      .flatMap((each) => refundsOf(facts, each))
+      .filter(({ id, status }) => !isAccepted && status !== 'failed' && late.refunds?.includes(id))
+    const refunded = sum(refunds.map(({ amount }) => amount.amount))
+    pending = sum(refunds.map(({ amount, status }) => (status === 'pending' ? amount.amount : 0n)))
+    const before = sum(others.map(({ amount }) => amount)) - refunded
+    // One update can replace an item, and no decision then sees the total fall.
+    const completesNewTotal =
+      late.total !== (lates[index - 1] ?? facts.fulfillment)?.total &&
+      late.total === String(before + capture.amount)
+    // An excess fills the gap that a refund has left, so the next payment alone would not show it.
+    const earlier = facts.all('lowered').some(({ data }) => data.after === index) ? 0n : forgiven
+    const gap = largest([settledOf(facts, own, present, index) - before, earlier])
+    forgiven = completesNewTotal ? 0n : least(refunded, gap)
+  }
+  return sum(own.map(({ kept }) => kept)) - pending + forgiven
 }
