@@ -7,7 +7,7 @@ const layers = [
   // Processing
   ['billing/rules', 'orders/rules', 'providers', 'maintenance', 'engine'],
   // Library
-  ['reconciliation', 'repair', 'app', 'import', 'config', 'billing', 'orders', 'takings'],
+  ['reconciliation', 'repair', 'app', 'import', 'config', 'inline', 'billing', 'orders', 'takings'],
   ['features', 'health', 'parts.ts', 'hookledger.ts'],
   // Interfaces
   ['operator', 'http', 'api', 'buyer', 'server', 'simulators', 'dev', 'cli'],

@@ -23,7 +23,7 @@ type Described = Map<ts.Node, string>
 const root = join(import.meta.dirname, '..')
 
 /** The objects whose methods are calls of the reference. */
-const objects = ['Hookledger', 'Billing', 'Orders', 'SimulatedStripe']
+const objects = ['Hookledger', 'Inline', 'Billing', 'Orders', 'SimulatedStripe']
 
 /** Arguments that a caller passes on and does not write, so that their fields are of no use. */
 const opaque =
@@ -241,6 +241,11 @@ export function apiReference(): Record<string, string> {
         ...members('hookledger.outbox', outbox),
       ],
       ...core,
+      // Its other exports are those of other entries.
+      'hookledger/inline': [
+        ...core['hookledger/inline']!.filter(([name]) => /inline/i.test(name)),
+        ...members('webhooks', exported.get('Inline')),
+      ],
     }),
     'api-orders.md': page({ 'The Orders object': members('orders', exported.get('Orders')) }),
     'api-billing.md': page({ 'The Billing object': members('billing', exported.get('Billing')) }),

@@ -74,12 +74,24 @@ function bundle(format, dir, names) {
     [createRequire(import.meta.resolve('qs')).resolve('object-inspect/util.inspect.js')]: () =>
       'module.exports = {}',
   }
-  // What `import 'hookledger'` needs at once goes into one file.
-  const eager = new Set()
+  // What `import 'hookledger'` needs at once goes into three files. `hookledger/inline` loads two of
+  // them, and an application's bundler keeps only the first for a route without Stripe.
+  const roots = {
+    base: ['inline/inline', 'config/handle', 'providers/hmac', 'http/node'],
+    sources: ['inline/index'],
+    core: ['index'],
+  }
+  const eager = new Map()
   function findEager() {
-    eager.add(source('index'))
-    for (const id of eager)
-      for (const next of this.getModuleInfo(id)?.importedIds ?? []) eager.add(next)
+    const reached = (names) => {
+      const ids = new Set(names.map(source))
+      for (const id of ids)
+        for (const next of this.getModuleInfo(id)?.importedIds ?? []) ids.add(next)
+      return ids
+    }
+    const all = reached(roots.core)
+    for (const [group, names] of Object.entries(roots))
+      for (const id of reached(names)) if (all.has(id) && !eager.has(id)) eager.set(id, group)
     eager.delete(source('index'))
   }
   return build({
@@ -105,7 +117,7 @@ function bundle(format, dir, names) {
         '#optional': '../optional-packages.cjs',
         'undici/index.js': `${format === 'cjs' ? '../' : ''}../http-client.cjs`,
       },
-      codeSplitting: { groups: [{ name: 'core', test: (id) => eager.has(id) }] },
+      codeSplitting: { groups: Object.keys(roots).map((name) => ({ name, test: (id) => eager.get(id) === name })) },
       chunkFileNames: 'chunks/[name]-[hash].js',
       comments: { jsdoc: false },
       dynamicImportInCjs: false,

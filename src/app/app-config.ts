@@ -5,6 +5,8 @@ import type { ShadowConfig } from '../repair/shadow/shadow-config.ts'
 import type { GatherSettings } from '../workflow/gathering.ts'
 
 export interface AppConfig extends Omit<StartConfig, 'reconcile'>, ReconcileConfig, ShadowConfig {
+  /** The quoted table that handlers share with inline processes. */
+  readonly inlineTable: string | undefined
   readonly prepare: (() => unknown) | undefined
   /** Whether a sale's buyer outlasts its payload. */
   readonly keepsBuyers: boolean

@@ -75,6 +75,6 @@ async function upkeep(work: WorkContexts['work']): Promise<boolean> {
     if (events > 0) signals.emit('inbox.wait.rescued', { events })
     return events + (await releaseUnasked(work)) > 0
   } finally {
-    await runUpkeep(db, limits)
+    await runUpkeep(db, limits, work.inlineTable)
   }
 }

@@ -57,6 +57,7 @@ export function workContexts(parts: ContextParts): WorkContexts {
     installationId: installed.id,
     limits,
     signals,
+    inlineTable: config.inlineTable,
     functions: userFunctionsOf(parts),
     worker,
     tracing,

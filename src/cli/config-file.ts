@@ -8,6 +8,8 @@ import { pathToFileURL } from 'node:url'
 import { invalid } from '../core/config-problem.ts'
 import { HookledgerError, type ErrorCode } from '../core/errors.ts'
 import { partsOf, type Hookledger, type TransactionLike } from '../hookledger.ts'
+import { optionsOfInline, type Inline } from '../inline/inline.ts'
+import { needsEngine, type InlineOptions } from '../inline/options.ts'
 import type { ExtraRoutes } from '../server/router.ts'
 import type { SimulatedPrices } from '../simulators/stripe/catalog/catalogue-prices.ts'
 import { configNames } from './command.ts'
@@ -51,6 +53,12 @@ export interface LoadedConfig {
   readonly setup: ((db: { query(text: string): Promise<unknown> }) => Promise<void>) | undefined
 }
 
+/** What a configuration file with `createInline` exports. */
+export interface LoadedInline extends Pick<LoadedConfig, 'setup'> {
+  readonly inline: Inline
+  readonly options: InlineOptions
+}
+
 /** What the app's own routes are given. */
 export interface AppRouteContext {
   readonly hookledger: Hookledger
@@ -64,12 +72,22 @@ export interface AppRouteContext {
  * @throws HookledgerError with the file's name in front
  */
 export async function loadConfig(file: string, cwd: string): Promise<LoadedConfig> {
+  const loaded = await loadAnyConfig(file, cwd)
+  if ('inline' in loaded) throw needsEngine('this command')
+  return loaded
+}
+
+/** As {@link loadConfig}, for the commands that also work with `createInline`. */
+export async function loadAnyConfig(file: string, cwd: string): Promise<LoadedConfig | LoadedInline> {
   try {
     const module = await importModule(file)
-    const exported = module['hookledger'] ?? module['default']
+    const exported = module['hookledger'] ?? module['default'] ?? module['webhooks']
     if (typeof exported !== 'object' || exported === null) {
       throw invalid('must export what createHookledger returns, as `hookledger` or as default')
     }
+    const setup = functionOf(module, 'setup') as LoadedConfig['setup']
+    const options = optionsOfInline.get(exported)
+    if (options !== undefined) return { inline: exported as Inline, options, setup }
     // options are checked when they are first asked for: here, so that the line names the file
     void partsOf(exported as Hookledger).config
     return {
@@ -77,7 +95,7 @@ export async function loadConfig(file: string, cwd: string): Promise<LoadedConfi
       routes: functionOf(module, 'routes') as LoadedConfig['routes'],
       drill: module['drill'],
       simulatedPrices: (module['simulatedPrices'] ?? {}) as SimulatedPrices,
-      setup: functionOf(module, 'setup') as LoadedConfig['setup'],
+      setup,
     }
   } catch (error) {
     throw named(error, relative(cwd, file) || file)

@@ -6,11 +6,12 @@ import type { ArgsDef, CommandDef } from 'citty'
 import { invalid } from '../core/config-problem.ts'
 import { HookledgerError } from '../core/errors.ts'
 import { partsOf } from '../hookledger.ts'
+import { needsEngine } from '../inline/options.ts'
 import type { Database } from '../postgres/executor.ts'
 import { installation, newestMigration, schemaVersion } from '../postgres/schema/migrate.ts'
 import { createDatabase, createPool } from '../postgres/connection/pool.ts'
 import { describeSchema } from '../postgres/schema-name.ts'
-import { findConfigFile, loadConfig, type LoadedConfig } from './config-file.ts'
+import { findConfigFile, loadAnyConfig, type LoadedConfig, type LoadedInline } from './config-file.ts'
 import { findRunningDev, provideEmails, provideSimulated, type DevFile } from './dev/dev-file.ts'
 import { command, type CommandInput, type CommandWorld } from './command.ts'
 import type { Ending } from './exit-codes.ts'
@@ -38,6 +39,13 @@ export async function openProject(
   world: CommandWorld,
   config: string | undefined,
 ): Promise<Project> {
+  const project = await openAnyProject(world, config)
+  if ('inline' in project) throw needsEngine('this command')
+  return project
+}
+
+/** As {@link openProject}, for the commands that also work with `createInline`. */
+export async function openAnyProject(world: CommandWorld, config: string | undefined): Promise<Project | LoadedInline> {
   const { environment, cwd } = world
   const file = findConfigFile(cwd, config)
   const dev = environment.databaseUrl === undefined ? findRunningDev(environment.dataDir) : null
@@ -46,7 +54,8 @@ export async function openProject(
     environment.provide({ DATABASE_URL: dev.databaseUrl })
     provideSimulated(environment, dev.providerUrl, dev.emailUrl)
   }
-  const loaded = await loadConfig(file, cwd)
+  const loaded = await loadAnyConfig(file, cwd)
+  if ('inline' in loaded) return loaded
   const parts = partsOf(loaded.hookledger)
   parts.isDev = dev !== null
   if (dev !== null && parts.options.orders?.creates) provideEmails(environment, dev.providerUrl)

@@ -22,7 +22,7 @@ export interface Connected {
  * @throws HookledgerError HKL_CONFIG_INVALID when there is no database
  */
 export function connect(
-  { database, schemaName, limits }: ResolvedConfig,
+  { database, schemaName, limits }: Pick<ResolvedConfig, 'database' | 'schemaName' | 'limits'>,
   otherwise: string | undefined,
 ): Connected {
   if (database !== undefined && typeof database !== 'string') {

@@ -12,6 +12,18 @@ import { invalid, requireKnownKeys } from '../core/config-problem.ts'
 
 type Events<SourceName extends string> = EventsOf<{ readonly stripe: StripeEvents }, SourceName>
 
+/** `Body` is inferred from an annotation of the handler's parameter. It cannot override Stripe's types. */
+type HandledEvent<SourceName extends string, Type extends keyof Events<SourceName>, Body> = ReceivedEvent<Events<SourceName>[Type]> & (SourceName extends 'stripe' ? unknown : Body)
+
+/** Annotate a handler's parameter with this to type the events of a source that has no types. Nothing checks the body. */
+export interface HandlerInput<Body, Evidence = unknown> {
+  readonly event: ReceivedEvent<Body>
+  readonly db: TransactionClient
+  readonly outbox: HandlerOutbox
+  readonly onCommit: OnCommit
+  readonly evidence: Evidence
+}
+
 /**
  * A handler for an event that concerns no order: runs once, in the engine's own transaction. What it
  * writes through `db`, what it adds to `outbox` and "this event is processed" commit together.
@@ -24,11 +36,12 @@ export function handle<
   // TypeScript types `run` before an inline `gather`, so it infers this only from one with a typed parameter.
   // oxlint-disable-next-line typescript/no-explicit-any
   Evidence = any,
+  Body = unknown,
 >(
   source: SourceName,
   types: Type | readonly Type[],
   run: (input: {
-    readonly event: ReceivedEvent<Events<SourceName>[Type]>
+    readonly event: HandledEvent<SourceName, Type, Body>
     readonly db: TransactionClient
     readonly outbox: HandlerOutbox
     readonly onCommit: OnCommit
@@ -39,7 +52,7 @@ export function handle<
     readonly gather?: (
       input: Omit<
         GatherInput<
-          ReceivedEvent<Events<SourceName>[Type]>,
+          HandledEvent<SourceName, Type, Body>,
           string,
           null,
           ApiOf<{ readonly stripe: Stripe }, SourceName>
@@ -51,7 +64,7 @@ export function handle<
      * Makes events with the same key take turns, in any order, across all handlers and processes. `true` uses
      * the id of a Stripe event's object. It does not cover `gather`. Default: events run concurrently.
      */
-    readonly oneAtATime?: boolean | ((event: ReceivedEvent<Events<SourceName>[Type]>) => string)
+    readonly oneAtATime?: boolean | ((event: HandledEvent<SourceName, Type, Body>) => string)
   } = {},
 ): PlainHandler {
   requireKnownKeys('option of handle', options, ['gather', 'oneAtATime'])

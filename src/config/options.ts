@@ -48,6 +48,8 @@ export interface HookledgerOptions<
   readonly orders?: O | undefined
   readonly workflows?: readonly Workflow[] | undefined
   readonly handlers?: readonly PlainHandler[] | undefined
+  /** The table of `createInline`. Handlers skip the events in it and add their own, so both modes can run at once. */
+  readonly inlineTable?: string | undefined
   /**
    * Starts the app's services. Each process awaits it once, outside any transaction, before it runs a handler, a hook
    * or a custom destination. If it fails, events wait without using attempts, and it is called again.

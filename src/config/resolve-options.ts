@@ -2,7 +2,7 @@
 import { isAbsolute } from 'node:path'
 import type { Source } from '../providers/provider.ts'
 import { resolveConsoleOptions } from './console-options.ts'
-import { defaultLimits, type Limits } from '../core/limits.ts'
+import { defaultLimits } from '../core/limits.ts'
 import { warnUnknown } from '../core/unknown-options.ts'
 import type { Combine } from '../ledger/register.ts'
 import type { FindingPolicy } from '../ledger/findings.ts'
@@ -19,6 +19,9 @@ import { withBilling } from './billing.ts'
 import { invalid, requireKnown, requireKnownKeys } from '../core/config-problem.ts'
 import { resolveEntitlementChanges } from './entitlement-changes-option.ts'
 import type { ConfiguredSource } from '../providers/known-source.ts'
+import { quotedTable } from '../inbox/inline-table.ts'
+import { resolveLimits } from './resolve-limits.ts'
+import { configuredSources } from './sources.ts'
 import { checkMerchantUse } from './merchant-use.ts'
 import { environmentVariable } from './environment.ts'
 import { statedEnvironment } from './schema-environment.ts'
@@ -39,6 +42,7 @@ const known: readonly (keyof HookledgerOptions)[] = [
   'orders',
   'workflows',
   'handlers',
+  'inlineTable',
   'prepare',
   'destinations',
   'entitlements',
@@ -122,6 +126,7 @@ export function resolveOptions(
     orders,
     workflows,
     handlers,
+    inlineTable: given.inlineTable === undefined ? undefined : quotedTable(given.inlineTable),
     prepare: options.prepare,
     destinations,
     notifications,
@@ -171,22 +176,8 @@ function resolveSources(
   options: HookledgerOptions,
   environment: Environment,
 ): Map<string, ConfiguredSource> {
-  if (typeof options.sources !== 'object' || options.sources === null)
-    throw invalid('sources must be an object: name → source')
-  const sources = new Map<string, ConfiguredSource>()
-  for (const [name, given] of Object.entries(options.sources)) {
-    if (!/^[a-z0-9][a-z0-9_-]{0,62}$/.test(name)) {
-      throw invalid(
-        `source "${name.slice(0, 80)}": a name must be lower-case letters, digits, - or _, at most 63`,
-      )
-    }
-    if (typeof given?.verify !== 'function')
-      throw invalid(`source "${name}" is not a source: use stripe(…) or standardWebhooks(…)`)
-    if (name === 'hookledger') throw invalid('the source name "hookledger" is reserved')
-    const { apiIn, configure } = given
-    const whole =
-      configure?.(name, environment) ??
-      (apiIn && environment === 'live' ? { ...given, ...apiIn(environment) } : given)
+  const sources = configuredSources(options.sources, environment)
+  for (const [name, { source: whole }] of sources) {
     const source = withoutUnusedEvents(name, whole, options)
     if (source.forAccount) checkMerchantUse(name, source, options)
     sources.set(name, {
@@ -227,24 +218,6 @@ function resolveDestinations(
     if (problem !== null) throw invalid(`destination "${name}": ${problem}`)
   }
   return destinations
-}
-
-function resolveLimits(given: Partial<Limits>): Limits {
-  const limits = { ...defaultLimits, ...given }
-  for (const [name, value] of Object.entries(limits)) {
-    if (!Number.isSafeInteger(value) || value < 1)
-      throw invalid(`limits.${name} must be a positive integer`)
-  }
-  if (limits.identityRetentionDays < limits.payloadRetentionDays) {
-    throw invalid(
-      'limits.identityRetentionDays must be at least limits.payloadRetentionDays, so that no payload outlives its event',
-    )
-  }
-  if (limits.creditRetentionDays !== undefined && limits.creditRetentionDays < 35)
-    throw invalid(
-      'limits.creditRetentionDays must be at least 35, so that a key outlasts its billing month',
-    )
-  return Object.freeze(limits)
 }
 
 function resolveFindings(given: FindingOptions): FindingPolicy {

@@ -1,12 +1,36 @@
 /** Configured sources as the receiver takes them, and the accounts for which each may speak. */
 import type { ConfiguredSource } from '../providers/known-source.ts'
 import { eventPriority } from '../billing/rules/event-priority.ts'
+import { invalid } from '../core/config-problem.ts'
 import type { InboxSource, RawRequest } from '../inbox/source.ts'
 import type { Environment } from '../workflow/event.ts'
 import type { Source } from '../providers/provider.ts'
 import { parseJson } from '../providers/define-source.ts'
 import { hasBilling, type Registry } from '../workflow/registry.ts'
 import { unadmittedAccount } from '../workflow/unadmitted.ts'
+
+/** Checks the option `sources`, and gives each source its account and environment. */
+export function configuredSources(option: Readonly<Record<string, Source>>, environment: Environment): Map<string, ConfiguredSource> {
+  if (typeof option !== 'object' || option === null)
+    throw invalid('sources must be an object: name → source')
+  const sources = new Map<string, ConfiguredSource>()
+  for (const [name, given] of Object.entries(option)) {
+    if (!/^[a-z0-9][a-z0-9_-]{0,62}$/.test(name)) {
+      throw invalid(
+        `source "${name.slice(0, 80)}": a name must be lower-case letters, digits, - or _, at most 63`,
+      )
+    }
+    if (typeof given?.verify !== 'function')
+      throw invalid(`source "${name}" is not a source: use stripe(…) or standardWebhooks(…)`)
+    if (name === 'hookledger') throw invalid('the source name "hookledger" is reserved')
+    const { apiIn, configure } = given
+    const source =
+      configure?.(name, environment) ??
+      (apiIn && environment === 'live' ? { ...given, ...apiIn(environment) } : given)
+    sources.set(name, { name, source, account: source.account ?? name, environment })
+  }
+  return sources
+}
 
 /** The sources as the receiver takes them. With billing in the registry, events get a priority. */
 export function inboxSources(

@@ -7,7 +7,7 @@ const shared = ['source', 'account', 'ingest', 'limits', 'hasSource', 'onRefused
 /** Warns of unknown options, but not of the calls of a Hookledger. */
 export function warnUnknownInMount(options: object, ...own: readonly string[]): void {
   const known = [...shared, ...own]
-  const isInstance = 'runOnce' in options
+  const isInstance = 'runOnce' in options || 'prune' in options
   const unknown: Record<string, unknown> = {}
   for (const name of Object.keys(options)) {
     if (known.includes(name)) continue

@@ -6,8 +6,8 @@ import { Buffer } from 'node:buffer'
 import { reach } from '../core/failpoints.ts'
 import type { Limits } from '../core/limits.ts'
 import { warnUnknown } from '../core/unknown-options.ts'
-import type { IngestOutcome, IngestRefusal, Receiver } from './receiver.ts'
-import { tooLarge, unavailable } from './receiver.ts'
+import type { IngestOutcome, Receiver } from './receiver.ts'
+import { tooLarge, unavailable, type IngestRefusal } from './verify.ts'
 
 /** How a request is received. */
 export interface ReceiveOptions {

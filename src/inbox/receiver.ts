@@ -5,44 +5,20 @@
  * delivery are committed and flushed. The only other 200 is for a notification whose source finds nothing to
  * store. If the outcome is uncertain, the response is 503, and the provider delivers again.
  */
-import type { ErrorCode } from '../core/errors.ts'
 import { reach } from '../core/failpoints.ts'
 import type { Limits } from '../core/limits.ts'
 import type { SignalMap, Signals } from '../core/signals.ts'
 import type { Tracing } from '../core/tracing.ts'
-import { warnUnknown } from '../core/unknown-options.ts'
 import type { Database } from '../postgres/executor.ts'
 import { withTimeout } from '../runtime/timeout.ts'
 import type { IncomingDelivery } from './intake-statement.ts'
-import { toIncoming } from './intake-events.ts'
 import type { StoredEvent } from './intake-store.ts'
-import type { IntakeOptions, NotStored } from './intake.ts'
+import type { IntakeOptions } from './intake.ts'
 import { Intake } from './intake.ts'
 import { withRecoveredId } from './late-copy.ts'
-import type { HeadersInput } from './request-headers.ts'
-import { headerLookup } from './request-headers.ts'
 import { Rejections, unknownSource } from './rejections.ts'
-import { VerificationFailure, type InboxSource, type RawRequest } from './source.ts'
-
-/** One request as a route hands it in. */
-export interface IngestRequest {
-  /** The name under which the source is configured. */
-  readonly source: string
-  /** For a `perAccount` source, the merchant's id from the route. Other sources ignore it. */
-  readonly account?: string | undefined
-  /** A `Headers`, Node's `request.headers`, a plain record, or a function from lower-case name to value. */
-  readonly headers: HeadersInput
-  /** The body's bytes exactly as they came. */
-  readonly rawBody: Uint8Array
-}
-
-/** A request that was not stored. `message` may be shown to the sender. */
-export interface IngestRefusal {
-  readonly status: 400 | 401 | 404 | 413 | 503
-  readonly code: ErrorCode
-  readonly message: string
-  readonly retryAfterSeconds?: number
-}
+import type { InboxSource } from './source.ts'
+import { unavailable, verifyRequest, type IngestRefusal, type IngestRequest } from './verify.ts'
 
 /** The result of `hookledger.ingest`, with the HTTP status to respond with. */
 export type IngestOutcome =
@@ -66,9 +42,6 @@ export interface ReceiverOptions {
   /** Absent or null: traces are off. */
   readonly tracing?: Tracing | null
 }
-
-/** How long a sender is asked to wait after 503, in seconds. */
-const retryAfterSeconds = 5
 
 /** Verifies and stores deliveries. */
 export class Receiver {
@@ -101,63 +74,29 @@ export class Receiver {
 
   /** Stores a delivery. Never rejects; storing and each fetch get half of `limits.requestTimeoutMs`. */
   async ingest(request: IngestRequest): Promise<IngestOutcome> {
-    // The deliveries of hookledger/testing also have their bytes as `body`.
-    warnUnknown('ingest()', request, ['source', 'account', 'headers', 'rawBody'], 'body')
     const { sources, limits, tracing } = this.#options
-    const configured = sources.get(request.source)
-    if (configured === undefined) return this.refuse(unknownSource, 'unknown_source', notFound)
-    if (!isBytes(request.rawBody)) return this.refuse(request.source, 'not_bytes', notBytes)
-    if (request.rawBody.byteLength > limits.bodyBytes) {
-      return this.refuse(request.source, 'too_large', tooLarge)
-    }
-    const delivery = { headers: headerLookup(request.headers), rawBody: request.rawBody }
-    let bodies: readonly Uint8Array[] | null = []
-    const nowMs = this.#now()
-    let source: InboxSource
-    try {
-      // Without a lookup nothing is awaited, so that a request from before `stop` is still stored.
-      const signer =
-        (configured.forAccount ?? configured.prepare) === undefined
-          ? verified(configured, delivery, nowMs)
-          : await this.#signer(configured, request.account, delivery, nowMs)
-      if (typeof signer === 'string') {
-        const status = configured.invalidSignatureStatus ?? notAuthentic.status
-        return this.refuse(request.source, signer, { ...notAuthentic, status })
-      }
-      source = signer
-      if (source.unpack) bodies = await source.unpack(delivery, AbortSignal.timeout(this.#fetchMs))
-    } catch (error) {
-      const failure = error instanceof VerificationFailure ? error : undefined
-      // The event may be genuine, so the provider must deliver it again.
-      return this.refuse(
-        request.source,
-        failure?.reason ?? 'verify_failed',
-        unavailable('unavailable'),
-        failure?.message,
-      )
-    }
-    if (bodies === null) {
-      // It is counted, because an API key of the wrong account has the same result as a forged request.
-      const nothing = {
-        status: 200,
-        events: [],
-        ...(source.reply && { reply: source.reply }),
-      } as const
-      return this.refuse(request.source, 'unknown_object', nothing)
-    }
+    const checking = verifyRequest(sources.get(request.source), request, {
+      bodyBytes: limits.bodyBytes,
+      fetchMs: this.#fetchMs,
+      nowMs: this.#now(),
+    })
+    // Without a lookup nothing is awaited, so that a request from before `stop` is still stored.
+    const checked = checking instanceof Promise ? await checking : checking
+    if ('reason' in checked)
+      return this.refuse(request.source, checked.reason, checked.outcome, checked.detail)
+    const { source } = checked
+    let bodies: readonly Uint8Array[] | null = checked.unpacked
     if (source.hasCopies === true) bodies = await this.#withRecoveredIds(source, bodies)
     if (bodies === null)
       return this.refuse(request.source, 'unavailable', unavailable('unavailable'))
-    const accountFor = (named: string): string =>
-      source.accountFor?.(named, delivery, nowMs) ?? named
     const store = (rawBody: Uint8Array): Promise<IngestOutcome> => {
-      const incoming = toIncoming(source, { headers: delivery.headers, rawBody }, accountFor)
+      const incoming = checked.name(rawBody)
       if (tracing == null) return this.#store(request.source, incoming)
       return this.#storeTraced(tracing, request.source, incoming)
     }
     const outcome =
       bodies.length === 0
-        ? await store(delivery.rawBody)
+        ? await store(request.rawBody)
         : combined(await Promise.all(bodies.map(store)))
     return source.reply && outcome.status === 200 ? { ...outcome, reply: source.reply } : outcome
   }
@@ -184,24 +123,6 @@ export class Receiver {
   async stop(): Promise<void> {
     await this.#intake.stop()
     await this.#rejections.stop()
-  }
-
-  /** The source that verifies the delivery, or the reason why none does. */
-  async #signer(
-    configured: InboxSource,
-    account: string | undefined,
-    delivery: RawRequest,
-    nowMs: number,
-  ): Promise<InboxSource | string> {
-    const check = async (source: InboxSource | null): Promise<InboxSource | string> => {
-      if (source === null) return 'unknown_account'
-      if (source.prepare) await source.prepare(delivery, AbortSignal.timeout(this.#fetchMs))
-      return verified(source, delivery, nowMs)
-    }
-    if (configured.forAccount === undefined) return check(configured)
-    const signer = await check(await configured.forAccount(account, 'cached'))
-    // The merchant may have a new secret.
-    return signer === 'mismatch' ? check(await configured.forAccount(account, 'recent')) : signer
   }
 
   /** Null if the database does not answer. */
@@ -258,51 +179,3 @@ function combined(outcomes: readonly IngestOutcome[]): IngestOutcome {
 
 const isDuplicate = ({ duplicate }: StoredEvent): boolean => duplicate
 
-/** `instanceof` would reject a Uint8Array from another realm. */
-function isBytes(body: unknown): boolean {
-  return Object.prototype.toString.call(body) === '[object Uint8Array]'
-}
-
-/** 503, because the provider must not give the event up for a mistake in the app. */
-const notBytes: IngestRefusal = {
-  status: 503,
-  code: 'HKL_INBOX_BODY_CONSUMED',
-  message:
-    'rawBody is not a Uint8Array, so the signature cannot be checked: read the raw body before any body parser (express.raw(), request.arrayBuffer()) and pass its bytes',
-  retryAfterSeconds: 60,
-}
-
-const notFound: IngestRefusal = {
-  status: 404,
-  code: 'HKL_INBOX_SOURCE_UNKNOWN',
-  message: 'no source of this name is configured',
-}
-
-export const tooLarge: IngestRefusal = {
-  status: 413,
-  code: 'HKL_INBOX_BODY_TOO_LARGE',
-  message: "the body exceeds this endpoint's size limit",
-}
-
-/** The sender does not learn which check failed. */
-const notAuthentic: IngestRefusal = {
-  status: 400,
-  code: 'HKL_INBOX_SIGNATURE_INVALID',
-  message: 'the signature is invalid or expired',
-}
-
-const causes: Partial<Record<NotStored, string>> = {
-  unstorable: "the delivery could not be stored; the receiver's log has the cause",
-  sequences_behind: `the database's sequences are behind its tables: run "hookledger migrate" as an administrator`,
-}
-
-export function unavailable(reason: NotStored): IngestRefusal {
-  const message = causes[reason] ?? 'the delivery was not stored; retry it'
-  return { status: 503, code: 'HKL_INBOX_UNAVAILABLE', message, retryAfterSeconds }
-}
-
-/** The source if it verifies the delivery, or else the reason. */
-function verified(source: InboxSource, delivery: RawRequest, nowMs: number): InboxSource | string {
-  const verdict = source.verify(delivery, nowMs)
-  return verdict.ok ? source : verdict.reason
-}

@@ -5,6 +5,7 @@
  */
 import type { Limits } from '../core/limits.ts'
 import type { Signals } from '../core/signals.ts'
+import { fewestDays, pruneIds } from '../inbox/inline-table.ts'
 import type { Database, Value } from '../postgres/executor.ts'
 import { classify, describeDatabaseError } from '../postgres/sqlstate.ts'
 
@@ -39,7 +40,7 @@ const rejectionDays = 30
  *
  * @throws the first error
  */
-export async function runUpkeep(db: Database, limits: UpkeepLimits): Promise<UpkeepReport> {
+export async function runUpkeep(db: Database, limits: UpkeepLimits, inlineTable?: string): Promise<UpkeepReport> {
   const { payloadRetentionDays: payloadDays, identityRetentionDays: identityDays } = limits
   const errors = new Map<string, unknown>()
   const failed = (name: string) => (error: unknown) => {
@@ -72,6 +73,8 @@ export async function runUpkeep(db: Database, limits: UpkeepLimits): Promise<Upk
     evidenceDropped: await inBatches('drop_evidence', payloadDays),
   }
   await inBatches('drop_leftovers')
+  if (inlineTable !== undefined)
+    await pruneIds(db, inlineTable, Math.max(identityDays, fewestDays)).catch(failed('inlineTable'))
   const failures = [...errors].map(([name, error]) => `${name}: ${describeDatabaseError(error)}`)
   await db
     .query({

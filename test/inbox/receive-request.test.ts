@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest'
 import type { RequestReceiverOptions } from '../../src/inbox/receive-request.ts'
 import { createRequestReceiver } from '../../src/inbox/receive-request.ts'
-import type { IngestOutcome, IngestRequest } from '../../src/inbox/receiver.ts'
+import type { IngestOutcome } from '../../src/inbox/receiver.ts'
+import type { IngestRequest } from '../../src/inbox/verify.ts'
 import { hostileBytes } from '../http/recorded-ingest.ts'
 
 const url = 'https://shop.example/webhooks/stripe'

@@ -5,7 +5,7 @@ import type { VariableNames } from './init-project.ts'
 /** For an app whose usual variable holds the secret of its old endpoint. */
 export const secondSecret = 'STRIPE_HOOKLEDGER_WEBHOOK_SECRET'
 
-export type WayIn = 'checkout' | 'handlers' | 'orders' | 'billing'
+export type WayIn = 'checkout' | 'handlers' | 'inline' | 'orders' | 'billing'
 
 /** The expression that reads a variable. Hookledger's name comes first, because `dev` sets that. */
 export function variableText(names: VariableNames, name: keyof VariableNames): string {
@@ -19,7 +19,7 @@ export function variableText(names: VariableNames, name: keyof VariableNames): s
 export function configFile(
   names: VariableNames,
   hasOldEndpoint: boolean,
-  way: WayIn,
+  way: Exclude<WayIn, 'inline'>,
   call?: URL,
 ): string {
   const [imports, before, options] = {
@@ -59,7 +59,7 @@ export default hookledger
 `
 }
 
-const handler = `// Its writes commit with the event, so they happen once however often Stripe delivers it.
+export const handler: string = `// Its writes commit with the event, so they happen once however often Stripe delivers it.
 const recordInvoice = handle('stripe', 'invoice.paid', async ({ event, db }) => {
   const { id, amount_paid } = event.data.object
   await db.query('insert into paid_invoices (id, amount) values ($1, $2)', [id, amount_paid])

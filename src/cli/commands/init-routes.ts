@@ -23,10 +23,15 @@ const staffAccess = `// Return { actor: user.email, roles: ['operator'] } for yo
 const ownerAccess = `// Your browser asks for it at /ops/console, and you are then an admin. For a team, use authorize instead.
   password: process.env.CONSOLE_PASSWORD,`
 
-function nextRoutes(root: string, webhookFolder: string, access: string): FrameworkRoutes['files'] {
+function nextRoutes(root: string, webhookFolder: string, way: WayIn | undefined, source: string): FrameworkRoutes['files'] {
+  if (way === 'inline') {
+    const code = `export const POST = (request: Request) => hookledger.receive(request, { source: '${source}' })`
+    return [sourceFile(`${root}app/${webhookFolder}/route.ts`, '', code)]
+  }
+  const access = way === 'checkout' ? ownerAccess : staffAccess
   const route = (folder: string, helper: string, code: string) =>
     sourceFile(`${root}app/${folder}/route.ts`, `import { ${helper} } from 'hookledger/next'`, code)
-  const webhook = `export const POST = webhookRoute(hookledger, { source: 'stripe' })
+  const webhook = `export const POST = webhookRoute(hookledger, { source: '${source}' })
 export const maxDuration = 60`
   const cron = `// Call this every minute. It retries failed work and recovers lost webhooks.
 export const GET = cronRoute(hookledger, { secret: process.env.CRON_SECRET })
@@ -42,7 +47,7 @@ export const maxDuration = 60`
   ]
 }
 
-const servers = [
+const servers = (source: string) => [
   {
     dependency: '@nestjs/core',
     framework: 'NestJS',
@@ -51,11 +56,11 @@ const servers = [
 import type { IncomingMessage } from 'node:http'`,
     code: `@Controller('webhooks')
 export class WebhooksController {
-  @Post('stripe')
+  @Post('${source}')
   @HttpCode(200)
   async receive(@Req() { headers, rawBody }: RawBodyRequest<IncomingMessage>) {
     if (!rawBody) throw new HttpException('no raw body: create the app with { rawBody: true }', 500)
-    const outcome = await hookledger.ingest({ source: 'stripe', headers, rawBody })
+    const outcome = await hookledger.ingest({ source: '${source}', headers, rawBody })
     if (outcome.status !== 200) throw new HttpException(outcome.message, outcome.status)
   }
 }`,
@@ -65,8 +70,8 @@ export class WebhooksController {
     framework: 'Hono',
     mount: `call app.route('/', webhooks)`,
     imports: `import { Hono } from 'hono'`,
-    code: `export const webhooks = new Hono().post('/webhooks/stripe', (c) =>
-  hookledger.receive(c.req.raw, { source: 'stripe' }),
+    code: `export const webhooks = new Hono().post('/webhooks/${source}', (c) =>
+  hookledger.receive(c.req.raw, { source: '${source}' }),
 )`,
   },
   {
@@ -95,6 +100,7 @@ export function frameworkRoutes(
   cwd: string,
   existing: readonly string[] = [],
   way?: WayIn,
+  source: string = 'stripe',
 ): FrameworkRoutes | null {
   const dependencies = dependenciesOf(cwd)
   const has = (path: string): boolean => existsSync(join(cwd, path))
@@ -102,17 +108,16 @@ export function frameworkRoutes(
     const isTaken = existing.some((file) =>
       /\bapi\/webhooks\/stripe(?:\/route|\/index)?\.\w+$/.test(file),
     )
-    const webhookFolder = isTaken ? 'api/hookledger/stripe' : 'api/webhooks/stripe'
-    const access = way === 'checkout' ? ownerAccess : staffAccess
+    const webhookFolder = isTaken ? 'api/hookledger/stripe' : `api/webhooks/${source}`
     return {
       framework: 'Next.js',
-      files: nextRoutes(nextRoot(cwd), webhookFolder, access),
+      files: nextRoutes(nextRoot(cwd), webhookFolder, way, source),
       folder: '.',
       path: `/${webhookFolder}`,
-      step: 'in production, set CRON_SECRET and call /api/hookledger/cron every minute',
+      step: way === 'inline' ? `give the sender the URL of /${webhookFolder}` : 'in production, set CRON_SECRET and call /api/hookledger/cron every minute',
     }
   }
-  const server = servers.find(({ dependency }) => dependency in dependencies)
+  const server = servers(source).find(({ dependency }) => dependency in dependencies)
   if (server === undefined) return null
   const { framework, imports, code, mount } = server
   const folder = has('src') ? 'src' : '.'
@@ -120,8 +125,8 @@ export function frameworkRoutes(
     framework,
     files: [sourceFile(posix.join(folder, 'webhooks.ts'), imports, code, './hookledger.config.js')],
     folder,
-    path: '/webhooks/stripe',
-    step: `${mount}, and await hookledger.start()`,
+    path: `/webhooks/${source}`,
+    step: way === 'inline' ? mount : `${mount}, and await hookledger.start()`,
   }
 }
 
@@ -148,5 +153,5 @@ function sourceFile(
   code: string,
   config = posix.relative(posix.dirname(path), 'hookledger.config'),
 ): FrameworkRoutes['files'][number] {
-  return { path, content: `${imports}\nimport { hookledger } from '${config}'\n\n${code}\n` }
+  return { path, content: `${imports}\nimport { hookledger } from '${config}'\n\n${code}\n`.trimStart() }
 }

@@ -6,6 +6,7 @@ import { flag, option } from '../args.ts'
 import { command, configNames, usageError } from '../command.ts'
 import { checkoutServer } from './init-checkout-server.ts'
 import { configFile, secondSecret, type WayIn } from './init-files.ts'
+import { handlerConfig, handlerFiles, hmacSource, sampleFile, tableFile } from './init-handlers.ts'
 import {
   dependenciesOf,
   existingWebhooks,
@@ -26,6 +27,10 @@ interface InitReport {
   readonly call?: string
   /** Present with `--handlers`. */
   readonly handlers?: true
+  /** Present with `--inline`. */
+  readonly inline?: true
+  /** Present with `--hmac`. */
+  readonly hmac?: string
   /** Present with `--orders`. */
   readonly orders?: true
   /** Present if a framework was detected. */
@@ -44,6 +49,8 @@ export const initCommand: CommandDef = command(
       'Sell a download with Stripe Checkout, and email it (default: a billing catalogue)',
     ),
     handlers: flag('Run your SQL once per event (default: a billing catalogue)'),
+    inline: flag('Run your SQL once per event, with one table and no worker (default: a billing catalogue)'),
+    hmac: option('With --inline or --handlers, receive from a sender that signs in this header (default: Stripe)', 'HEADER'),
     orders: flag('Fulfill the orders in your own table (default: a billing catalogue)'),
     call: option(
       'With --orders, have this route of your app fulfill them (default: a function)',
@@ -51,37 +58,40 @@ export const initCommand: CommandDef = command(
     ),
   },
   async ({ args, out, world }) => {
-    const [way = 'billing', other] = (['checkout', 'handlers', 'orders'] as const).filter(
+    const [way = 'billing', other] = (['checkout', 'handlers', 'inline', 'orders'] as const).filter(
       (each) => args[each],
     )
     if (other !== undefined)
       throw usageError(`use only one of --${way} and --${other}, and add the other option later`)
     const call = args.call === undefined ? undefined : callUrl(args.call, way)
+    const hmac = args.hmac === undefined ? undefined : headerName(args.hmac, way)
     const present = [...configNames, ...configNames.map((name) => `src/${name}`)].find((name) =>
       existsSync(join(world.cwd, name)),
     )
     if (present !== undefined) throw usageError(`${present} already exists: nothing was written`)
-    const existing = existingWebhooks(world.cwd)
+    const existing = hmac ? [] : existingWebhooks(world.cwd)
     const variables = variableNamesOf(world.cwd)
-    if (existing.length > 0) delete variables.STRIPE_WEBHOOK_SECRET
-    const { files = [], folder = '.', ...routes } = frameworkRoutes(world.cwd, existing, way) ?? {}
+    if (existing.length > 0 || hmac) delete variables.STRIPE_WEBHOOK_SECRET
+    if (hmac || way === 'inline') delete variables.STRIPE_API_KEY
+    const { files = [], folder = '.', ...routes } = frameworkRoutes(world.cwd, existing, way, hmac && hmacSource) ?? {}
     const hasServer =
       way === 'checkout' && !('framework' in routes && routes.framework === 'Next.js')
-    const tools = toolsOf(world.cwd, world.program, way, hasServer)
+    const tools = toolsOf(world.cwd, world.program, way, hasServer, !hmac)
     const shop = hasServer ? checkoutServer(folder) : shopFiles(world.cwd, way, variables)
     const own = {
       path: posix.join(folder, 'hookledger.config.ts'),
-      content: configFile(variables, existing.length > 0, way, call),
+      content: way === 'inline' || hmac ? handlerConfig(variables, existing.length > 0, way === 'inline', hmac) : configFile(variables, existing.length > 0, way, call),
     }
     const written: string[] = []
     const kept: string[] = []
-    for (const { path, content } of [own, ...files, ...shop])
+    for (const { path, content } of [own, ...files, ...shop, ...handlerFiles(way === 'inline', hmac)])
       (write(join(world.cwd, path), content) ? written : kept).push(path)
     out.result<InitReport>(
       {
         written,
         kept,
         ...(way !== 'billing' && { [way]: true }),
+        ...(hmac && { hmac }),
         ...(call && { call: call.href }),
         ...('framework' in routes && { routes }),
         ...(Object.keys(variables).length > 0 && { variables }),
@@ -100,6 +110,12 @@ function callUrl(text: string, way: WayIn): URL {
   )
 }
 
+function headerName(text: string, way: WayIn): string {
+  if (way !== 'inline' && way !== 'handlers') throw usageError('--hmac needs --inline or --handlers')
+  if (/^\w[\w-]*$/.test(text)) return text.toLowerCase()
+  throw usageError('--hmac must be the name of a header, such as x-signature')
+}
+
 /** Writes a file that is not there; false when it is. */
 export function write(file: string, content: string): boolean {
   mkdirSync(dirname(file), { recursive: true })
@@ -115,13 +131,13 @@ export function write(file: string, content: string): boolean {
 /** The commands of this project's package manager. */
 type Tools = ReturnType<typeof toolsOf>
 
-function toolsOf(cwd: string, program: string, way: WayIn, hasServer: boolean) {
+function toolsOf(cwd: string, program: string, way: WayIn, hasServer: boolean, hasStripe: boolean) {
   const { add, exec } = packageManagerOf(cwd)
   const dependencies = dependenciesOf(cwd)
   // The packages that are not in `package.json` yet.
   const missing = [
     'pg',
-    'stripe',
+    ...(hasStripe ? ['stripe'] : []),
     ...(way === 'checkout' ? ['resend'] : []),
     ...(hasServer ? ['express', 'tsx'] : []),
   ].filter((name) => !(name in dependencies))
@@ -132,6 +148,7 @@ function toolsOf(cwd: string, program: string, way: WayIn, hasServer: boolean) {
 const guides = {
   checkout: { page: 'checkout', risk: 'The old route must skip the sales since createsFrom' },
   handlers: { page: 'handlers', risk: 'Only one of the two may handle an event type' },
+  inline: { page: 'inline', risk: 'Only one of the two may handle an event type' },
   orders: { page: 'orders', risk: 'Only one of the two may fulfill an order' },
   billing: { page: 'moving-in', risk: 'Existing customers have no access until you import them' },
 }
@@ -162,10 +179,10 @@ function initText(report: InitReport, way: WayIn, tools: Tools, style: Style): s
 
 /** The lines of each step. */
 function steps(
-  { routes, handlers, orders, checkout, call, written }: InitReport,
+  { routes, handlers, inline, hmac, orders, checkout, call, written }: InitReport,
   { program, add, missing }: Tools,
 ): string[][] {
-  const forward = routes === undefined ? '' : ` --forward-to http://localhost:3000${routes.path}`
+  const forward = routes === undefined || inline || hmac ? '' : ` --forward-to http://localhost:3000${routes.path}`
   const isNext = routes?.framework === 'Next.js'
   const server = written.find((path) => path.endsWith('shop.mjs'))
   const startApp = isNext
@@ -186,10 +203,10 @@ function steps(
     server === undefined
       ? routes && [startApp]
       : [`In another terminal: npx tsx --env-file=.hookledger/dev.env ${server}`],
-    handlers
+    handlers || inline
       ? [
-          `In another terminal: ${program} send stripe invoice.paid --times 3`,
-          'The three deliveries add one row to paid_invoices. You need no Stripe account.',
+          `In another terminal: ${program} send ${hmac ? `${hmacSource} invoice.paid --body ${sampleFile}` : 'stripe invoice.paid'} --times 3`,
+          `The three deliveries add one row to paid_invoices.${hmac ? '' : ' You need no Stripe account.'}`,
         ]
       : [
           `Open ${checkout && (isNext || server) ? 'http://localhost:3000/buy' : 'the store address that dev prints'} and buy something. You need no Stripe account.`,
@@ -206,6 +223,8 @@ function steps(
     checkout && [
       `In production, set APP_URL, RESEND_API_KEY, OWNER_EMAIL, and a random DOWNLOAD_SECRET${isNext || server ? ' and CONSOLE_PASSWORD' : ''}.`,
     ],
+    inline && [`Add ${tableFile} to your migrations.`],
+    (inline || hmac) && [`In production, set HOOKLEDGER_ENVIRONMENT=live and ${hmac ? 'HMAC_WEBHOOK_SECRET' : 'the signing secret'}.`],
     isNext && [`Finally, ${routes.step}.`],
   ].filter((step) => Array.isArray(step))
 }

@@ -49,9 +49,12 @@ export const migrateCommand: CommandDef = command(
       return printWithoutConfig(world, out, args.environment, args.roles === true)
     const project = await openProject(world, args.config)
     const { environment } = project.parts.config
-    if (args.environment !== undefined && args.environment !== environment) {
+    const { options } = project.parts
+    // The printed SQL runs elsewhere, so this machine need not have production's variables.
+    const isOpen = args.print === true && options.environment === 'auto' && statedEnvironment(options) === undefined
+    if (args.environment !== undefined && args.environment !== environment && !isOpen) {
       throw usageError(
-        statedEnvironment(project.parts.options) === undefined
+        statedEnvironment(options) === undefined
           ? `--environment live: every process must know that it is live, so ${howToGoLive(project)}`
           : `--environment ${args.environment}: the configuration's sources are ${environment}`,
       )

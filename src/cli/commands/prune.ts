@@ -8,7 +8,7 @@ export const pruneCommand: CommandDef = databaseCommand(
   'Delete finished data that is past its retention',
   {},
   async ({ out, db, parts }) => {
-    const done = await runUpkeep(db, parts.config.limits)
+    const done = await runUpkeep(db, parts.config.limits, parts.config.inlineTable)
     const report = {
       partitions_made: done.partitionsMade,
       partitions_dropped: done.partitionsDropped,

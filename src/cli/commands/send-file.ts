@@ -1,6 +1,7 @@
 /** A test event from a file, signed by any configured source. */
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
+import { configuredSources } from '../../config/sources.ts'
 import { decoderFor } from '../../import/text-file.ts'
 import { requireKnown } from '../../core/config-problem.ts'
 import { HookledgerError } from '../../core/errors.ts'
@@ -8,7 +9,7 @@ import { fingerprint } from '../../core/fingerprint.ts'
 import type { SignedRequest, Source } from '../../providers/provider.ts'
 import { eventsOf } from '../../dev/testing/source-conformance.ts'
 import { usageError, type CommandWorld } from '../command.ts'
-import { openProject } from '../project.ts'
+import { openAnyProject } from '../project.ts'
 
 /** What `send` delivers. Each delivery is signed when it is sent. */
 export interface TestEvent {
@@ -21,7 +22,8 @@ async function sourceOf(
   world: CommandWorld,
   args: { provider: string; config: string | undefined },
 ): Promise<Source> {
-  const { sources } = (await openProject(world, args.config)).parts.config
+  const project = await openAnyProject(world, args.config)
+  const sources = 'inline' in project ? configuredSources(project.options.sources, 'test') : project.parts.config.sources
   requireKnown('source', args.provider, sources.keys())
   return sources.get(args.provider)?.source as Source
 }

@@ -91,7 +91,8 @@ export const sendCommand: CommandDef = command(
     if (!URL.canParse(url) || !/^https?:$/.test(new URL(url).protocol))
       throw usageError(`--url must be an http or https URL, not "${url}"`)
     const report = await send(url, event, times)
-    out.result(report, (safe) => sendText(safe, world.program))
+    const isStored = findRunningDev(environment.dataDir)?.isInline !== true
+    out.result(report, (safe) => sendText(safe, world.program, isStored))
     return report.accepted === times ? 0 : 1
   },
 )
@@ -155,12 +156,12 @@ async function post(url: string, event: TestEvent): Promise<string> {
   }
 }
 
-function sendText(report: Awaited<ReturnType<typeof send>>, program: string): string {
+function sendText(report: Awaited<ReturnType<typeof send>>, program: string, isStored: boolean): string {
   const refused = Object.entries(report.refused).map(([status, times]) => `${times} × ${status}`)
   return [
     `${report.event_type} ${report.event_id}: ${plural(report.sent, 'delivery')} to ${report.url}, ${report.accepted} accepted`,
     ...(refused.length === 0 ? [] : [`rejected or failed: ${refused.join(', ')}`]),
-    ...(report.accepted === 0 ? [] : [`see the result: ${program} explain ${report.event_id}`]),
+    ...(report.accepted === 0 || !isStored ? [] : [`see the result: ${program} explain ${report.event_id}`]),
   ].join('\n')
 }
 

@@ -6,6 +6,7 @@ import { existsSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { writeFileDurably } from '../../dev/postgres/durable-file.ts'
 import { isRunning, readProcess } from '../../dev/postgres/process-table.ts'
+import type { Source } from '../../providers/provider.ts'
 import type { Environment } from '../environment.ts'
 
 /** What the file says. `databaseUrl` is the owner's and holds a password. */
@@ -19,6 +20,8 @@ export interface DevFile {
   readonly providerUrl: string
   /** Where the demo shop's emails go. */
   readonly emailUrl: string
+  /** Present if the configuration uses `createInline`. */
+  readonly isInline?: true
 }
 
 /** The signing secret where STRIPE_WEBHOOK_SECRET is absent: known to everybody, for development only. */
@@ -40,6 +43,7 @@ export function provideSimulated(
     STRIPE_API_BASE: providerUrl,
     STRIPE_API_KEY: developmentKey,
     STRIPE_WEBHOOK_SECRET: developmentSecret,
+    HMAC_WEBHOOK_SECRET: developmentSecret,
     SHOP_EMAIL_URL: emailUrl,
   })
 }
@@ -53,6 +57,13 @@ export function provideEmails(
   environment.provide({ ...variables, DOWNLOAD_SECRET: developmentDownloadSecret })
   const isOwn = environment.value('DOWNLOAD_SECRET') !== developmentDownloadSecret
   return isOwn ? variables : { ...variables, DOWNLOAD_SECRET: developmentDownloadSecret }
+}
+
+/** The secret of `init --hmac`, for an app that has such a source and no secret of its own. */
+export function hmacVariables(environment: Environment, sources: Readonly<Record<string, Source>>): Record<string, string> {
+  const isUsed = Object.values(sources).some(({ provider }) => provider === 'hmac')
+  const isOwn = environment.value('HMAC_WEBHOOK_SECRET') !== developmentSecret
+  return isUsed && !isOwn ? { HMAC_WEBHOOK_SECRET: developmentSecret } : {}
 }
 
 /** Writes `dev.env`, the variables for an app that runs beside `dev`. Returns its path. */

@@ -17,6 +17,7 @@ import type { CommandWorld } from '../command.ts'
 import {
   developmentKey,
   findRunningDev,
+  hmacVariables,
   provideEmails,
   provideSimulated,
   removeDevFile,
@@ -24,12 +25,15 @@ import {
   writeDevFile,
 } from './dev-file.ts'
 import { keepPostgres, type KeptPostgres } from './embedded.ts'
+import { serveInline } from './inline.ts'
+import type { LoadedInline } from '../config-file.ts'
+import { needsEngine } from '../../inline/options.ts'
 import { keepCounting } from './count-payments.ts'
 import { explainMissingTable, reconcileOnce } from './first-run.ts'
 import type { ExitCode } from '../exit-codes.ts'
 import { openMail } from '../demo/mail.ts'
 import type { Output } from '../format/output.ts'
-import { openProject, withConnection, type Project } from '../project.ts'
+import { openAnyProject, withConnection, type Project } from '../project.ts'
 import { openProvider } from './provider.ts'
 import { serve, type Serving } from '../serve.ts'
 import { listenForShutdown, type Shutdown } from '../shutdown.ts'
@@ -80,7 +84,8 @@ interface Where {
 function stripeSource({ parts }: Project): string {
   const [name] = simulatedSources(parts.config)
   const shops = [...parts.config.sources.values()].find(({ source }) => source.forAccount)
-  return name ?? (shops ? `${shops.name}/ID` : 'stripe')
+  const [other] = parts.config.sources.has('stripe') ? [] : parts.config.sources.keys()
+  return name ?? (shops ? `${shops.name}/ID` : (other ?? 'stripe'))
 }
 
 /** One run of `dev`. */
@@ -117,7 +122,9 @@ export class DevSession {
     const mail = await openMail(environment, this.#closing)
     provideSimulated(environment, provider.url, mail.url)
     if (this.#shutdown.signal.aborted) return
-    const project = await this.#openProject(options)
+    const project = await openAnyProject(this.#world, options.file)
+    if ('inline' in project) return this.#runInline(project, options, provider.url, mail.url)
+    await this.#prepare(project, options)
     const unwatch = watchOutsideWrites(project.parts.config.schemaName, (text) =>
       this.#out.warn(text),
     )
@@ -137,6 +144,7 @@ export class DevSession {
       STRIPE_API_KEY: developmentKey,
       STRIPE_WEBHOOK_SECRET: provider.double.signingSecret,
       ...resend,
+      ...hmacVariables(environment, project.parts.options.sources),
     })
     writeDevFile(dataDir, {
       url: serving.url,
@@ -239,9 +247,15 @@ export class DevSession {
     environment.provide({ DATABASE_URL: this.#postgres.url })
   }
 
-  /** Loads the configuration and brings the database to what it needs. */
-  async #openProject({ file, simulated }: DevOptions): Promise<Project> {
-    const project = await openProject(this.#world, file)
+  async #runInline(loaded: LoadedInline, { host, port, simulated }: DevOptions, providerUrl: string, emailUrl: string): Promise<void> {
+    if (simulated !== null) throw needsEngine('--simulate')
+    const place = { host, port: port ?? defaultPort, isPortFixed: port !== undefined, providerUrl, emailUrl }
+    await serveInline(loaded, place, this.#world.environment, this.#out, this.#closing)
+    await this.#shutdown.requested
+  }
+
+  /** Brings the database to what the configuration needs. */
+  async #prepare(project: Project, { simulated }: DevOptions): Promise<void> {
     project.parts.isDev = true
     if (simulated !== null) requireDemoShop(project)
     const { parts, loaded } = project
@@ -257,7 +271,6 @@ export class DevSession {
     this.#closing.add('database', () => parts.close())
     const { warnings } = await parts.register().catch(explainMissingTable)
     for (const warning of warnings) this.#out.warn(warning)
-    return project
   }
 
   async #serve(project: Project, options: DevOptions, otherHome: string): Promise<Serving> {

@@ -24,9 +24,11 @@ export async function lockHandlerKeys(
   schema: string,
   tx: Executor,
   { plain, settled }: DecidedBatch,
+  hasInline: boolean,
 ): Promise<HandlerKeys> {
   const keys: HandlerKeys = { busy: new Set(), unlocked: new Set(), failed: new Map() }
-  const ids = new Map<bigint, string>()
+  const ids = new Map<bigint, string[]>()
+  const scopes = hasInline ? [schema, inlineScope] : [schema]
   const all = [
     ...plain.map((each) => each.plain),
     ...settled.flatMap((each) => each.companion ?? []),
@@ -34,7 +36,7 @@ export async function lockHandlerKeys(
   for (const each of all.filter(({ handler }) => handler.oneAtATime !== undefined)) {
     try {
       if (ids.size === maxFunctions) keys.unlocked.add(each.event.key)
-      else ids.set(each.event.key, lockId(schema, keyOf(each)))
+      else ids.set(each.event.key, lockIds(scopes, keyOf(each)))
     } catch (error) {
       keys.failed.set(each.event.key, error)
     }
@@ -42,11 +44,19 @@ export async function lockHandlerKeys(
   if (ids.size === 0) return keys
   const rows = await tx.query<{ id: string }>({
     text: 'select id::text from unnest($1::bigint[]) id where not pg_try_advisory_xact_lock(id)',
-    values: [[...new Set(ids.values())]],
+    values: [[...new Set([...ids.values()].flat())]],
     repeated: true,
   })
-  for (const [event, id] of ids) if (rows.some((row) => row.id === id)) keys.busy.add(event)
+  for (const [event, own] of ids) if (rows.some((row) => own.includes(row.id))) keys.busy.add(event)
   return keys
+}
+
+/** It does not name the table, which two configurations may spell differently. */
+const inlineScope = 'inline'
+
+/** The lock for which an inline handler waits, if it has a key. */
+export function inlineLockId(plain: Plain): string | undefined {
+  return plain.handler.oneAtATime && lockIds([inlineScope], keyOf(plain))[0]
 }
 
 function keyOf({ handler, body, event }: Plain): string {
@@ -59,6 +69,6 @@ function keyOf({ handler, body, event }: Plain): string {
 }
 
 /** Two keys with the same hash only take turns needlessly. */
-function lockId(schema: string, key: string): string {
-  return hash('sha256', `hookledger ${schema} ${key}`, 'buffer').readBigInt64BE().toString()
+function lockIds(scopes: readonly string[], key: string): string[] {
+  return scopes.map((scope) => hash('sha256', `hookledger ${scope} ${key}`, 'buffer').readBigInt64BE().toString())
 }

@@ -51,7 +51,7 @@ export async function runAndWrite(
     tracer?.decided(batch)
     await write(tx, batch, batch.settled)
   } else {
-    const keys = await lockHandlerKeys(ctx.db.schema, tx, batch)
+    const keys = await lockHandlerKeys(ctx.db.schema, tx, batch, ctx.inlineTable !== undefined)
     const steps = new Steps(ctx, tx, batch, write, keys)
     const retried = (): Retried[] => [...batch.retried, ...steps.retried]
     await runHandlers(ctx, steps, batch)

@@ -1,6 +1,7 @@
 /** Calls one user function inside the engine's transaction. Every handler and hook goes through `callFunction`. */
 import { HookledgerError } from '../../core/errors.ts'
 import type { Limits } from '../../core/limits.ts'
+import { claimId, releaseId } from '../../inbox/inline-table.ts'
 import type { Ledger } from '../../ledger/ledger.ts'
 import type { AddOperation } from '../../outbox/add.ts'
 import { appCodeOf } from '../../postgres/app-code.ts'
@@ -20,17 +21,23 @@ import { Level } from './joined-connection.ts'
 import { UserSession, type Earlier } from './user-executor.ts'
 
 /** What calling a user function needs. */
-export interface FunctionContext {
-  readonly registry: Registry
-  readonly ledger: Ledger
+export interface CallContext {
   readonly limits: Pick<Limits, 'watchdogMs'>
   readonly addOperation: AddOperation
   readonly functions: UserFunctions
+  /** The quoted table in which a handler must claim its event first. */
+  readonly inlineTable?: string | undefined
+}
+
+/** What the functions of workflows need too. */
+export interface FunctionContext extends CallContext {
+  readonly registry: Registry
+  readonly ledger: Ledger
 }
 
 /** Where the functions of one event run. */
-export interface FunctionScope {
-  readonly ctx: FunctionContext
+export interface FunctionScope<Context = FunctionContext> {
+  readonly ctx: Context
   readonly tx: Executor
   /** Receives what they register for the end of the transaction. */
   readonly listeners: EndListener[]
@@ -44,7 +51,7 @@ export interface FunctionScope {
  * @throws EventFailure, which names the event, so that the batch can continue without it
  */
 export async function callFunction<T>(
-  { ctx, tx, listeners, earlier }: FunctionScope,
+  { ctx, tx, listeners, earlier }: FunctionScope<CallContext>,
   key: bigint,
   name: string,
   run: (db: UserSession) => Promise<T>,
@@ -72,6 +79,7 @@ export async function callFunction<T>(
 }
 
 const overdue = Symbol('overdue')
+const alreadyHandled = Symbol('already handled')
 
 /** PostgreSQL sees no deadlock when a function awaits a second connection that waits for the first. */
 async function overdueError(tx: Executor, db: UserSession, withinMs: number): Promise<Error> {
@@ -90,11 +98,16 @@ async function overdueError(tx: Executor, db: UserSession, withinMs: number): Pr
 
 /** Runs a plain handler. Returns the reason if it ignores the event. */
 export async function runPlainHandler(
-  scope: FunctionScope,
+  scope: FunctionScope<CallContext>,
   { event, body, handler, evidence }: Plain,
 ): Promise<string | null> {
   const name = `the handler of ${event.eventType}`
+  const { inlineTable } = scope.ctx
   const result = await callFunction(scope, event.key, name, async (db) => {
+    if (inlineTable !== undefined) {
+      const claimed = await db.guarded((tx) => tx.query(claimId(inlineTable, event)))
+      if (claimed.length === 0) return alreadyHandled
+    }
     // A handler's operations commit or roll back with its other writes.
     const outbox = Object.freeze<HandlerOutbox>({
       add: (operation) => db.guarded((tx) => scope.ctx.addOperation(tx, operation)),
@@ -107,6 +120,8 @@ export async function runPlainHandler(
       ...(handler.gather && { evidence }),
     })
   })
+  if (result === alreadyHandled) return 'its handler has already run: inlineTable has its id'
   const refused = typeof result === 'object' && result !== null && result.kind === 'not_ours'
+  if (refused && inlineTable !== undefined) await scope.tx.execute(releaseId(inlineTable, event))
   return refused ? printable(result.reason) : null
 }

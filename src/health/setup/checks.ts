@@ -14,6 +14,7 @@ import type { Facts } from '../causes/facts.ts'
 import { isoOf } from '../signals/signal.ts'
 import { connectProblems } from './connect-endpoints.ts'
 import { destinationProblems } from './destination-problems.ts'
+import { diagnoseInlineTable } from './inline-table.ts'
 import { diagnoseUpkeep } from './upkeep.ts'
 import { fenceLimits, wentBackProblems } from './went-back.ts'
 import { repeatedSources } from './repeated-sources.ts'
@@ -41,6 +42,7 @@ export async function checkDatabase(
   if (rollback !== undefined) found.push(advice(rollback))
   const live = facts.findings.find(({ kind }) => kind === 'environment_differs')
   if (live) found.push({ code: 'HKL_CONFIG_ENVIRONMENT', message: String(live.evidence['fix']) })
+  found.push(...(await diagnoseInlineTable(db, config.inlineTable)))
   return [...found, ...(await diagnoseUpkeep(db))]
 }
 

@@ -1,0 +1,76 @@
+/** The one table of `createInline`. The app owns it, and an engine with `inlineTable` writes the same rows. */
+import { invalid } from '../core/config-problem.ts'
+import type { Database, Statement } from '../postgres/executor.ts'
+import type { InboxEvent } from '../workflow/event.ts'
+import { flushedCommit } from './intake-single.ts'
+
+export const defaultTable = 'hookledger_events'
+
+/** Providers retry, and let you resend events, for up to this many days. */
+export const fewestDays = 30
+
+const key = 'provider, account, environment, event_id'
+
+export function createTableSql(table: string): string {
+  return `create table if not exists ${table} (
+  provider text not null,
+  account text not null,
+  environment text not null,
+  event_id text not null,
+  event_type text not null,
+  received_at timestamptz not null default now(),
+  primary key (${key})
+)`
+}
+
+/** The statement that creates the default table of `createInline`, for your own migrations. */
+export const inlineTableSql: string = createTableSql(defaultTable)
+
+/** @throws HookledgerError HKL_CONFIG_INVALID unless it is a plain name, with or without a schema */
+export function quotedTable(name: string): string {
+  if (typeof name === 'string' && /^(?:[a-z_]\w{0,62}\.)?[a-z_]\w{0,62}$/i.test(name))
+    return `"${name.replace('.', '"."')}"`
+  throw invalid(`the inline table must have a name such as ${defaultTable} or app.${defaultTable}`)
+}
+
+/**
+ * Returns a row if the event is new. A second transaction waits at the primary key until the first has ended.
+ * The advisory lock comes before the row, as in the engine, so that the two modes cannot deadlock over them.
+ */
+export function claimId(table: string, event: InboxEvent, lockId?: string): Statement {
+  return {
+    text: `insert into ${table} (${key}, event_type)
+      select $1::text, $2::text, $3::text, $4::text, $5::text from pg_advisory_xact_lock($6::bigint)
+      on conflict (${key}) do nothing returning ${flushedCommit}`,
+    values: [...keyOf(event), event.eventType, lockId ?? null],
+    repeated: true,
+    isPublic: true,
+  }
+}
+
+/** Removes the id of an event that its handler has declined, so that a replay runs. */
+export function releaseId(table: string, event: InboxEvent): Statement {
+  return { text: `delete from ${table} where (${key}) = ($1, $2, $3, $4)`, values: keyOf(event) }
+}
+
+function keyOf({ source, eventId }: InboxEvent): string[] {
+  return [source.provider, source.account, source.environment, eventId]
+}
+
+/** Deletes older ids, and returns their number. `received_at` has no index, so each batch is a range of the key. */
+export async function pruneIds(db: Database, table: string, days: number): Promise<number> {
+  const text = `with batch as (
+      select ctid, ${key} from ${table} where (${key}) > ($2, $3, $4, $5) order by ${key} limit 5000),
+    gone as (
+      delete from ${table} where ctid = any (array(select ctid from batch))
+        and received_at < now() - make_interval(days => $1::integer) returning 1)
+    select json_build_array(${key})::text as last, (select count(*)::integer from gone) as count
+    from batch order by (${key}) desc limit 1`
+  let after = ['', '', '', '']
+  for (let deleted = 0; ; ) {
+    const [row] = await db.query<{ last: string; count: number }>({ text, values: [days, ...after] })
+    if (row === undefined) return deleted
+    deleted += row.count
+    after = JSON.parse(row.last) as string[]
+  }
+}

@@ -1,0 +1,89 @@
+/** Verifies a delivery, runs its events and chooses the response. Every failure gets 503, so the sender retries. */
+import { HookledgerError } from '../core/errors.ts'
+import type { IngestOutcome } from '../inbox/receiver.ts'
+import type { InboxSource } from '../inbox/source.ts'
+import { verifyRequest } from '../inbox/verify.ts'
+import type { IngestRefusal, IngestRequest, Verified } from '../inbox/verify.ts'
+import type { InlineParts } from './options.ts'
+import { runEvent, type Call, type InlineResult } from './run-event.ts'
+
+/** It does not say why, because a handler's error may hold secrets. */
+export const failed: IngestRefusal = {
+  status: 503,
+  code: 'HKL_INBOX_UNAVAILABLE',
+  message: 'the delivery was not processed; retry it',
+  retryAfterSeconds: 5,
+}
+
+/** Receives what the response leaves out. */
+export interface Reporter {
+  refuse<R extends { readonly status: number }>(source: string, reason: string, refusal: R): R
+  fail(error: unknown, source: string, eventId?: string): void
+}
+
+export async function ingestDelivery(parts: InlineParts, call: Call, request: IngestRequest, reporter: Reporter): Promise<IngestOutcome> {
+  const checked = await verify(parts, parts.sources.get(request.source), request)
+  if ('reason' in checked)
+    return reporter.refuse(request.source, checked.detail ?? checked.reason, checked.outcome)
+  const { done, failures } = await runAll(parts, call, checked, request)
+  for (const { error, eventId } of failures) reporter.fail(error, request.source, eventId)
+  if (failures.length > 0) return failed
+  const events = done.map(({ eventId, result }) => ({
+    eventId,
+    eventKey: null,
+    duplicate: result === 'duplicate',
+    decision: result === 'ignored' ? 'ignored' : 'handled',
+  }))
+  const { reply } = checked.source
+  return { status: 200, events, ...(reply && { reply }) }
+}
+
+/** The same without the signature, and with errors in place of responses. */
+export async function applyDelivery(parts: InlineParts, call: Call, request: IngestRequest): Promise<InlineResult[]> {
+  const source = parts.sources.get(request.source)
+  const checked = await verify(parts, source && trusted(source), request)
+  if ('reason' in checked) {
+    if (checked.outcome.status === 200) return []
+    throw new HookledgerError(checked.outcome.code, checked.detail ?? checked.outcome.message)
+  }
+  const { done, failures } = await runAll(parts, call, checked, request)
+  if (failures[0]) throw failures[0].error
+  return done.map(({ result }) => result)
+}
+
+function verify({ limits }: InlineParts, source: InboxSource | undefined, request: IngestRequest): ReturnType<typeof verifyRequest> {
+  const fetchMs = Math.ceil(limits.requestTimeoutMs / 2)
+  return verifyRequest(source, request, { bodyBytes: limits.bodyBytes, fetchMs, nowMs: Date.now() })
+}
+
+function trusted(source: InboxSource): InboxSource {
+  const { forAccount } = source
+  return {
+    ...source,
+    prepare: undefined,
+    verify: () => ({ ok: true }),
+    forAccount: forAccount && ((id, age) => forAccount(id, age).then((own) => own && trusted(own))),
+  }
+}
+
+interface Results {
+  readonly done: { eventId: string; result: InlineResult }[]
+  readonly failures: { eventId: string; error: unknown }[]
+}
+
+/** It continues after a failure, so that one bad event cannot hold back the rest of its delivery. */
+async function runAll(parts: InlineParts, call: Call, verified: Verified, { rawBody }: IngestRequest): Promise<Results> {
+  const results: Results = { done: [], failures: [] }
+  for (const body of verified.unpacked.length === 0 ? [rawBody] : verified.unpacked) {
+    for (const event of verified.name(body).events) {
+      if (call.isOverdue) return results
+      const { eventId } = event
+      try {
+        results.done.push({ eventId, result: await runEvent(parts, call, event, body) })
+      } catch (error) {
+        results.failures.push({ eventId, error })
+      }
+    }
+  }
+  return results
+}

@@ -1,0 +1,11 @@
+/** `hookledger/inline`: handlers that run once per event, with one table and no worker. */
+export { createInline, type Inline } from './inline.ts'
+export type { InlineOptions } from './options.ts'
+export type { InlineResult } from './run-event.ts'
+export { inlineTableSql } from '../inbox/inline-table.ts'
+export { handle, type HandlerInput } from '../config/handle.ts'
+export { HookledgerError, PermanentError, RetryAfter } from '../core/errors.ts'
+export { notOurs } from '../workflow/resolution.ts'
+export { hmac } from '../providers/hmac.ts'
+export { standardWebhooks } from '../providers/standard-webhooks.ts'
+export { stripe } from '../providers/stripe/stripe.ts'

@@ -1,0 +1,118 @@
+/** The object that `createInline` returns: its time limit, its log and its shutdown. */
+import { invalid } from '../core/config-problem.ts'
+import type { Limits } from '../core/limits.ts'
+import { checkAction } from '../core/unknown-options.ts'
+import { fewestDays, pruneIds } from '../inbox/inline-table.ts'
+import { createRequestReceiver, type ReceiveOptions } from '../inbox/receive-request.ts'
+import type { IngestOutcome } from '../inbox/receiver.ts'
+import { countRefusal } from '../inbox/rejection-reasons.ts'
+import type { IngestRequest } from '../inbox/verify.ts'
+import { processWide } from '../runtime/process-wide.ts'
+import { within, withTimeout } from '../runtime/timeout.ts'
+import { applyDelivery, failed, ingestDelivery, type Reporter } from './delivery.ts'
+import { checkOptions, openInline, type InlineOptions, type InlineParts } from './options.ts'
+import type { Call, InlineResult } from './run-event.ts'
+
+/** What `createInline` returns. The Node, Express and Fastify mounts accept it. */
+export interface Inline {
+  /** The limits, with their defaults. */
+  readonly limits: Limits
+  /** Receives a webhook as a Fetch `Request`, and responds once its handler's transaction has ended. */
+  receive(request: Request, options: ReceiveOptions): Promise<Response>
+  /** Receives a webhook whose body your route has already read. */
+  ingest(request: IngestRequest): Promise<IngestOutcome>
+  /** Runs a delivery without checking its signature. Returns a result for each event, or rejects with the handler's error. */
+  apply(request: IngestRequest): Promise<InlineResult[]>
+  /** Deletes the ids that are older than `days` (default 400, at least 30), and returns their number. */
+  prune(options?: { readonly days?: number }): Promise<number>
+  /** Waits for running requests, and ends a pool that it opened. */
+  stop(): Promise<void>
+}
+
+/** By instance, for the command line. */
+export const optionsOfInline: WeakMap<object, InlineOptions> = processWide('inline', () => new WeakMap())
+
+/** Runs each event's handler once, inside the webhook's request. It needs one table and no worker. */
+export function createInline(options: InlineOptions): Inline {
+  const { limits } = checkOptions(options)
+  const reporter = reporterOf(options)
+  const running = new Set<Promise<unknown>>()
+  let opened: InlineParts | undefined
+  let calls = 0n
+
+  async function use<T>(work: (parts: InlineParts) => Promise<T>): Promise<T> {
+    const result = work((opened ??= openInline(options)))
+    running.add(result)
+    return result.finally(() => running.delete(result))
+  }
+
+  async function ingest(request: IngestRequest): Promise<IngestOutcome> {
+    const call: Call = { key: ++calls, isOverdue: false }
+    // The rest of the limit is for reading the request and sending the response.
+    const ms = Math.ceil(limits.requestTimeoutMs * 0.9)
+    const deadline = performance.now() + ms
+    try {
+      const work = use((parts) => ingestDelivery(parts, call, request, reporter))
+      const outcome = await withTimeout(ms, work, () => {
+        call.isOverdue = true
+        throw new Error(`no result after ${ms} ms (limits.requestTimeoutMs): check the handler, the pool and the database`)
+      })
+      // A serverless host may freeze the process after the response, so `onCommit` callbacks come first.
+      await opened?.functions.finished(deadline - performance.now(), { keys: [call.key] })
+      return outcome
+    } catch (error) {
+      reporter.fail(error, request.source)
+      return failed
+    }
+  }
+
+  const hasSource = (name: string): boolean => Object.hasOwn(options.sources, name)
+  const inline = Object.freeze<Inline>({
+    limits,
+    receive: createRequestReceiver({ receiver: { ...reporter, ingest, hasSource }, limits, workOff: async () => {} }),
+    ingest: Object.assign(ingest, {
+      [countRefusal]: (source: string, reason: string, status: number) => reporter.refuse(source, reason, { status }),
+    }),
+    apply: (request) =>
+      use(async (parts) => {
+        const key = ++calls
+        const results = await applyDelivery(parts, { key, isOverdue: false }, request)
+        await parts.functions.finished(limits.watchdogMs, { keys: [key] })
+        return results
+      }),
+    async prune(given = {}) {
+      checkAction('prune()', given, ['days'])
+      const { days = limits.identityRetentionDays } = given
+      if (!Number.isSafeInteger(days) || days < fewestDays)
+        throw invalid(`days must be a whole number from ${fewestDays}, or a late retry would run again`)
+      return use(({ connected, table }) => pruneIds(connected.database, table, days))
+    },
+    async stop() {
+      const parts = opened
+      opened = undefined
+      await within(limits.requestTimeoutMs + limits.watchdogMs, Promise.allSettled(running))
+      await parts?.functions.finished(limits.watchdogMs)
+      await parts?.connected.close?.()
+    },
+  })
+  optionsOfInline.set(inline, options)
+  return inline
+}
+
+/** Without `log`, only failures reach the console, because anyone can send a wrong signature. */
+function reporterOf({ log }: InlineOptions): Reporter {
+  const fail: Reporter['fail'] = (error, source, eventId) => {
+    const fields = { source, ...(eventId && { event_id: eventId }) }
+    const message = 'a webhook failed, and its sender must retry it'
+    if (log) log.error({ ...fields, err: error }, message)
+    else console.error(`hookledger: ${message}`, fields, error)
+  }
+  return {
+    fail,
+    refuse(source, reason, refusal) {
+      if (refusal.status >= 500) fail(new Error(`it could not be verified: ${reason}`), source)
+      else log?.info({ source, reason }, 'refused a request')
+      return refusal
+    },
+  }
+}

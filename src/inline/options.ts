@@ -1,0 +1,108 @@
+/** The options of `createInline`, and the parts that are made from them. */
+import { realPool } from '../adapters/joinable/pool.ts'
+import { connect, type Connected } from '../config/connect.ts'
+import type { HookledgerOptions } from '../config/options.ts'
+import { resolveLimits } from '../config/resolve-limits.ts'
+import { statedEnvironment } from '../config/schema-environment.ts'
+import { configuredSources, inboxSources } from '../config/sources.ts'
+import { invalid, requireKnown, requireKnownKeys } from '../core/config-problem.ts'
+import { HookledgerError } from '../core/errors.ts'
+import { defaultLimits, type Limits } from '../core/limits.ts'
+import { createSignals } from '../core/signals.ts'
+import { defaultTable, quotedTable } from '../inbox/inline-table.ts'
+import type { InboxSource } from '../inbox/source.ts'
+import type { LogTarget } from '../observe/log-target.ts'
+import { defaultSchema } from '../postgres/schema-name.ts'
+import { sourceLookup, type SourceLookup } from '../providers/known-source.ts'
+import { userFunctionsOf, type UserFunctions } from '../runtime/user-functions.ts'
+import type { Environment } from '../workflow/event.ts'
+import { createRegistry, type PlainHandler, type Registry } from '../workflow/registry.ts'
+
+/** The options of `createInline`. */
+export interface InlineOptions extends Pick<HookledgerOptions, 'database' | 'sources'> {
+  /** `auto` takes it from the API keys' prefixes and HOOKLEDGER_ENVIRONMENT. Required unless a source states it. */
+  readonly environment?: Environment | 'auto' | undefined
+  /** What `handle` returns. */
+  readonly handlers: readonly PlainHandler[]
+  /** The table of event ids, with or without a schema. Default `hookledger_events`. */
+  readonly table?: string | undefined
+  /** Starts the app's services before the first handler. If it fails, the next request calls it again. */
+  readonly prepare?: (() => unknown) | undefined
+  /** A pino logger, or anything with its methods. Default: errors go to the console. */
+  readonly log?: LogTarget | undefined
+  /** `bodyBytes`, `jsonDepth`, `jsonKeys`, `requestTimeoutMs`, `statementTimeoutMs` and `watchdogMs` apply. */
+  readonly limits?: Partial<Limits> | undefined
+}
+
+interface Settings {
+  /** Quoted. */
+  readonly table: string
+  readonly limits: Limits
+  readonly registry: Registry
+}
+
+/** What a request works with. */
+export interface InlineParts extends Settings {
+  readonly environment: Environment
+  readonly sources: ReadonlyMap<string, InboxSource>
+  readonly lookup: SourceLookup
+  readonly connected: Connected
+  readonly functions: UserFunctions
+}
+
+const known = 'database environment sources handlers table prepare log limits'.split(' ')
+const ofEngine = `schema billing orders workflows destinations entitlements entitlementChanges findings notifications
+  reconcile gather autoRepair shadow appEntitlements console traces fence acceptDurability`.split(/\s+/)
+
+export function needsEngine(what: string): HookledgerError {
+  return invalid(
+    `${what} needs the engine: replace createInline with createHookledger, set inlineTable, run "hookledger migrate" and start a worker (docs/guides/inline.md)`,
+  )
+}
+
+/** Checks what does not depend on environment variables, which a build may lack. */
+export function checkOptions(options: InlineOptions): Settings {
+  if (!options?.sources || !Array.isArray(options.handlers))
+    throw invalid('createInline needs sources and an array of handlers')
+  const refused = ofEngine.find((name) => name in options)
+  if (refused !== undefined) throw needsEngine(`the option "${refused}"`)
+  requireKnownKeys('option', options, known)
+  const { handlers, sources, limits = {}, table = defaultTable }: InlineOptions = options
+  requireKnownKeys('limit', limits, Object.keys(defaultLimits))
+  for (const { source, gather } of handlers) {
+    requireKnown('source of a handler', source, Object.keys(sources))
+    if (gather !== undefined) throw needsEngine("a handler's gather")
+  }
+  if (options.environment !== 'auto' && !Object.values(sources).some((each) => each?.problem))
+    environmentOf(options)
+  return { table: quotedTable(table), limits: resolveLimits(limits), registry: createRegistry([], handlers) }
+}
+
+/** Checks the rest. It sends no query. */
+export function openInline(options: InlineOptions): InlineParts {
+  const settings = checkOptions(options)
+  for (const source of Object.values(options.sources)) if (source?.problem) throw source.problem
+  const environment = environmentOf(options)
+  const sources = configuredSources(options.sources, environment)
+  for (const { source } of sources.values()) if (source.problem) throw source.problem
+  const database = options.database === '' ? undefined : realPool(options.database)
+  const { log, prepare } = options
+  const signals = createSignals()
+  if (log) signals.on('callback.failed', ({ message }) => log.error({}, `an onCommit callback failed: ${message}`))
+  return {
+    ...settings,
+    environment,
+    sources: inboxSources(sources, settings.registry),
+    lookup: sourceLookup(sources),
+    connected: connect({ database, schemaName: defaultSchema, limits: settings.limits }, undefined),
+    functions: userFunctionsOf({ signals, config: { prepare, database } }),
+  }
+}
+
+/** There is no default, because the environment is part of each id: correcting it later would repeat events. */
+function environmentOf(options: InlineOptions): Environment {
+  const environment = statedEnvironment(options)
+  if (environment !== undefined) return environment
+  const name = options.environment === 'auto' ? 'HOOKLEDGER_ENVIRONMENT' : 'the option environment'
+  throw new HookledgerError('HKL_CONFIG_ENVIRONMENT', `createInline has no default environment: set ${name} to live or test`)
+}

@@ -1,0 +1,103 @@
+/** Runs one event once: a single transaction inserts its id and runs its handler. */
+import { invalid } from '../core/config-problem.ts'
+import { HookledgerError, PermanentError } from '../core/errors.ts'
+import { EventFailure } from '../engine/batch-failure.ts'
+import { inlineLockId } from '../engine/run/handler-keys.ts'
+import { runPlainHandler } from '../engine/run/user-functions.ts'
+import type { Plain } from '../engine/shared/batch-data.ts'
+import { contentOf } from '../engine/shared/stored-events.ts'
+import { claimId, createTableSql, releaseId } from '../inbox/inline-table.ts'
+import type { IncomingEvent } from '../inbox/intake-statement.ts'
+import type { Executor } from '../postgres/executor.ts'
+import { sqlstateOf } from '../postgres/sqlstate.ts'
+import { unknownShape } from '../providers/define-source.ts'
+import { anyEvent } from '../workflow/any-event.ts'
+import type { EndListener } from '../workflow/transaction-client.ts'
+import { readUnadmitted } from '../workflow/unadmitted.ts'
+import { needsEngine, type InlineParts } from './options.ts'
+
+/** What became of an event. Only the id of an `ignored` one is not in the table. */
+export type InlineResult = 'processed' | 'duplicate' | 'ignored'
+
+/** One call of `ingest` or `apply`. */
+export interface Call {
+  /** Identifies its `onCommit` callbacks. */
+  readonly key: bigint
+  /** True once the sender has got 503 for a timeout. No handler starts after that. */
+  isOverdue: boolean
+}
+
+/** Resolves only when the sender may forget the event. Otherwise rejects, with the handler's error if it threw. */
+export async function runEvent(parts: InlineParts, call: Call, named: IncomingEvent, rawBody: Uint8Array): Promise<InlineResult> {
+  const plain = match(parts, call, named, rawBody)
+  if (plain === null) return 'ignored'
+  const { connected, table, limits, functions } = parts
+  await functions.prepared()
+  let isNew: boolean | undefined
+  const work = async (tx: Executor): Promise<InlineResult> => {
+    if (!isNew) return 'duplicate'
+    if (call.isOverdue) throw new Error('the request timed out before its handler could start')
+    const listeners: EndListener[] = []
+    tx.onEnd?.((outcome) => functions.notify(call.key, listeners, outcome))
+    const ctx = { limits, functions, addOperation }
+    if ((await runPlainHandler({ ctx, tx, listeners }, plain)) === null) return 'processed'
+    await tx.execute(releaseId(table, plain.event))
+    return 'ignored'
+  }
+  const settings = {
+    statement_timeout: limits.statementTimeoutMs,
+    // A frozen process must not keep the id from the retry.
+    idle_in_transaction_session_timeout: limits.watchdogMs + 10_000,
+  }
+  try {
+    // The claim travels with BEGIN. `transaction` rejects if PostgreSQL answers COMMIT with ROLLBACK.
+    return await connected.database.transaction(work, {
+      opening: [{ settings, statement: claimId(table, plain.event, inlineLockId(plain)) }],
+      onSetup: (rows) => void (isNew = rows.length > 0),
+    })
+  } catch (error) {
+    if (error instanceof EventFailure) throw error.cause
+    if (isNew !== undefined || sqlstateOf(error) !== '42P01') throw error
+    const message = `the table is missing, so add this to your migrations:\n${createTableSql(table)}`
+    throw new HookledgerError('HKL_SCHEMA_MISSING', message)
+  }
+}
+
+const addOperation = (): Promise<never> => Promise.reject(needsEngine('outbox.add'))
+
+/**
+ * The event with its handler, or null if it is not for these handlers. Where the engine would keep an event for
+ * an operator, this throws, because the sender has the only copy.
+ */
+function match(
+  { lookup, registry, environment, limits }: InlineParts,
+  { key }: Call,
+  { namespace, eventId, eventType, occurredAt }: IncomingEvent,
+  rawBody: Uint8Array,
+): Plain | null {
+  const { identity: source, accountAllowed, unusable } = lookup.identify(namespace)
+  if (source.environment === 'test' && environment === 'live') return null
+  const problem = unusable?.(eventType) ?? unknownShape(eventType)
+  if (problem !== undefined) throw new PermanentError(problem)
+  const handler = registry.candidates(source.name ?? '', eventType)?.plain
+  if (!handler) return null
+  if (source.environment !== environment)
+    throw new HookledgerError('HKL_CONFIG_ENVIRONMENT', 'the event is live, but the environment is test')
+  const foreign = accountAllowed ? undefined : readUnadmitted(source.account)
+  if (foreign) throw invalid(`account ${foreign.account} is not allowed by source ${foreign.source}`)
+  const content = contentOf(rawBody, limits)
+  if (!content.readable) throw new PermanentError(content.reason)
+  const event = {
+    key,
+    sourceId: 0,
+    source,
+    accountAllowed,
+    eventId,
+    eventType,
+    receivedAt: new Date(),
+    occurredAt: occurredAt === null ? null : new Date(occurredAt),
+    synthetic: false,
+    content,
+  }
+  return { kind: 'plain', event, body: anyEvent(event, content.value), handler }
+}

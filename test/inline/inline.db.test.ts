@@ -1,0 +1,199 @@
+/** This database has none of the engine's tables. */
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import { build } from 'esbuild'
+import express from 'express'
+import fastify from 'fastify'
+import { createExpressHandler } from 'hookledger/express'
+import { createFastifyPlugin } from 'hookledger/fastify'
+import { handle, inlineTableSql, standardWebhooks, stripe } from 'hookledger/inline'
+import { createNodeHandler } from 'hookledger/node'
+import { gocardless } from 'hookledger/providers'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { writeExamples } from '../docs/example-project.ts'
+import { blocks, page, root } from '../docs/pages.ts'
+import { createTestDatabase } from '../support/test-database.ts'
+import { useScene } from './scene.ts'
+import { credit, post, signed, signingSecrets, sourceWith } from './sender.ts'
+
+const scene = useScene(createTestDatabase)
+const statusOf = async (app, request = signed()) => (await app.ingest(request)).status
+const never = () => new Promise(() => {})
+
+async function listen(server) {
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  onTestFinished(() => void server.close())
+  return `127.0.0.1:${server.address().port}`
+}
+
+it.each([
+  ['Node', (app) => createServer(createNodeHandler({ ...app, source: 'pay' }))],
+  ['Express', (app) => createServer(express().post('/webhooks/:source', createExpressHandler(app)))],
+  ['Fastify', async (app) => (await fastify().register(createFastifyPlugin(app)).ready()).server],
+])('serves the %s mount', async (_, mount) => {
+  const warn = vi.spyOn(process, 'emitWarning')
+  onTestFinished(() => warn.mockRestore())
+  const url = `http://${await listen(await mount(scene.inline()))}/webhooks/pay`
+  const request = signed({ id: 'a' })
+  expect([await post(url, request), await post(url, request), await scene.credits()]).toEqual([200, 200, ['a']])
+  expect(warn).not.toHaveBeenCalled()
+})
+
+it.each([
+  ['Stripe', stripe({ signingSecrets })],
+  ['Standard Webhooks', standardWebhooks({ signingSecrets: [`whsec_${btoa('x'.repeat(32))}`] })],
+])('receives from %s', async (_, pay) => {
+  const app = scene.inline(credit, { sources: { pay } })
+  const request = signed({ id: 'evt_1', livemode: false }, pay)
+  expect([await statusOf(app, request), await app.apply(request)]).toEqual([200, ['duplicate']])
+})
+
+it('commits the other events of a delivery when one fails', async () => {
+  const pay = gocardless({ signingSecrets })
+  let calls = 0
+  const run = (input) => (++calls === 1 ? Promise.reject(new Error('planned')) : credit(input))
+  const app = scene.inline(run, { sources: { pay }, handlers: [handle('pay', ['p.a', 'p.b'], run)] })
+  const request = signed({ events: [...'abc'].map((id) => ({ id, resource_type: 'p', action: id })) }, pay)
+  expect(await statusOf(app, request)).toBe(503)
+  expect(await app.apply(request)).toEqual(['processed', 'duplicate', 'ignored'])
+  expect(await scene.credits()).toEqual(['a', 'b'])
+})
+
+const twoSources = { pay: sourceWith(), other: sourceWith({ signingSecrets: ['another_secret_0123'] }) }
+
+it.each([
+  ['a wrong signature', 400, { ...signed(), headers: signed().headers }],
+  ['an oversized body', 413, signed(), { limits: { bodyBytes: 10 } }],
+  ['an unknown source', 404, { ...signed(), source: 'constructor' }],
+  ['a type without a handler', 200, signed({ type: 'other', mode: 'live' })],
+  ['a test event in live mode', 200, signed({ mode: 'test' }), { environment: 'live' }],
+  ['a live event in test mode', 503, signed({ mode: 'live' })],
+  ["another source's account", 503, signed({ account: 'other' }), { sources: twoSources }],
+  ['an event without a type', 503, signed({ type: null })],
+  ['an unreadable event', 503, signed({ a: 1 }), { limits: { jsonKeys: 1 } }],
+  ['an unknown environment', 503, signed(), { environment: 'auto' }],
+  ['a missing secret', 503, signed(), { sources: { pay: sourceWith({ signingSecrets: [undefined] }) } }],
+])('answers %s with %i, and does not connect', async (_, status, request, options = {}) => {
+  const database = scene.database.pool()
+  expect(await statusOf(scene.inline(credit, { database, ...options }), request)).toBe(status)
+  expect([database.totalCount, scene.errors.length]).toEqual([0, status === 503 ? 1 : 0])
+})
+
+describe('a failure', () => {
+  const limits = { requestTimeoutMs: 200 }
+
+  it("has the handler's error in the log and in apply, but not in the response", async () => {
+    const error = new Error('private')
+    const app = scene.inline(() => Promise.reject(error))
+    const response = await app.receive(new Request('http://localhost', { method: 'POST', ...signed() }), { source: 'pay' })
+    expect([response.status, scene.errors]).toEqual([503, ['private']])
+    expect(await response.text()).not.toContain('private')
+    await expect(app.apply({ ...signed(), headers: {} })).rejects.toBe(error)
+  })
+
+  it('logs the statement of a missing table', async () => {
+    const app = scene.inline(credit, { table: 'public.seen' })
+    expect(await statusOf(app)).toBe(503)
+    await scene.pool.query(scene.errors[0].replace(/.*\n/, ''))
+    expect(await statusOf(app)).toBe(200)
+  })
+
+  it.each([
+    ['hangs', never],
+    ['hangs in SQL', ({ db }) => db.query('select pg_sleep(1000)')],
+    ['loses its connection', ({ db }) => db.query('select pg_terminate_backend(pg_backend_pid())')],
+  ])('of a handler that %s frees its connection and its id', async (_, run) => {
+    const [database, request] = [scene.database.pool({ max: 1 }), signed()]
+    await scene.inline(credit, { database }).apply(signed())
+    const app = scene.inline(run, { database, limits: { ...limits, watchdogMs: 400, statementTimeoutMs: 600 } })
+    expect(await statusOf(app, request)).toBe(503)
+    expect(await scene.inline(credit, { database }).apply(request)).toEqual(['processed'])
+  })
+
+  it('of an exhausted pool starts no handler later', async () => {
+    const database = scene.database.pool({ max: 1 })
+    const held = await database.connect()
+    const app = scene.inline(credit, { database, limits })
+    expect(await statusOf(app)).toBe(503)
+    held.release()
+    await app.stop()
+    expect([await scene.ids(), database.idleCount]).toEqual([[], 1])
+  })
+
+  it('of a silent database gets 503', async () => {
+    const sockets = []
+    const server = createServer().removeAllListeners('connection').on('connection', (each) => sockets.push(each))
+    const app = scene.inline(credit, { database: `postgres://app@${await listen(server)}/app`, limits })
+    expect(await statusOf(app)).toBe(503)
+    for (const each of sockets) each.destroy()
+  })
+})
+
+it('refuses what needs the engine, and bad options', async () => {
+  const create = (options) => () => scene.inline(credit, options)
+  expect(create({ orders: {} })).toThrow('"orders" needs the engine')
+  expect(create({ handlers: [handle('pay', 'paid', credit, { gather: never })] })).toThrow('gather needs the engine')
+  expect(create({ environment: undefined })).toThrow('no default environment')
+  expect(create({ table: 'a"b' })).toThrow('must have a name')
+  await expect(scene.inline(({ outbox }) => outbox.add({})).apply(signed())).rejects.toThrow('outbox.add needs the engine')
+})
+
+it('finishes a running request before it ends its own pool', async () => {
+  const app = scene.inline(credit, { database: scene.database.url })
+  const status = statusOf(app, signed({ id: 'a' }))
+  await app.stop()
+  expect([await scene.credits(), await status]).toEqual([['a'], 200])
+})
+
+it('prunes old ids across batches', async () => {
+  await scene.pool.query(`insert into hookledger_events
+    select 'hmac', 'pay', 'test', n, 'paid', now() - n % 3 * interval '250 days' from generate_series(1, 6000) n`)
+  const app = scene.inline()
+  await expect(app.prune({ days: 29 })).rejects.toThrow('from 30')
+  expect([await app.prune(), await app.prune({ days: 30 }), (await scene.ids()).length]).toEqual([2000, 2000, 2000])
+})
+
+it("needs two round trips beside the handler's, and one more to refresh the catalog", async () => {
+  const clock = vi.spyOn(performance, 'now').mockReturnValue(0)
+  onTestFinished(() => clock.mockRestore())
+  let trips = 0
+  const database = scene.database.pool({ max: 1 })
+  database.on('connect', ({ connection }) => connection.on('readyForQuery', () => trips++))
+  const app = scene.inline(credit, { database })
+  const tripsOf = async (request) => {
+    trips = 0
+    await app.apply(request)
+    return trips
+  }
+  await tripsOf(signed())
+  const request = signed()
+  expect([await tripsOf(request), await tripsOf(request)]).toEqual([2 + 1, 2])
+  clock.mockReturnValue(60_000)
+  expect(await tripsOf(signed())).toBe(3 + 1)
+})
+
+it('bundles a route with hmac in under 100 KB', async () => {
+  const contents = `export { createInline, handle, hmac } from './src/inline/index.ts'
+    export { createExpressHandler } from './src/http/express.ts'`
+  const options = { bundle: true, minify: true, write: false, platform: 'node', format: 'esm' }
+  const { outputFiles } = await build({ ...options, stdin: { contents, resolveDir: root }, external: ['pg'] })
+  expect(outputFiles[0].contents.length).toBeLessThan(100_000)
+})
+
+it('runs the test and the SQL of docs/guides/inline.md', async () => {
+  const guide = page('docs/guides/inline.md')
+  const project = writeExamples(guide)
+  onTestFinished(() => {
+    project.remove()
+    vi.unstubAllEnvs()
+  })
+  vi.stubEnv('DATABASE_URL', scene.database.url).stubEnv('HMAC_WEBHOOK_SECRET', 'x')
+  const [table, copy] = blocks(guide).filter(({ language }) => language === 'sql')
+  expect(table.text.trim()).toBe(inlineTableSql)
+  await scene.pool.query(`create table accounts (id text, credits integer);
+    create table processed_events as select 'old' as event_id; ${copy.text}`)
+  const { webhooks } = await project.load('webhooks.ts')
+  const old = { ...signed({ id: 'old', type: 'invoice.paid' }), source: 'payments' }
+  expect(await webhooks.apply(old)).toEqual(['duplicate'])
+  await project.load('credit.test.ts')
+})
