@@ -11,6 +11,7 @@ import { benchDispatch } from './dispatch.ts'
 import { benchHotOrder } from './hot-order.ts'
 import { benchHotSubject } from './hot-subject/hot-subject.ts'
 import { benchImportRows } from './import-rows.ts'
+import { benchInline } from './inline.ts'
 import { benchLatency } from './latency.ts'
 import { benchLockedAccount } from './locked-account.ts'
 import { benchPrisma } from './prisma.ts'
@@ -39,6 +40,7 @@ const benches: Readonly<Record<string, (context: BenchContext) => Promise<Report
   workers: benchWorkers,
   'cold-import': benchColdImport,
   accept: benchAccept,
+  inline: benchInline,
   sources: benchSources,
   process: benchProcess,
   prisma: benchPrisma,
@@ -69,6 +71,7 @@ const smaller: Readonly<
   Record<string, Partial<Record<'events' | 'rounds' | 'backlog' | 'seconds' | 'records', string>>>
 > = {
   'end-to-end': { events: '1000', rounds: '5' },
+  inline: { events: '2000', rounds: '9' },
   prisma: { events: '300', rounds: '5' },
   suspects: { events: '1000' },
   workers: { events: '3000' },

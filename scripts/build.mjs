@@ -117,7 +117,9 @@ function bundle(format, dir, names) {
         '#optional': '../optional-packages.cjs',
         'undici/index.js': `${format === 'cjs' ? '../' : ''}../http-client.cjs`,
       },
-      codeSplitting: { groups: Object.keys(roots).map((name) => ({ name, test: (id) => eager.get(id) === name })) },
+      codeSplitting: {
+        groups: Object.keys(roots).map((name) => ({ name, test: (id) => eager.get(id) === name })),
+      },
       chunkFileNames: 'chunks/[name]-[hash].js',
       comments: { jsdoc: false },
       dynamicImportInCjs: false,

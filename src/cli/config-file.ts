@@ -78,7 +78,10 @@ export async function loadConfig(file: string, cwd: string): Promise<LoadedConfi
 }
 
 /** As {@link loadConfig}, for the commands that also work with `createInline`. */
-export async function loadAnyConfig(file: string, cwd: string): Promise<LoadedConfig | LoadedInline> {
+export async function loadAnyConfig(
+  file: string,
+  cwd: string,
+): Promise<LoadedConfig | LoadedInline> {
   try {
     const module = await importModule(file)
     const exported = module['hookledger'] ?? module['default'] ?? module['webhooks']

@@ -11,7 +11,12 @@ import type { Database } from '../postgres/executor.ts'
 import { installation, newestMigration, schemaVersion } from '../postgres/schema/migrate.ts'
 import { createDatabase, createPool } from '../postgres/connection/pool.ts'
 import { describeSchema } from '../postgres/schema-name.ts'
-import { findConfigFile, loadAnyConfig, type LoadedConfig, type LoadedInline } from './config-file.ts'
+import {
+  findConfigFile,
+  loadAnyConfig,
+  type LoadedConfig,
+  type LoadedInline,
+} from './config-file.ts'
 import { findRunningDev, provideEmails, provideSimulated, type DevFile } from './dev/dev-file.ts'
 import { command, type CommandInput, type CommandWorld } from './command.ts'
 import type { Ending } from './exit-codes.ts'
@@ -45,7 +50,10 @@ export async function openProject(
 }
 
 /** As {@link openProject}, for the commands that also work with `createInline`. */
-export async function openAnyProject(world: CommandWorld, config: string | undefined): Promise<Project | LoadedInline> {
+export async function openAnyProject(
+  world: CommandWorld,
+  config: string | undefined,
+): Promise<Project | LoadedInline> {
   const { environment, cwd } = world
   const file = findConfigFile(cwd, config)
   const dev = environment.databaseUrl === undefined ? findRunningDev(environment.dataDir) : null

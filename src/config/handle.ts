@@ -13,7 +13,11 @@ import { invalid, requireKnownKeys } from '../core/config-problem.ts'
 type Events<SourceName extends string> = EventsOf<{ readonly stripe: StripeEvents }, SourceName>
 
 /** `Body` is inferred from an annotation of the handler's parameter. It cannot override Stripe's types. */
-type HandledEvent<SourceName extends string, Type extends keyof Events<SourceName>, Body> = ReceivedEvent<Events<SourceName>[Type]> & (SourceName extends 'stripe' ? unknown : Body)
+type HandledEvent<
+  SourceName extends string,
+  Type extends keyof Events<SourceName>,
+  Body,
+> = ReceivedEvent<Events<SourceName>[Type]> & (SourceName extends 'stripe' ? unknown : Body)
 
 /** Annotate a handler's parameter with this to type the events of a source that has no types. Nothing checks the body. */
 export interface HandlerInput<Body, Evidence = unknown> {

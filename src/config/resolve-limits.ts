@@ -19,4 +19,3 @@ export function resolveLimits(given: Partial<Limits>): Limits {
     )
   return Object.freeze(limits)
 }
-

@@ -10,7 +10,10 @@ import { hasBilling, type Registry } from '../workflow/registry.ts'
 import { unadmittedAccount } from '../workflow/unadmitted.ts'
 
 /** Checks the option `sources`, and gives each source its account and environment. */
-export function configuredSources(option: Readonly<Record<string, Source>>, environment: Environment): Map<string, ConfiguredSource> {
+export function configuredSources(
+  option: Readonly<Record<string, Source>>,
+  environment: Environment,
+): Map<string, ConfiguredSource> {
   if (typeof option !== 'object' || option === null)
     throw invalid('sources must be an object: name → source')
   const sources = new Map<string, ConfiguredSource>()

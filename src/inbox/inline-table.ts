@@ -67,8 +67,11 @@ export async function pruneIds(db: Database, table: string, days: number): Promi
     select json_build_array(${key})::text as last, (select count(*)::integer from gone) as count
     from batch order by (${key}) desc limit 1`
   let after = ['', '', '', '']
-  for (let deleted = 0; ; ) {
-    const [row] = await db.query<{ last: string; count: number }>({ text, values: [days, ...after] })
+  for (let deleted = 0; ;) {
+    const [row] = await db.query<{ last: string; count: number }>({
+      text,
+      values: [days, ...after],
+    })
     if (row === undefined) return deleted
     deleted += row.count
     after = JSON.parse(row.last) as string[]

@@ -178,4 +178,3 @@ function combined(outcomes: readonly IngestOutcome[]): IngestOutcome {
 }
 
 const isDuplicate = ({ duplicate }: StoredEvent): boolean => duplicate
-

@@ -39,7 +39,8 @@ export interface Verified {
 /** A request without a usable event, and its response. */
 export interface Unverified {
   readonly reason: string
-  readonly outcome: IngestRefusal | { readonly status: 200; readonly events: []; readonly reply?: string }
+  readonly outcome:
+    IngestRefusal | { readonly status: 200; readonly events: []; readonly reply?: string }
   /** For the log only. */
   readonly detail?: string | undefined
 }
@@ -76,14 +77,26 @@ export function verifyRequest(
   }
 }
 
-function accepted(source: InboxSource, unpacked: readonly Uint8Array[] | null, delivery: RawRequest, nowMs: number): Checked {
+function accepted(
+  source: InboxSource,
+  unpacked: readonly Uint8Array[] | null,
+  delivery: RawRequest,
+  nowMs: number,
+): Checked {
   const { reply } = source
   // It has a reason, because an API key of the wrong account has the same result as a forged request.
   if (unpacked === null)
-    return { reason: 'unknown_object', outcome: { status: 200, events: [], ...(reply && { reply }) } }
+    return {
+      reason: 'unknown_object',
+      outcome: { status: 200, events: [], ...(reply && { reply }) },
+    }
   const accountFor = (named: string): string => source.accountFor?.(named, delivery, nowMs) ?? named
   const { headers } = delivery
-  return { source, unpacked, name: (rawBody) => toIncoming(source, { headers, rawBody }, accountFor) }
+  return {
+    source,
+    unpacked,
+    name: (rawBody) => toIncoming(source, { headers, rawBody }, accountFor),
+  }
 }
 
 /** The event may be genuine, so the provider must deliver it again. */
@@ -93,24 +106,24 @@ function failed(error: unknown): Unverified {
   return { reason, outcome: unavailable('unavailable'), detail: failure?.message }
 }
 
-  /** The source that verifies the delivery, or the reason why none does. */
-  async function signerOf(
-    configured: InboxSource,
-    account: string | undefined,
-    delivery: RawRequest,
-    nowMs: number,
-fetchMs: number,
-  ): Promise<InboxSource | string> {
-    const check = async (source: InboxSource | null): Promise<InboxSource | string> => {
-      if (source === null) return 'unknown_account'
-      if (source.prepare) await source.prepare(delivery, AbortSignal.timeout(fetchMs))
-      return verified(source, delivery, nowMs)
-    }
-    if (configured.forAccount === undefined) return check(configured)
-    const signer = await check(await configured.forAccount(account, 'cached'))
-    // The merchant may have a new secret.
-    return signer === 'mismatch' ? check(await configured.forAccount(account, 'recent')) : signer
+/** The source that verifies the delivery, or the reason why none does. */
+async function signerOf(
+  configured: InboxSource,
+  account: string | undefined,
+  delivery: RawRequest,
+  nowMs: number,
+  fetchMs: number,
+): Promise<InboxSource | string> {
+  const check = async (source: InboxSource | null): Promise<InboxSource | string> => {
+    if (source === null) return 'unknown_account'
+    if (source.prepare) await source.prepare(delivery, AbortSignal.timeout(fetchMs))
+    return verified(source, delivery, nowMs)
   }
+  if (configured.forAccount === undefined) return check(configured)
+  const signer = await check(await configured.forAccount(account, 'cached'))
+  // The merchant may have a new secret.
+  return signer === 'mismatch' ? check(await configured.forAccount(account, 'recent')) : signer
+}
 
 /** How long a sender is asked to wait after 503, in seconds. */
 const retryAfterSeconds = 5

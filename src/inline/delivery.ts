@@ -21,7 +21,12 @@ export interface Reporter {
   fail(error: unknown, source: string, eventId?: string): void
 }
 
-export async function ingestDelivery(parts: InlineParts, call: Call, request: IngestRequest, reporter: Reporter): Promise<IngestOutcome> {
+export async function ingestDelivery(
+  parts: InlineParts,
+  call: Call,
+  request: IngestRequest,
+  reporter: Reporter,
+): Promise<IngestOutcome> {
   const checked = await verify(parts, parts.sources.get(request.source), request)
   if ('reason' in checked)
     return reporter.refuse(request.source, checked.detail ?? checked.reason, checked.outcome)
@@ -39,7 +44,11 @@ export async function ingestDelivery(parts: InlineParts, call: Call, request: In
 }
 
 /** The same without the signature, and with errors in place of responses. */
-export async function applyDelivery(parts: InlineParts, call: Call, request: IngestRequest): Promise<InlineResult[]> {
+export async function applyDelivery(
+  parts: InlineParts,
+  call: Call,
+  request: IngestRequest,
+): Promise<InlineResult[]> {
   const source = parts.sources.get(request.source)
   const checked = await verify(parts, source && trusted(source), request)
   if ('reason' in checked) {
@@ -51,7 +60,11 @@ export async function applyDelivery(parts: InlineParts, call: Call, request: Ing
   return done.map(({ result }) => result)
 }
 
-function verify({ limits }: InlineParts, source: InboxSource | undefined, request: IngestRequest): ReturnType<typeof verifyRequest> {
+function verify(
+  { limits }: InlineParts,
+  source: InboxSource | undefined,
+  request: IngestRequest,
+): ReturnType<typeof verifyRequest> {
   const fetchMs = Math.ceil(limits.requestTimeoutMs / 2)
   return verifyRequest(source, request, { bodyBytes: limits.bodyBytes, fetchMs, nowMs: Date.now() })
 }
@@ -72,7 +85,12 @@ interface Results {
 }
 
 /** It continues after a failure, so that one bad event cannot hold back the rest of its delivery. */
-async function runAll(parts: InlineParts, call: Call, verified: Verified, { rawBody }: IngestRequest): Promise<Results> {
+async function runAll(
+  parts: InlineParts,
+  call: Call,
+  verified: Verified,
+  { rawBody }: IngestRequest,
+): Promise<Results> {
   const results: Results = { done: [], failures: [] }
   for (const body of verified.unpacked.length === 0 ? [rawBody] : verified.unpacked) {
     for (const event of verified.name(body).events) {

@@ -30,7 +30,10 @@ export interface Inline {
 }
 
 /** By instance, for the command line. */
-export const optionsOfInline: WeakMap<object, InlineOptions> = processWide('inline', () => new WeakMap())
+export const optionsOfInline: WeakMap<object, InlineOptions> = processWide(
+  'inline',
+  () => new WeakMap(),
+)
 
 /** Runs each event's handler once, inside the webhook's request. It needs one table and no worker. */
 export function createInline(options: InlineOptions): Inline {
@@ -55,7 +58,9 @@ export function createInline(options: InlineOptions): Inline {
       const work = use((parts) => ingestDelivery(parts, call, request, reporter))
       const outcome = await withTimeout(ms, work, () => {
         call.isOverdue = true
-        throw new Error(`no result after ${ms} ms (limits.requestTimeoutMs): check the handler, the pool and the database`)
+        throw new Error(
+          `no result after ${ms} ms (limits.requestTimeoutMs): check the handler, the pool and the database`,
+        )
       })
       // A serverless host may freeze the process after the response, so `onCommit` callbacks come first.
       await opened?.functions.finished(deadline - performance.now(), { keys: [call.key] })
@@ -69,9 +74,14 @@ export function createInline(options: InlineOptions): Inline {
   const hasSource = (name: string): boolean => Object.hasOwn(options.sources, name)
   const inline = Object.freeze<Inline>({
     limits,
-    receive: createRequestReceiver({ receiver: { ...reporter, ingest, hasSource }, limits, workOff: async () => {} }),
+    receive: createRequestReceiver({
+      receiver: { ...reporter, ingest, hasSource },
+      limits,
+      workOff: async () => {},
+    }),
     ingest: Object.assign(ingest, {
-      [countRefusal]: (source: string, reason: string, status: number) => reporter.refuse(source, reason, { status }),
+      [countRefusal]: (source: string, reason: string, status: number) =>
+        reporter.refuse(source, reason, { status }),
     }),
     apply: (request) =>
       use(async (parts) => {
@@ -84,7 +94,9 @@ export function createInline(options: InlineOptions): Inline {
       checkAction('prune()', given, ['days'])
       const { days = limits.identityRetentionDays } = given
       if (!Number.isSafeInteger(days) || days < fewestDays)
-        throw invalid(`days must be a whole number from ${fewestDays}, or a late retry would run again`)
+        throw invalid(
+          `days must be a whole number from ${fewestDays}, or a late retry would run again`,
+        )
       return use(({ connected, table }) => pruneIds(connected.database, table, days))
     },
     async stop() {

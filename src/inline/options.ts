@@ -51,8 +51,11 @@ export interface InlineParts extends Settings {
 }
 
 const known = 'database environment sources handlers table prepare log limits'.split(' ')
-const ofEngine = `schema billing orders workflows destinations entitlements entitlementChanges findings notifications
-  reconcile gather autoRepair shadow appEntitlements console traces fence acceptDurability`.split(/\s+/)
+const ofEngine =
+  `schema billing orders workflows destinations entitlements entitlementChanges findings notifications
+  reconcile gather autoRepair shadow appEntitlements console traces fence acceptDurability`.split(
+    /\s+/,
+  )
 
 export function needsEngine(what: string): HookledgerError {
   return invalid(
@@ -75,7 +78,11 @@ export function checkOptions(options: InlineOptions): Settings {
   }
   if (options.environment !== 'auto' && !Object.values(sources).some((each) => each?.problem))
     environmentOf(options)
-  return { table: quotedTable(table), limits: resolveLimits(limits), registry: createRegistry([], handlers) }
+  return {
+    table: quotedTable(table),
+    limits: resolveLimits(limits),
+    registry: createRegistry([], handlers),
+  }
 }
 
 /** Checks the rest. It sends no query. */
@@ -88,7 +95,10 @@ export function openInline(options: InlineOptions): InlineParts {
   const database = options.database === '' ? undefined : realPool(options.database)
   const { log, prepare } = options
   const signals = createSignals()
-  if (log) signals.on('callback.failed', ({ message }) => log.error({}, `an onCommit callback failed: ${message}`))
+  if (log)
+    signals.on('callback.failed', ({ message }) =>
+      log.error({}, `an onCommit callback failed: ${message}`),
+    )
   return {
     ...settings,
     environment,
@@ -104,5 +114,8 @@ function environmentOf(options: InlineOptions): Environment {
   const environment = statedEnvironment(options)
   if (environment !== undefined) return environment
   const name = options.environment === 'auto' ? 'HOOKLEDGER_ENVIRONMENT' : 'the option environment'
-  throw new HookledgerError('HKL_CONFIG_ENVIRONMENT', `createInline has no default environment: set ${name} to live or test`)
+  throw new HookledgerError(
+    'HKL_CONFIG_ENVIRONMENT',
+    `createInline has no default environment: set ${name} to live or test`,
+  )
 }

@@ -28,7 +28,12 @@ export interface Call {
 }
 
 /** Resolves only when the sender may forget the event. Otherwise rejects, with the handler's error if it threw. */
-export async function runEvent(parts: InlineParts, call: Call, named: IncomingEvent, rawBody: Uint8Array): Promise<InlineResult> {
+export async function runEvent(
+  parts: InlineParts,
+  call: Call,
+  named: IncomingEvent,
+  rawBody: Uint8Array,
+): Promise<InlineResult> {
   const plain = match(parts, call, named, rawBody)
   if (plain === null) return 'ignored'
   const { connected, table, limits, functions } = parts
@@ -82,9 +87,13 @@ function match(
   const handler = registry.candidates(source.name ?? '', eventType)?.plain
   if (!handler) return null
   if (source.environment !== environment)
-    throw new HookledgerError('HKL_CONFIG_ENVIRONMENT', 'the event is live, but the environment is test')
+    throw new HookledgerError(
+      'HKL_CONFIG_ENVIRONMENT',
+      'the event is live, but the environment is test',
+    )
   const foreign = accountAllowed ? undefined : readUnadmitted(source.account)
-  if (foreign) throw invalid(`account ${foreign.account} is not allowed by source ${foreign.source}`)
+  if (foreign)
+    throw invalid(`account ${foreign.account} is not allowed by source ${foreign.source}`)
   const content = contentOf(rawBody, limits)
   if (!content.readable) throw new PermanentError(content.reason)
   const event = {

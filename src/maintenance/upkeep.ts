@@ -40,7 +40,11 @@ const rejectionDays = 30
  *
  * @throws the first error
  */
-export async function runUpkeep(db: Database, limits: UpkeepLimits, inlineTable?: string): Promise<UpkeepReport> {
+export async function runUpkeep(
+  db: Database,
+  limits: UpkeepLimits,
+  inlineTable?: string,
+): Promise<UpkeepReport> {
   const { payloadRetentionDays: payloadDays, identityRetentionDays: identityDays } = limits
   const errors = new Map<string, unknown>()
   const failed = (name: string) => (error: unknown) => {

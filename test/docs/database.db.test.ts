@@ -15,6 +15,7 @@ beforeAll(async () => {
   await rows(
     `create table public.teams (id int, stripe_customer_id text, plan text, seats int, status text, credits int)`,
   )
+  await rows('create table public.processed_events (event_id text)')
   // the event that the documents read
   await rows(`with source as (
       insert into hookledger.sources (provider, provider_account, environment) values ('stripe', 'stripe', 'test') returning source_id),

@@ -10,7 +10,7 @@ import { useScene } from './scene.ts'
 import { add, credit, signed } from './sender.ts'
 
 const scene = useScene()
-const ignore = () => {}
+const ignore = async () => {}
 const fail = () => Promise.reject(new Error('planned'))
 
 async function deliver(app, ...requests) {
@@ -20,13 +20,17 @@ async function deliver(app, ...requests) {
 
 /** Each gives a function that inserts an id in a transaction of that library, and then calls `end`. */
 const viaDrizzle = (client) => (id, end) =>
-  drizzle({ client }).transaction((tx) => tx.execute(`insert into credits values ('${id}')`).then(end))
+  drizzle({ client }).transaction((tx) =>
+    tx.execute(`insert into credits values ('${id}')`).then(end),
+  )
 const libraries = {
   Drizzle: viaDrizzle,
   'Drizzle on the joinable pool': () => viaDrizzle(joinable(scene.pool)),
   'Drizzle on another joinable pool': () => viaDrizzle(joinable(scene.database.pool())),
   Kysely: (db) => (id, end) =>
-    kysely(db).transaction().execute((tx) => tx.insertInto('credits').values({ id }).execute().then(end)),
+    kysely(db)
+      .transaction()
+      .execute((tx) => tx.insertInto('credits').values({ id }).execute().then(end)),
 }
 
 describe.each(['inline', 'engine'])('a handler in the mode %s', (mode) => {
@@ -37,11 +41,29 @@ describe.each(['inline', 'engine'])('a handler in the mode %s', (mode) => {
 
   it('runs once for racing duplicates, with a frozen event', async () => {
     const seen = []
-    await deliver(scene[mode](async ({ event }) => void seen.push(event)), ...Array(20).fill(signed({ id: mode })))
+    await deliver(
+      scene[mode](async ({ event }) => void seen.push(event)),
+      ...Array(20).fill(signed({ id: mode })),
+    )
     const source = { name: 'pay', provider: 'hmac', account: 'pay', environment: 'test' }
-    expect(seen).toEqual([{ id: mode, type: 'paid', source, synthetic: false, occurredAt: null, receivedAt: expect.any(Date) }])
+    expect(seen).toEqual([
+      {
+        id: mode,
+        type: 'paid',
+        source,
+        synthetic: false,
+        occurredAt: null,
+        receivedAt: expect.any(Date),
+      },
+    ])
     expect(Object.isFrozen(seen[0])).toBe(true)
-    expect((await scene.column('table hookledger_events')).slice(0, 5)).toEqual(['hmac', 'pay', 'test', mode, 'paid'])
+    expect((await scene.column('table hookledger_events')).slice(0, 5)).toEqual([
+      'hmac',
+      'pay',
+      'test',
+      mode,
+      'paid',
+    ])
   })
 
   it.each([
@@ -62,7 +84,10 @@ describe.each(['inline', 'engine'])('a handler in the mode %s', (mode) => {
   })
 
   describe.each(Object.entries(libraries))('with %s', (_, open) => {
-    it.each([['commits', ignore, [['a'], 1]], ['rolls back', fail, [[], 0]]])('nests transactions, and %s with the event', async (_, end, expected) => {
+    it.each([
+      ['commits', ignore, [['a'], 1]],
+      ['rolls back', fail, [[], 0]],
+    ])('nests transactions, and %s with the event', async (_, end, expected) => {
       const run = async ({ db }) => {
         const insert = open(db)
         await insert('a', ignore)
@@ -88,7 +113,10 @@ describe.each(['inline', 'engine'])('a handler in the mode %s', (mode) => {
     await expect.poll(() => calls).toEqual(['prepare', 'run', ['a']])
   })
 
-  it.each([['returns', ignore, 'ended'], ['hangs', () => new Promise(ignore), 'timed out']])('loses its db when it %s', async (_, end, message) => {
+  it.each([
+    ['returns', ignore, 'ended'],
+    ['hangs', () => new Promise(ignore), 'timed out'],
+  ])('loses its db when it %s', async (_, end, message) => {
     let kept
     const run = async ({ db }) => {
       kept = db
@@ -109,30 +137,45 @@ describe('moving up', () => {
     expect(await scene.credits()).toEqual(['first', 'second'])
   })
 
-  it.each(['inline', 'engine'])('waits for a key of oneAtATime that the mode %s holds', async (mode) => {
-    let release
-    const limits = { watchdogMs: 60_000, statementTimeoutMs: 60_000, requestTimeoutMs: 60_000 }
-    const keyed = (run) => ({ limits, handlers: [handle('pay', 'paid', run, { oneAtATime: () => 'key' })] })
-    const holding = deliver(scene[mode](ignore, keyed(() => new Promise((resolve) => (release = resolve)))), signed())
-    await expect.poll(() => release).toBeDefined()
-    const waiting = scene.inline(ignore, keyed(credit)).apply(signed())
-    const waits = `select wait_event from pg_stat_activity where datname = current_database()`
-    await expect.poll(() => scene.column(waits)).toContain('advisory')
-    release()
-    await holding
-    expect(await waiting).toEqual(['processed'])
-  })
+  it.each(['inline', 'engine'])(
+    'waits for a key of oneAtATime that the mode %s holds',
+    async (mode) => {
+      let release
+      const limits = { watchdogMs: 60_000, statementTimeoutMs: 60_000, requestTimeoutMs: 60_000 }
+      const keyed = (run) => ({
+        limits,
+        handlers: [handle('pay', 'paid', run, { oneAtATime: () => 'key' })],
+      })
+      const holding = deliver(
+        scene[mode](
+          ignore,
+          keyed(() => new Promise((resolve) => (release = resolve))),
+        ),
+        signed(),
+      )
+      await expect.poll(() => release).toBeDefined()
+      const waiting = scene.inline(ignore, keyed(credit)).apply(signed())
+      const waits = `select wait_event from pg_stat_activity where datname = current_database()`
+      await expect.poll(() => scene.column(waits)).toContain('advisory')
+      release()
+      await holding
+      expect(await waiting).toEqual(['processed'])
+    },
+  )
 
   it('reports a table that is not named or is missing, and prunes the named one', async () => {
     const parts = partsOf(scene.engine())
     const { inlineTable, limits } = parts.config
-    const report = async (table) => (await diagnoseInlineTable(parts.database(), table)).map(({ message }) => message).join()
+    const report = async (table) =>
+      (await diagnoseInlineTable(parts.database(), table)).map(({ message }) => message).join()
     expect(await report()).toBe('')
     expect(await report('"other"')).toContain('is missing')
     await deliver(scene.inline(), signed({ id: 'old' }), signed({ id: 'new' }))
     expect(await report()).toContain("set inlineTable: 'public.hookledger_events'")
     expect(await report(inlineTable)).toBe('')
-    await scene.pool.query(`update hookledger_events set received_at = now() - interval '401 days' where event_id = 'old'`)
+    await scene.pool.query(
+      `update hookledger_events set received_at = now() - interval '401 days' where event_id = 'old'`,
+    )
     await runUpkeep(parts.database(), limits, inlineTable)
     expect(await scene.ids()).toEqual(['new'])
   })

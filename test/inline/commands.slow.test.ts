@@ -21,25 +21,37 @@ async function init(flags) {
   return { cwd, stdout, config: ['--config', join(cwd, 'hookledger.config.ts')] }
 }
 
-it.each(['--inline', '--inline --hmac X-Signature', '--handlers --hmac x-signature'])('follows the steps of init %s', async (flags) => {
-  const { cwd, stdout, config } = await init(flags)
-  const env = { HOOKLEDGER_DATA_DIR: folderIn(tmpdir()) }
-  const dev = new Spawned(['dev', '--no-console', ...config], env)
-  onTestFinished(async () => {
-    dev.child.kill()
-    await dev.ended
-  })
-  const url = await dev.until(() => /database +(postgres\S+)/.exec(dev.stdout)?.[1])
-  const line = /hookledger (send .*)/.exec(stdout)[1].split(' ').map((word) => (word.endsWith('.json') ? join(cwd, word) : word))
-  expect(await runProcess([...line, ...config], env)).toMatchObject({ stdout: expect.stringContaining('3 accepted') })
-  await oncePool(url, async (pool) => {
-    await expect.poll(async () => (await pool.query('select amount from paid_invoices')).rows).toEqual([{ amount: '4900' }])
-  })
-})
+it.each(['--inline', '--inline --hmac X-Signature', '--handlers --hmac x-signature'])(
+  'follows the steps of init %s',
+  async (flags) => {
+    const { cwd, stdout, config } = await init(flags)
+    const env = { HOOKLEDGER_DATA_DIR: folderIn(tmpdir()) }
+    const dev = new Spawned(['dev', '--no-console', ...config], env)
+    onTestFinished(async () => {
+      dev.child.kill()
+      await dev.ended
+    })
+    const url = await dev.until(() => /database +(postgres\S+)/.exec(dev.stdout)?.[1])
+    const line = /hookledger (send .*)/
+      .exec(stdout)[1]
+      .split(' ')
+      .map((word) => (word.endsWith('.json') ? join(cwd, word) : word))
+    expect(await runProcess([...line, ...config], env)).toMatchObject({
+      stdout: expect.stringContaining('3 accepted'),
+    })
+    await oncePool(url, async (pool) => {
+      await expect
+        .poll(async () => (await pool.query('select amount from paid_invoices')).rows)
+        .toEqual([{ amount: '4900' }])
+    })
+  },
+)
 
 it('says that a command needs the engine', async () => {
   const { config } = await init('--inline')
-  expect((await runProcess(['status', ...config], {})).stderr).toContain('this command needs the engine')
+  expect((await runProcess(['status', ...config], {})).stderr).toContain(
+    'this command needs the engine',
+  )
 })
 
 it('writes one route and the SQL for Next.js', async () => {
@@ -48,7 +60,11 @@ it('writes one route and the SQL for Next.js', async () => {
   expect((await run(['init', '--inline', '--hmac', "a'b"], { cwd })).code).toBe(2)
   const { stdout } = await run(['init', '--inline', '--json'], { cwd })
   const route = 'app/api/webhooks/stripe/route.ts'
-  expect(JSON.parse(stdout).written).toEqual(['hookledger.config.ts', route, 'hookledger-events.sql'])
+  expect(JSON.parse(stdout).written).toEqual([
+    'hookledger.config.ts',
+    route,
+    'hookledger-events.sql',
+  ])
   expect(readFileSync(join(cwd, route), 'utf8')).toContain('hookledger.receive(request')
 })
 
@@ -56,7 +72,11 @@ it("prints a live migration under environment: 'auto', unless a variable says te
   const { config } = await init('--handlers')
   const database = await createTestDatabase()
   onTestFinished(() => database.drop())
-  const print = (more) => runProcess(['migrate', '--print', '--environment', 'live', ...config], { DATABASE_URL: database.url, ...more })
+  const print = (more) =>
+    runProcess(['migrate', '--print', '--environment', 'live', ...config], {
+      DATABASE_URL: database.url,
+      ...more,
+    })
   const { code, stdout } = await print()
   expect([code, stdout.includes('-- 0001_inbox')]).toEqual([0, true])
   expect((await print({ HOOKLEDGER_ENVIRONMENT: 'test' })).code).toBe(2)

@@ -12,15 +12,20 @@ const scene = useScene(createTestDatabase)
 async function expectOnce(database, command) {
   const { url } = await startServer({ mode: 'inline', database }, command)
   const ids = [...'abcdefgh']
-  const statuses = await Promise.all(ids.flatMap((id) => [id, id, id]).map((id) => post(url, signed({ id }))))
+  const statuses = await Promise.all(
+    ids.flatMap((id) => [id, id, id]).map((id) => post(url, signed({ id }))),
+  )
   expect([new Set(statuses), await scene.credits()]).toEqual([new Set([200]), ids])
   expect(await post(url, { ...signed(), body: '{}' })).toBe(400)
 }
 
 it.each([
   ['bun', '--no-install'],
-  ['deno', 'run --cached-only --allow-net=127.0.0.1 --allow-env --allow-read --allow-sys'],
-])('credits once on %s', (name, flags) => expectOnce(scene.database.url, [join(tools, name, 'bin', name), ...flags.split(' ')]))
+  // Unlike the package, the compiled source imports some of Node's modules without their prefix.
+  ['deno', 'run --unstable-bare-node-builtins --cached-only --allow-net=127.0.0.1 --allow-env --allow-read --allow-sys'],
+])('credits once on %s', (name, flags) =>
+  expectOnce(scene.database.url, [join(tools, name, 'bin', name), ...flags.split(' ')]),
+)
 
 it('credits once behind PgBouncer in transaction mode', async () => {
   const url = new URL(scene.database.url)

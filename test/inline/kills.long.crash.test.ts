@@ -22,7 +22,11 @@ it('credits each event once while processes are killed, and the app moves up and
   const sent = []
   const killed = new Set()
   for (const [phase, modes] of phases.entries()) {
-    const victims = await Promise.all(modes.map((mode) => startServer({ mode, database, diesAt: perPhase / 10, afterCommit: phase >= 3 })))
+    const victims = await Promise.all(
+      modes.map((mode) =>
+        startServer({ mode, database, diesAt: perPhase / 10, afterCommit: phase >= 3 }),
+      ),
+    )
     const servers = [...victims]
     const ids = Array.from({ length: perPhase }, (_, n) => `evt_${phase}_${n}`)
     // The events of the last phase come once more, to processes of the other mode.
@@ -36,7 +40,8 @@ it('credits each event once while processes are killed, and the app moves up and
     await Promise.all(senders)
     const pending = `select event_id from hookledger.webhook_inbox where state not in ('processed', 'ignored')`
     await expect.poll(() => scene.column(pending), { timeout: 120_000 }).toEqual([])
-    for (const [index, { child }] of victims.entries()) if (child.signalCode) killed.add(modes[index])
+    for (const [index, { child }] of victims.entries())
+      if (child.signalCode) killed.add(modes[index])
     for (const { child } of servers) child.kill('SIGKILL')
   }
   expect([...killed].sort()).toEqual(['engine', 'inline'])

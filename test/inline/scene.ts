@@ -8,7 +8,13 @@ import { credit, creditsSql, pay } from './sender.ts'
 export function useScene(createDatabase = createHookledgerDatabase) {
   const open = (create, run, options) => {
     const handlers = [handle('pay', 'paid', run)]
-    const app = create({ database: scene.pool, environment: 'test', sources: { pay }, handlers, ...options })
+    const app = create({
+      database: scene.pool,
+      environment: 'test',
+      sources: { pay },
+      handlers,
+      ...options,
+    })
     onTestFinished(() => app.stop())
     return app
   }

@@ -6,7 +6,12 @@ export const sourceWith = (options = {}) =>
   hmac({
     signingSecrets,
     header: 'x-signature',
-    describe: ({ field }) => ({ id: field('id'), type: field('type'), environment: field('mode'), account: field('account') }),
+    describe: ({ field }) => ({
+      id: field('id'),
+      type: field('type'),
+      environment: field('mode'),
+      account: field('account'),
+    }),
     ...options,
   })
 

@@ -16,7 +16,10 @@ const handler = handle('pay', 'paid', async (input) => {
 })
 const options = { database, environment: 'test', sources: { pay }, handlers: [handler] }
 const more = { inlineTable: 'hookledger_events', limits: { partitionsAheadDays: 3 } }
-const app = mode === 'engine' ? (await import('hookledger')).createHookledger({ ...options, ...more }) : createInline(options)
+const app =
+  mode === 'engine'
+    ? (await import('hookledger')).createHookledger({ ...options, ...more })
+    : createInline(options)
 await app.start?.()
 
 const { Bun, Deno } = globalThis

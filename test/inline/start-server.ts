@@ -8,7 +8,10 @@ const offline = { DO_NOT_TRACK: '1', BUN_ENABLE_CRASH_REPORTING: '0', DENO_NO_UP
 /** Starts `server.ts`. `url` is set only while it listens. */
 export async function startServer(options, [program, ...flags] = [process.execPath]) {
   const line = [...flags, compiled('test/inline/server.ts'), JSON.stringify(options)]
-  const child = spawn(program, line, { env: localEnv(offline), stdio: ['ignore', 'pipe', 'inherit'] })
+  const child = spawn(program, line, {
+    env: localEnv(offline),
+    stdio: ['ignore', 'pipe', 'inherit'],
+  })
   onTestFinished(() => void child.kill('SIGKILL'))
   const server = { child, url: undefined }
   child.stdout.once('data', (port) => (server.url = `http://127.0.0.1:${Number(port)}`))

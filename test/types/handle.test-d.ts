@@ -2,9 +2,14 @@ import { handle, type HandlerInput } from 'hookledger/inline'
 
 type Paid = { id: number; data: { account: string } }
 
-handle('payments', 'paid', async ({ event, db }: HandlerInput<Paid>) => {
-  await db.query('select $1', [event.data.account.trim(), event.id.toFixed(), event.receivedAt])
-}, { oneAtATime: (event) => event.data.account })
+handle(
+  'payments',
+  'paid',
+  async ({ event, db }: HandlerInput<Paid>) => {
+    await db.query('select $1', [event.data.account.trim(), event.id.toFixed(), event.receivedAt])
+  },
+  { oneAtATime: (event) => event.data.account },
+)
 
 handle('payments', 'paid', async ({ event, db }) => {
   // @ts-expect-error Without an annotation, the data is unknown.

@@ -10,7 +10,10 @@ export const sampleFile = 'sample-event.json'
 const sample = { id: 'evt_1', type: 'invoice.paid', data: { invoice: 'in_1', amount: 4900 } }
 
 /** The files beside the configuration and the route. */
-export function handlerFiles(isInline: boolean, header: string | undefined): { path: string; content: string }[] {
+export function handlerFiles(
+  isInline: boolean,
+  header: string | undefined,
+): { path: string; content: string }[] {
   return [
     ...(isInline ? [{ path: tableFile, content: `${inlineTableSql};\n` }] : []),
     ...(header ? [{ path: sampleFile, content: `${JSON.stringify(sample, null, 2)}\n` }] : []),
@@ -26,7 +29,9 @@ const recordInvoice = handle('${hmacSource}', 'invoice.paid', async ({ event, db
   await db.query('insert into paid_invoices (id, amount) values ($1, $2)', [invoice, amount])
 })`
 
-const hmacText = (header: string): string => `// A hex SHA-256 HMAC of the body. For other schemes, set prefix, encoding or timestampHeader.
+const hmacText = (
+  header: string,
+): string => `// A hex SHA-256 HMAC of the body. For other schemes, set prefix, encoding or timestampHeader.
     ${hmacSource}: hmac({
       signingSecrets: [process.env.HMAC_WEBHOOK_SECRET],
       header: '${header}',
@@ -34,7 +39,12 @@ const hmacText = (header: string): string => `// A hex SHA-256 HMAC of the body.
     })`
 
 /** The text of the configuration. Without a header, the sender is Stripe. */
-export function handlerConfig(names: VariableNames, hasOldEndpoint: boolean, isInline: boolean, header: string | undefined): string {
+export function handlerConfig(
+  names: VariableNames,
+  hasOldEndpoint: boolean,
+  isInline: boolean,
+  header: string | undefined,
+): string {
   const imports = isInline
     ? `import { createInline, handle, inlineTableSql, ${header ? 'hmac, type HandlerInput' : 'stripe'} } from 'hookledger/inline'`
     : `import { createHookledger, handle, type HandlerInput } from 'hookledger'

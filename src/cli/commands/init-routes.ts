@@ -23,7 +23,12 @@ const staffAccess = `// Return { actor: user.email, roles: ['operator'] } for yo
 const ownerAccess = `// Your browser asks for it at /ops/console, and you are then an admin. For a team, use authorize instead.
   password: process.env.CONSOLE_PASSWORD,`
 
-function nextRoutes(root: string, webhookFolder: string, way: WayIn | undefined, source: string): FrameworkRoutes['files'] {
+function nextRoutes(
+  root: string,
+  webhookFolder: string,
+  way: WayIn | undefined,
+  source: string,
+): FrameworkRoutes['files'] {
   if (way === 'inline') {
     const code = `export const POST = (request: Request) => hookledger.receive(request, { source: '${source}' })`
     return [sourceFile(`${root}app/${webhookFolder}/route.ts`, '', code)]
@@ -114,7 +119,10 @@ export function frameworkRoutes(
       files: nextRoutes(nextRoot(cwd), webhookFolder, way, source),
       folder: '.',
       path: `/${webhookFolder}`,
-      step: way === 'inline' ? `give the sender the URL of /${webhookFolder}` : 'in production, set CRON_SECRET and call /api/hookledger/cron every minute',
+      step:
+        way === 'inline'
+          ? `give the sender the URL of /${webhookFolder}`
+          : 'in production, set CRON_SECRET and call /api/hookledger/cron every minute',
     }
   }
   const server = servers(source).find(({ dependency }) => dependency in dependencies)
@@ -153,5 +161,8 @@ function sourceFile(
   code: string,
   config = posix.relative(posix.dirname(path), 'hookledger.config'),
 ): FrameworkRoutes['files'][number] {
-  return { path, content: `${imports}\nimport { hookledger } from '${config}'\n\n${code}\n`.trimStart() }
+  return {
+    path,
+    content: `${imports}\nimport { hookledger } from '${config}'\n\n${code}\n`.trimStart(),
+  }
 }

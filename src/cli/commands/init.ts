@@ -49,8 +49,13 @@ export const initCommand: CommandDef = command(
       'Sell a download with Stripe Checkout, and email it (default: a billing catalogue)',
     ),
     handlers: flag('Run your SQL once per event (default: a billing catalogue)'),
-    inline: flag('Run your SQL once per event, with one table and no worker (default: a billing catalogue)'),
-    hmac: option('With --inline or --handlers, receive from a sender that signs in this header (default: Stripe)', 'HEADER'),
+    inline: flag(
+      'Run your SQL once per event, with one table and no worker (default: a billing catalogue)',
+    ),
+    hmac: option(
+      'With --inline or --handlers, receive from a sender that signs in this header (default: Stripe)',
+      'HEADER',
+    ),
     orders: flag('Fulfill the orders in your own table (default: a billing catalogue)'),
     call: option(
       'With --orders, have this route of your app fulfill them (default: a function)',
@@ -73,18 +78,30 @@ export const initCommand: CommandDef = command(
     const variables = variableNamesOf(world.cwd)
     if (existing.length > 0 || hmac) delete variables.STRIPE_WEBHOOK_SECRET
     if (hmac || way === 'inline') delete variables.STRIPE_API_KEY
-    const { files = [], folder = '.', ...routes } = frameworkRoutes(world.cwd, existing, way, hmac && hmacSource) ?? {}
+    const {
+      files = [],
+      folder = '.',
+      ...routes
+    } = frameworkRoutes(world.cwd, existing, way, hmac && hmacSource) ?? {}
     const hasServer =
       way === 'checkout' && !('framework' in routes && routes.framework === 'Next.js')
     const tools = toolsOf(world.cwd, world.program, way, hasServer, !hmac)
     const shop = hasServer ? checkoutServer(folder) : shopFiles(world.cwd, way, variables)
     const own = {
       path: posix.join(folder, 'hookledger.config.ts'),
-      content: way === 'inline' || hmac ? handlerConfig(variables, existing.length > 0, way === 'inline', hmac) : configFile(variables, existing.length > 0, way, call),
+      content:
+        way === 'inline' || hmac
+          ? handlerConfig(variables, existing.length > 0, way === 'inline', hmac)
+          : configFile(variables, existing.length > 0, way, call),
     }
     const written: string[] = []
     const kept: string[] = []
-    for (const { path, content } of [own, ...files, ...shop, ...handlerFiles(way === 'inline', hmac)])
+    for (const { path, content } of [
+      own,
+      ...files,
+      ...shop,
+      ...handlerFiles(way === 'inline', hmac),
+    ])
       (write(join(world.cwd, path), content) ? written : kept).push(path)
     out.result<InitReport>(
       {
@@ -111,7 +128,8 @@ function callUrl(text: string, way: WayIn): URL {
 }
 
 function headerName(text: string, way: WayIn): string {
-  if (way !== 'inline' && way !== 'handlers') throw usageError('--hmac needs --inline or --handlers')
+  if (way !== 'inline' && way !== 'handlers')
+    throw usageError('--hmac needs --inline or --handlers')
   if (/^\w[\w-]*$/.test(text)) return text.toLowerCase()
   throw usageError('--hmac must be the name of a header, such as x-signature')
 }
@@ -182,7 +200,10 @@ function steps(
   { routes, handlers, inline, hmac, orders, checkout, call, written }: InitReport,
   { program, add, missing }: Tools,
 ): string[][] {
-  const forward = routes === undefined || inline || hmac ? '' : ` --forward-to http://localhost:3000${routes.path}`
+  const forward =
+    routes === undefined || inline || hmac
+      ? ''
+      : ` --forward-to http://localhost:3000${routes.path}`
   const isNext = routes?.framework === 'Next.js'
   const server = written.find((path) => path.endsWith('shop.mjs'))
   const startApp = isNext
@@ -224,7 +245,9 @@ function steps(
       `In production, set APP_URL, RESEND_API_KEY, OWNER_EMAIL, and a random DOWNLOAD_SECRET${isNext || server ? ' and CONSOLE_PASSWORD' : ''}.`,
     ],
     inline && [`Add ${tableFile} to your migrations.`],
-    (inline || hmac) && [`In production, set HOOKLEDGER_ENVIRONMENT=live and ${hmac ? 'HMAC_WEBHOOK_SECRET' : 'the signing secret'}.`],
+    (inline || hmac) && [
+      `In production, set HOOKLEDGER_ENVIRONMENT=live and ${hmac ? 'HMAC_WEBHOOK_SECRET' : 'the signing secret'}.`,
+    ],
     isNext && [`Finally, ${routes.step}.`],
   ].filter((step) => Array.isArray(step))
 }

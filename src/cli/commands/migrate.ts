@@ -51,7 +51,10 @@ export const migrateCommand: CommandDef = command(
     const { environment } = project.parts.config
     const { options } = project.parts
     // The printed SQL runs elsewhere, so this machine need not have production's variables.
-    const isOpen = args.print === true && options.environment === 'auto' && statedEnvironment(options) === undefined
+    const isOpen =
+      args.print === true &&
+      options.environment === 'auto' &&
+      statedEnvironment(options) === undefined
     if (args.environment !== undefined && args.environment !== environment && !isOpen) {
       throw usageError(
         statedEnvironment(options) === undefined

@@ -23,7 +23,10 @@ async function sourceOf(
   args: { provider: string; config: string | undefined },
 ): Promise<Source> {
   const project = await openAnyProject(world, args.config)
-  const sources = 'inline' in project ? configuredSources(project.options.sources, 'test') : project.parts.config.sources
+  const sources =
+    'inline' in project
+      ? configuredSources(project.options.sources, 'test')
+      : project.parts.config.sources
   requireKnown('source', args.provider, sources.keys())
   return sources.get(args.provider)?.source as Source
 }

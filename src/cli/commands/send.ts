@@ -156,12 +156,18 @@ async function post(url: string, event: TestEvent): Promise<string> {
   }
 }
 
-function sendText(report: Awaited<ReturnType<typeof send>>, program: string, isStored: boolean): string {
+function sendText(
+  report: Awaited<ReturnType<typeof send>>,
+  program: string,
+  isStored: boolean,
+): string {
   const refused = Object.entries(report.refused).map(([status, times]) => `${times} × ${status}`)
   return [
     `${report.event_type} ${report.event_id}: ${plural(report.sent, 'delivery')} to ${report.url}, ${report.accepted} accepted`,
     ...(refused.length === 0 ? [] : [`rejected or failed: ${refused.join(', ')}`]),
-    ...(report.accepted === 0 || !isStored ? [] : [`see the result: ${program} explain ${report.event_id}`]),
+    ...(report.accepted === 0 || !isStored
+      ? []
+      : [`see the result: ${program} explain ${report.event_id}`]),
   ].join('\n')
 }
 

@@ -60,7 +60,10 @@ export function provideEmails(
 }
 
 /** The secret of `init --hmac`, for an app that has such a source and no secret of its own. */
-export function hmacVariables(environment: Environment, sources: Readonly<Record<string, Source>>): Record<string, string> {
+export function hmacVariables(
+  environment: Environment,
+  sources: Readonly<Record<string, Source>>,
+): Record<string, string> {
   const isUsed = Object.values(sources).some(({ provider }) => provider === 'hmac')
   const isOwn = environment.value('HMAC_WEBHOOK_SECRET') !== developmentSecret
   return isUsed && !isOwn ? { HMAC_WEBHOOK_SECRET: developmentSecret } : {}

@@ -247,9 +247,20 @@ export class DevSession {
     environment.provide({ DATABASE_URL: this.#postgres.url })
   }
 
-  async #runInline(loaded: LoadedInline, { host, port, simulated }: DevOptions, providerUrl: string, emailUrl: string): Promise<void> {
+  async #runInline(
+    loaded: LoadedInline,
+    { host, port, simulated }: DevOptions,
+    providerUrl: string,
+    emailUrl: string,
+  ): Promise<void> {
     if (simulated !== null) throw needsEngine('--simulate')
-    const place = { host, port: port ?? defaultPort, isPortFixed: port !== undefined, providerUrl, emailUrl }
+    const place = {
+      host,
+      port: port ?? defaultPort,
+      isPortFixed: port !== undefined,
+      providerUrl,
+      emailUrl,
+    }
     await serveInline(loaded, place, this.#world.environment, this.#out, this.#closing)
     await this.#shutdown.requested
   }

@@ -9,7 +9,14 @@ import type { Closing } from '../closing.ts'
 import type { LoadedInline } from '../config-file.ts'
 import type { Environment } from '../environment.ts'
 import type { Output } from '../format/output.ts'
-import { developmentSecret, hmacVariables, removeDevFile, writeDevEnv, writeDevFile, type DevFile } from './dev-file.ts'
+import {
+  developmentSecret,
+  hmacVariables,
+  removeDevFile,
+  writeDevEnv,
+  writeDevFile,
+  type DevFile,
+} from './dev-file.ts'
 
 interface Place extends Pick<DevFile, 'providerUrl' | 'emailUrl'> {
   readonly host: string
@@ -28,7 +35,10 @@ export async function serveInline(
 ): Promise<void> {
   environment.provide({ HOOKLEDGER_ENVIRONMENT: 'test' })
   const { connected } = openInline(options)
-  closing.add('database', async () => void (await Promise.all([inline.stop(), connected.close?.()])))
+  closing.add(
+    'database',
+    async () => void (await Promise.all([inline.stop(), connected.close?.()])),
+  )
   await setup?.({ query: (text) => connected.database.query({ text }) })
   const url = await listen(inline, place, closing)
   const { dataDir, databaseUrl = '' } = environment
@@ -39,7 +49,14 @@ export async function serveInline(
     ...hmacVariables(environment, options.sources),
   })
   const { providerUrl, emailUrl } = place
-  writeDevFile(dataDir, { url, databaseUrl, pid: process.pid, providerUrl, emailUrl, isInline: true })
+  writeDevFile(dataDir, {
+    url,
+    databaseUrl,
+    pid: process.pid,
+    providerUrl,
+    emailUrl,
+    isInline: true,
+  })
   closing.add('dev.json', () => removeDevFile(dataDir))
   const webhooks = `${url}/webhooks/${Object.keys(options.sources)[0]}`
   out.result({ url, webhooks, database_url: databaseUrl, env_file: envFile }, (safe, style) =>
@@ -52,9 +69,14 @@ export async function serveInline(
   )
 }
 
-async function listen(inline: LoadedInline['inline'], { host, port, isPortFixed }: Place, closing: Closing): Promise<string> {
+async function listen(
+  inline: LoadedInline['inline'],
+  { host, port, isPortFixed }: Place,
+  closing: Closing,
+): Promise<string> {
   const server = createServer((request, response) => {
-    const [, source = '', account] = /^\/webhooks\/([^/?]+)(?:\/([^/?]+))?/.exec(request.url ?? '') ?? []
+    const [, source = '', account] =
+      /^\/webhooks\/([^/?]+)(?:\/([^/?]+))?/.exec(request.url ?? '') ?? []
     void createNodeHandler({ ...inline, source, account })(request, response)
   })
   await once(server.listen(port, host), 'listening').catch((cause: NodeJS.ErrnoException) => {

@@ -70,5 +70,7 @@ function keyOf({ handler, body, event }: Plain): string {
 
 /** Two keys with the same hash only take turns needlessly. */
 function lockIds(scopes: readonly string[], key: string): string[] {
-  return scopes.map((scope) => hash('sha256', `hookledger ${scope} ${key}`, 'buffer').readBigInt64BE().toString())
+  return scopes.map((scope) =>
+    hash('sha256', `hookledger ${scope} ${key}`, 'buffer').readBigInt64BE().toString(),
+  )
 }

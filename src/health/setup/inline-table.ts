@@ -4,7 +4,10 @@ import type { Database } from '../../postgres/executor.ts'
 import type { Diagnosis } from '../../postgres/schema/diagnosis.ts'
 
 /** `named` is the quoted table of the option `inlineTable`. */
-export async function diagnoseInlineTable(db: Database, named: string | undefined): Promise<Diagnosis[]> {
+export async function diagnoseInlineTable(
+  db: Database,
+  named: string | undefined,
+): Promise<Diagnosis[]> {
   const tables = await db.query<{ name: string; is_named: boolean | null; rights: string[] }>({
     text: `select format('%s.%I', relnamespace::regnamespace, relname) as name, oid = to_regclass($1) as is_named,
         array(select r from unnest('{select,insert,delete}'::text[]) r

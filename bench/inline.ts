@@ -1,0 +1,101 @@
+/** `createInline` against a hand-written handler. Both are warm, and take turns. Run `npm run build` first. */
+import { fork, type ChildProcess } from 'node:child_process'
+import { createHmac, randomUUID } from 'node:crypto'
+import { createTableSql } from '../src/inbox/inline-table.ts'
+import { startDelayProxy } from './end-to-end/delay-proxy.ts'
+import { median, rounded } from './figures.ts'
+import { sendAll, signedBytes } from './raw-client.ts'
+import type { BenchContext, Report } from './report.ts'
+import { dropSchemas, withClient } from './server.ts'
+
+const secret = 'bench_secret_0123456789'
+const connections = 16
+const accounts = 1000
+const warmUps = 2
+const tables = `create schema bench_inline; ${createTableSql('bench_inline.events')};
+  create table bench_inline.processed (event_id text primary key, event_type text not null, received_at timestamptz not null default now());
+  create table bench_inline.accounts (id integer primary key, credits integer not null default 0);
+  insert into bench_inline.accounts select generate_series(0, ${accounts - 1})`
+
+type Pair = Record<'handWritten' | 'inline', { rate: number; peakMb: number }>
+
+export async function benchInline(context: BenchContext): Promise<Report> {
+  const [local, away] = [await compare(context, 0), await compare(context, 2)]
+  return {
+    bench: 'inline',
+    unit: 'events per second',
+    conditions: { events: String(context.options.events), connections: String(connections) },
+    results: [
+      { delayMs: 0, ...local },
+      { delayMs: 2, ...away },
+    ],
+    ratios: {
+      local: rounded(local.inline.rate / local.handWritten.rate),
+      away: rounded(away.inline.rate / away.handWritten.rate),
+      hand_written_memory: rounded(local.handWritten.peakMb / local.inline.peakMb),
+    },
+    floors: { local: 0.95, away: 1, hand_written_memory: rounded(1 / 1.2) },
+  }
+}
+
+async function compare(
+  { server, options: { events, rounds } }: BenchContext,
+  delayMs: number,
+): Promise<Pair> {
+  await withClient(server.url, (client) => client.query(tables))
+  const proxy = await startDelayProxy(server.url, delayMs)
+  const apps = ['handWritten', 'inline'].map((route) => {
+    const child = fork(new URL('inline-child.js', import.meta.url), [route, proxy.url, secret], {
+      execArgv: [],
+    })
+    return { route, child, port: numberFrom(child), rates: [] as number[] }
+  })
+  try {
+    await Promise.all(apps.map(({ port }) => port))
+    for (let round = 0; round < warmUps + rounds; round++)
+      for (const { port, rates } of round % 2 ? apps.toReversed() : apps)
+        rates.push(await turn(await port, events))
+    const sum = 'select sum(credits)::integer as n from bench_inline.accounts'
+    const { rows } = await withClient(server.url, (client) => client.query<{ n: number }>(sum))
+    if (rows[0]?.n !== apps.length * (warmUps + rounds) * events)
+      throw new Error('the credits differ from the events')
+    const results = apps.map(async ({ route, child, rates }) => {
+      child.send('memory')
+      return [
+        route,
+        {
+          rate: Math.round(median(rates.slice(warmUps))),
+          peakMb: Math.round(await numberFrom(child)),
+        },
+      ]
+    })
+    return Object.fromEntries(await Promise.all(results)) as Pair
+  } finally {
+    for (const { child } of apps) child.kill()
+    proxy.close()
+    await dropSchemas(server.url, ['bench_inline'])
+  }
+}
+
+function numberFrom(child: ChildProcess): Promise<number> {
+  return new Promise((resolve, reject) => {
+    child
+      .once('message', resolve)
+      .once('exit', () => reject(new Error('a server ended: run "npm run build" first')))
+  })
+}
+
+/** Returns the events per second. */
+async function turn(port: number, events: number): Promise<number> {
+  const requests = Array.from({ length: events }, (_, n) => {
+    const body = Buffer.from(
+      JSON.stringify({ id: randomUUID(), type: 'paid', data: { account: n % accounts } }),
+    )
+    return signedBytes(body, {
+      'x-signature': createHmac('sha256', secret).update(body).digest('hex'),
+    })
+  })
+  const startedAt = performance.now()
+  await sendAll(port, requests, connections)
+  return (1000 * events) / (performance.now() - startedAt)
+}
