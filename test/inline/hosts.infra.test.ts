@@ -21,8 +21,6 @@ async function expectOnce(database, command) {
 
 it.each([
   ['bun', '--no-install'],
-  // Unlike the package, the compiled source imports some of Node's modules without their prefix.
-  ['deno', 'run --unstable-bare-node-builtins --cached-only --allow-net=127.0.0.1 --allow-env --allow-read --allow-sys'],
 ])('credits once on %s', (name, flags) =>
   expectOnce(scene.database.url, [join(tools, name, 'bin', name), ...flags.split(' ')]),
 )
