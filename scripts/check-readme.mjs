@@ -1,4 +1,4 @@
-/** Runs the shell steps of the README as printed, from the packed package, up to the email of a sale. */
+/** Runs the quick start of the README as printed, from the packed package, up to the email of a sale. */
 import { execSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -19,7 +19,8 @@ async function until(find, problem) {
 export async function checkReadme(tarball) {
   const readme = readFileSync(join(import.meta.dirname, '../README.md'), 'utf8')
   const hasPostgres = spawnSync('pg_config', ['--bindir']).status === 0
-  const [first] = [...readme.matchAll(/^```sh\n([^]*?)\n```$/gm)].map(([, block]) =>
+  const [, quickStart] = readme.split('\n## Try a sale\n')
+  const [first] = [...quickStart.matchAll(/^```sh\n([^]*?)\n```$/gm)].map(([, block]) =>
     block
       .replace(/\/path\/to\/\S+/, tarball)
       .split('\n')

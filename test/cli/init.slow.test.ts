@@ -84,13 +84,15 @@ describe('hookledger init', () => {
     expect(options.sources.stripe.verify(request, Date.now())).toMatchObject({ ok: true })
   })
 
-  it("writes the README's configuration with --checkout, and refuses two ways at once", async () => {
+  it("writes the guide's configuration with --checkout, and refuses two ways at once", async () => {
     expect((await run(['init', '--handlers', '--orders'], { cwd: directory })).code).toBe(2)
     const { stdout } = await run(['init', '--checkout'], { cwd: directory })
     expect(stdout).toContain('pg stripe resend')
     const written = readFileSync(join(directory, 'hookledger.config.ts'), 'utf8')
-    const shown = blocks(page('README.md')).find(({ file }) => file === 'hookledger.config.ts')
-    // The README's email and `fulfill` are cut to one product. A test of the manual runs them.
+    const shown = blocks(page('docs/guides/checkout.md')).find(
+      ({ file }) => file === 'hookledger.config.ts',
+    )
+    // The guide's email and `fulfill` are cut to one product. A test of the manual runs them.
     const shared = shown.text.replace(/^const email [^]*?^\}\)|^ {6}const to [^]*?^ {4}\}/gm, '')
     expect(shared).toContain('async changed')
     for (const line of shared.split('\n')) expect(written).toContain(line.replace(/new Date.*/, ''))

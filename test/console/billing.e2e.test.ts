@@ -377,7 +377,7 @@ it('shows a trial while the provider does not respond, and its list price afterw
   expect(faults).toEqual([])
 })
 
-// `npm run screenshots` keeps this picture for the README.
+// `npm run screenshots` keeps this picture for the manual.
 it('fits a plan, a balance and the payments on the first screen', async () => {
   const pro = { ...products.solo, credits: { tokens: 1000 } }
   const billing = { products: { pro, pack: products.pack }, operatorActions: ['refund', 'cancel'] }

@@ -8,6 +8,7 @@ import type { FastifyInstance } from 'fastify'
 import PgBoss from 'pg-boss'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { createHookledger, stripe, type Hookledger, type HookledgerOptions } from 'hookledger'
+import { inlineTableSql } from 'hookledger/inline'
 import { recordOperations, refundCreated, simulateStripe } from 'hookledger/testing'
 import { configFile } from '../../src/cli/commands/init-files.ts'
 import { stripeDelivery } from '../../src/dev/testing/deliveries.ts'
@@ -185,8 +186,7 @@ it('docs/guides/handlers.md logs one refund for three deliveries', async () => {
   expect(await rowsOf('table refund_log')).toEqual([{ id: 're_1', amount: '900' }])
 })
 
-describe('README.md', () => {
-  // scripts/check-readme.mjs runs its shell steps.
+describe('docs/guides/checkout.md', () => {
   it('emails a sale once, through a 429 and a lost response, and revokes it after a refund', async () => {
     const resend = await startResendMock()
     closing.push(resend.close)
@@ -197,7 +197,7 @@ describe('README.md', () => {
     vi.stubEnv('DOWNLOAD_SECRET', 'a_secret_of_the_shop')
     await rowsOf(`create table public.downloads
       (token text, order_id text, product text, file text, quantity numeric, revoked boolean)`)
-    const { simulated, files } = await withStripe('README.md')
+    const { simulated, files } = await withStripe('docs/guides/checkout.md')
     const { double } = simulated
     const url = await listening((await files.load('app.ts')).app.listen(0))
     const bodies = []
@@ -224,6 +224,41 @@ describe('README.md', () => {
     expect(rows).toMatchObject([{ order_id: id, revoked: true }])
     const text = `Download it here: https://shop.example/download/${rows[0].token}`
     expect(resend.emails).toMatchObject([{ to: 'ada@example.com', text }])
+  })
+})
+
+// scripts/check-readme.mjs runs its quick start.
+describe('README.md', () => {
+  it('credits an invoice once when three copies race', async () => {
+    vi.stubEnv('HOOKLEDGER_ENVIRONMENT', 'test')
+    await rowsOf(inlineTableSql)
+    await rowsOf(`create table accounts as select 'cus_1' as customer, 0 as credits`)
+    const { app, webhooks } = await (await open('README.md')).load('app.ts')
+    closing.push(() => webhooks.stop())
+    const url = await listening(app.listen(0))
+    const object = { id: 'in_1', object: 'invoice', customer: 'cus_1', amount_paid: 900 }
+    const event = { id: 'evt_1', object: 'event', type: 'invoice.paid', livemode: false }
+    const body = JSON.stringify({
+      ...event,
+      created: Math.floor(Date.now() / 1000),
+      data: { object },
+    })
+    const request = { method: 'POST', body, headers: signStripe(body, secret) }
+    const post = async () => (await fetch(`${url}/webhooks/stripe`, request)).status
+    expect(await Promise.all([post(), post(), post()])).toEqual([200, 200, 200])
+    expect(await rowsOf('select credits from accounts')).toEqual([{ credits: 900 }])
+  })
+
+  it('records a sale, and revokes it after a refund', async () => {
+    await rowsOf('create table downloads (order_id text, email text, revoked boolean)')
+    const { simulated } = await withStripe('README.md')
+    const price = simulated.double.createPrice({ id: 'price_ebook', unitAmount: 1900 }).id
+    const { id } = simulated.double.createSession({ lines: [{ price }] })
+    const email = 'ada@example.com'
+    await simulated.pay(id, { email })
+    expect(await rowsOf('table downloads')).toEqual([{ order_id: id, email, revoked: false }])
+    await simulated.refund(id)
+    expect(await rowsOf('table downloads')).toEqual([{ order_id: id, email, revoked: true }])
   })
 
   it('says how many tables migrate creates', async () => {
