@@ -36,17 +36,12 @@ it('names the customer, the order and its money, and prefers the fix in the evid
 
 it('offers the pages about access once a shop has granted some', async () => {
   const { hookledger, pool } = await openShop()
-  expect(await unusedPages(partsOf(hookledger))).toEqual([
-    'customers',
-    'grant',
-    'workflows',
-    'payments',
-  ])
+  expect(await unusedPages(partsOf(hookledger))).toEqual(['customers', 'grant', 'workflows'])
   const grant = { subject: 'user:ada', entitlements: ['pro'], reason: 'a gift', actor: 'grace' }
   const client = await pool.connect()
   await client.query('begin')
   await hookledger.grant(client, grant)
   await client.query('commit')
   client.release()
-  expect(await unusedPages(partsOf(hookledger))).toEqual(['workflows', 'payments'])
+  expect(await unusedPages(partsOf(hookledger))).toEqual(['workflows'])
 })

@@ -7,6 +7,12 @@ const root = join(import.meta.dirname, '../..')
 const shown = 15
 
 export const fileTimes: Reporter = {
+  // Vitest explains failures only at the end, which is an hour away in CI.
+  onTestCaseResult(test) {
+    const [error] = test.result().errors ?? []
+    if (error !== undefined && process.env['CI'])
+      process.stdout.write(`FAILED ${test.fullName}\n${error.stack}\n${error.diff ?? ''}\n`)
+  },
   onTestRunEnd(modules) {
     // A run of a few files already shows their times, and must not replace a whole record.
     if (modules.length <= shown) return
