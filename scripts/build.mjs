@@ -6,9 +6,11 @@
 import * as fs from 'node:fs'
 import { createRequire } from 'node:module'
 import { dirname, isAbsolute, join, resolve } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import { gzipSync } from 'node:zlib'
 import { build } from 'rolldown'
 import { isolatedDeclarationSync } from 'rolldown/experimental'
+import { tsImport } from 'tsx/esm/api'
 import { buildConsoleIfOlder } from './build-console.mjs'
 import { bundleHttpClient } from './bundle-http-client.mjs'
 import { billOfMaterials, isBundled, licenseNotices } from './bundled-packages.mjs'
@@ -58,6 +60,16 @@ async function embeddedConsole() {
 export const pageFiles = () => new Map([${files.join(', ')}])`
 }
 
+const migrations = source('postgres/schema/migrations.generated')
+
+/** They are compressed, because they restate many functions. `hookledger migrate --print` shows their text. */
+async function embeddedMigrations() {
+  const all = (await tsImport(pathToFileURL(migrations).href, import.meta.url)).migrations
+  const packed = gzipSync(JSON.stringify(all)).toString('base64')
+  return `import { gunzipSync } from 'node:zlib'
+export const migrations = JSON.parse(gunzipSync(Buffer.from('${packed}', 'base64')))`
+}
+
 /** Only the manual's generator reads the `meaning` of a kind of finding, so every route would carry it for nothing. */
 const withoutMeanings = {
   filter: { id: /src\/(?:workflow\/kinds\/.*|.*[/-]kinds)\.ts$/ },
@@ -67,6 +79,7 @@ const withoutMeanings = {
 function bundle(format, dir, names) {
   const replacements = {
     [source('server/console/page-files')]: embeddedConsole,
+    [migrations]: embeddedMigrations,
     [source('runtime/optional-packages')]: () =>
       `export { requireOptional, stripePackageVersion } from '#optional'`,
     // Its require('util') would need import.meta.url, which an application's CommonJS bundle lacks.
@@ -108,7 +121,7 @@ function bundle(format, dir, names) {
       },
     ],
     treeshake: { moduleSideEffects: 'no-external' },
-    checks: { pluginTimings: false },
+    checks: { ineffectiveDynamicImport: false, pluginTimings: false },
     experimental: { attachDebugInfo: 'none' },
     output: {
       format,
