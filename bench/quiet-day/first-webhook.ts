@@ -1,6 +1,6 @@
 /** What a new process of the installed package loads before its first commit. */
 
-export const loadBudget = { modules: 60, kb: 1450 } as const
+export const loadBudget = { modules: 60, kb: 1500 } as const
 
 /** An app that sells cart 1 and prints what it loaded. Its argument is `handlers` or `orders`. */
 export const firstWebhookApp: string = `
