@@ -27,6 +27,7 @@ import { refuseOldSdk } from '../providers/stripe/sdk.ts'
 import { retryOnLocks } from '../postgres/lock-retry.ts'
 import { sqlstateOf } from '../postgres/sqlstate.ts'
 import type { Job } from '../runtime/jobs.ts'
+import { diagnoseInlineTable } from './inline-check.ts'
 import { readKnownStart, stampStart } from './known-start.ts'
 import { reviveVersions, versionsJob, type Running } from './rollbacks.ts'
 import type { StartConfig } from './start-config.ts'
@@ -151,8 +152,12 @@ export class Registration {
 
   /** It must succeed before a start is stamped, because later instances skip it. */
   async #checkFeatures(isLazy: boolean): Promise<string[]> {
-    const { features, database } = this.#parts
+    const { config, features, database } = this.#parts
     const warnings: string[] = []
+    // These can repeat a handler, so they are printed even without the option `log`.
+    if (config.handlers.length > 0)
+      for (const { message } of await diagnoseInlineTable(database(), config.inlineTable))
+        process.emitWarning(message, { type: 'HookledgerWarning' })
     for (const { start } of await features())
       warnings.push(...((await start?.check?.(database(), isLazy)) ?? []))
     return warnings

@@ -13,6 +13,7 @@ export interface StartConfig {
   readonly sources: ReadonlyMap<string, ConfiguredSource>
   readonly workflows: readonly Workflow[]
   readonly handlers: readonly PlainHandler[]
+  readonly inlineTable: string | undefined
   readonly registry: Registry
   readonly destinations: ReadonlyMap<string, Destination>
   readonly entitlementRules: Readonly<Record<string, Combine>>

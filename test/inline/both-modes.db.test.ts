@@ -2,7 +2,7 @@ import { drizzle } from 'drizzle-orm/node-postgres'
 import { handle, joinable, notOurs, PermanentError } from 'hookledger'
 import { kysely } from 'hookledger/kysely'
 import { describe, expect, it } from 'vitest'
-import { diagnoseInlineTable } from '../../src/health/setup/inline-table.ts'
+import { diagnoseInlineTable } from '../../src/maintenance/inline-check.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import { runUpkeep } from '../../src/maintenance/upkeep.ts'
 import { workOff } from '../support/probe.ts'
@@ -162,6 +162,16 @@ describe('moving up', () => {
       expect(await waiting).toEqual(['processed'])
     },
   )
+
+  it('warns at the start if inlineTable was forgotten', async () => {
+    await deliver(scene.inline(), signed())
+    const warnings = []
+    const listen = ({ message }) => warnings.push(message)
+    process.on('warning', listen)
+    await partsOf(scene.engine(undefined, { inlineTable: undefined })).register()
+    process.off('warning', listen)
+    expect(warnings.join()).toContain("set inlineTable: 'public.hookledger_events'")
+  })
 
   it('reports a table that is not named or is missing, and prunes the named one', async () => {
     const parts = partsOf(scene.engine())
