@@ -56,12 +56,15 @@ function paymentHistory(order: number, id: string): ProviderPayment[] {
   return history.map((change) => ({ ...change, id }))
 }
 
-function keptOf({ amount, refunds = [], disputes = [] }: ProviderPayment): number {
+const keptOf = (payment: ProviderPayment): number => Math.max(0, balanceOf(payment))
+
+/** It is negative if more went back than came in. */
+function balanceOf({ amount, refunds = [], disputes = [] }: ProviderPayment): number {
   const gone = [
     ...refunds.filter(({ status }) => status === 'succeeded'),
     ...disputes.filter(({ status }) => status === 'lost'),
   ].reduce((sum, each) => sum + Number(each.amount?.amount ?? Infinity), 0)
-  return Math.max(0, Number(amount?.amount ?? 0) - gone)
+  return Number(amount?.amount ?? 0) - gone
 }
 
 type Shop = Awaited<ReturnType<typeof openShop>>
@@ -250,8 +253,10 @@ function faultsOf({ provider, parcels }: Shop, order: Outcome, canceled: Set<num
   const mayBeReported = isRefusing || isPaidAgain || (isShipped && second)
   // The race decides whether a refund fails before the fulfillment, or after it, when the buyer is owed that money.
   const mayBeOwed = payments.some(({ refunds }) => refunds?.[0]?.status === 'failed')
-  const others = findings.filter((kind) => kind !== 'refund_failed')
+  const others = findings.filter((kind) => kind !== 'refund_failed' && kind !== 'refund_excess')
+  const isReturnedTwice = payments.some((each) => each.refunds?.length && balanceOf(each) < 0)
   const faults = {
+    'a false or missing refund_excess': findings.includes('refund_excess') !== isReturnedTwice,
     'fulfilled twice': fulfillments.length + Number(isShipped) > 1 || sent > fulfillments.length,
     'fulfilled after it was closed':
       fulfilled && (canceled.has(id) || fulfilled.status !== 'pending'),
@@ -262,7 +267,8 @@ function faultsOf({ provider, parcels }: Shop, order: Outcome, canceled: Set<num
     'paid and not fulfilled':
       !fulfilled && status === 'pending' && kept >= total && !isDisputed && !isSoldOut(id),
     'shipped after its money was gone': kept === 0 && sent > 0,
-    'money is unreported': !isSettled && !isDisputed && findings.length === 0,
+    'money is unreported':
+      !isSettled && !isDisputed && findings.every((kind) => kind === 'refund_excess'),
     'a false finding': isSettled && !mayBeReported && others.length > 0,
     'a false debt': findings.includes('refund_failed') && !mayBeOwed,
     'the app was told another amount': (order.told ?? 0) !== kept && !(isRefusing && isDisputed),
