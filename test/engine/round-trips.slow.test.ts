@@ -1,8 +1,9 @@
 /** What a lone event costs with a worker, from its delivery until the worker rests. Counts do not depend on load. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { createHookledger, handle, stripe } from 'hookledger'
 import { partsOf } from '../../src/hookledger.ts'
+import { Poller } from '../../src/postgres/poller.ts'
 import { createHookledgerDatabase } from '../support/hookledger-database.ts'
 import { deliverTo, probeSecret } from '../support/probe.ts'
 
@@ -19,9 +20,16 @@ async function cheapest(options, eventOf) {
   const sources = { probe: stripe({ environment: 'test', signingSecrets: [probeSecret] }) }
   const hookledger = createHookledger({ database: pool, sources, reconcile: false, ...options })
   onTestFinished(() => hookledger.stop().then(() => database.drop()))
+  // The poll comes every 100 ms after an event, so on a slow machine it would fall into every window.
+  // It therefore gets a pool that is not counted.
+  const pollPool = database.pool()
+  const pollDb = partsOf(createHookledger({ database: pollPool, sources })).database()
+  const when = Poller.prototype.when.bind(new Poller(pollDb, partsOf(hookledger).signals, 2500))
+  const apart = vi.spyOn(Poller.prototype, 'when').mockImplementation(when)
+  onTestFinished(() => apart.mockRestore())
   await hookledger.start()
   const least = { roundTrips: Infinity, statements: Infinity }
-  // Polls and heartbeats fall into some of the windows, so the cheapest one counts.
+  // Heartbeats and catalog lookups fall into some of the windows, so the cheapest one counts.
   for (let id = 1; id <= 30; id++) {
     const from = { ...counts }
     const decided = new Promise((resolve) =>
