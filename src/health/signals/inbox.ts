@@ -55,7 +55,8 @@ export const inboxSignals: SignalSql<InboxSignals> = {
       `(select count(*), min(event_key) as key from ${s}${from})`
     return one(`select r.count as ready, d.count as delayed, u.count as suspects, g.count as gathers, w.*,
         (select count(*) from ${s}inbox_dead) as dead,
-        ${arrival(s, 'least(r.key, d.key, u.key)')} as "pendingAt", ${arrival(s, 'g.key')} as "gatherAt"
+        least(${arrival(s, 'r.key')}, ${arrival(s, 'd.key')}, ${arrival(s, 'u.key')}) as "pendingAt",
+        ${arrival(s, 'g.key')} as "gatherAt"
       from ${queue('inbox_ready')} r, ${queue('inbox_delayed')} d, ${queue('inbox_suspects')} u, ${queue('inbox_gathers where waiting')} g,
         (select count(*) as deferred, count(*) filter (where overdue) as overdue,
           ${ms('min(deadline_at) filter (where not overdue)')} as "nextDeadlineAt" from ${s}inbox_deferred) w`)
