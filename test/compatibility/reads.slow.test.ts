@@ -22,6 +22,20 @@ const correctedEarlier = [
   /^replay --dry-run --since 1d \S+(status: 0 became 3|orders: 25 became 26|differences: 0 became 2)$/,
 ]
 
+/** What has changed since release 0.8.0. */
+const correctedLast = [
+  /^(GET \/api\/overview|status|doctor) \S+\.(causes\[\d+\]|todo\[\d+\]|first)\.(text|action): /,
+  /\.headline: "In the part that was read, Stripe took no payments\." became /,
+  // A destination's failures were all counted under the error of one of them.
+  /\.causes\[\d+\]\.count: 3 became 1$/,
+]
+
+/** Release 0.8.0 rounded the times of causes to the nearest millisecond, and all other times down. */
+function isRounding(line) {
+  const [, before, after] = /\.(?:since|host\.seen_at): "(\S+)" became "(\S+)"$/.exec(line) ?? []
+  return Date.parse(before) - Date.parse(after) === 1
+}
+
 it('returns the JSON and CSV of releases 0.2.0 to 0.8.0 from every read command and GET route', async () => {
   const fixture = await createBillingFixture()
   onTestFinished(fixture.close)
@@ -49,5 +63,5 @@ it('returns the JSON and CSV of releases 0.2.0 to 0.8.0 from every read command 
   expect.soft(changedReads(fifth, now, reworded)).toEqual([])
   expect.soft(changedReads(sixth, now, reworded)).toEqual([])
   expect.soft(changedReads(seventh, now, reworded)).toEqual([])
-  expect(changedReads(eighth, now, [])).toEqual([])
+  expect(changedReads(eighth, now, correctedLast).filter((line) => !isRounding(line))).toEqual([])
 }, 600_000)

@@ -49,7 +49,7 @@ it.each([1100, 390])('speaks to the support staff of a shop at %i px', async (wi
 
   await go('/findings')
   expect(await page.locator('main').innerText()).toMatch(
-    /^Problems.+Payment held: 1 finding\. The reason/s,
+    /^Problems.+A buyer paid for a closed order.+49.00\sEUR/s,
   )
   await go('/orders/1')
   await page.getByRole('link', { name: 'Resolve the hold' }).click()

@@ -220,7 +220,7 @@ it('exports a month of more than 10,000 payments, and fails a download that is c
   })
   // The last row cannot be formatted, so the export fails after it has begun.
   await shop.rows(
-    `alter table ledger_payments alter amount drop not null; update ledger_payments set amount = null where decision_id = -10050`,
+    `alter table ledger_payments alter currency drop not null; update ledger_payments set currency = null where decision_id = -10050`,
   )
   expect(await (await download()).failure()).not.toBeNull()
 })
