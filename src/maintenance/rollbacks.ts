@@ -121,8 +121,8 @@ export async function describeRollback(
           and (w.retired_at is not null or (w.workflow, w.version) in (select workflow, version from newer))))
       select array(select distinct version from waiting order by 1) as versions, count(*)::integer as events,
         array_agg(distinct e.event_type) as types
-      from (select event_key from ${s}inbox_ready where exists (select from waiting) order by event_key limit 10000) r
-      join ${s}inbox_events e using (event_key)
+      from (select event_key from ${s}inbox_ready where exists (select from waiting) order by event_key limit 10000) r,
+        lateral (select event_type, received_at from ${s}inbox_events where event_key = r.event_key offset 0) e
       where not ${isHandled(running, 'e.event_type')} or e.received_at <= now() - $1::integer * interval '1 millisecond'`,
     values: [forMs],
   })
