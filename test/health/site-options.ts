@@ -10,7 +10,7 @@ export function siteOptions(apiBase, broken = {}) {
   const config = shopConfig(access, {
     ...(broken.creates && { creates: broken.creates }),
     ...(broken.shop === 'rows' && withoutCreates),
-    resend: ({ outbox }) => outbox.add({ to: 'email', key: 'again', body: {} }),
+    resend: ({ outbox, order }) => outbox.add({ to: 'email', key: order.id, body: {} }),
     async fulfill(context) {
       await (broken.fulfill ?? orders.fulfill)(context)
       await context.outbox.add({ to: 'email', key: context.order.id, body: {} })
