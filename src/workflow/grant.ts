@@ -21,7 +21,7 @@ export interface GrantRequest extends ActReason {
   readonly subject: string
   /** At least one. */
   readonly entitlements: readonly GrantedEntitlement[]
-  /** Until when; without it until somebody ends it. */
+  /** When the grant expires. By default, it never does. */
   readonly until?: Date | null | undefined
   /**
    * The id of the grant's order, at most 255 bytes. The same grant under the same id is given once, however

@@ -28,7 +28,7 @@ export interface StripeDoubleOptions extends StripeBehavior {
   account?: string
   /** Accounts that are connected to it from the start. */
   connectedAccounts?: readonly string[]
-  /** The secret of the webhook endpoint, for whoever signs deliveries. */
+  /** The secret of the webhook endpoint, used to sign deliveries. */
   signingSecret: string
   /** Decides all ids; a new one when absent, so that ids never repeat over several data directories. */
   seed?: string
