@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { invalid } from '../core/config-problem.ts'
 import type { Signals } from '../core/signals.ts'
+import { phrases } from '../core/stored-phrases.ts'
 import { checkAction } from '../core/unknown-options.ts'
 import {
   decideGathering,
@@ -88,7 +89,7 @@ export class Invocations {
         if (nextInMs !== null) retries.push(performance.now() + nextInMs)
       })
       const stopFetches = this.#parts.signals.on('gather.request.failed', ({ error, nextInMs }) => {
-        if (error === 'retry requested') retries.push(performance.now() + nextInMs)
+        if (error === phrases.retryRequested) retries.push(performance.now() + nextInMs)
       })
       try {
         const isLocked = await drainReceived(await this.#parts.runOnceParts(), keys, until)

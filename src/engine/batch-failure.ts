@@ -1,4 +1,5 @@
 /** Classifies the errors of a batch and of its events. */
+import { phrases } from '../core/stored-phrases.ts'
 import { isMarkedAsBusy } from '../postgres/busy-lock.ts'
 import { HookledgerError, isPermanent, RetryAfter } from '../core/errors.ts'
 import { backoffMs } from '../core/backoff.ts'
@@ -79,7 +80,7 @@ export function judgeEventFailure(
   )
     return { dead: true, reason: message }
   if (failures + 1 >= limits.maxAttempts)
-    return { dead: true, reason: `failed ${failures + 1} times, last: ${message}` }
+    return { dead: true, reason: `failed ${failures + 1} ${phrases.lastError} ${message}` }
   const options = { firstMs: limits.firstRetryMs, maxMs: limits.maxRetryMs }
   return {
     dead: false,

@@ -1,11 +1,17 @@
 /**
- * Turns stored error texts into codes. Every release stores an error as text, and processes of two releases can share
- * a database, so this file knows those wordings. The rest of health branches only on its results.
+ * Turns stored errors into codes, by their HTTP status, SQLSTATE, option names and `phrases`. The rest of health
+ * branches only on its results.
  */
+import { hasPhrase, phrases, startsWithPhrase } from '../core/stored-phrases.ts'
 import { outOfTime } from '../reconciliation/provider/client.ts'
 import { isBodyGone } from '../workflow/kinds/operation.ts'
 
 const statusPattern = '(?:HTTP|status|returned|answered) ([1-5][0-9][0-9])(?![0-9])'
+
+// Node, SDKs and apps report these in their own words. A miss only makes the advice more general.
+const timeout = /timed out|response within|TimeoutError|ETIMEDOUT/
+const noConnection =
+  /fetch failed|no (?:connection|response)|connection (?:failed|refused|reset|closed|was closed|broke)|host name|unreachable|\bE(?:CONN[A-Z]+|NOTFOUND)\b/
 
 export function statusIn(error: string): number | undefined {
   return Number(RegExp(statusPattern).exec(error)?.[1]) || undefined
@@ -15,11 +21,11 @@ export const statusSql = (error: string): string => `substring(${error} from '${
 
 /** The error within a dead event's reason. */
 export const lastErrorSql = (reason: string): string =>
-  `regexp_replace(${reason}, '^failed \\d+ times, last: ', '')`
+  `regexp_replace(${reason}, '^\\w+ \\d+ ${phrases.lastError} ', '')`
 
 /** An event waits for its row, or a purchase for the buyer's bank. Neither is a failure. */
 export const isWaitSql = (error: string): string =>
-  `(${error} like 'waits for %' or ${error} like '% is still being processed')`
+  `(${error} like '${phrases.waiting} %' or ${error} like '% ${phrases.paymentPending}')`
 
 /** The error's class, SQLSTATE or Hookledger's code. None of them can name a buyer. */
 export function classIn(error: string): string | undefined {
@@ -50,22 +56,17 @@ export type CallFailure =
 /** Why a call to a provider or a destination failed. */
 export function callFailureOf(error: string): CallFailure {
   const status = statusIn(error) ?? 0
-  if (
-    /apiKey (?:may be of another|belongs to the) account|the API key is of the account/.test(error)
-  )
-    return 'other_account'
-  if (/apiKey (?:is of the other mode|belongs to the \w+ environment)/.test(error))
-    return 'other_mode'
+  if (hasPhrase(error, 'keyOfAccount', 'keyMayBeForeign', 'checkKeyAccount')) return 'other_account'
+  if (hasPhrase(error, 'keyOfOtherMode', 'schemaOfOtherMode')) return 'other_mode'
   if (status === 429) return 'rate_limit'
   if (status >= 500 || status === 408) return 'outage'
-  if (error.includes('check apiBase') || (status >= 300 && status < 400)) return 'wrong_server'
+  if (error.includes('apiBase') || (status >= 300 && status < 400)) return 'wrong_server'
   if (status === 401) return 'unauthorized'
-  if (status === 403 || error.includes('apiKey lacks the permission')) return 'forbidden'
+  if (status === 403 || hasPhrase(error, 'keyLacksPermission')) return 'forbidden'
   if (status === 404 || status === 410) return 'not_found'
   if (status >= 400) return 'refused'
-  if (/timed out|connection|response within|\bE(?:CONN[A-Z]+|NOTFOUND)\b|TimeoutError/.test(error))
-    return 'no_response'
-  return error.includes('the function threw') ? 'threw' : 'unknown'
+  if (timeout.test(error) || noConnection.test(error)) return 'no_response'
+  return hasPhrase(error, 'functionThrew') ? 'threw' : 'unknown'
 }
 
 export type EventFailure =
@@ -84,20 +85,20 @@ export type EventFailure =
 export function eventFailureOf(error: string): EventFailure {
   const state = /SQLSTATE (\w{5})/.exec(error)?.[1] ?? ''
   if (isBodyGone(error)) return 'gone'
-  if (error.startsWith('it crashed its worker')) return 'crash'
+  if (startsWithPhrase(error, 'crashed')) return 'crash'
   if (['42P01', '42703', '42883', '3F000'].includes(state)) return 'missing_table'
   if (state === '42501') return 'privilege'
   if (state === '55P03' || state === '40P01') return 'locked'
   if (state.startsWith('23')) return 'constraint'
   if (state.startsWith('53')) return 'database_full'
-  if (state === '57014' || /timed out|watchdogMs/.test(error)) return 'slow'
-  return /fetch failed|\bE(?:CONN[A-Z]+|NOTFOUND)\b/.test(error) ? 'no_connection' : 'unknown'
+  if (state === '57014' || error.includes('watchdogMs') || timeout.test(error)) return 'slow'
+  return noConnection.test(error) ? 'no_connection' : 'unknown'
 }
 
 /** Why a reconciliation run did not complete. */
 export function runFailureOf(error: string): 'out_of_time' | 'provider' | 'unknown' {
   if (error === outOfTime) return 'out_of_time'
-  return /\bAPI\b|\bHTTP \d/.test(error) && !error.includes('recovered events')
+  return /\bAPI\b|\bHTTP \d/.test(error) && !hasPhrase(error, 'recoveredEvents')
     ? 'provider'
     : 'unknown'
 }
@@ -107,16 +108,17 @@ export function endpointFailureOf(problem: string): {
   readonly code: 'none' | 'disabled' | 'unreadable' | 'types' | 'version'
   readonly types?: string
 } {
-  const types = /not delivered: ([\w., -]+)/.exec(problem)?.[1]
+  const types = RegExp(`${phrases.typesMissing} ([\\w., -]+)`).exec(problem)?.[1]
   if (types !== undefined) return { code: 'types', types }
-  if (problem.includes('cannot be checked')) return { code: 'unreadable' }
-  if (problem.includes('is disabled')) return { code: 'disabled' }
-  return { code: problem.includes('API version') ? 'version' : 'none' }
+  if (hasPhrase(problem, 'endpointUnreadable')) return { code: 'unreadable' }
+  if (hasPhrase(problem, 'endpointDisabled')) return { code: 'disabled' }
+  return { code: hasPhrase(problem, 'otherApiVersion') ? 'version' : 'none' }
 }
 
 /** The engine stores the hooks of the features as the functions of their effects. */
 export function hookNameOf(hook: string): string {
-  if (hook === 'the function for fulfillment of app-orders') return 'fulfill'
-  if (hook === 'the function for change of app-orders') return 'changed'
-  return hook.startsWith('the function for hook of billing-') ? 'inTransaction' : hook
+  const [effect, , workflow = ''] = hook.split(' ').slice(-3)
+  if (workflow === 'app-orders' && effect === 'fulfillment') return 'fulfill'
+  if (workflow === 'app-orders' && effect === 'change') return 'changed'
+  return effect === 'hook' && workflow.startsWith('billing-') ? 'inTransaction' : hook
 }

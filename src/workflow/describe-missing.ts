@@ -1,4 +1,5 @@
 /** What a deferred event waits for, in words. */
+import { phrases } from '../core/stored-phrases.ts'
 import type { Missing } from './decision.ts'
 import { effectText } from './order.ts'
 
@@ -12,7 +13,7 @@ export function describeMissing(missing: Missing): string {
     case 'payment':
       return `payment ${missing.id}`
     case 'customer':
-      return `customer ${missing.id} to be linked with a subject`
+      return `customer ${missing.id} ${phrases.unlinked} with a subject`
     case 'state':
       return `state ${missing.states.join(' or ')}`
     case 'operation':

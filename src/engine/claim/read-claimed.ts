@@ -1,4 +1,5 @@
 /** Turns the rows that `open_batch` locked and returned into events. */
+import { phrases } from '../../core/stored-phrases.ts'
 import type { SourceNamespace } from '../../inbox/source.ts'
 import type { Database, Executor, Row } from '../../postgres/executor.ts'
 import type { KnownSource, SourceLookup } from '../../providers/known-source.ts'
@@ -77,7 +78,7 @@ export async function readClaimed(
   return { open: claimed, unread }
 }
 
-const expired: EventContent = Object.freeze({ readable: false, reason: 'payload expired' })
+const expired: EventContent = Object.freeze({ readable: false, reason: phrases.payloadExpired })
 
 const sourceRows = new WeakMap<SourceLookup, Map<number, KnownSource>>()
 

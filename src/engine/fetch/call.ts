@@ -4,6 +4,7 @@
  */
 import { HookledgerError, type RetryAfter } from '../../core/errors.ts'
 import { toJson } from '../../core/json.ts'
+import { phrases } from '../../core/stored-phrases.ts'
 import { inOwnContext } from '../../runtime/own-context.ts'
 import { areAllAnswered, wasShared } from '../../runtime/provider-requests.ts'
 import type { FetchFailure, ProviderApi } from '../../workflow/provider-api.ts'
@@ -85,7 +86,7 @@ async function withDeadline(
   const tooLate = (): Error =>
     areAllAnswered(signal)
       ? new AppTooLate(
-          `timed out after ${callMs} ms in your code, after the provider had responded`,
+          `timed out after ${callMs} ms ${phrases.inAppCode}, after the provider had responded`,
         )
       : new TooLate(`timed out after ${callMs} ms`)
   let grace: NodeJS.Timeout | undefined
@@ -138,19 +139,21 @@ function answeredWith(ctx: GatherContext, fetch: LeasedFetch, value: unknown): F
   const isMirror = fetch.handler.mirror !== undefined
   // A missing object ends access, so a forgotten `return` must not look like one.
   if (isMirror && value === undefined)
-    return failed('fetch returned undefined: return the object, or null if it does not exist')
+    return failed(
+      `${phrases.fetchReturned} undefined: return the object, or null if it does not exist`,
+    )
   let body: Uint8Array
   try {
     body = Buffer.from(toJson({ value }))
   } catch {
-    return failed('the result is not plain data: return a JSON-serializable value')
+    return failed(`${phrases.fetchResult} is not plain data: return a JSON-serializable value`)
   }
   if (body.length > ctx.answerBytes) {
-    const text = `the result has ${body.length} bytes, more than ${ctx.answerBytes} bytes (limits.fetchedBytes)`
+    const text = `${phrases.fetchResult} has ${body.length} bytes, more than ${ctx.answerBytes} bytes (limits.fetchedBytes)`
     return { kind: 'failed', failure: { kind: 'unknown' }, text, isTooLarge: true }
   }
   const content = ctx.reading.parse(body, 'fetch')
-  if (!content.readable) return failed(`the result is ${content.reason}`)
+  if (!content.readable) return failed(`${phrases.fetchResult} is ${content.reason}`)
   const lost = lostIn(value, content.value['value'], isMirror)
   if (lost !== null) return failed(lost)
   return { kind: 'answered', isFound: !isMirror || value !== null, body }
@@ -159,7 +162,7 @@ function answeredWith(ctx: GatherContext, fetch: LeasedFetch, value: unknown): F
 /** Describes what serializing has lost, or returns null. A lost value must not look like a deleted object. */
 function lostIn(value: unknown, kept: unknown, isMirror: boolean): string | null {
   if (value === null || value === undefined) return null
-  const asks = isMirror ? 'fetch' : 'gather'
+  const returned = isMirror ? phrases.fetchReturned : phrases.gatherReturned
   const wanted = isMirror ? 'the object as plain data, or null if it does not exist' : 'plain data'
   const isHollow =
     typeof kept === 'object' &&
@@ -168,9 +171,9 @@ function lostIn(value: unknown, kept: unknown, isMirror: boolean): string | null
     Object.keys(kept).length === 0 &&
     !isPlain(value)
   if (kept === undefined || kept === null || isHollow)
-    return `${asks} returned ${wordFor(value)}, which JSON cannot represent: return ${wanted}`
+    return `${returned} ${wordFor(value)}, which JSON cannot represent: return ${wanted}`
   if (isMirror && typeof kept !== 'object')
-    return `fetch returned ${wordFor(value)}: return ${wanted}`
+    return `${phrases.fetchReturned} ${wordFor(value)}: return ${wanted}`
   return null
 }
 
@@ -222,7 +225,7 @@ const unreadable = { kind: 'unknown', text: 'the source could not classify the e
 function meaningOf(error: unknown, api: ProviderApi | undefined): DescribedFailure {
   if (error instanceof TooLate) return later(error.message)
   if (error instanceof AppTooLate) return { kind: 'unknown', text: error.message }
-  if (isRetryAfter(error)) return { ...later('retry requested'), retryAfterMs: error.delayMs }
+  if (isRetryAfter(error)) return { ...later(phrases.retryRequested), retryAfterMs: error.delayMs }
   if (api !== undefined) {
     const failure: unknown = api.failureOf(error)
     return isFailure(failure) ? failure : unreadable
@@ -234,7 +237,7 @@ function meaningOf(error: unknown, api: ProviderApi | undefined): DescribedFailu
   // Node's `fetch` reports every failed connection in this way.
   if (error instanceof TypeError && error.message === 'fetch failed') return later('no connection')
   if (name === 'AbortError' || name === 'TimeoutError') return later('timed out')
-  return { kind: 'unknown', text: `${name} in fetch or gather` }
+  return { kind: 'unknown', text: `${name} ${phrases.inFetch}` }
 }
 
 const failureKinds: ReadonlySet<string> = new Set(['gone', 'later', 'refused', 'unknown'])

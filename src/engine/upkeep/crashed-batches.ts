@@ -5,6 +5,7 @@
  * runs while its process runs nothing else. Only such a crash counts, and `limits.loneStarts` of them make the
  * event a dead letter. A blocked event loop is the same case, because `runtime/watchdog.ts` ends the process.
  */
+import { phrases } from '../../core/stored-phrases.ts'
 import { withKeyedPlans } from '../../postgres/transactions.ts'
 import type { Limits } from '../../core/limits.ts'
 import { storedPriority } from '../../inbox/wake-parts.ts'
@@ -105,7 +106,7 @@ async function countLoneCrashes(
   const finished = counted.filter((row) => row.starts >= loneStarts).map((row) => row.event_key)
   if (finished.length === 0) return
   const events = await readHeads(ctx, tx, finished)
-  const reason = `it crashed its worker ${loneStarts} times when run in isolation`
+  const reason = `${phrases.crashed} ${loneStarts} times when run in isolation`
   const dead = events.map(({ event, decisionId, attempts }) => ({
     outcome: deadOutcome(event, decisionId, reason),
     attempts,
@@ -115,7 +116,7 @@ async function countLoneCrashes(
       name: 'died',
       sql: `gone_suspects as (delete from ${s}inbox_suspects where event_key = any (:1::bigint[]) returning event_key, received_on, attempts),
           died as (insert into ${s}inbox_dead (event_key, received_on, reason, attempts, rearmed_by)
-            select event_key, received_on, 'it crashed its worker when run in isolation', attempts, 'operator'
+            select event_key, received_on, '${phrases.crashed} when run in isolation', attempts, 'operator'
             from gone_suspects order by event_key returning 1)`,
       values: [finished],
     },

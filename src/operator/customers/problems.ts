@@ -3,6 +3,7 @@ import { z } from 'zod'
 import { allKinds, causeOf } from '../../features/finding-kinds.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { chosenBy, recordOf } from '../../workflow/kinds/kind.ts'
+import { unlinkedCustomer } from '../../workflow/kinds/operation.ts'
 import { text, type View } from '../shared/columns.ts'
 import type { CustomerMatch } from './find-customer.ts'
 
@@ -122,7 +123,7 @@ function diagnoseEvent({
       cause: `The ${type} event failed${state === 'dead' ? '' : ' and will be retried'}: ${error}`,
       fix: 'replay',
     }
-  const unlinked = /customer (\S+) to be linked/.exec(waits ?? '')?.[1]
+  const unlinked = unlinkedCustomer({ waits_for: waits })
   if (unlinked !== undefined)
     return { cause: `The purchase names no user: customer ${unlinked} is not linked.`, fix: 'link' }
   if (waits?.startsWith('effect sale'))

@@ -9,6 +9,7 @@ import {
   type KindTable,
 } from '../../workflow/kinds/kind.ts'
 import { refundKinds } from '../../workflow/kinds/refunds.ts'
+import { isHeldFor } from './held-reasons.ts'
 
 /** What to do about a paid row that has no recorded payment. */
 export const externalRowAdvice =
@@ -124,7 +125,7 @@ function heldCause({ kept }: Evidence): string {
 
 /** An email service drops a key that it has seen, even if the email now has another link. */
 export function resendAdvice({ reason }: Evidence): string | undefined {
-  if (!String(reason).includes('fulfilled in the period that a restore has lost')) return undefined
+  if (!isHeldFor(reason, 'fulfilledInLostPeriod')) return undefined
   return 'its email can be dropped as a repeat, so if fulfill makes a new link or code on each run, send it again with hookledger outbox resend'
 }
 

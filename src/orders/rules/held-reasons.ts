@@ -1,6 +1,6 @@
 /**
- * The kinds of reason for which a payment is held. A stored reason is evidence, so its wording never changes, and it can
- * be recognized. Any other text is the app's own, from `hold`, and may name a buyer.
+ * The kinds of reason for which a payment is held. A stored reason is evidence: a new field or wording would reopen
+ * dismissed findings, so its phrase is its code. Any other text is the app's own, from `hold`, and may name a buyer.
  */
 
 interface HeldReason {
@@ -9,65 +9,97 @@ interface HeldReason {
   readonly summary: string
 }
 
-export const depositWording: RegExp = /^the row was open before orders first started/
+/** The phrase that stands for each code in a stored reason. */
+export const heldPhrases = {
+  uncovered: 'the payments do not cover',
+  creditNotes: 'credit notes canceled',
+  belowMinimum: 'and the minimum is',
+  earlierDeposit: 'the row was open before orders first started',
+  otherCurrency: 'is in another currency',
+  rowClosed: 'the row is closed',
+  rowWasClosed: 'the row was closed when the payment arrived',
+  refundedBefore: 'the order was refunded in full before this payment',
+  rowPaid: 'the row is already paid',
+  rowSettled: 'the row was already settled elsewhere',
+  severalRows: 'orders.rows returns several rows with this id',
+  badState: "the row's state is",
+  badTotal: "the row's total is",
+  badCurrency: "the row's currency is",
+  otherAccount: 'the row now names another account',
+  paidInLostPeriod: 'the payment is from the period that a restore has lost',
+  fulfilledInLostPeriod: 'the sale may have been fulfilled in the period that a restore has lost',
+  olderThanRow: 'the payment is older than the row',
+  perhapsFulfilled: 'may have fulfilled it',
+  perhapsServed: 'the buyer may have been served by hand',
+  beingRefunded: 'the payment is being refunded',
+  untrackedCharge: 'was paid by a charge that orders cannot record',
+  takenPayment: 'this order cannot follow refunds or disputes',
+  otherItems: 'also bills items that the checkout lacks',
+} as const
 
-const known: readonly (HeldReason & { readonly wording: RegExp })[] = [
+type HeldCode = keyof typeof heldPhrases
+
+export function isHeldFor(reason: unknown, code: HeldCode): boolean {
+  return String(reason).includes(heldPhrases[code])
+}
+
+const known: readonly (HeldReason & { readonly codes: readonly HeldCode[] })[] = [
   {
-    wording: /^the payments do not cover |^credit notes canceled |^the sale is for .+ minimum/,
+    codes: ['uncovered', 'creditNotes', 'belowMinimum'],
     title: 'A buyer paid less than the order’s total',
     summary:
       'The payment is held, because it is too small, as after a promotion code or a changed price.',
   },
   {
-    wording: depositWording,
+    codes: ['earlierDeposit'],
     title: 'An earlier deposit may be missing',
     summary:
       'The order is only partly paid, and deposits from before the first start are not recorded.',
   },
   {
-    wording: /^the total of .+ is in another currency/,
+    codes: ['otherCurrency'],
     title: 'A buyer paid in another currency',
     summary: 'The payment is held, because the checkout and the order differ in their currency.',
   },
   {
-    wording: /^the row (?:is|was) closed|^the order was refunded in full/,
+    codes: ['rowClosed', 'rowWasClosed', 'refundedBefore'],
     title: 'A buyer paid for a closed order',
     summary: 'The order was canceled, expired or refunded before the payment arrived.',
   },
   {
-    wording: /^the row (?:is already paid|was already settled)/,
+    codes: ['rowPaid', 'rowSettled'],
     title: 'A buyer paid for an order that is marked as paid',
     summary:
       'Something other than Hookledger has marked the row as paid, such as an older webhook handler.',
   },
   {
-    wording: /^orders\.rows returns |^the row's |^the row now names /,
+    codes: ['severalRows', 'badState', 'badTotal', 'badCurrency', 'otherAccount'],
     title: 'orders.rows returns a row that does not fit',
     summary: 'Its id, state, total, currency or account cannot be used for this payment.',
   },
   {
-    wording: /period that a restore has lost/,
+    codes: ['paidInLostPeriod', 'fulfilledInLostPeriod'],
     title: 'A payment is held after a restore',
     summary:
       'It is from the period that the database lost, so the buyer may have been served already.',
   },
   {
-    wording: /^the payment is older than the row/,
+    codes: ['olderThanRow'],
     title: 'A payment is older than its order',
     summary: 'It may be for an earlier order that had the same id.',
   },
   {
-    wording: /may have (?:fulfilled it|been served)/,
+    codes: ['perhapsFulfilled', 'perhapsServed'],
     title: 'A sale may have been delivered already',
     summary: 'An earlier webhook handler, an earlier deploy or a person may have served the buyer.',
   },
   {
-    wording: /^the payment is being refunded/,
+    codes: ['beingRefunded'],
     title: 'A payment is being refunded',
     summary: 'The order is held until the refund succeeds or fails.',
   },
   {
-    wording: /orders cannot record|cannot follow refunds|also bills items that the checkout lacks/,
+    codes: ['untrackedCharge', 'takenPayment', 'otherItems'],
     title: 'A sale does not match its payments',
     summary: 'A part of its money or of its items belongs to something else.',
   },
@@ -79,5 +111,5 @@ const heldByApp: HeldReason = {
 }
 
 export function heldReasonOf(reason: unknown): HeldReason {
-  return known.find(({ wording }) => wording.test(String(reason))) ?? heldByApp
+  return known.find(({ codes }) => codes.some((code) => isHeldFor(reason, code))) ?? heldByApp
 }

@@ -4,6 +4,7 @@
  */
 import { isPermanent } from '../../core/errors.ts'
 import { reach } from '../../core/failpoints.ts'
+import { phrases } from '../../core/stored-phrases.ts'
 import { inOwnContext } from '../../runtime/own-context.ts'
 import { warnUnknown } from '../../core/unknown-options.ts'
 import type {
@@ -149,7 +150,7 @@ function thrown(error: unknown, canLookUp: boolean): CallOutcome {
   const { delayMs, statusCode, status = statusCode } = Object(error) as Record<string, unknown>
   const code = Number.isInteger(status) ? (status as number) : undefined
   const failure = {
-    error: `the function threw ${name}${code === undefined ? '' : ` with status ${code}`}`,
+    error: `${phrases.functionThrew} ${name}${code === undefined ? '' : ` with status ${code}`}`,
     ...(code !== undefined && { status: code }),
   }
   // The function may have several steps. With a lookup, that decides whether an earlier one was done.

@@ -4,6 +4,7 @@
  * deletes counts as `gone` only if the key's account is verified.
  */
 import type Stripe from 'stripe'
+import { phrases } from '../../core/stored-phrases.ts'
 import { requestedWaitMs } from '../../outbox/destinations/retry-after.ts'
 import type { Priority } from '../../core/priority.ts'
 import { HookledgerError } from '../../core/errors.ts'
@@ -59,7 +60,7 @@ export function stripeFailure(error: unknown, isKeyVerified = false): Failure {
   // what other code says of its failure may quote what it was given
   const name =
     typeof given.name === 'string' && /^\w{1,60}$/.test(given.name) ? given.name : 'error'
-  return { kind: 'unknown', text: `${name} in the code that calls Stripe` }
+  return { kind: 'unknown', text: `${name} ${phrases.inStripeCall}` }
 }
 
 /** An error of the SDK, whose fields have not been checked. */
@@ -104,9 +105,9 @@ function ofMissing(error: StripeErrorLike, line: string, isKeyVerified: boolean)
   const message = typeof error.message === 'string' ? error.message : ''
   const mode = /exists in (live|test) mode/i.exec(message)?.[1]
   if (mode !== undefined)
-    return { kind: 'refused', text: `${line}: apiKey is of the other mode; use a ${mode} key` }
+    return { kind: 'refused', text: `${line}: ${phrases.keyOfOtherMode}; use a ${mode} key` }
   if (isKeyVerified || deletable.test(message)) return { kind: 'gone', text: line }
-  const text = `${line}: apiKey may be of another account; use a key of the account that sends the webhooks (for deleted test data, set the account option), then run "hookledger reconcile"`
+  const text = `${line}: ${phrases.keyMayBeForeign}; use a key of the account that sends the webhooks (for deleted test data, set the account option), then run "hookledger reconcile"`
   return { kind: 'refused', isObjectMissing: true, text }
 }
 

@@ -3,6 +3,7 @@
  * another API version loses events silently, and recovery would hide that.
  */
 import { isSameRelease } from '../../core/api-release.ts'
+import { phrases } from '../../core/stored-phrases.ts'
 import { finding } from '../../workflow/finding-kinds.ts'
 import {
   KeyRefused,
@@ -44,7 +45,7 @@ export async function checkEndpoints(
     // A key that may not read endpoints must not stop the comparison.
     if (!(error instanceof RecordsError)) throw error
     if (!(error instanceof KeyRefused)) return null
-    problem = `the endpoint cannot be checked: ${error.fix}`
+    problem = `${phrases.endpointUnreadable}: ${error.fix}`
   }
   if (problem === null) return []
   const at = await accountSource(deps.db, source, source.account)
@@ -93,20 +94,20 @@ export function endpointProblem(
   if (enabled.length === 0)
     return endpoints.length === 0
       ? 'the provider delivers to no endpoint'
-      : `every endpoint is disabled: ${urlsOf(endpoints)}`
+      : `${phrases.endpointDisabled}: ${urlsOf(endpoints)}`
   const delivered = new Set(enabled.flatMap(({ types }) => types ?? []))
   const missing = enabled.some(({ types }) => types === null)
     ? []
     : handled.filter((type) => !delivered.has(type))
   const problems: string[] = []
-  if (missing.length > 0) problems.push(`not delivered: ${missing.join(', ')}`)
+  if (missing.length > 0) problems.push(`${phrases.typesMissing} ${missing.join(', ')}`)
   const fits = enabled.some(
     ({ apiVersion: own }) => own === null || isSameRelease(own, apiVersion ?? own),
   )
   if (apiVersion !== null && !fits) {
     const versions = [...new Set(enabled.map(({ apiVersion: own }) => own ?? ''))].sort()
     problems.push(
-      `delivered in API version ${versions.join(', ')}, records are read in ${apiVersion}`,
+      `${phrases.otherApiVersion} ${versions.join(', ')}, records are read in ${apiVersion}`,
     )
   }
   return problems.length === 0 ? null : problems.join('; ')

@@ -2,6 +2,7 @@
  * Stage 3: inserts what the inbox lacks, and waits until workers have decided it. This stage never
  * changes an order itself, so a recovered event has the same guarantees as a webhook.
  */
+import { phrases } from '../../core/stored-phrases.ts'
 import type { SourceRun } from '../schedule/source-run.ts'
 import { accountSource } from '../provider/sources.ts'
 import { retryTransient } from '../retry-transient.ts'
@@ -117,8 +118,8 @@ export function startRecovery(
       if (!recovered.hasUndecided) return
       steps.problems.push(
         recovered.backoffError !== null
-          ? `recovered events are waiting for a retry: ${recovered.backoffError}; the next run compares the results`
-          : `recovered events were not processed within ${settleMs / 1000} s: check that the work and gather roles are running (hookledger start); the next run compares the results`,
+          ? `${phrases.recoveredEvents} are waiting for a retry: ${recovered.backoffError}; the next run compares the results`
+          : `${phrases.recoveredEvents} were not processed within ${settleMs / 1000} s: check that the work and gather roles are running (hookledger start); the next run compares the results`,
       )
     },
   }

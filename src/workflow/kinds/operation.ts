@@ -1,4 +1,5 @@
 /** The kinds of finding about work that does not finish, and about a setup that keeps it from starting. */
+import { hasPhrase, phrases, startsWithPhrase } from '../../core/stored-phrases.ts'
 import { contradiction, lag, type Evidence, type KindTable } from './kind.ts'
 
 type OperationKind =
@@ -166,21 +167,23 @@ const fetchTexts = {
 /** Who caused a fetch's stored error. `app` is the code of `creates`, `fetch` or `gather`. */
 export function originOf(error: unknown): keyof typeof fetchTexts {
   const text = String(error)
-  if (text === 'retry requested') return 'wait'
+  if (text === phrases.retryRequested) return 'wait'
   if (text.includes('(limits.fetchedBytes)')) return 'limit'
   const isApps =
-    /orders\.creates |in fetch or gather|in (the|your) code|^(fetch|gather) returned |^the result /
-  return isApps.test(text) ? 'app' : 'provider'
+    text.includes('orders.creates ') ||
+    hasPhrase(text, 'inFetch', 'inAppCode', 'inStripeCall') ||
+    startsWithPhrase(text, 'fetchReturned', 'gatherReturned', 'fetchResult')
+  return isApps ? 'app' : 'provider'
 }
 
 /** Whether a dead event's reason says that its body is gone, so that no replay can succeed. */
 export function isBodyGone(reason: unknown): boolean {
-  return /^payload expired|the provider no longer has event /.test(String(reason))
+  return startsWithPhrase(reason, 'payloadExpired') || hasPhrase(reason, 'eventGone')
 }
 
 /** The customer for whose link an event waits, if it does. */
 export function unlinkedCustomer({ waits_for: missing }: Evidence): string | undefined {
-  return /customer (\S+) to be linked/.exec(String(missing))?.[1]
+  return RegExp(`(\\S+) ${phrases.unlinked}`).exec(String(missing))?.[1]
 }
 
 function waitCause(evidence: Evidence): string {
@@ -191,6 +194,6 @@ function waitCause(evidence: Evidence): string {
 
 function deadAdvice({ reason }: Evidence): string {
   if (!isBodyGone(reason)) return 'Have a developer fix the error, and then replay the event.'
-  const step = /no longer has event \S+: (.+)$/.exec(String(reason))?.[1]
+  const step = RegExp(`${phrases.eventGone} \\S+: (.+)$`).exec(String(reason))?.[1]
   return `The event is gone, so no replay can succeed. Instead, ${step ?? 'check at the provider what it reported, and do its work by hand'}. Then dismiss this.`
 }

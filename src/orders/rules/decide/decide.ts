@@ -1,12 +1,14 @@
 /** Decides one event about an order, from its facts and its locked row. Pure. */
 import { PermanentError } from '../../../core/errors.ts'
 import { formatMoney } from '../../../core/money.ts'
+import { phrases } from '../../../core/stored-phrases.ts'
 import { NotYet } from '../../../workflow/built-in.ts'
 import { maxKeyBytes } from '../../../workflow/checked-text.ts'
 import { fulfill, skip, type Decision, type PaymentClaim } from '../../../workflow/decision.ts'
 import { withExtras } from '../../../workflow/extras.ts'
 import type { LedgerPayment } from '../../../workflow/order.ts'
 import type { DecideInput } from '../../../workflow/workflow.ts'
+import { heldPhrases } from '../held-reasons.ts'
 import { advanceRequests } from '../requests/advance.ts'
 import { isApprovedAgain, requestAutomatically, wantedRequest } from '../requests/automatic.ts'
 import { requestFindings } from '../requests/findings.ts'
@@ -93,7 +95,7 @@ export function decideOrder(input: OrderInput, report: Report, setup: OrdersSetu
       return unopened('the order was settled before Hookledger took over')
     if (row === undefined && ageMs < rowWaitMs)
       throw new NotYet(
-        `waits for the row of order ${order.id}`,
+        `${phrases.waiting} the row of order ${order.id}`,
         Math.min(250 + ageMs / 2, 10_000, rowWaitMs - ageMs),
       )
   }
@@ -146,8 +148,7 @@ export function decideOrder(input: OrderInput, report: Report, setup: OrdersSetu
   return missing ? withSaleFetch(decision, input, facts, missing) : decision
 }
 
-const blockedReason =
-  'the row is already paid, probably by fulfill through another connection after it timed out: if so, choose keep, and run its queries on db'
+const blockedReason = `${heldPhrases.rowPaid}, probably by fulfill through another connection after it timed out: if so, choose keep, and run its queries on db`
 
 /** Facts that do not run `changed` by themselves. */
 const untold: readonly string[] = [

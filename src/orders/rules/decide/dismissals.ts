@@ -2,7 +2,7 @@
 import type { Flag } from '../../../workflow/decision.ts'
 import type { Dismissal } from '../../../workflow/refund-debts.ts'
 import type { OrderFacts } from '../facts/order-facts.ts'
-import { depositWording } from '../held-reasons.ts'
+import { isHeldFor } from '../held-reasons.ts'
 import { debtProblems } from './returns.ts'
 
 /** A dismissal that has not expired. `state` is the finding's, which may have opened again since. */
@@ -28,7 +28,7 @@ export function withoutDismissed(
         )
       // Saying that there was no earlier deposit is no choice about a later hold.
       if (
-        depositWording.test(String(evidence['reason'])) &&
+        isHeldFor(evidence['reason'], 'earlierDeposit') &&
         evidence['reason'] !== figures['reason']
       )
         return false

@@ -2,6 +2,7 @@
 import type { PaymentKey } from '../facts/fact-data.ts'
 import { isSame, type Capture, type OrderFacts } from '../facts/order-facts.ts'
 import { isFromLostPeriod } from '../facts/lost-periods.ts'
+import { heldPhrases } from '../held-reasons.ts'
 import type { AppRow } from '../rows/app-rows.ts'
 
 /** An app may insert its row this long after the payment. */
@@ -20,7 +21,7 @@ export function whyExcluded(
   const recorded = facts.all('exclusion', key)[0]?.data.reason
   if (recorded !== undefined) return recorded
   return paidAgain(facts).some((each) => isSame(each, key))
-    ? 'the order was refunded in full before this payment, and fulfill does not run again'
+    ? `${heldPhrases.refundedBefore}, and fulfill does not run again`
     : null
 }
 
@@ -40,13 +41,13 @@ export function recordExclusions(
 /** A restore rewinds the app's sequence, so a new order can get the id of one that was lost. */
 function againstRow(facts: OrderFacts, row: AppRow | undefined, key: PaymentKey): string | null {
   if (row === undefined) return null
-  if (row.payers?.includes(key.source) === false) return 'the row now names another account'
+  if (row.payers?.includes(key.source) === false) return heldPhrases.otherAccount
   if (row.notBeforeMs !== null)
     return (facts.madeMs(key) ?? Infinity) < row.notBeforeMs - lateRowMs
-      ? 'the payment is older than the row, so it may be for an earlier order with this id'
+      ? `${heldPhrases.olderThanRow}, so it may be for an earlier order with this id`
       : null
   return isFromLostPeriod(facts, key)
-    ? 'the payment is from the period that a restore has lost, so it may be for an earlier order with this id'
+    ? `${heldPhrases.paidInLostPeriod}, so it may be for an earlier order with this id`
     : null
 }
 

@@ -2,6 +2,7 @@
 import { fingerprint } from '../../../core/fingerprint.ts'
 import { formatMoney } from '../../../core/money.ts'
 import type { Flag } from '../../../workflow/decision.ts'
+import { heldPhrases } from '../held-reasons.ts'
 import { isPending, requestsFor, requestsOf } from '../requests/facts.ts'
 import {
   authorizations,
@@ -168,14 +169,14 @@ export function totalOf(row: AppRow | undefined): bigint | null {
 
 /** Why the row cannot be used, or null. */
 export function flawOf(row: AppRow): string | null {
-  if (row.isAmbiguous) return 'orders.rows returns several rows with this id'
+  if (row.isAmbiguous) return heldPhrases.severalRows
   if (!rowStates.includes(row.state))
-    return `the row's state is ${quoted(row.state)}, not open, paid, closed or external`
+    return `${heldPhrases.badState} ${quoted(row.state)}, not open, paid, closed or external`
   if (totalOf(row) === null)
-    return `the row's total is ${quoted(row.total)}, not a whole number of minor units`
+    return `${heldPhrases.badTotal} ${quoted(row.total)}, not a whole number of minor units`
   return isCurrency(row.currency)
     ? null
-    : `the row's currency is ${quoted(row.currency)}, not a three-letter code`
+    : `${heldPhrases.badCurrency} ${quoted(row.currency)}, not a three-letter code`
 }
 
 /** The findings about the order's money. Their wording is evidence: changing it reopens dismissed ones. */
@@ -201,8 +202,7 @@ function depositProblems(facts: OrderFacts, row: AppRow | undefined): Flag[] {
   const sinceMs = row?.openAtStartMs
   if (sinceMs == null || stateOf(facts, row) !== 'partly_paid') return []
   if (facts.captures.some((each) => (facts.madeMs(each) ?? Infinity) < sinceMs - 1000)) return []
-  const reason =
-    'the row was open before orders first started, and its payments do not cover it: call orders.confirm for each earlier deposit, or choose keep if there was none'
+  const reason = `${heldPhrases.earlierDeposit}, and its payments do not cover it: call orders.confirm for each earlier deposit, or choose keep if there was none`
   return [problem('payment_held', keptCaptures(facts), reason)]
 }
 
@@ -230,7 +230,7 @@ export function keptProblems(facts: OrderFacts, row: AppRow | undefined): Flag[]
     ? []
     : excessProblems(facts, row, counted, facts.fulfillment.currency)
   const exclusion = held.map((each) => whyExcluded(facts, row, each)).find(Boolean)
-  const reason = exclusion ?? 'the row was closed when the payment arrived'
+  const reason = exclusion ?? heldPhrases.rowWasClosed
   if (held.length > 0) return [problem('payment_held', held, reason), ...excess]
   return excess.length > 0 ? excess : shortProblems(facts, row, counted)
 }
@@ -248,7 +248,7 @@ function shortProblems(
   const amount = lowered(facts, asked, facts.all('latePayment').length)
   if (balanceOf(facts, { ...row, total: String(amount) }) <= reservedFor(facts, row)) return []
   const total = formatMoney({ amount, currency: last.currency })
-  return [problem('payment_held', [last], `the payments do not cover the new total of ${total}`)]
+  return [problem('payment_held', [last], `${heldPhrases.uncovered} the new total of ${total}`)]
 }
 
 /** The payments that do not count, and those that found the row closed. */
@@ -298,12 +298,12 @@ export function hashOf(problems: readonly Flag[]): string {
 function whyHeld(facts: OrderFacts, row: AppRow): string | null {
   const flaw = flawOf(row)
   if (flaw !== null) return flaw
-  if (isExternal(facts, row)) return 'the row was already settled elsewhere'
+  if (isExternal(facts, row)) return heldPhrases.rowSettled
   const hold = holdOn(facts, row)
   if (hold !== null) return hold
   const isAhead = isShipped(facts, row)
   if (row.state !== 'open' && !isAhead)
-    return row.state === 'paid' ? 'the row is already paid' : 'the row is closed'
+    return row.state === 'paid' ? heldPhrases.rowPaid : heldPhrases.rowClosed
   const isCapturing = requestsOf(facts).some((each) => each.kind === 'capture' && isPending(each))
   if (isCovered(facts, row, isAhead || isCapturing ? reservedFor(facts, row) : 0n)) return null
   const kept = keptCaptures(facts)
@@ -311,13 +311,13 @@ function whyHeld(facts: OrderFacts, row: AppRow): string | null {
   if (exclusion) return exclusion
   const isEnough = keptIn(kept, row.currency ?? '') >= (totalOf(row) ?? 0n)
   if (kept.some(({ leaving, pending }) => leaving > 0n || (pending > 0n && isEnough)))
-    return 'the payment is being refunded'
+    return heldPhrases.beingRefunded
   const total = formatMoney({ amount: totalOf(row) ?? 0n, currency: row.currency ?? '' })
   if (kept.some(({ currency }) => currency !== row.currency))
-    return `the total of ${total} is in another currency`
+    return `the total of ${total} ${heldPhrases.otherCurrency}`
   return row.installments && !isAhead && !isFree(facts)
     ? null
-    : `the payments do not cover the total of ${total}`
+    : `${heldPhrases.uncovered} the total of ${total}`
 }
 
 export function isCovered(facts: OrderFacts, row: AppRow, reserved = 0n): boolean {

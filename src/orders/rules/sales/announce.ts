@@ -1,6 +1,7 @@
 /** Announces the sales that a provider's events complete, and handles those announcements. */
 import { RetryAfter } from '../../../core/errors.ts'
 import { priority } from '../../../core/priority.ts'
+import { phrases } from '../../../core/stored-phrases.ts'
 import { lazily } from '../../../runtime/load.ts'
 import type { FollowUps } from '../../../workflow/built-in.ts'
 import { skip } from '../../../workflow/decision.ts'
@@ -126,12 +127,12 @@ function notFound(event: AnyEvent): SaleParts {
   if (!isLate || Date.now() - Number(event.occurredAt ?? event.receivedAt) < eventLifeMs)
     throw new RecordsError(
       'garbage',
-      `the provider does not know ${id}: check that the API key is of the account that sent the event`,
+      `the provider does not know ${id}: ${phrases.checkKeyAccount} that sent the event`,
     )
   const action = isReturn
     ? 'run hookledger reconcile --from with a time before its refund or dispute began'
     : 'if its sale was not delivered, call orders.confirm for it'
-  return { reason: `the provider no longer has event ${id}: ${action}`, isGone: true, parts: [] }
+  return { reason: `${phrases.eventGone} ${id}: ${action}`, isGone: true, parts: [] }
 }
 
 async function gatherSale(

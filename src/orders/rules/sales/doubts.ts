@@ -2,6 +2,7 @@
 import type { FactData } from '../facts/fact-data.ts'
 import { timesOfSale } from '../facts/lost-periods.ts'
 import type { OrderFacts } from '../facts/order-facts.ts'
+import { heldPhrases } from '../held-reasons.ts'
 import type { AppRow } from '../rows/app-rows.ts'
 import type { RowContext } from '../rows/lock-rows.ts'
 import type { Terms } from './events.ts'
@@ -9,8 +10,8 @@ import { anyRow, derivedHash } from './row.ts'
 
 type Hold = FactData['hold'] | undefined
 
-const lostInRestore = 'the sale may have been fulfilled in the period that a restore has lost'
-const servedByHand = 'its finding was dismissed, so the buyer may have been served by hand'
+const lostInRestore = heldPhrases.fulfilledInLostPeriod
+const servedByHand = `its finding was dismissed, so ${heldPhrases.perhapsServed}`
 
 /** The hold with which a sale's order begins. A refusal holds it even if it has a row. */
 export function firstHold({ refusal, doubt, paidMs }: Terms, context: RowContext): Hold {

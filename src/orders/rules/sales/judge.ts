@@ -2,6 +2,7 @@
 import { formatMoney } from '../../../core/money.ts'
 import { answerOf } from '../../../ledger/creates-answers.ts'
 import { sum } from '../facts/amounts.ts'
+import { heldPhrases } from '../held-reasons.ts'
 import type { ProviderPayment, Unpaid } from '../options/payments.ts'
 import type { SaleConditions } from '../options/sale.ts'
 import { createsFromMs, type OrdersSetup } from '../options/setup.ts'
@@ -149,9 +150,8 @@ function isOnAccount(
   return (seller ?? null) === sale.account
 }
 
-const begunEarlier =
-  'the sale began before createsFrom, so the previous webhook may have fulfilled it'
-const takenEarlier = 'a deployment without creates received the sale, and may have fulfilled it'
+const begunEarlier = `the sale began before createsFrom, so the previous webhook ${heldPhrases.perhapsFulfilled}`
+const takenEarlier = `a deployment without creates received the sale, and ${heldPhrases.perhapsFulfilled}`
 
 /** Billing sells only on the source's own account. */
 async function isBillings({ catalogueIds }: OrdersSetup, found: FetchedSale): Promise<boolean> {
@@ -164,7 +164,7 @@ async function isBillings({ catalogueIds }: OrdersSetup, found: FetchedSale): Pr
 
 function whyUntracked({ untracked }: FetchedSale): string | undefined {
   if (!untracked?.amount) return undefined
-  return `${formatMoney(untracked)} was paid by a charge that orders cannot record: check its refunds and disputes at the provider`
+  return `${formatMoney(untracked)} ${heldPhrases.untrackedCharge}: check its refunds and disputes at the provider`
 }
 
 /** An invoice counts as paid once a credit note has canceled the rest of it, and it still lists every item. */
@@ -172,11 +172,10 @@ function shortfall(
   { sale: { total, invoice }, canceled, hasOtherItems }: FetchedSale,
   { minimum }: SaleConditions,
 ): string | undefined {
-  if (hasOtherItems)
-    return `invoice ${invoice} also bills items that the checkout lacks: deliver those yourself`
+  if (hasOtherItems) return `invoice ${invoice} ${heldPhrases.otherItems}: deliver those yourself`
   if (canceled?.amount)
-    return `credit notes canceled ${formatMoney(canceled)} of the total of ${formatMoney(total)}`
+    return `${heldPhrases.creditNotes} ${formatMoney(canceled)} of the total of ${formatMoney(total)}`
   return minimum && (minimum.currency !== total.currency || minimum.amount > total.amount)
-    ? `the sale is for ${formatMoney(total)}, and the minimum is ${formatMoney(minimum)}`
+    ? `the sale is for ${formatMoney(total)}, ${heldPhrases.belowMinimum} ${formatMoney(minimum)}`
     : undefined
 }

@@ -1,5 +1,6 @@
 /** A payment counts for one order. If another order has it already, a new sale is held without it, and a row's is reported. */
 import type { BuiltInSql } from '../../../workflow/built-in.ts'
+import { heldPhrases } from '../held-reasons.ts'
 import { checkedPayment } from '../route/read-report.ts'
 import { largest, sum } from '../facts/amounts.ts'
 import { ordersWorkflowName } from '../options/options.ts'
@@ -84,7 +85,7 @@ function heldWithout(
   if (own.length === 0 && areRefunded)
     return { reason: 'other orders have the payments, which were refunded', parts: [] }
   const listed = others.map(({ payment, id }) => `order ${id} has payment ${payment}`).join(', ')
-  const reason = `${listed}, so this order cannot follow refunds or disputes of that money`
+  const reason = `${listed}, so ${heldPhrases.takenPayment} of that money`
   const rest = BigInt(whole.total) - sum(taken.map(({ amount }) => amount?.amount ?? 0n))
   const terms: Terms = {
     ...whole,

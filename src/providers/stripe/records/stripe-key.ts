@@ -1,4 +1,5 @@
 /** Checks that an API key belongs to the configured mode and account, and lists the permissions it needs. */
+import { phrases } from '../../../core/stored-phrases.ts'
 import type { Environment } from '../../../workflow/event.ts'
 import { KeyRefused, RecordsError, type KeyNeeds } from '../../../workflow/records.ts'
 import { textIn } from './json-fields.ts'
@@ -12,7 +13,7 @@ export function requireMode(mode: string | undefined, expected: Environment | un
   throw new KeyRefused(
     'key',
     'Stripe',
-    `apiKey belongs to the ${mode} environment, but this schema holds ${expected}; use a ${expected} key, or set environment: '${mode}' with a new HOOKLEDGER_SCHEMA`,
+    `apiKey belongs to the ${mode} environment, ${phrases.schemaOfOtherMode} ${expected}; use a ${expected} key, or set environment: '${mode}' with a new HOOKLEDGER_SCHEMA`,
   )
 }
 
@@ -42,7 +43,7 @@ export class KeyAccount {
     throw new KeyRefused(
       'key',
       'Stripe',
-      `apiKey belongs to the account ${this.#actual}; use a key of ${this.#expected}`,
+      `${phrases.keyOfAccount} ${this.#actual}; use a key of ${this.#expected}`,
     )
   }
 

@@ -2,6 +2,7 @@
  * Why a request to Stripe came to nothing, in the words that reconciliation acts by. The messages name
  * what was asked, Stripe's codes and its request id, and nothing of any body, header or key.
  */
+import { phrases } from '../../../core/stored-phrases.ts'
 import { requestedWaitMs } from '../../../outbox/destinations/retry-after.ts'
 import { isRecord } from '../../../core/json-values.ts'
 import { KeyRefused, RecordsError, type RecordsTrouble } from '../../../workflow/records.ts'
@@ -33,7 +34,7 @@ export function permissionFix(error: unknown, request: string): string {
     quoted(error, /\b(rak_[a-z_]{1,60})\b/) ??
     quoted(error, /Enabling ("[\w ,&-]{1,80}" \('[a-z_]{1,60}'\))/) ??
     `for ${request}`
-  return `apiKey lacks the permission ${permission}; grant it in the Stripe Dashboard ("hookledger doctor" lists the permissions)`
+  return `${phrases.keyLacksPermission} ${permission}; grant it in the Stripe Dashboard ("hookledger doctor" lists the permissions)`
 }
 
 /** A 403, which also reveals the account that a restricted key belongs to. */

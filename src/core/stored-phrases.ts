@@ -1,0 +1,47 @@
+/**
+ * The phrase that stands for each code in a stored reason. Writers and readers both take it from here, so the rest of a
+ * message can be reworded. Never change a phrase: earlier releases have stored it, and may still run on the database.
+ */
+export const phrases = {
+  // Events
+  waiting: 'waits for',
+  unlinked: 'to be linked',
+  lastError: 'times, last:',
+  crashed: 'it crashed its worker',
+  payloadExpired: 'payload expired',
+  eventGone: 'the provider no longer has event',
+  // Fetches
+  retryRequested: 'retry requested',
+  inAppCode: 'in your code',
+  inFetch: 'in fetch or gather',
+  inStripeCall: 'in the code that calls Stripe',
+  fetchReturned: 'fetch returned',
+  gatherReturned: 'gather returned',
+  fetchResult: 'the result',
+  // API keys
+  keyOfAccount: 'apiKey belongs to the account',
+  keyMayBeForeign: 'apiKey may be of another account',
+  checkKeyAccount: 'check that the API key is of the account',
+  keyOfOtherMode: 'apiKey is of the other mode',
+  schemaOfOtherMode: 'but this schema holds',
+  keyLacksPermission: 'apiKey lacks the permission',
+  // Operations
+  functionThrew: 'the function threw',
+  paymentPending: 'is still being processed',
+  // Reconciliation
+  recoveredEvents: 'recovered events',
+  endpointUnreadable: 'the endpoint cannot be checked',
+  endpointDisabled: 'every endpoint is disabled',
+  typesMissing: 'not delivered:',
+  otherApiVersion: 'delivered in API version',
+} as const
+
+type PhraseCode = keyof typeof phrases
+
+export function hasPhrase(text: unknown, ...codes: readonly PhraseCode[]): boolean {
+  return codes.some((code) => String(text).includes(phrases[code]))
+}
+
+export function startsWithPhrase(text: unknown, ...codes: readonly PhraseCode[]): boolean {
+  return codes.some((code) => String(text).startsWith(phrases[code]))
+}
