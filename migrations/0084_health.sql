@@ -3,6 +3,10 @@
 -- The title that was announced, for the message about its end.
 alter table /* schema */announced_causes add column title text;
 
+-- The payment that a failed event would have recorded. Its decision was rolled back, so the ledger lacks it.
+alter table /* schema */inbox_delayed add column amount bigint, add column currency text;
+alter table /* schema */inbox_dead add column amount bigint, add column currency text;
+
 -- What the newest event of each dispute or inquiry says about a response. Rows are kept for 180 days.
 create table /* schema */dispute_turns (
   source_id integer not null,

@@ -12,7 +12,7 @@ import { withClaimed, type ClaimContext } from './claim/claim.ts'
 import { decideBatch, type BatchMode, type DecideBatchContext } from './decide/decide.ts'
 import { runAndWrite, type RunContext } from './run/run.ts'
 import type { Turn } from './schedule/arrival-order.ts'
-import type { Selection } from './shared/batch-data.ts'
+import type { Selection, Settled } from './shared/batch-data.ts'
 import { batchWriter, type WriteContext } from './write/write.ts'
 
 /** What the four stages need. */
@@ -21,6 +21,7 @@ export interface WorkContext extends ClaimContext, DecideBatchContext, RunContex
   readonly tracing?: Tracing | null
   readonly turn?: Pick<Turn, 'admit' | 'postpone'>
   readonly onClaimed?: (keys: readonly bigint[]) => void
+  readonly onDecided?: (settled: readonly Settled[]) => void
   readonly onLookupFailed?: (message: string) => void
 }
 
@@ -41,6 +42,7 @@ export async function workBatch(
   return withClaimed(ctx, selection, hooks, async (tx, claimed) => {
     await tracer?.read(ctx.db.schema, tx, claimed.open)
     const decided = await decideBatch(ctx, tx, claimed, mode)
+    ctx.onDecided?.(decided.settled)
     // A function may read its own decision, so the run stage chooses when to write.
     const write = batchWriter(ctx, tx, tracer)
     const result = await runAndWrite(ctx, tx, decided, write, tracer)

@@ -10,7 +10,7 @@ import type { BatchReport, RunReport } from './batch-report.ts'
 import { workBatch, type WorkContext } from './batch.ts'
 import { withClaimed } from './claim/claim.ts'
 import type { BatchMode } from './decide/decide.ts'
-import type { Selection, UnopenedEvent } from './shared/batch-data.ts'
+import type { Selection, UnopenedEvent, Settled } from './shared/batch-data.ts'
 import { writeFailure } from './write/write.ts'
 
 /** How often the same events are run again before the loop backs off. */
@@ -26,6 +26,8 @@ interface Attempt {
   readonly selection: Selection
   readonly mode: BatchMode
   readonly reruns: number
+  /** What it had decided before it failed. */
+  readonly decided?: readonly Settled[]
 }
 
 /** Processes a selection, and throws only if another run would not help. `onClaimed` receives the locked keys. */
@@ -76,14 +78,16 @@ function firstAttempt(ctx: WorkContext, selection: Selection): Attempt {
 async function run(attempt: Attempt): Promise<void> {
   const { ctx, selection, mode } = attempt
   const claimed: bigint[] = []
+  let decided: readonly Settled[] = []
+  const onDecided = (settled: readonly Settled[]): void => void (decided = settled)
   try {
-    const done = await workBatch(recordingClaims(ctx, claimed), selection, mode)
+    const done = await workBatch({ ...recordingClaims(ctx, claimed), onDecided }, selection, mode)
     if (done === null) return
     collect(attempt, done)
     attempt.report.claimed.push(...done.claimed)
     if (selection.kind !== 'suspect') await runGroups(attempt, grouped(done.unopened))
   } catch (error) {
-    const failed = { ...attempt, selection: narrowed(selection, claimed) }
+    const failed = { ...attempt, selection: narrowed(selection, claimed), decided }
     if (attempt.reruns < maxReruns) await recover(failed, error)
     else if (mayBeOneEvent(error)) await split(failed, error)
     else throw error
@@ -161,8 +165,10 @@ async function runGroups(from: Attempt, groups: readonly (readonly bigint[])[]):
 async function failEvent(failed: Attempt, key: bigint, error: unknown): Promise<void> {
   const { ctx, report } = failed
   const selection = narrowed(failed.selection, [key])
+  const outcome = failed.decided?.find(({ row }) => row.key === key)?.outcome
+  const undone = outcome?.unopened ? undefined : outcome
   const done = await withClaimed(ctx, selection, {}, async (tx, { open: [event] }) =>
-    event === undefined ? null : writeFailure(ctx, tx, selection, event, error),
+    event === undefined ? null : writeFailure(ctx, tx, selection, event, error, undone),
   )
   if (done === null) return
   report.settled.push(...done.settled)

@@ -92,6 +92,16 @@ export async function diagnoseCauses<Also extends SignalName = never>(
     takings: facts ? takingsStanding(await takingsSummary(db, config)) : null,
     never_run: unchecked.map(({ text }) => text),
   }
-  const summary = summaryOf(report, facts !== undefined && isWaiting(facts))
+  const summary = summaryOf(report, found.length === 0 && (await hasUnserved(db, facts)))
   return { ...diagnosed, report: { summary, ...report } }
+}
+
+/** It matters only to a verdict without causes, so it is not among their signals. */
+async function hasUnserved(
+  db: Database,
+  known: Partial<Snapshot<'unserved'>> = {},
+): Promise<boolean> {
+  const { orderCount, eventCount } =
+    known.unserved ?? (await readSnapshot(db, ['unserved'])).unserved
+  return orderCount + eventCount > 0
 }

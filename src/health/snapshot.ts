@@ -10,6 +10,7 @@ import { outboxSignals, type OutboxSignals } from './signals/outbox.ts'
 import { reconciliationSignals, type ReconciliationSignals } from './signals/reconciliation.ts'
 import { ms, type SignalSql } from './signals/signal.ts'
 import { skippedSignals, type SkippedSignals } from './signals/skipped.ts'
+import { unservedSignals, type UnservedSignals } from './signals/unserved.ts'
 import { upkeepSignals, type UpkeepSignals } from './signals/upkeep.ts'
 import { webhookSignals, type WebhookSignals } from './signals/webhooks.ts'
 
@@ -21,6 +22,7 @@ type Signals = DisputeSignals &
   OutboxSignals &
   ReconciliationSignals &
   SkippedSignals &
+  UnservedSignals &
   UpkeepSignals &
   WebhookSignals
 
@@ -33,6 +35,7 @@ const signals: SignalSql<Signals> = {
   ...outboxSignals,
   ...reconciliationSignals,
   ...skippedSignals,
+  ...unservedSignals,
   ...upkeepSignals,
   ...webhookSignals,
 }

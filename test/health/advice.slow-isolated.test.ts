@@ -1,7 +1,7 @@
 /** Each incident names its reason in all four places, and its alarm ends once the owner has followed the advice. */
 import { once } from 'node:events'
 import { createServer } from 'node:net'
-import { hold, stripe } from 'hookledger'
+import { handle, hold, stripe } from 'hookledger'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { notifyChanges } from '../../src/health/notify/changes.ts'
 import { partsOf } from '../../src/hookledger.ts'
@@ -18,6 +18,7 @@ const why = [
   '--until',
   new Date(Date.now() + 7 * 86_400_000).toISOString(),
 ]
+const usd = (amount) => [{ amount: String(amount), currency: 'USD' }]
 const gauge = async (site, name) =>
   (await gauges(site.bench.db)).find((each) => each.name === name).values[0].value
 const repair = (site, { id }, choice) =>
@@ -86,7 +87,7 @@ it('names the permission that a refund lacks, which doctor lists', async () => {
     match: { method: 'POST', path: '/v1/refunds' },
     respond: { status: 403, body: { error: { type: 'invalid_request_error' } } },
   })
-  await site.rows(`select request_refund($1, 'ticket-1')`, [id])
+  await site.rows(`select request_refund($1, 'ticket-1', 500)`, [id])
   for (let runs = 0; runs < 2; runs++) await site.keepRunning(6)
   const { causes } = await site.expectFirst(
     'finding_open',
@@ -96,6 +97,7 @@ it('names the permission that a refund lacks, which doctor lists', async () => {
   expect((await site.cli('doctor')).stdout).toMatch(
     /of orders need write permission for\n +Charges and Refunds\n +Payment Intents/,
   )
+  expect(causes[0].money).toEqual(usd(500))
   fault.remove()
   await repair(site, causes[0], 'retry')
   await site.expectOver()
@@ -106,11 +108,12 @@ it('sends the owner to the log if the mail function throws before its call', asy
   const site = await open('cron', { mail: () => Promise.reject(new Error('Missing API key')) })
   await site.sell()
   await site.keepRunning(6)
-  const { all } = await site.expectFirst(
+  const { all, causes } = await site.expectFirst(
     'destination_fails',
     /^1 email is failing/,
     /may never have been called.+your app’s log/,
   )
+  expect(causes[0].money).toEqual(usd(4900))
   expect(all).not.toContain('at that service')
   delete site.broken.mail
   await site.expectOver()
@@ -151,11 +154,88 @@ it('names the order of an event that died, and ends every alarm when its finding
     `select finding_id, order_id from findings where kind = 'dead_event'`,
   )
   expect([causes[0].order_id, findings[0].order_id]).toEqual([id, id])
+  expect(causes[0].money).toEqual(usd(4900))
+  const purchase = await site.invoke(async (hookledger) =>
+    (await startApi(hookledger)).get(`/orders/${id}/purchase`),
+  )
+  expect(purchase.buyer).toContain('@')
   expect(await gauge(site, 'inbox_dead_needing_action')).toBe(findings.length)
   for (const each of findings)
     expect((await site.cli('findings', 'dismiss', each.finding_id, ...why)).stderr).toBe('')
   await site.expectOver()
   expect(await gauge(site, 'inbox_dead_needing_action')).toBe(0)
+})
+
+it('names the order of an event that died when the ledger was written', async () => {
+  const site = await open('cron', { options: { limits: { maxAttempts: 1 } } })
+  await site.rows('alter table ledger_payments add constraint planted check (false)')
+  const { id } = await site
+    .sell()
+    .finally(() => site.rows('alter table ledger_payments drop constraint planted'))
+  expect((await site.overview()).causes).toMatchObject([{ order_id: id, money: usd(4900) }])
+  expect(await site.rows('select distinct kind, order_id from findings')).toEqual([
+    { kind: 'dead_event', order_id: id },
+  ])
+})
+
+it('names the order of an event that died in its decision', async () => {
+  const billing = { subject: ({ nothing }) => nothing.id }
+  const site = await open('cron', {
+    shop: 'billing',
+    billing,
+    options: { limits: { maxAttempts: 1 } },
+  })
+  const { id } = await site.sell(true, { metadata: {} })
+  expect(await site.rows('select kind, order_id from findings')).toEqual([
+    { kind: 'dead_event', order_id: expect.stringContaining(id) },
+  ])
+})
+
+it('gives the money of a failed refund and of an order that was paid twice', async () => {
+  const site = await open('cron', { shop: 'rows' })
+  await site.sell()
+  await site.sell(true, { paymentIntentMetadata: { hookledger_order: 'shop:0' } })
+  const refund = site.stripe.refund({
+    paymentIntent: (await site.sell()).payment_intent,
+    amount: 700,
+  })
+  await site.deliver()
+  site.stripe.failRefund(refund.id)
+  await site.deliver()
+  const { causes } = await site.overview()
+  expect(Object.fromEntries(causes.map(({ name, money }) => [name, money]))).toEqual({
+    paid_twice: usd(9800),
+    refund_failed: usd(700),
+  })
+})
+
+it('gives one verdict in status and the overview while a first retry is due', async () => {
+  const site = await open('cron', {
+    fulfill: () => Promise.reject(new Error('once')),
+    options: { limits: { firstRetryMs: 600_000 } },
+  })
+  await site.sell()
+  await site.pass(2)
+  const { summary, unserved } = await site.overview()
+  expect(summary.text).toBe('Some paid customers may still be waiting.')
+  expect(unserved.items[0]).toMatchObject({ about: { kind: 'event' } })
+  expect((await site.cli('status')).stdout).toContain(summary.text)
+})
+
+it('names events that wait after a rollback, until the newer deploy is retired', async () => {
+  const site = await open('cron')
+  site.broken.options = { handlers: [handle('stripe', 'customer.created', async () => {})] }
+  await site.tick()
+  delete site.broken.options
+  site.stripe.createCustomer({})
+  await site.deliver()
+  await site.keepRunning(2)
+  const { causes } = await site.expectFirst('rolled_back', /^Events wait for a newer configuration/)
+  const [, version] = /--retire (\w+)/.exec(causes[0].reason)
+  expect((await site.cli('migrate', '--retire', version)).code).toBe(0)
+  await site.tick()
+  expect(await site.causes()).toEqual([])
+  await site.expectOver()
 })
 
 it('does not take a run over an old range for a recent reconciliation', async () => {
@@ -265,9 +345,9 @@ it('keeps the newest turn of a PayPal dispute, and skips an unreadable one', asy
 })
 
 describe('the database', () => {
-  /** Without a row to count in, only the call in an hour's first minute sends a message. */
-  async function callAtFullHour(site) {
-    vi.useFakeTimers({ toFake: ['Date'], now: new Date().setUTCMinutes(0, 0) })
+  /** The call in an hour's first minute always sends a message. */
+  async function callAtMinute(site, minute) {
+    vi.useFakeTimers({ toFake: ['Date'], now: new Date().setUTCMinutes(minute, 0) })
     await site
       .callCron()
       .catch(() => {})
@@ -276,7 +356,6 @@ describe('the database', () => {
 
   it('is named if it is read-only, instead of the scheduler', async () => {
     const site = await open('cron')
-    await site.pass(20)
     const admin = await site.bench.pool.connect()
     const set = (value) =>
       admin.query(
@@ -285,7 +364,16 @@ describe('the database', () => {
     onTestFinished(() => set('off').finally(() => admin.release()))
     await set('on')
     site.broken.options = { database: site.bench.database.url }
-    await callAtFullHour(site)
+    for (const [minutes, messages] of [
+      [5, 1],
+      [10, 1],
+      [65, 2],
+    ]) {
+      await admin.query(`update hookledger.invocations set gaps_ms = '{300000}',
+        called_at = now() - interval '${minutes} minutes', completed_at = now() - interval '${minutes} minutes'`)
+      await callAtMinute(site, 30)
+      expect(site.notifications).toHaveLength(messages)
+    }
     const { all } = await site.expectFirst('database_read_only', /^The database is read-only/)
     expect(all).not.toMatch(/scheduler|deploy/)
     await set('off')
@@ -354,7 +442,7 @@ describe('the database', () => {
     onTestFinished(() => void server.close())
     const database = `postgres://shop@127.0.0.1:${server.address().port}/shop`
     const site = await open('cron', { hasRun: false, options: { database } })
-    await callAtFullHour(site)
+    await callAtMinute(site, 0)
     expect(site.notifications).toMatchObject([{ name: 'database_unreachable' }])
     for (const command of ['status', 'doctor'])
       expect(await site.cli(command)).toMatchObject({

@@ -22,7 +22,7 @@ import { dueCompanions, withCompanion } from './companions.ts'
 import { moveEarly } from './early-events.ts'
 import { handlersFirst, hasGather, withGathered } from './gathering-handlers.ts'
 import { OrderLoader, type LoadContext } from './lock-orders.ts'
-import { sortResults, withWaits, type ClaimedOf } from './outcomes.ts'
+import { sortResults, withWaits, type ClaimedOf, withOrderOfDead } from './outcomes.ts'
 import { foldClaims, routeEvents, type LoadedBatch } from './route-and-fold.ts'
 
 /** What deciding needs. */
@@ -94,7 +94,10 @@ export async function decideBatch(
   return {
     claimed: { ...claimed, open, unread: [...loaded.unread, ...claimed.unread] },
     settled: settled.map((each) =>
-      withCompanion(withGathered(each, loaded.claims), companions.get(each.outcome.event)),
+      withCompanion(
+        withGathered(withOrderOfDead(each, present), loaded.claims),
+        companions.get(each.outcome.event),
+      ),
     ),
     retried,
     fetching,

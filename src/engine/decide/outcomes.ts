@@ -57,6 +57,17 @@ export function sortResults(
   return { outcomes, retried, fetching }
 }
 
+/** An event that dies in its decision still names the order that it was routed to. */
+export function withOrderOfDead(settled: Settled, resolved: readonly Resolved[]): Settled {
+  if (settled.outcome.kind !== 'dead') return settled
+  const claim = resolved.find(({ event }) => event.key === settled.row.key)
+  if (claim?.kind !== 'claim') return settled
+  const { workflow, handler } = claim.candidate
+  // These fetch under a placeholder, which is no order.
+  if (claim.fetchesFor || (handler.isInternal && handler.gather)) return settled
+  return { ...settled, undone: { orderId: claim.orderId, workflow: workflow.name, payment: null } }
+}
+
 /** Adds what wakes each deferred event: its unbound names, and any change of its order. */
 export async function withWaits(
   { ledger, registry }: DecideContext,

@@ -32,7 +32,7 @@ export interface ClaimedEvent {
 /** Set for a dead or retried event whose function has failed. */
 export interface FunctionFailure {
   /** The decision that the failure has undone. */
-  readonly undone?: Outcome | undefined
+  readonly undone?: Pick<Outcome, 'orderId' | 'workflow' | 'payment'> | undefined
   /** The user function that failed. */
   readonly hook?: string | undefined
 }

@@ -109,8 +109,8 @@ function deadPart(s: string, settled: readonly Settled[]): WritePart | null {
   return {
     name: 'died',
     sql: `died as (
-      insert into ${s}inbox_dead (event_key, received_on, reason, attempts, rearmed_by, order_id, workflow, hook)
-      select * from unnest(:1::bigint[], :2::date[], :3::text[], :4::smallint[], :5::text[], :6::text[], :7::text[], :8::text[]) returning 1)`,
+      insert into ${s}inbox_dead (event_key, received_on, reason, attempts, rearmed_by, order_id, workflow, hook, amount, currency)
+      select * from unnest(:1::bigint[], :2::date[], :3::text[], :4::smallint[], :5::text[], :6::text[], :7::text[], :8::text[], :9::bigint[], :10::text[]) returning 1)`,
     values: [
       settled.map((each) => each.row.key.toString()),
       settled.map((each) => each.row.receivedOn),
@@ -119,9 +119,7 @@ function deadPart(s: string, settled: readonly Settled[]): WritePart | null {
       settled.map(({ poison, outcome }) =>
         poison === true || !outcome.event.content.readable ? 'operator' : 'redelivery',
       ),
-      settled.map(({ undone }) => undone?.orderId ?? null),
-      settled.map(({ undone }) => undone?.workflow ?? null),
-      settled.map(({ hook }) => hook ?? null),
+      ...failureColumns(settled),
     ],
     expected: settled.length,
   }
@@ -132,10 +130,10 @@ function delayedPart(s: string, retried: readonly Retried[]): WritePart | null {
   return {
     name: 'delayed',
     sql: `delayed as (
-      insert into ${s}inbox_delayed (event_key, received_on, attempts, due_at, last_error, deadline_at, waits_for, overdue, order_id, workflow, hook)
-      select event_key, received_on, attempts, now() + delay_ms * interval '1 millisecond', last_error, deadline_at, waits_for, overdue, order_id, workflow, hook
-      from unnest(:1::bigint[], :2::date[], :3::smallint[], :4::bigint[], :5::text[], :6::timestamptz[], :7::text[], :8::boolean[], :9::text[], :10::text[], :11::text[])
-        as n(event_key, received_on, attempts, delay_ms, last_error, deadline_at, waits_for, overdue, order_id, workflow, hook)
+      insert into ${s}inbox_delayed (event_key, received_on, attempts, due_at, last_error, deadline_at, waits_for, overdue, order_id, workflow, hook, amount, currency)
+      select event_key, received_on, attempts, now() + delay_ms * interval '1 millisecond', last_error, deadline_at, waits_for, overdue, order_id, workflow, hook, amount, currency
+      from unnest(:1::bigint[], :2::date[], :3::smallint[], :4::bigint[], :5::text[], :6::timestamptz[], :7::text[], :8::boolean[], :9::text[], :10::text[], :11::text[], :12::bigint[], :13::text[])
+        as n(event_key, received_on, attempts, delay_ms, last_error, deadline_at, waits_for, overdue, order_id, workflow, hook, amount, currency)
       returning 1)`,
     values: [
       retried.map((each) => each.row.key.toString()),
@@ -146,10 +144,18 @@ function delayedPart(s: string, retried: readonly Retried[]): WritePart | null {
       retried.map((each) => each.row.deadlineAt?.toISOString() ?? null),
       retried.map((each) => each.row.waitsFor),
       retried.map((each) => each.row.overdue),
-      retried.map(({ undone }) => undone?.orderId ?? null),
-      retried.map(({ undone }) => undone?.workflow ?? null),
-      retried.map(({ hook }) => hook ?? null),
+      ...failureColumns(retried),
     ],
     expected: retried.length,
   }
+}
+
+function failureColumns(failures: readonly (Settled | Retried)[]): (string | null)[][] {
+  return [
+    failures.map(({ undone }) => undone?.orderId ?? null),
+    failures.map(({ undone }) => undone?.workflow ?? null),
+    failures.map(({ hook }) => hook ?? null),
+    failures.map(({ undone }) => undone?.payment?.amount.toString() ?? null),
+    failures.map(({ undone }) => undone?.payment?.currency ?? null),
+  ]
 }

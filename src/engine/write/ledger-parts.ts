@@ -5,7 +5,6 @@ import type { Ledger } from '../../ledger/ledger.ts'
 import type { InboxEvent } from '../../workflow/event.ts'
 import type { FindingKind } from '../../workflow/finding-kinds.ts'
 import { nameKey, type SourceName } from '../../workflow/order.ts'
-import type { Outcome } from '../../workflow/outcome.ts'
 import type { DecidedBatch, Settled } from '../shared/batch-data.ts'
 import { staysOverdue } from './inbox-parts.ts'
 
@@ -73,7 +72,7 @@ export function ledgerBatch(
 
 /** The ledger's part for events that become dead letters outside a batch. It changes no order. */
 export function deadBatch(
-  dead: readonly { readonly outcome: Outcome; readonly attempts: number }[],
+  dead: readonly (Pick<Settled, 'outcome' | 'undone'> & { readonly attempts: number })[],
   actor: string,
   ledger: Ledger,
 ): LedgerBatch {

@@ -87,19 +87,20 @@ export async function writeFailure(
   selection: Selection,
   { row, event, decisionId }: ClaimedEvent,
   error: unknown,
+  undone: Settled['undone'],
 ): Promise<Pick<DecidedBatch, 'settled' | 'retried'>> {
   const verdict = judgeEventFailure(error, row.attempts, limits)
   const settled: Settled[] = []
   const retried: Retried[] = []
   if (verdict.dead) {
     const outcome = linkedOutcome(deadOutcome(event, decisionId, verdict.reason))
-    settled.push({ row, outcome, waits: [], poison: verdict.poison === true })
-  } else retried.push({ row, delayMs: verdict.delayMs, error: verdict.error })
+    settled.push({ row, outcome, waits: [], poison: verdict.poison === true, undone })
+  } else retried.push({ row, delayMs: verdict.delayMs, error: verdict.error, undone })
   const writes = { selection, taken: [row], settled, retried, defaultDeferralMs: limits.deferralMs }
   const parts = inboxParts(db.schema, writes)
   if (verdict.dead) parts.push(stopFetchingPart(db.schema, [row.key.toString()]))
   const recorded = await storeFollowUps(registry, db.schema, tx, settled)
-  const dead = recorded.map(({ outcome }) => ({ outcome, attempts: row.attempts + 1 }))
+  const dead = recorded.map(({ outcome }) => ({ outcome, undone, attempts: row.attempts + 1 }))
   await ledger.apply(tx, deadBatch(dead, worker, ledger), parts)
   return { settled, retried }
 }

@@ -19,9 +19,9 @@ export function skippedCauses({ openSkipped, config }: Facts): FoundCause[] {
   return openSkipped
     .filter(({ source }) => sources.includes(source))
     .map((each) => {
-      const { group, count, money, since, product } = each
+      const { group, count, money, since } = each
       const { reason, action } = adviceFor(each)
-      const found = cause({
+      return cause({
         ...{ count, money, since, reason },
         code: 'buyers_skipped',
         name: group,
@@ -29,9 +29,6 @@ export function skippedCauses({ openSkipped, config }: Facts): FoundCause[] {
         action: `${action} If they are another app’s, run hookledger payments mark ${group}.`,
         link: '/payments',
       })
-      return count === 1 && product !== null
-        ? { ...found, reason: `${reason} The product is ${product}.` }
-        : found
     })
 }
 

@@ -204,7 +204,14 @@ function store(
   return {
     text: `insert into ${s}announced_causes (code, name, total, is_problem, title) values ($1, $2, $3::bigint, $4::boolean, $5)
       on conflict (code, name) do update set total = excluded.total, title = excluded.title, is_problem = excluded.is_problem, notified_at = now(), gone_at = null`,
-    values: [code, name, count, isProblem, title],
+    // A product can name its buyer, and an erasure does not look here.
+    values: [
+      code,
+      name,
+      count,
+      isProblem,
+      code === 'buyers_skipped' ? `Skipped sales of ${name}` : title,
+    ],
   }
 }
 

@@ -8,6 +8,7 @@ import type { FoundCause } from '../causes/cause.ts'
 import { databaseCause, unreachable } from '../causes/database.ts'
 import { cannotStart } from '../causes/host.ts'
 import { readServer } from '../signals/server.ts'
+import { readSnapshot } from '../snapshot.ts'
 import { notifyChanges, type NotifyContext } from './changes.ts'
 import type { OutboxParts } from '../../outbox/outbox.ts'
 import type { HookledgerOptions } from '../../config/options.ts'
@@ -72,6 +73,18 @@ export async function alarmDirectly(
       values: [code],
     })
   throw new Error(errors.join('; '))
+}
+
+/** Whether this scheduled call is the first that a read-only database could not record, or whole hours after that one. */
+export async function isReadOnlyAlarmDue(parts: NotifyContext): Promise<boolean> {
+  const {
+    now,
+    invocations: { cron },
+  } = await readSnapshot(parts.database(), ['invocations'])
+  if (cron === undefined) return false
+  const gapMs = cron.usualGapMs ?? 60_000
+  const missed = Math.max(0, Math.round((now - cron.calledAt) / gapMs) - 1)
+  return missed % Math.ceil(3_600_000 / gapMs) === 0
 }
 
 async function causeInDatabase(parts: NotifyContext): Promise<FoundCause | undefined> {

@@ -15,7 +15,9 @@ import type { NotifyContext } from './changes.ts'
 
 const { connectProblems } = lazily(() => import('../setup/connect-endpoints.ts'))
 const { notifyChanges } = lazily(() => import('./changes.ts'))
-const { alarmDirectly, checkAndSend, requestHeartbeat } = lazily(() => import('./messengers.ts'))
+const { alarmDirectly, checkAndSend, isReadOnlyAlarmDue, requestHeartbeat } = lazily(
+  () => import('./messengers.ts'),
+)
 
 export interface WatchParts extends NotifyContext {
   readonly options: HookledgerOptions
@@ -52,6 +54,8 @@ export class Watch {
   readonly #triedAt = new Map<string, number>()
   #startFailure: { readonly error: unknown } | undefined
   #isCheckBroken = false
+  /** Since when no scheduled call could be recorded. */
+  #failingSince: number | undefined
   /** The timer of a call that hangs must not open a connection after `stop`. */
   readonly #slowTimers = new Set<NodeJS.Timeout>()
   #timer: NodeJS.Timeout | undefined
@@ -152,6 +156,7 @@ export class Watch {
       await this.#failed('cron', outcome.reason)
       throw outcome.reason
     }
+    this.#failingSince = undefined
     // A reconciliation run stores its own error, where an erasure reaches it.
     const result = outcome.value.failures
       ?.filter((line) => !/^reconcile \S+: /.test(line))
@@ -257,20 +262,30 @@ export class Watch {
     const result = isOwn
       ? `${String(message).slice(0, 500)} (${String(code)})`
       : describeDatabaseError(error)
-    const isRecorded = await this.#record(caller, { result, cannotStart }).then(
-      () => true,
-      () => false,
-    )
-    // Without a row to count in, only a clock can limit the messages. One scheduled call falls into each minute.
+    const [record] = await Promise.allSettled([this.#record(caller, { result, cannotStart })])
+    const isRecorded = record.status === 'fulfilled'
     const isDue =
-      isRecorded ||
-      (caller === 'cron' && new Date().getUTCMinutes() === 0 && this.#mayTry('alarm', 120))
+      isRecorded || (caller === 'cron' && (await this.#isUnrecordedAlarmDue(record.reason)))
     if (isDue && this.#parts.options.notifications)
       await alarmDirectly(
         this.#parts,
         cannotStart || !isRecorded ? result : null,
         isRecorded,
       ).catch(this.#report)
+  }
+
+  /**
+   * Without a row to count in, something else must limit the messages, also if each call has a new process. It is the
+   * last recorded call if that can be read, and otherwise this process's memory, or the first minute of an hour.
+   */
+  async #isUnrecordedAlarmDue(error: unknown): Promise<boolean> {
+    this.#failingSince ??= Date.now()
+    const isDue =
+      (sqlstateOf(error) === '25006' &&
+        (await isReadOnlyAlarmDue(this.#parts).catch(() => false))) ||
+      Date.now() - this.#failingSince >= 2 * minuteSeconds * 1000 ||
+      new Date().getUTCMinutes() === 0
+    return isDue && this.#mayTry('alarm', hourSeconds - minuteSeconds)
   }
 
   /** Writes only if the row is `seconds` old or has another result, and returns whether it did. */

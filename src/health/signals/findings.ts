@@ -1,7 +1,7 @@
 /** The open findings. */
 import { errorGroupSql } from '../../repair/replay/replay-lookup.ts'
 import type { Evidence } from '../../workflow/kinds/kind.ts'
-import { first, list, ms, sums, type Amount, type SignalSql } from './signal.ts'
+import { first, list, ms, paidSql, sums, type Amount, type SignalSql } from './signal.ts'
 
 interface Counted {
   readonly class: string
@@ -47,17 +47,27 @@ const mostUrgent = (column: string): string =>
 const moneySql = sums(`(select replace(m[1], '.', '')::numeric as amount, m[2] as currency
   from regexp_matches(f.amounts, '([0-9]+(?:[.][0-9]+)?) ([A-Z]{3})', 'g') m) a`)
 
+/** The sum that a finding is about, if that is not all that its order has paid. */
+const namedMoney = (s: string): string => `case
+  when kind in ('refund_failed', 'credit_unreturned') then evidence ->> 'reason'
+  when kind in ('request_failed', 'request_overdue') then (
+    select coalesce(r.amount, sum(p.amount)) || ' ' || min(p.currency) from ${s}order_requests r join ${s}ledger_payments p using (order_id)
+    where r.order_id = findings.order_id and r.key = evidence ->> 'key' and p.payment_id = coalesce(r.payment, p.payment_id) group by r.amount)
+  else coalesce(evidence ->> 'kept', evidence ->> 'paid', evidence ->> 'excess', evidence ->> 'amount') end`
+
 export const findingSignals: SignalSql<FindingSignals> = {
   findingCounts: (s) =>
     list(`select class, evidence ->> 'destination' as destination, ${counted},
         ${ms(`max(due_at) filter (where ${isOverdue})`)} as "lastOverdueAt", count(*) filter (where ${hasLostCommits}) as "lostCommits"
       from ${open(s)} group by 1, 2, kind order by class, kind`),
   findings: (s) =>
-    list(`select kind, count, overdue, since, "newestAt", id, class, severity, "order", evidence, ${moneySql} as money,
+    list(`select kind, count, overdue, since, "newestAt", id, class, severity, "order", evidence, 
+        case when f.amounts is null then ${paidSql(s, 'f.orders')} else ${moneySql} end as money,
         (select subject from ${s}orders where order_id = f."order") as subject
       from (select ${counted}, ${mostUrgent('finding_id')} as id, ${mostUrgent('class')} as class, ${mostUrgent('severity')} as severity,
           ${mostUrgent('order_id')} as "order", ${mostUrgent('evidence')} as evidence,
-          string_agg(coalesce(evidence ->> 'kept', evidence ->> 'paid', evidence ->> 'excess', evidence ->> 'amount'), ', ') as amounts
+          string_agg(${namedMoney(s)}, ', ') as amounts,
+          array_agg(order_id) filter (where class = 'contradiction') as orders
         from ${open(s)} group by kind, case when kind = 'payment_held' then ${errorGroupSql(`evidence ->> 'reason'`)} end) f
       order by since`),
 }

@@ -1,7 +1,17 @@
 /** The events that are not finished. */
 import { errorGroupSql } from '../../repair/replay/replay-lookup.ts'
 import { isWaitSql, lastErrorSql } from '../stored-errors.ts'
-import { earliest, first, list, ms, one, type Failing, type SignalSql } from './signal.ts'
+import {
+  earliest,
+  first,
+  list,
+  ms,
+  one,
+  paidSql,
+  type Amount,
+  type Failing,
+  type SignalSql,
+} from './signal.ts'
 
 type Queue = 'ready' | 'delayed' | 'suspects' | 'gathers' | 'deferred' | 'overdue' | 'dead'
 
@@ -28,13 +38,22 @@ export interface InboxSignals {
     readonly hook: string | null
     readonly dead: number
     readonly orders: number
+    readonly money: readonly Amount[]
     readonly order: string | null
     readonly newestAt: number
   })[]
 }
 
-const event = (s: string, key: string): string => `lateral (
-  select e.received_at, concat_ws(':', n.provider, n.provider_account, n.environment) || '/' || e.event_id as id
+/** Where an event is while it waits for a worker, a retry or a fetch. */
+export const pendingQueues = {
+  ready: 'inbox_ready',
+  delayed: 'inbox_delayed',
+  suspects: 'inbox_suspects',
+  gathers: 'inbox_gathers where waiting',
+} as const
+
+export const eventSql = (s: string, key: string): string => `lateral (
+  select e.received_at, e.event_type, concat_ws(':', n.provider, n.provider_account, n.environment) || '/' || e.event_id as id
   from ${s}inbox_events e join ${s}sources n using (source_id) where e.event_key = ${key} offset 0) e`
 
 /** Keys are given in order of arrival, so the least key is the oldest event. */
@@ -57,7 +76,7 @@ export const inboxSignals: SignalSql<InboxSignals> = {
         (select count(*) from ${s}inbox_dead) as dead,
         least(${arrival(s, 'r.key')}, ${arrival(s, 'd.key')}, ${arrival(s, 'u.key')}) as "pendingAt",
         ${arrival(s, 'g.key')} as "gatherAt"
-      from ${queue('inbox_ready')} r, ${queue('inbox_delayed')} d, ${queue('inbox_suspects')} u, ${queue('inbox_gathers where waiting')} g,
+      from ${queue(pendingQueues.ready)} r, ${queue(pendingQueues.delayed)} d, ${queue(pendingQueues.suspects)} u, ${queue(pendingQueues.gathers)} g,
         (select count(*) as deferred, count(*) filter (where overdue) as overdue,
           ${ms('min(deadline_at) filter (where not overdue)')} as "nextDeadlineAt" from ${s}inbox_deferred) w`)
   },
@@ -70,23 +89,25 @@ export const inboxSignals: SignalSql<InboxSignals> = {
     `(select ${ms('decided_at')} from ${s}ledger_decisions order by decision_id desc limit 1)`,
   batch: (s) =>
     one(`select count(*) over (), ${ms('started_at')} as since, e.id
-      from ${s}inbox_batches b left join ${event(s, 'b.event_keys[1]')} on true order by started_at limit 1`),
+      from ${s}inbox_batches b left join ${eventSql(s, 'b.event_keys[1]')} on true order by started_at limit 1`),
   waiting: (s) =>
     one(`select w.count, ${ms('e.received_at')} as since, e.id from (
       select count(*), min(event_key) as key from (
         select event_key from ${s}inbox_ready where attempts = 0
-        union all select event_key from ${s}inbox_suspects) w) w, ${event(s, 'w.key')}`),
+        union all select event_key from ${s}inbox_suspects) w) w, ${eventSql(s, 'w.key')}`),
   failingEvents: (s) =>
-    list(`select hook, count(*), count(*) filter (where is_dead) as dead, count(distinct order_id) as orders,
+    list(`select hook, count, dead, orders, since, "newestAt", error, id, "order", ${paidSql(s, 'g.ids', 'g.amounts', 'g.currencies')} as money
+      from (select hook, count(*), count(*) filter (where is_dead) as dead, count(distinct order_id) as orders,
         ${ms('min(e.received_at)')} as since, ${ms('max(e.received_at)')} as "newestAt",
-        ${first('error', 'event_key')} as error, ${first('e.id', 'event_key')} as id, ${first('order_id', 'event_key')} as "order"
-      from (select event_key, hook, order_id, ${lastErrorSql('reason')} as error, attempts, true as is_dead from ${deadNeedingAction(s)}
-        union all select event_key, hook, order_id, last_error, attempts, false from ${s}inbox_delayed
+        ${first('error', 'event_key')} as error, ${first('e.id', 'event_key')} as id, ${first('order_id', 'event_key')} as "order",
+        array_agg(order_id) as ids, array_agg(amount) as amounts, array_agg(currency) as currencies
+      from (select event_key, hook, order_id, amount, currency, ${lastErrorSql('reason')} as error, attempts, true as is_dead from ${deadNeedingAction(s)}
+        union all select event_key, hook, order_id, amount, currency, last_error, attempts, false from ${s}inbox_delayed
           -- A broken rows query uses no attempt. Neither does a short wait for a row, which is no failure.
           where attempts > 0 or not ${isWaitSql('last_error')}) f,
-        ${event(s, 'f.event_key')}
+        ${eventSql(s, 'f.event_key')}
       where is_dead or attempts > 1 or e.received_at < now() - interval '5 minutes'
-      group by hook, ${errorGroupSql('error')} order by count(*) desc, since`),
+      group by hook, ${errorGroupSql('error')}) g order by count desc, since`),
 }
 
 /** The arrival of the oldest event that is neither decided nor deferred. */

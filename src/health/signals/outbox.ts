@@ -1,7 +1,7 @@
 /** The operations that are not finished, and the circuit breakers of their destinations. */
 import { errorGroupSql } from '../../repair/replay/replay-lookup.ts'
 import { isWaitSql, statusSql } from '../stored-errors.ts'
-import { first, list, ms, type Failing, type SignalSql } from './signal.ts'
+import { first, list, ms, paidSql, type Amount, type Failing, type SignalSql } from './signal.ts'
 
 /** `asking` need an operator: they are dead, or uncertain with nothing left to try. `queued` are all others. */
 type Counted =
@@ -25,6 +25,7 @@ export interface OutboxSignals {
     readonly destination: string
     readonly dead: number
     readonly unknown: number
+    readonly money: readonly Amount[]
     readonly order: string | null
     readonly newestAt: number
   })[]
@@ -38,6 +39,10 @@ function unfinished(s: string): string {
     union all select ${columns}, true from ${s}outbox_operations where state in ('dead', 'uncertain') and next_attempt_at is null)`
 }
 
+/** A younger operation may only have met a short outage. */
+export const isLateSql = (createdAt: string): string =>
+  `${createdAt} < now() - interval '5 minutes'`
+
 const oldest = (column: string): string => first(column, 'is_asking desc, sequence')
 
 export const outboxSignals: SignalSql<OutboxSignals> = {
@@ -50,11 +55,12 @@ export const outboxSignals: SignalSql<OutboxSignals> = {
         bool_or(closed_until > now() and paused_at is null) is true as "isBreakerOpen"
       from ${s}outbox_destinations full join ${unfinished(s)} o using (destination) group by destination order by destination`),
   failingOperations: (s) =>
-    list(`select destination, count(*), count(*) filter (where state = 'dead') as dead,
+    list(`select destination, count, dead, unknown, since, "newestAt", error, id, "order", ${paidSql(s, 'g.orders')} as money
+      from (select destination, array_agg(order_id) as orders, count(*), count(*) filter (where state = 'dead') as dead,
         count(*) filter (where is_asking and state = 'uncertain') as unknown, ${ms('min(created_at)')} as since, ${ms('max(created_at)')} as "newestAt",
         coalesce(${oldest('last_error')}, 'no error was recorded') as error, ${oldest('operation_id')} as id, ${oldest('order_id')} as "order"
       from ${unfinished(s)} o left join ${s}outbox_destinations d using (destination)
       where is_asking or d.paused_at is null and not ${isWaitSql('last_error')}
       group by destination, coalesce(${statusSql('last_error')}, ${errorGroupSql('last_error')})
-      having bool_or(is_asking) or min(created_at) < now() - interval '5 minutes' order by "newestAt" desc limit 20`),
+      having bool_or(is_asking) or ${isLateSql('min(created_at)')} order by "newestAt" desc limit 20) g order by "newestAt" desc`),
 }

@@ -34,6 +34,25 @@ export const sums = (from: string): string =>
     `select sum(amount)::text as amount, currency from ${from} group by currency having sum(amount) > 0 order by currency`,
   )
 
+/** Each order costs a lookup, so the money of a larger group stays unknown. */
+const mostSummed = 100
+
+/**
+ * Sums what a group's orders have paid, from three arrays with an element for each of its things. A thing's own amount
+ * replaces its order's recorded payments. Several things of one order, and copies of a payment, count once.
+ */
+export function paidSql(
+  s: string,
+  orders: string,
+  amounts: string = 'null::bigint[]',
+  currencies: string = 'null::text[]',
+): string {
+  return sums(`(select distinct on (order_id) * from unnest(${orders}, ${amounts}, ${currencies}) t(order_id, own, own_currency)
+      where order_id is not null and cardinality(${orders}) <= ${mostSummed} order by order_id, own) t,
+    lateral (select null as payment_id, own as amount, own_currency as currency where own is not null
+      union select payment_id, amount, currency from ${s}ledger_payments where order_id = t.order_id and own is null) p`)
+}
+
 export function total<T>(rows: readonly T[], of: (row: T) => number): number {
   return rows.reduce((sum, row) => sum + of(row), 0)
 }

@@ -12,6 +12,7 @@ import { readRoute, type ApiRoute } from '../shared/route.ts'
 import { describeOrders } from './bought.ts'
 import { notFound } from '../shared/errors.ts'
 import { hasRows } from '../shared/row-values.ts'
+import { ordersWithFailing } from './failing.ts'
 
 /** Each is null if it is unknown, or if the reader may not see it. `buyer` is an email address or a subject. */
 export const purchaseView = z.strictObject({ buyer: text.nullable(), product: text.nullable() })
@@ -46,7 +47,9 @@ export const purchaseRoute: ApiRoute = readRoute({
   summary: "Get an order's buyer and product, as far as the reader may see them.",
   shape: { params: orderParams, answer: purchaseView },
   handle: async ({ db, parts, identity }, { params: { order_id: id } }) => {
-    if (!(await hasRows(db, `select from ${db.schema}orders where order_id = $1`, [id])))
+    if (
+      !(await hasRows(db, `select from ${await ordersWithFailing(db)} o where order_id = $1`, [id]))
+    )
       throw notFound('there is no such order')
     return (await readPurchases(db, parts.config.orders, [id], identity))(id)
   },

@@ -6,7 +6,6 @@ import { z } from 'zod'
 import type { ResolvedConfig } from '../../config/options.ts'
 import { diagnoseCauses, type DiagnosisReport } from '../../health/diagnose.ts'
 import { readSnapshot } from '../../health/snapshot.ts'
-import { summaryOf } from '../../health/summary.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { newestMigration } from '../../postgres/schema/migrate.ts'
 import { quietVerdict } from '../../takings/headline.ts'
@@ -36,7 +35,7 @@ import {
   type Stage,
 } from './overview-parts.ts'
 import { shadowStatus, shadowView } from './shadow.ts'
-import { readUnserved, unservedView, type UnservedReport } from './unserved.ts'
+import { unservedOf, unservedView, type UnservedReport } from './unserved.ts'
 
 /** `code` is a stable name, such as `no_worker`. `kind` and `id` name the page to open. */
 const adviceView = z.strictObject({
@@ -67,6 +66,7 @@ const signals = [
   'fetchBreakers',
   'findingCounts',
   'destinations',
+  'unserved',
 ] as const
 
 export const overviewView = reconciliationView.extend({
@@ -116,9 +116,9 @@ export async function overview(
   if (blocked) throw blocked
   const snapshot = facts ?? (await readSnapshot(db, signals))
   const destinations = destinationsOf(snapshot)
+  const unserved = unservedOf(snapshot)
   // a handful of connections are enough: the second group waits for the first
-  const [unserved, reconciliation, processes, schema] = await Promise.all([
-    readUnserved(db),
+  const [reconciliation, processes, schema] = await Promise.all([
     reconciliationStatus(db),
     processesHeardOf(db),
     schemaFacts(db, newestMigration),
@@ -154,7 +154,7 @@ export async function overview(
     asking: destinations.reduce((sum, each) => sum + each.asking, 0),
     served: unserved.count === 0 ? 'yes' : 'no',
     verdict: verdictOf(unserved, todo, report),
-    summary: summaryOf(report, unserved.count > 0),
+    summary: report.summary,
     causes: report.causes,
     host: report.host,
     takings: report.takings,
