@@ -33,7 +33,7 @@ export async function benchLaunchDay({ server, options, log }: BenchContext): Pr
   const ratios = Object.entries({
     rate_vs_target: Number(burst['per_second']) / 15,
     // The key check and reconciliation add a few requests.
-    limit_vs_requests: limit(2.05, burst['requests_per_sale']),
+    limit_vs_requests: limit(1.05, burst['requests_per_sale']),
     limit_vs_429: limit(0.5, burst['responses_429']),
     limit_vs_memory: limit(300, burst['memory_mb']),
     limit_vs_confirm: limit(3000, confirm['slowest_confirm_ms']),

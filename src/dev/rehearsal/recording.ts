@@ -175,7 +175,8 @@ export function parseRecording(bytes: Uint8Array): Recording {
 }
 
 /** Serves the recorded writes in order, and for a read its latest response before the next write. */
-export function replayTarget(exchanges: readonly Exchange[]): Target {
+export function replayTarget(recorded: readonly Exchange[]): Target {
+  const exchanges = recorded.flatMap((each) => [each, ...expandedIntent(each)])
   // Whether reconciliation fetches a payment depends on the second in which it runs. The sale's own fetch has the
   // same response, although the SDK writes `expand[0]` for `expand[]`.
   const routeOf = ({ method, path }: { method: string; path: string }): string =>
@@ -217,6 +218,17 @@ export function replayTarget(exchanges: readonly Exchange[]): Target {
       body: renamed({ ...(found.body as object), ...moved }, operations),
     }
   }
+}
+
+/** The payment that a sale's fetch got inside its session, as the response to a request of its own. */
+function expandedIntent(exchange: Exchange): Exchange[] {
+  if (!/line_items.*payment_intent\.latest_charge\.refunds/.test(exchange.path)) return []
+  const [session = exchange.body] = (exchange.body as { data?: unknown[] }).data ?? []
+  const { payment_intent: body } = session as { payment_intent?: { id: string } | null }
+  if (!body) return []
+  return [
+    { ...exchange, path: `/v1/payment_intents/${body.id}?expand=latest_charge.refunds`, body },
+  ]
 }
 
 /** `narrow` adds a customer to the lists of a period, after the relay has recorded the path. */

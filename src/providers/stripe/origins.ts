@@ -36,10 +36,12 @@ function isYoung(seconds: unknown, boundMs: number): boolean {
 
 export interface OriginSearch {
   readonly api: Stripe
-  /** Whether a session that a filter finds should have its first `line_items`. */
-  readonly withItems?: boolean
+  /** The fields to expand in a session that a filter finds. */
+  readonly expand?: readonly string[]
   /** Fetches an intent, for a caller that needs it anyway. */
   readonly intent?: (id: string) => Promise<Json>
+  /** What `listedSession` has just returned for the intent whose origin is wanted. */
+  readonly listed?: Found | null | undefined
   /** Replaces `patienceMs.none`. */
   readonly blindMs?: number
 }
@@ -175,10 +177,10 @@ export async function firstSessionOf(api: Stripe, invoice: Json): Promise<Found 
 
 /** The session that Stripe lists for the filter now. It never waits. */
 export async function listedSession(
-  { api, withItems }: OriginSearch,
+  { api, expand: fields }: OriginSearch,
   filter: { subscription: string } | { payment_intent: string },
 ): Promise<Found | null> {
-  const expand = withItems && { expand: ['data.line_items'] }
+  const expand = fields && { expand: fields.map((field) => `data.${field}`) }
   const page = await api.checkout.sessions.list({ ...filter, ...expand })
   return (matching(sessionsPath, filter, recordsIn({ ...page }, 'data'))[0] ?? null) as Found | null
 }
@@ -194,7 +196,8 @@ interface IntentsSession {
 }
 
 async function sessionOfIntent(search: OriginSearch, intent: Json): Promise<IntentsSession> {
-  const session = await listedSession(search, { payment_intent: String(intent['id']) })
+  const filter = { payment_intent: String(intent['id']) }
+  const session = search.listed === undefined ? await listedSession(search, filter) : search.listed
   return session ? { session, boundMs: 0 } : referencedSession(search, intent)
 }
 

@@ -110,11 +110,11 @@ describe('a payment', () => {
   const pay = ({ stripe }, more = {}) =>
     stripe.payPaymentIntent(stripe.createPaymentIntent({ amount: 500, ...more }).id)
 
-  it('of Checkout takes two requests, and needs no list if it has the whole reference', async () => {
+  it('of Checkout takes one request, and needs no list if it has the whole reference', async () => {
     const shop = await open()
     shop.buy()
     await shop.deliverOnly('payment_intent.succeeded')
-    expect(shop.requests()).toBe(2)
+    expect(shop.requests()).toBe(1)
     const { id } = shop.buy()
     shop.changeIntent(referring(id))
     shop.answer('/v1/checkout/sessions', list())
@@ -168,10 +168,19 @@ describe('a payment', () => {
 
   it('is not fulfilled while its refund is missing from the lists', async () => {
     const shop = await open()
-    shop.stripe.refund({ paymentIntent: shop.buy().payment_intent })
-    shop.changeIntent({})
+    const session = shop.buy()
+    shop.stripe.refund({ paymentIntent: session.payment_intent })
+    const intent = shop.changeIntent({})
+    shop.answer(`/v1/checkout/sessions/${session.id}`, {
+      ...session,
+      payment_intent: {
+        ...intent,
+        latest_charge: shop.stripe.find('charge', intent.latest_charge),
+      },
+    })
     shop.answer('/v1/refunds', list())
     await shop.deliverOnly('checkout.session.completed')
+    expect(await shop.summary()).toBe('')
     await shop.catchUp()
     expect(await shop.summary()).toBe('refunded')
   })

@@ -202,13 +202,14 @@ it.each([
 it("makes no order of a row's checkout whose payment has lost its tag", async () => {
   const shop = await open({ rows: withoutCreates.rows })
   await shop.rows(`insert into shop.carts (id) values ('7')`)
-  const { payment_intent: id } = shop.buy({ paymentIntentMetadata: { hookledger_order: 'shop:7' } })
+  const session = shop.buy({ paymentIntentMetadata: { hookledger_order: 'shop:7' } })
   await shop.deliver(shop.events.filter(({ type }) => type === 'payment_intent.succeeded'))
-  const body = { ...shop.stripe.find('payment_intent', id), metadata: {} }
-  shop.stripe.fault({
-    match: { path: `/v1/payment_intents/${id}` },
-    respond: { status: 200, body },
-  })
+  const intent = { ...shop.stripe.find('payment_intent', session.payment_intent), metadata: {} }
+  for (const [path, body] of [
+    [`/v1/payment_intents/${intent.id}`, intent],
+    [`/v1/checkout/sessions/${session.id}`, { ...session, payment_intent: intent }],
+  ])
+    shop.stripe.fault({ match: { path }, respond: { status: 200, body } })
   await shop.deliver().then(() => shop.reconcile())
   expect(await shop.summary()).toBe('paid delivered')
   expect(await shop.column('select distinct outcome from takings')).toEqual(['served'])

@@ -17,7 +17,7 @@ it('fetches each sale of a burst once, and returns the unused budget', async () 
   for (let sale = 0; sale < 5; sale++) shop.buy()
   await shop.deliver()
   expect(await shop.column('select count(*) from shop.delivered')).toEqual(['5'])
-  expect(shop.requests()).toBe(10)
+  expect(shop.requests()).toBe(5)
 
   await shop.deploy({}, { gather })
   shop.buy()

@@ -199,9 +199,10 @@ describe('creates', () => {
       ])
     }
     result = () => true
-    shop.stripe.fault({ match: { method: 'GET' }, respond: { status: 400 }, once: true })
+    const refusal = shop.stripe.fault({ match: { method: 'GET' }, respond: { status: 400 } })
     await retry()
     expect(await shop.summary()).toBe('fetch_overdue')
+    refusal.remove()
     await retry()
     expect(await shop.summary()).toBe('paid delivered')
   })

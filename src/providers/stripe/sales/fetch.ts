@@ -7,6 +7,7 @@ import {
   firstSessionOf,
   intentIdOf,
   isFirstInvoice,
+  listedSession,
   originOfIntent,
   patienceMs,
   sessionOfInvoice,
@@ -66,10 +67,15 @@ export async function isFirstCharge(
   return first?.['id'] === invoice['id']
 }
 
-/** Reads each object of one sale once. */
+/**
+ * Reads each object of one sale once. The first request asks for the session with its items and its payment, which
+ * is all that an ordinary checkout has. If Stripe refuses that, as it may for a restricted key, they are read singly.
+ */
 class SaleReader {
   readonly #api: Stripe
   readonly #search: OriginSearch
+  /** What to expand in an intent, and in a session that brings its intent. */
+  readonly #expand: Record<'intent' | 'session', string[]>
   readonly #intents = new Map<string, Json>()
   #session: Found | null = null
   #invoice: Found | null = null
@@ -77,15 +83,17 @@ class SaleReader {
 
   constructor(api: Stripe) {
     this.#api = api
-    this.#search = { api, withItems: true, intent: (id) => this.#intent(id) }
+    this.#search = { api, expand: ['line_items'], intent: (id) => this.#intent(id) }
+    // Earlier versions embed the charges with their refunds, and refuse this expansion.
+    const intent = api.getApiField('version') >= '2022-11-15' ? ['latest_charge.refunds'] : []
+    // In a list, this path has the four levels that Stripe allows.
+    this.#expand = { intent, session: ['line_items', ['payment_intent', ...intent].join('.')] }
   }
 
   async read(id: string): Promise<SaleObjects | Unpaid | null> {
     const kind = kindOfId(id)
-    if (kind === 'checkout.session') {
-      const expand = ['line_items']
-      await this.#fromSession({ ...(await this.#api.checkout.sessions.retrieve(id, { expand })) })
-    } else if (kind === 'invoice') await this.#fromInvoice(id)
+    if (kind === 'checkout.session') await this.#fromSession(await this.#readSession(id))
+    else if (kind === 'invoice') await this.#fromInvoice(id)
     else if (kind === 'payment_intent') await this.#fromIntent(id)
     else return null
     const session = this.#session
@@ -183,15 +191,36 @@ class SaleReader {
   }
 
   async #fromIntent(id: string): Promise<void> {
+    const whole = await unlessRefused(
+      listedSession({ api: this.#api, expand: this.#expand.session }, { payment_intent: id }),
+    )
+    const listed = whole && this.#takeIntent(whole)
     const intent = await this.#intent(id)
     if (intent['status'] !== 'succeeded') return
-    const { session, invoice } = await originOfIntent(this.#search, intent)
+    const { session, invoice } = await originOfIntent({ ...this.#search, listed }, intent)
     if (invoice !== undefined) await this.#fromInvoice(invoice)
     else if (session !== undefined) await this.#fromSession(session)
     // An app has copied the reference of a subscription's session to a payment of its own.
     const isOthers = session && this.#payments.length > 0
     if (isOthers && !this.#payments.some((each) => intentIdOf(each) === id))
       this.#session = this.#invoice = null
+  }
+
+  async #readSession(id: string): Promise<Found> {
+    const read = async (expand: string[]): Promise<Found> => ({
+      ...(await this.#api.checkout.sessions.retrieve(id, { expand })),
+    })
+    const whole = await unlessRefused(read(this.#expand.session), [400, 403])
+    return whole ? this.#takeIntent(whole) : read(['line_items'])
+  }
+
+  /** Keeps an expanded intent, and returns the session with only its id, as `sale.raw` shows it. */
+  #takeIntent(session: Found): Found {
+    const intent = recordIn(session, 'payment_intent')
+    if (intent === null) return session
+    // Without its charge, a refunded payment would look untouched.
+    if (typeof intent['latest_charge'] !== 'string') this.#intents.set(String(intent['id']), intent)
+    return { ...session, payment_intent: intent['id'] }
   }
 
   async #readInvoice(id: string): Promise<Found> {
@@ -202,10 +231,8 @@ class SaleReader {
   }
 
   async #intent(id: string): Promise<Json> {
-    // Earlier versions embed the charges with their refunds, and refuse this expansion.
-    const expand = this.#api.getApiField('version') >= '2022-11-15' ? ['latest_charge.refunds'] : []
     const intent = this.#intents.get(id) ?? {
-      ...(await this.#api.paymentIntents.retrieve(id, { expand })),
+      ...(await this.#api.paymentIntents.retrieve(id, { expand: this.#expand.intent })),
     }
     this.#intents.set(id, intent)
     return intent
