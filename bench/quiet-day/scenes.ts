@@ -1,5 +1,5 @@
 /** What happens on a quiet day, and the round trips that each thing costs. */
-import { ok, strictEqual } from 'node:assert'
+import { strictEqual } from 'node:assert'
 import { randomUUID } from 'node:crypto'
 import type Stripe from 'stripe'
 import { partsOf } from '../../src/hookledger.ts'
@@ -120,7 +120,7 @@ export class Shop {
       invocations: this.#deliveries(events),
       check: async () => {
         strictEqual((await this.#office.pool.query(text, [id])).rowCount, 1)
-        ok(requests() - before <= 2, `the sale took ${requests() - before} requests`)
+        strictEqual(requests() - before, 1, 'the sale must take one request')
       },
     }
   }
@@ -157,7 +157,7 @@ export const budgets = {
   subscriber: [80, 90],
   renewal: [28, 34],
   order: [9, 19],
-  sale: [28, 34],
+  sale: [20, 27],
 } as const
 
 /** The name of a scene. */

@@ -1,4 +1,5 @@
 /** What became of a batch's events. */
+import type { InboxEvent } from '../workflow/event.ts'
 import type { BatchTracer } from './batch-traces.ts'
 import type { WrittenBatch } from './run/run.ts'
 import { rowsOf } from './shared/batch-data.ts'
@@ -9,7 +10,7 @@ export interface RunReport {
   readonly settled: Settled[]
   readonly claimed: bigint[]
   /** Events that now wait for a fetch. */
-  readonly asked: bigint[]
+  readonly asked: InboxEvent[]
   /** Events that stay ready, for example because their order is locked or their type needs a newer worker. */
   readonly left: bigint[]
   /** Events that timed out on a lock or have a busy key, and should not be claimed again at once. */
@@ -37,7 +38,7 @@ export function reportOf(
     claimed: claimed.rows.map(({ key }) => key),
     settled: tracer?.traced(settled) ?? settled,
     retried: retried.filter(({ isWait }) => !isWait).map(({ error }) => error),
-    asked: written.flatMap((part) => part.fetching).map(({ row }) => row.key),
+    asked: written.flatMap((part) => part.fetching).map(({ claim }) => claim.event),
     left: claimed.open
       .flatMap(({ row }) => (removed.has(row) || moved.has(row.key) ? [] : row.key))
       .concat(claimed.unread),

@@ -88,7 +88,11 @@ export async function drainReceived(
     const isReady = await gatherer?.serve(asked, until).catch((error: unknown) => {
       signals.emit('worker.loop.failed', { loop: 'gather', message: describeDatabaseError(error) })
     })
-    if (isReady === true) emitReport(signals, await runBatch(work, { kind: 'these', keys: asked }))
+    if (isReady === true)
+      emitReport(
+        signals,
+        await runBatch(work, { kind: 'these', keys: asked.map(({ key }) => key) }),
+      )
   }
   const jobs = invocationJobs({ ...parts, work }, takeKnown, fetchFor).jobs.filter(
     (job) => job.phase === undefined,

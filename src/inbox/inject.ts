@@ -7,14 +7,14 @@ import { createHash } from 'node:crypto'
 import { toJson } from '../core/json.ts'
 import { priority, type Priority } from '../core/priority.ts'
 import type { Executor } from '../postgres/executor.ts'
-import type { MadeEvent } from '../workflow/records.ts'
+import type { FollowUp } from '../workflow/built-in.ts'
 
 /** An event to be put into the inbox. */
 export interface InjectedEvent {
   /** The number of the source's row. */
   readonly sourceId: number
   /** A string body is JSON text and is stored as given. */
-  readonly event: MadeEvent | (Omit<MadeEvent, 'body'> & { readonly body: string })
+  readonly event: FollowUp | (Omit<FollowUp, 'body'> & { readonly body: string })
 }
 
 /** One that was not there before. */
@@ -42,8 +42,12 @@ export async function injectEvents(
 ): Promise<NewEvent[]> {
   if (events.length === 0) return []
   const bodies = events.map(({ event }) => bytesOf(event))
+  const conditions = (['kind', 'value', 'orderId'] as const).map((field) =>
+    events.map(({ event }) => event.unless?.[field] ?? null),
+  )
+  const hasConditions = events.some(({ event }) => event.unless !== undefined)
   const rows = await tx.query<{ event_key: string; event_id: string }>({
-    text: injectSql(schema),
+    text: injectSql(schema, hasConditions),
     values: [
       Buffer.concat(bodies),
       Buffer.concat(bodies.map((body) => createHash('sha256').update(body).digest())),
@@ -56,6 +60,7 @@ export async function injectEvents(
       door,
       door !== 'replay' && door !== 'repair',
       urgency,
+      ...(hasConditions ? conditions : []),
     ],
   })
   return rows.map((row) => ({ eventKey: BigInt(row.event_key), eventId: row.event_id }))
@@ -67,7 +72,11 @@ export function bytesOf({ body }: InjectedEvent['event']): Buffer {
 }
 
 /** Bodies travel as one binary value with their lengths beside it. */
-function injectSql(schema: string): string {
+function injectSql(schema: string, hasConditions: boolean): string {
+  const isNeedless = `exists (select from ${schema}order_names n
+    where n.source_id = input.source_id and n.kind = ($12::text[])[input.position] and n.name = ($13::text[])[input.position]
+      and n.order_id = coalesce(($14::text[])[input.position], n.order_id)
+      and exists (select from ${schema}fulfillment_effects e where e.order_id = n.order_id offset 0) offset 0)`
   return `with input as materialized (
   select i.position, i.source_id, i.event_id collate "C" as event_id, i.event_type, i.occurred_at, i.api_version,
     i.body_bytes, coalesce(sum(i.body_bytes) over (order by i.position rows between unbounded preceding and 1 preceding), 0)::integer + 1 as body_start
@@ -77,7 +86,7 @@ function injectSql(schema: string): string {
   insert into ${schema}inbox_events (source_id, event_id, event_type, via, occurred_at, api_version, body_sha256, body_bytes, priority)
   select distinct on (source_id, event_id) source_id, event_id, event_type, $9::text, occurred_at, api_version,
     substring($2::bytea from (position::integer - 1) * 32 + 1 for 32), body_bytes, $11::smallint
-  from input
+  from input ${hasConditions ? `where not ${isNeedless}` : ''}
   order by source_id, event_id, position
   on conflict (source_id, event_id) do nothing
   returning event_key, source_id, event_id

@@ -1,5 +1,5 @@
 /** Database access that the engine gives to built-in workflows. It is not part of the public API. */
-import type { OrderLedger } from './order.ts'
+import type { Name, OrderLedger } from './order.ts'
 import type { Outcome } from './outcome.ts'
 import type { SourceIdentity } from './event.ts'
 import type { MadeEvent } from './records.ts'
@@ -91,7 +91,15 @@ export interface FollowUps {
     source: Pick<SourceIdentity, 'name' | 'account'>,
     event: Pick<MadeEvent, 'body' | 'occurredAt'>,
     late?: 'late',
-  ): MadeEvent | undefined
+  ): FollowUp | undefined
+}
+
+export interface FollowUp extends MadeEvent {
+  /**
+   * The event is not stored if this name leads to an order with effects, which must have `orderId` if that is given.
+   * The check needs no lock, because a name is never rebound and an effect is never removed.
+   */
+  readonly unless?: (Name & { readonly orderId: string | null }) | undefined
 }
 
 /** Names that lead to their order from every source of a group, because the provider's ids are unique. */

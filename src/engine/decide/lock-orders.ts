@@ -50,11 +50,13 @@ export class OrderLoader {
   /** Starts to load a lone event's order without waiting for its names, which rarely lead to another order. */
   guess(resolved: readonly Resolved[]): void {
     const [guess] = settleAll(resolved, new Map()).resolved
-    if (guess?.kind !== 'claim' || looks(guess) || !guess.event.accountAllowed) return
+    if (guess?.kind !== 'claim' || !guess.event.accountAllowed) return
+    if (looks(guess) && !hasOwnFetch(guess)) return
     const { opens, builtIn } = guess.candidate.workflow
     // An order that the app opens can need a second statement to lock it, which the other reads would overtake.
     if (opens !== 'event' || (resolved[0] !== guess && builtIn?.feature !== 'orders')) return
     const loading = this.#admit([guess]).then(async (claims) => {
+      if (hasOwnFetch(guess)) return this.#lockAndRead(claims)
       const [locked, inputs] = await Promise.all([this.#lock(claims), this.#inputs(claims)])
       return { ...locked, ...inputs, ...(locked.ready.length === 0 && { claims: [] }) }
     })
@@ -62,27 +64,36 @@ export class OrderLoader {
     this.#early = { guess, loading }
   }
 
-  /** Claims whose order or row is locked by another transaction are left out. @throws BatchOutdated if the guess was wrong */
+  /** Claims whose order or row is locked by another transaction are left out. @throws BatchOutdated if lookups ran for a wrong guess */
   async load(claims: readonly Claim[]): Promise<Loaded> {
-    if (this.#early === undefined) {
-      const admitted = await this.#admit(claims)
-      if (admitted.length > 0 && admitted.every(hasOwnFetch)) return this.#loadTogether(admitted)
-      const locked = await this.#lock(admitted)
-      return { ...locked, ...(await this.#inputs(locked.ready)) }
-    }
+    if (this.#early === undefined) return this.#loadRouted(claims)
     const { guess, loading } = this.#early
     const loaded = await loading.catch((error: unknown) => {
       // A lookup may try a value under a savepoint, and its error then also fails the reads behind it.
       throw classify(error) === 'poison' ? new BatchOutdated() : error
     })
     const [claim] = claims
-    if (claim?.orderId !== guess.orderId || claim.candidate !== guess.candidate)
-      throw new BatchOutdated()
-    return { ...loaded, claims: loaded.claims.map(({ inputs }) => ({ ...claim, inputs })) }
+    if (claim?.orderId === guess.orderId && claim.candidate === guess.candidate) {
+      const own = { ...loaded, claims: loaded.claims.map(({ inputs }) => ({ ...claim, inputs })) }
+      return hasOwnFetch(guess) ? this.#withLookups(own) : own
+    }
+    if (!hasOwnFetch(guess)) throw new BatchOutdated()
+    // This is common for the second event of a sale. No lookup has run, and the write discards the unopened order.
+    this.#budget.releaseResponses()
+    const routed = await this.#loadRouted(claims)
+    return { ...routed, before: new Map([...routed.before, ...loaded.before]) }
+  }
+
+  async #loadRouted(claims: readonly Claim[]): Promise<Loaded> {
+    const admitted = await this.#admit(claims)
+    if (admitted.length > 0 && admitted.every(hasOwnFetch))
+      return this.#withLookups(await this.#lockAndRead(admitted))
+    const locked = await this.#lock(admitted)
+    return { ...locked, ...(await this.#inputs(locked.ready)) }
   }
 
   /** Locks the orders and reads the fetched responses in one round trip. */
-  async #loadTogether(claims: readonly Claim[]): Promise<Loaded> {
+  async #lockAndRead(claims: readonly Claim[]): Promise<Loaded> {
     const { db, reading, limits } = this.#ctx
     const [locked, read] = await Promise.all([
       this.#lock(claims),
@@ -90,14 +101,17 @@ export class OrderLoader {
     ])
     await reach('G6')
     const keys = new Set(locked.ready.map(({ event }) => event.key))
-    const ready = read.claims.filter(({ event }) => keys.has(event.key))
     return {
       ...locked,
       unread: read.unread.filter((key) => keys.has(key)),
       failures: read.failures.filter(({ claim }) => keys.has(claim.event.key)),
       fetches: new Map([...read.fetches].filter(([key]) => keys.has(key))),
-      claims: await withCustomers(db, this.#tx, ready, 'batch'),
+      claims: read.claims.filter(({ event }) => keys.has(event.key)),
     }
+  }
+
+  async #withLookups<Read extends ClaimsWithEvidence>(read: Read): Promise<Read> {
+    return { ...read, claims: await withCustomers(this.#ctx.db, this.#tx, read.claims, 'batch') }
   }
 
   async #admit(claims: readonly Claim[]): Promise<readonly Claim[]> {
@@ -131,7 +145,7 @@ export class OrderLoader {
       ? await readEvidence(db, this.#tx, claims, reading, limits.evidenceMs, this.#budget)
       : { claims, failures: [], fetches: new Map<bigint, FetchState>(), unread: [] }
     if (inputs.fetches.size > 0) await reach('G6')
-    return { ...inputs, claims: await withCustomers(db, this.#tx, inputs.claims, 'batch') }
+    return this.#withLookups(inputs)
   }
 }
 

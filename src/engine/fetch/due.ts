@@ -1,7 +1,7 @@
 /** Finds the due fetches by account, so that one account's backlog or open circuit breaker delays no other. */
 import { priorities, type Priority } from '../../core/priority.ts'
 import { keyedPlans } from '../../postgres/keyed-plans.ts'
-import type { SourceIdentity } from '../../workflow/event.ts'
+import type { InboxEvent, SourceIdentity } from '../../workflow/event.ts'
 import type { GatherSettings } from '../../workflow/gathering.ts'
 import { sameTarget } from '../shared/fetch-targets.ts'
 import { identifyRow, type SourceColumns } from '../shared/stored-events.ts'
@@ -60,11 +60,25 @@ export function budgetsOf({ sourceId, identity }: DueAccount): string[] {
   return [sourceBudget(identity.name), accountBudget(sourceId)]
 }
 
+export interface Due {
+  readonly due: DueAccount[]
+  readonly budgets: Map<string, BudgetFigures>
+}
+
+/** What {@link readDue} returns on a quiet day for events that have just queued their fetches. */
+export function assumeDue(events: readonly InboxEvent[], settings: GatherSettings): Due {
+  const sources = new Map(events.map(({ sourceId, source }) => [sourceId, source]))
+  const due = [...sources].flatMap(([sourceId, { name, ...source }]) =>
+    name === null ? [] : { sourceId, identity: { ...source, name }, dueInMs: 0 },
+  )
+  return { due, budgets: figuresOf(due.flatMap(budgetsOf), [], settings) }
+}
+
 /** The accounts with something to fetch, by id, and their budgets. It locks nothing, and omits sources not configured here. */
 export async function readDue(
   { db, reading, settings }: GatherContext,
   selection: FetchSelection,
-): Promise<{ readonly due: DueAccount[]; readonly budgets: Map<string, BudgetFigures> }> {
+): Promise<Due> {
   const s = db.schema
   const names = `array(select budget from ${s}fetch_budgets where budget >= 'source:') || ('account:' || d.source_id)`
   const rows = await db.query<DueRow>({

@@ -8,10 +8,11 @@ import { reach } from '../../core/failpoints.ts'
 import { firstPriority, priorities, urgentPriorities } from '../../core/priority.ts'
 import { describeDatabaseError } from '../../postgres/sqlstate.ts'
 import { within } from '../../runtime/timeout.ts'
+import type { InboxEvent } from '../../workflow/event.ts'
 import { makeRequest, RequestsUnderWay } from './call.ts'
 import type { FinishedFetch, GatherContext, LeasedFetch } from './context.ts'
 import { emitSettled } from './signals.ts'
-import { leaseFetches } from './lease.ts'
+import { leaseFetches, leaseQueued } from './lease.ts'
 import { Outcomes } from './outcomes.ts'
 import { reportOverdue } from './overdue.ts'
 import { oneOfEach, settleFetches } from './settle.ts'
@@ -40,7 +41,7 @@ export interface Gatherer {
    * Fetches what these events wait for, if it is due and no other process has leased it. Resolves whether
    * an event became ready.
    */
-  serve(keys: readonly bigint[], until: number): Promise<boolean>
+  serve(events: readonly InboxEvent[], until: number): Promise<boolean>
   /** Finishes the running requests, or aborts them before `timeoutMs`. Resolves whether all outcomes were written. */
   stop(timeoutMs: number): Promise<boolean>
 }
@@ -79,7 +80,7 @@ export function createGatherer(ctx: GatherContext, poller?: Poller): Gatherer {
         turn: async () => (await reportOverdue(ctx)) > 0,
       },
     ],
-    serve: (keys, until) => rounds.serve(keys, until),
+    serve: (events, until) => rounds.serve(events, until),
     start: () => rounds.loop.start(),
     wake: () => rounds.loop.wake(),
     drain: (until) => rounds.drain(until),
@@ -123,10 +124,13 @@ class Rounds {
     return this.#ended - before
   }
 
-  async serve(only: readonly bigint[], until: number): Promise<boolean> {
+  async serve(events: readonly InboxEvent[], until: number): Promise<boolean> {
     const ctx = this.#ctx
-    while (performance.now() < until) {
-      const { leased, waitMs } = await leaseFetches(ctx, { most: ctx.settings.concurrency, only })
+    const wanted = { most: ctx.settings.concurrency, only: events.map(({ key }) => key) }
+    for (let isFirst = true; performance.now() < until; isFirst = false) {
+      const { leased, waitMs } = await (isFirst
+        ? leaseQueued(ctx, wanted, events)
+        : leaseFetches(ctx, wanted))
       if (leased.length > 0) {
         // A result that cannot be written now stays here, and `drain` tries again.
         for (const finished of await request(ctx, leased, this.#requests))

@@ -6,11 +6,13 @@ import { reach } from '../../core/failpoints.ts'
 import type { Priority } from '../../core/priority.ts'
 import { keyedPlans } from '../../postgres/keyed-plans.ts'
 import { anyEvent, freezeJson } from '../../workflow/any-event.ts'
+import type { InboxEvent } from '../../workflow/event.ts'
 import type { Order } from '../../workflow/order.ts'
 import { targetOfRow, type TargetRow } from '../shared/fetch-targets.ts'
 import { eventOf, type StoredEvent } from '../shared/stored-events.ts'
 import type { GatherContext, LeasedFetch } from './context.ts'
-import { dealShares, readDue, type DueAccount, type FetchSelection } from './due.ts'
+import { assumeDue, dealShares, readDue } from './due.ts'
+import type { Due, DueAccount, FetchSelection } from './due.ts'
 import { leaseStatement } from './lease-statement.ts'
 
 /** Which fetches to lease. */
@@ -33,7 +35,24 @@ export function gatherSetup(lockTimeoutMs: number): string {
 
 /** Leases the due fetches that the budgets allow. */
 export async function leaseFetches(ctx: GatherContext, request: LeaseRequest): Promise<Lease> {
-  const { due, budgets } = await readDue(ctx, request)
+  return leaseDue(ctx, request, await readDue(ctx, request))
+}
+
+/** The same for fetches that these events have just queued. It tries without the read, whose checks the statement repeats. */
+export async function leaseQueued(
+  ctx: GatherContext,
+  request: LeaseRequest,
+  events: readonly InboxEvent[],
+): Promise<Lease> {
+  const lease = await leaseDue(ctx, request, assumeDue(events, ctx.settings))
+  return lease.leased.length > 0 ? lease : leaseFetches(ctx, request)
+}
+
+async function leaseDue(
+  ctx: GatherContext,
+  request: LeaseRequest,
+  { due, budgets }: Due,
+): Promise<Lease> {
   const inTurn = rotated(due, request.after)
   const { shares, waitMs } = dealShares(inTurn, budgets, ctx.settings, request.most)
   if (shares.size === 0) return { leased: [], waitMs }

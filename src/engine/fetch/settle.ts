@@ -6,7 +6,9 @@ import { createHash } from 'node:crypto'
 import { backoffMs } from '../../core/backoff.ts'
 import { reach } from '../../core/failpoints.ts'
 import type { Executor } from '../../postgres/executor.ts'
+import { keyedSettings } from '../../postgres/keyed-plans.ts'
 import { withLiterals } from '../../postgres/literal.ts'
+import { sqlstateOf } from '../../postgres/sqlstate.ts'
 import { storable } from '../../postgres/storable-text.ts'
 import { checkedWrite, runParts, type WritePart } from '../../postgres/write-parts.ts'
 import { gatheredEvent, type GatherSettings } from '../../workflow/gathering.ts'
@@ -43,27 +45,54 @@ type Answered = FinishedFetch & { readonly outcome: { readonly kind: 'answered' 
 
 /**
  * Writes finished requests, at most one of each object, in one transaction. With `isHurried`, responses to the events'
- * own fetches travel with the commit, and each is assumed to have made its event ready.
+ * own fetches take one round trip, and each is assumed to have made its event ready.
  */
 export async function settleFetches(
   ctx: GatherContext,
   finished: readonly FinishedFetch[],
   isHurried = false,
 ): Promise<SettleReport> {
-  let isLocked = false
-  const report = await ctx.db.transaction(
-    (tx) => settleIn(ctx, tx, finished, { isLocked, isHurried }),
-    {
-      setup: `${gatherSetup(ctx.lockTimeoutMs)}; ${lockIfHealthy(ctx.db.schema, finished)}`,
-      onSetup: (rows) => void (isLocked = rows.length > 0),
-      beforeCommit: async () => reach('G4'),
-      afterCommit: async () => reach('G5'),
-    },
+  const areOwnResponses = finished.every(
+    ({ fetch, outcome }) => fetch.kind === gatheredEvent && outcome.kind === 'answered',
   )
+  const report = await (isHurried && areOwnResponses ? settleAtOnce : settleInSteps)(ctx, finished)
   const shared = finished.filter(({ outcome }) => outcome.kind === 'answered' && outcome.isShared)
   // If this fails, the next fetches only start a little later.
   if (shared.length > 0) await returnTokens(ctx.db, budgetNames(shared)).catch(() => {})
   return report
+}
+
+const failpoints = { beforeCommit: async () => reach('G4'), afterCommit: async () => reach('G5') }
+
+function settleInSteps(
+  ctx: GatherContext,
+  finished: readonly FinishedFetch[],
+): Promise<SettleReport> {
+  let isLocked = false
+  return ctx.db.transaction((tx) => settleIn(ctx, tx, finished, { isLocked, isHurried: false }), {
+    ...failpoints,
+    setup: `${gatherSetup(ctx.lockTimeoutMs)}; ${lockIfHealthy(ctx.db.schema, finished)}`,
+    onSetup: (rows) => void (isLocked = rows.length > 0),
+  })
+}
+
+/** Sends the locks, the write and the commit together. If a budget has failures to reset, nothing is written that way. */
+async function settleAtOnce(
+  ctx: GatherContext,
+  finished: readonly FinishedFetch[],
+): Promise<SettleReport> {
+  const s = ctx.db.schema
+  const text = `select from ${s}require_same_row((select count(*) > 0 from (${lockIfHealthy(s, finished)}) h))`
+  const settings = { lock_timeout: Math.trunc(ctx.lockTimeoutMs), ...keyedSettings }
+  try {
+    return await ctx.db.transaction(
+      (tx) => settleIn(ctx, tx, finished, { isLocked: true, isHurried: true }),
+      { ...failpoints, opening: [{ settings, statement: { text, later: (error) => error } }] },
+    )
+  } catch (error) {
+    if (sqlstateOf(error) !== '40001') throw error
+    return settleInSteps(ctx, finished)
+  }
 }
 
 /**
@@ -147,7 +176,7 @@ async function settleIn(
     ...openOverdue(ctx, overdue),
     ...closeOverdue(ctx, reported, 'the fetch succeeded'),
   ]
-  if (isHurried && isLocked && fetches.every(({ kind }) => kind === gatheredEvent)) {
+  if (isHurried) {
     await tx.query({
       ...checkedWrite(s, parts),
       repeated: finished.length <= 4,

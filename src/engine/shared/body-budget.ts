@@ -49,6 +49,12 @@ export class BodyBudget {
     return true
   }
 
+  /** The batch has dropped the responses that it had read. */
+  releaseResponses(): void {
+    this.#instance.bytes -= this.#responseBytes
+    this.#responseBytes = 0
+  }
+
   release(): void {
     this.#instance.bytes -= this.#bytes + this.#responseBytes
     this.#bytes = this.#responseBytes = 0

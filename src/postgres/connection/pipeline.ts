@@ -25,6 +25,8 @@ const copyingPools = new WeakSet<object>()
 export class Pipeline implements Executor {
   /** The error of a write that nobody waited for. The transaction is lost, and this is the reason. */
   failure: { readonly error: unknown } | undefined
+  /** False while all statements are `later` ones, so that not even BEGIN has reached the server. */
+  hasSent: boolean = false
   readonly #client: pg.PoolClient
   readonly #answerWithinMs: number | undefined
   readonly #pool: object
@@ -83,7 +85,7 @@ export class Pipeline implements Executor {
 
   async #send(): Promise<void> {
     if (this.#isSending) return
-    this.#isSending = true
+    this.#isSending = this.hasSent = true
     while (this.#isAwaited && this.#queue.length > 0) {
       const group = this.#takeGroup()
       this.#isAwaited = this.#queue.some(({ resolve }) => resolve !== undefined)

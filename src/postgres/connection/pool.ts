@@ -200,7 +200,8 @@ class PooledDatabase implements Database {
         onEnd: (listener) => void listeners.push(listener),
       })
       if (options.beforeCommit !== undefined) await options.beforeCommit()
-      if (statusOf(client) === 'I') throw endedInside()
+      const hasBegun = options.opening === undefined || pipeline.hasSent
+      if (hasBegun && statusOf(client) === 'I') throw endedInside()
       committing = true
       const command = await commit(pipeline, pipeline.canFly ? options.thenRead?.() : undefined)
       pipeline.close()

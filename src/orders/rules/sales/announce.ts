@@ -3,7 +3,7 @@ import { RetryAfter } from '../../../core/errors.ts'
 import { priority } from '../../../core/priority.ts'
 import { phrases } from '../../../core/stored-phrases.ts'
 import { lazily } from '../../../runtime/load.ts'
-import type { FollowUps } from '../../../workflow/built-in.ts'
+import type { FollowUp, FollowUps } from '../../../workflow/built-in.ts'
 import { skip } from '../../../workflow/decision.ts'
 import { RecordsError } from '../../../workflow/records.ts'
 import { name, notOurs } from '../../../workflow/resolution.ts'
@@ -60,10 +60,11 @@ export function announcer(setup: OrdersSetup): FollowUps {
           occurredAt,
           'rows',
         )
-      if (!tag)
-        return isInTime(occurredAt)
-          ? announcedEvent({ object, payment, ...(late && { isLate: true }) }, occurredAt)
-          : undefined
+      if (!tag) {
+        if (!isInTime(occurredAt)) return undefined
+        const event = announcedEvent({ object, payment, ...(late && { isLate: true }) }, occurredAt)
+        return { ...event, unless: orderWithSale(object, payment) }
+      }
       // An event that names its payment pays the tagged order itself.
       const prefix = prefixes.find((each) => tag.startsWith(each))
       if (prefix === undefined || payment !== undefined || notice.isFree) return undefined
@@ -117,6 +118,13 @@ export function announcementHandler(setup: OrdersSetup): AnyHandler {
 function hasSale({ event, order, effects }: DecideInput): boolean {
   const { object, payment = object } = bodyOf(event)
   return effects.length > 0 && (object === payment || object === order.id)
+}
+
+/** The order for which `hasSale` would skip the announcement, so that the second event of a checkout stores none. */
+function orderWithSale(object: string, payment: string | undefined): FollowUp['unless'] {
+  // A malformed id is left to routing, where it fails only its own event.
+  if (payment === undefined || !/^\w+$/.test(payment)) return undefined
+  return { kind: capturedName, value: payment, orderId: object === payment ? null : object }
 }
 
 /** How long Stripe keeps an event. A younger one that is missing points to the wrong key. */
