@@ -26,7 +26,7 @@ describe('the CLI reference', () => {
 })
 
 describe('docs/reference/errors.md', () => {
-  it.each(Object.keys(errorCodes))('gives the exit code of %s', (code) => {
+  it.each(errorCodes)('gives the exit code of %s', (code) => {
     const marked = /Exit 2\./.test(section(page('docs/reference/errors.md').text, code))
     expect(marked).toBe(exitCodeOf(code) === 2)
   })

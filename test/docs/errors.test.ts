@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { errorCodes } from '../../src/core/errors.ts'
+import { errorCodes, HookledgerError } from '../../src/core/errors.ts'
 import { headings, page, root, section } from './pages.ts'
 
 const { text } = page('docs/reference/errors.md')
@@ -22,16 +22,17 @@ function isRaised(name: string): boolean {
 }
 
 describe('docs/reference/errors.md', () => {
-  it.each(Object.keys(errorCodes))('calls %s reserved only while nothing raises it', (name) => {
+  it.each(errorCodes)('calls %s reserved only while nothing raises it', (name) => {
     expect(/^Reserved/m.test(section(text, name))).toBe(!isRaised(name))
   })
 
   it('has an anchor for every code of the catalogue, and no other', () => {
-    expect(documented.map((each) => each.title).sort()).toEqual(Object.keys(errorCodes).sort())
+    expect(documented.map((each) => each.title).sort()).toEqual(errorCodes.toSorted())
     for (const { title, anchor } of documented) expect(anchor).toBe(title.toLowerCase())
   })
 
-  it.each(Object.entries(errorCodes))('says whether %s can succeed later', (code, retryable) => {
+  it.each(errorCodes)('says whether %s can succeed later', (code) => {
+    const { retryable } = new HookledgerError(code, '')
     expect(/^Retryable\./m.test(section(text, code))).toBe(retryable)
   })
 })

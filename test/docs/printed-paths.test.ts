@@ -24,6 +24,6 @@ it('keeps the section to which audit sends the reader for a reused key', () => {
 })
 
 it('keeps an anchor for each error code', () => {
-  const codes = Object.keys(errorCodes).map((code) => code.toLowerCase())
+  const codes = errorCodes.map((code) => code.toLowerCase())
   expect(anchorsOf('reference/errors')).toEqual(expect.arrayContaining(codes))
 })
