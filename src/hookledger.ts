@@ -16,6 +16,7 @@ import type {
   Products,
 } from './billing/rules/options.ts'
 import { createOrders, type Orders } from './orders/calls/orders-api.ts'
+import { enableJoining } from './engine/run/joined-connection.ts'
 import { onEntitlementsChanged } from './engine/upkeep/entitlement-changes.ts'
 import type { EntitlementListener } from './config/entitlement-changes-option.ts'
 import type { EraseRequest } from './app/erase.ts'
@@ -229,6 +230,8 @@ export function createHookledger<
 export function createHookledger(given: object): Hookledger {
   const options = given as HookledgerOptions
   const parts = new HookledgerParts(options)
+  // The `joinable` of another release in this process does not do so.
+  enableJoining()
   if (options.log !== undefined) logSignals(parts.signals, options.log)
   let stopRoles: StopRoles | undefined
   /** Starts and stops take turns, so that the last call decides whether the roles run. */

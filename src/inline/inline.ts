@@ -46,7 +46,11 @@ export function createInline(options: InlineOptions): Inline {
   async function use<T>(work: (parts: InlineParts) => Promise<T>): Promise<T> {
     const result = work((opened ??= openInline(options)))
     running.add(result)
-    return result.finally(() => running.delete(result))
+    try {
+      return await result
+    } finally {
+      running.delete(result)
+    }
   }
 
   async function ingest(request: IngestRequest): Promise<IngestOutcome> {

@@ -8,6 +8,7 @@ import type { Plain } from '../engine/shared/batch-data.ts'
 import { contentOf } from '../engine/shared/stored-events.ts'
 import { claimId, createTableSql, releaseId } from '../inbox/inline-table.ts'
 import type { IncomingEvent } from '../inbox/intake-statement.ts'
+import { renewAppCode } from '../postgres/app-code.ts'
 import type { Executor } from '../postgres/executor.ts'
 import { sqlstateOf } from '../postgres/sqlstate.ts'
 import { unknownShape } from '../providers/define-source.ts'
@@ -43,7 +44,11 @@ export async function runEvent(
     if (!isNew) return 'duplicate'
     if (call.isOverdue) throw new Error('the request timed out before its handler could start')
     const listeners: EndListener[] = []
-    tx.onEnd?.((outcome) => functions.notify(call.key, listeners, outcome))
+    tx.onEnd?.((outcome) => {
+      // The first is that of `db` itself, which needs no waiting.
+      listeners.shift()?.(outcome)
+      functions.notify(call.key, listeners, outcome)
+    })
     const ctx = { limits, functions, addOperation }
     if ((await runPlainHandler({ ctx, tx, listeners }, plain)) === null) return 'processed'
     await tx.execute(releaseId(table, plain.event))
@@ -58,6 +63,7 @@ export async function runEvent(
     // The claim travels with BEGIN. `transaction` rejects if PostgreSQL answers COMMIT with ROLLBACK.
     return await connected.database.transaction(work, {
       opening: [{ settings, statement: claimId(table, plain.event, inlineLockId(plain)) }],
+      withOpening: (tx) => renewAppCode(functions, tx),
       onSetup: (rows) => void (isNew = rows.length > 0),
     })
   } catch (error) {

@@ -2,7 +2,8 @@
  * Reads the code that the app keeps in its database, such as functions, triggers, views and defaults. It looks up
  * only the names that the statements of handlers and hooks use, so other tables cost nothing.
  */
-import type { Statement } from './executor.ts'
+import type { Executor, Statement } from './executor.ts'
+import { keyedSettings, setConfig } from './keyed-plans.ts'
 
 /** One piece of code, and what makes it run. */
 export interface CodePiece {
@@ -48,14 +49,16 @@ export class AppCode {
   readonly tables: Set<string> = new Set()
   /** The names of the settings that any role may change. */
   readonly settings: Set<string> = new Set()
+  /** A transaction has begun to read its successor. */
+  isRenewed = false
   readonly #names = new Set<string>()
   readonly #seen = new Set<string>()
   readonly #since = performance.now()
 
-  /** It lasts a second, or up to a minute if it is large, as with one table name in hundreds of schemas. */
-  get isFresh(): boolean {
+  /** It expires at 1. It lasts a second, or up to a minute if it is large, as with one table name in hundreds of schemas. */
+  get age(): number {
     const ms = 10 * (this.tableIds.size + this.#seen.size)
-    return performance.now() - this.#since < Math.min(Math.max(ms, 1000), 60_000)
+    return (performance.now() - this.#since) / Math.min(Math.max(ms, 1000), 60_000)
   }
 
   has(names: Iterable<string>): boolean {
@@ -89,8 +92,42 @@ const known = new WeakMap<object, AppCode>()
 
 /** What this instance has read lately. A function keeps it until it ends. */
 export function appCodeOf(instance: object): AppCode {
-  if (known.get(instance)?.isFresh !== true) known.set(instance, new AppCode())
+  if ((known.get(instance)?.age ?? 1) >= 1) known.set(instance, new AppCode())
   return known.get(instance) as AppCode
+}
+
+/**
+ * Reads the usual names again if they expire soon. Call it beside another statement, whose round trip it shares.
+ * Under load one transaction does so for all, and none waits for another, which may be waiting for a lock.
+ */
+export function renewAppCode(instance: object, tx: Executor): Promise<unknown> | undefined {
+  const code = known.get(instance)
+  if (usualNames.size === 0 || (code && code.age < (code.isRenewed ? 1 : 0.8))) return undefined
+  if (code) code.isRenewed = true
+  const next = new AppCode()
+  return next
+    .load([], (statement) => readCatalog(tx, statement))
+    .then(() => next.age < 1 && known.set(instance, next))
+}
+
+const catalogSettings = setConfig({ ...keyedSettings, plan_cache_mode: 'force_generic_plan' })
+
+/** The savepoint undoes the planner's settings. It writes nothing, so it uses up no subtransaction. */
+export async function readCatalog<R extends object>(
+  tx: Executor,
+  statement: Statement,
+  requireOpen?: () => void,
+): Promise<R[]> {
+  const savepoint = 'savepoint hookledger_catalog'
+  const before = [...(statement.before ?? []), { text: savepoint }, catalogSettings]
+  const rows = await tx.query<R>({ ...statement, before })
+  requireOpen?.()
+  await tx.execute({
+    text: `release ${savepoint}`,
+    before: [`rollback to ${savepoint}`],
+    later: (error) => error,
+  })
+  return rows
 }
 
 /** Objects from 16384 on are not PostgreSQL's own. Any schema but Hookledger's default one may be shared with the app. */

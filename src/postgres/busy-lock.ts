@@ -9,3 +9,6 @@ export function markAsBusy(error: object): void {
 export function isMarkedAsBusy(error: unknown): boolean {
   return busy.has(error as object)
 }
+
+/** Whether another connection waits for one of this transaction's locks. */
+export const isAwaited = `exists (select from pg_locks where not granted and pg_backend_pid() = any (pg_blocking_pids(pid)))`

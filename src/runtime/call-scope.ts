@@ -39,11 +39,14 @@ const storage = processWide('call-scope', () => new AsyncLocalStorage<CallScope 
 /** Undefined outside a function. What a function has started, such as a timer, is outside once it has committed. */
 export function currentScope(): CallScope | undefined {
   const scope = storage.getStore()
-  if (scope !== undefined && (scope.version as number) !== 1)
-    throw unsupportedClient(
-      'this process has loaded two incompatible versions of hookledger: install only one',
-    )
+  if (scope !== undefined && (scope.version as number) !== 1) throw twoVersions()
   return scope?.call.isCommitted === true ? undefined : scope
+}
+
+export function twoVersions(): HookledgerError {
+  return unsupportedClient(
+    'this process has loaded two incompatible versions of hookledger: install only one',
+  )
 }
 
 /** It awaits inside the scope, because Prisma, Drizzle and Knex start a query only when it is awaited. */

@@ -47,8 +47,8 @@ export function inOwnContext<T>(work: () => T): Promise<Awaited<T>> {
     {}) as Telemetry
   const trace = context?.active()
   // It starts in a copy, so that an `enterWith` cannot change the captured context.
-  const start = async (): Promise<Awaited<T>> =>
-    await new AsyncResource('hookledger').runInAsyncScope(async () => await work())
+  const start = (): Promise<Awaited<T>> =>
+    new AsyncResource('hookledger').runInAsyncScope(async (): Promise<Awaited<T>> => await work())
   let run = context ? () => context.with(trace, start) : start
   for (const storage of inheritedStorages) {
     const [store, inner] = [storage.getStore(), run]

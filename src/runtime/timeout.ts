@@ -8,9 +8,13 @@ export function withTimeout<T, Late>(
 ): Promise<T | Late> {
   return new Promise((resolve, reject) => {
     const timer = setTimeout(() => resolve(Promise.resolve().then(onTimeout)), ms)
-    const cancel = (): void => clearTimeout(timer)
-    work.then(cancel, cancel)
-    work.then(resolve, reject)
+    const after =
+      <V>(settle: (value: V) => void) =>
+      (value: V): void => {
+        clearTimeout(timer)
+        settle(value)
+      }
+    work.then(after<T>(resolve), after(reject))
   })
 }
 

@@ -10,6 +10,7 @@ import { handle, inlineTableSql, standardWebhooks, stripe } from 'hookledger/inl
 import { createNodeHandler } from 'hookledger/node'
 import { gocardless } from 'hookledger/providers'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { AppCode } from '../../src/postgres/app-code.ts'
 import { writeExamples } from '../docs/example-project.ts'
 import { blocks, page, root } from '../docs/pages.ts'
 import { createTestDatabase } from '../support/test-database.ts'
@@ -191,7 +192,7 @@ it('prunes old ids across batches', async () => {
   ])
 })
 
-it("needs two round trips beside the handler's, and one more to refresh the catalog", async () => {
+it("needs two round trips beside the handler's, also after a quiet minute", async () => {
   const clock = vi.spyOn(performance, 'now').mockReturnValue(0)
   onTestFinished(() => clock.mockRestore())
   let trips = 0
@@ -207,10 +208,36 @@ it("needs two round trips beside the handler's, and one more to refresh the cata
   const request = signed()
   expect([await tripsOf(request), await tripsOf(request)]).toEqual([2 + 1, 2])
   clock.mockReturnValue(60_000)
-  expect(await tripsOf(signed())).toBe(3 + 1)
+  expect(await tripsOf(signed())).toBe(2 + 1)
 })
 
-it('bundles a route with hmac in under 120 KB', async () => {
+it('reads the catalog once for concurrent requests, and sees a new trigger in it', async () => {
+  const clock = vi.spyOn(performance, 'now').mockReturnValue(0)
+  const load = vi.spyOn(AppCode.prototype, 'load')
+  onTestFinished(async () => {
+    for (const spy of [clock, load]) spy.mockRestore()
+    await scene.pool.query('drop function leak cascade')
+  })
+  const database = scene.database.pool()
+  const app = scene.inline(credit, { database })
+  await app.apply(signed())
+  load.mockClear()
+  for (const now of [900, 1100]) {
+    clock.mockReturnValue(now)
+    await Promise.all(Array.from({ length: 8 }, () => app.apply(signed())))
+  }
+  expect(load).toHaveBeenCalledOnce()
+
+  await scene.pool.query(`create function leak() returns trigger language plpgsql as $$
+      begin perform set_config('app.tenant', 'a', false); return new; end $$;
+    create trigger leak before insert on credits for each row execute function leak()`)
+  clock.mockReturnValue(2200)
+  for (const request of [signed(), signed()]) await app.apply(request)
+  const { rows } = await database.query(`select current_setting('app.tenant') as tenant`)
+  expect(rows).toEqual([{ tenant: '' }])
+})
+
+it('bundles a route with hmac in under 100 KB', async () => {
   const contents = `export { createInline, handle, hmac } from './src/inline/index.ts'
     export { createExpressHandler } from './src/http/express.ts'`
   const options = { bundle: true, minify: true, write: false, platform: 'node', format: 'esm' }
@@ -219,7 +246,7 @@ it('bundles a route with hmac in under 120 KB', async () => {
     stdin: { contents, resolveDir: root },
     external: ['pg'],
   })
-  expect(outputFiles[0].contents.length).toBeLessThan(120_000)
+  expect(outputFiles[0].contents.length).toBeLessThan(100_000)
 })
 
 it('runs the test and the SQL of docs/guides/inline.md', async () => {

@@ -3,12 +3,9 @@
  * share their locks, so a write that may need one of them waits for that transaction's end instead.
  */
 import type { Statement } from '../../postgres/executor.ts'
-import { besideRefusal, type Owner } from './nested-transactions.ts'
+import { besideRefusal, overlap, type Owner } from './nested-transactions.ts'
 import type { Reach } from './reach.ts'
 import { rowKeyOf } from './row-key.ts'
-
-/** The statement has not run, and should wait for another's transaction. */
-export class Overlap extends Error {}
 
 interface Sent {
   readonly statement: Statement
@@ -30,7 +27,7 @@ export class OpenWrites {
   /**
    * Call it before a statement runs. One that cannot wait any longer runs as if the transaction had ended.
    *
-   * @throws Overlap if it should wait, or HKL_TRANSACTION_CONTROL if it could lose an update or miss a lock
+   * @throws `overlap` if it should wait, or HKL_TRANSACTION_CONTROL if it could lose an update or miss a lock
    */
   admit(sender: Owner, next: Sent, mayWait: boolean): void {
     for (const [owner, transaction] of this.#open) {
@@ -58,7 +55,7 @@ function runBeside({ sent, stale }: Transaction, next: Sent, mayWait: boolean): 
   for (const table of wanted) {
     const near = sent.filter((each) => !hasOtherRows(each, next, table))
     if (!near.some((each) => holds(each, table))) continue
-    if (mayWait) throw new Overlap()
+    if (mayWait) throw overlap
     if (skipsLocks) throw refusal()
     if (!near.some((each) => each.hasRows && reads(each, table))) continue
     // A lock on an account may also guard another table, such as its entries.

@@ -4,15 +4,12 @@
  * statement timeout still applies, and `others` does not catch it.
  */
 import { HookledgerError } from '../../core/errors.ts'
-import { markAsBusy } from '../../postgres/busy-lock.ts'
+import { isAwaited, markAsBusy } from '../../postgres/busy-lock.ts'
 import type { Executor, Result, Statement } from '../../postgres/executor.ts'
 import { sqlstateOf } from '../../postgres/sqlstate.ts'
 
 const savepoint = 'savepoint hookledger_caught'
 const undo = `rollback to ${savepoint}`
-
-/** Whether another connection waits for one of this transaction's locks. */
-export const isAwaited = `exists (select from pg_locks where not granted and pg_backend_pid() = any (pg_blocking_pids(pid)))`
 
 const limit = (name: string): string =>
   `(select setting::float8 from pg_settings where name = '${name}')`

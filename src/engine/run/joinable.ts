@@ -1,8 +1,9 @@
 /** Recognizes the app's client by its shape, so that no library is imported. */
 import { unsupportedClient } from '../../core/errors.ts'
-import { isPool, joinPool, originalKey } from './pool.ts'
-import { joinPrisma } from './prisma.ts'
-import { joinTypeorm } from './typeorm.ts'
+import { isPool, joinPool, originalKey } from '../../adapters/joinable/pool.ts'
+import { joinPrisma } from '../../adapters/joinable/prisma.ts'
+import { joinTypeorm } from '../../adapters/joinable/typeorm.ts'
+import { enableJoining } from './joined-connection.ts'
 
 /**
  * Makes your app's own client use the event's transaction inside handlers and hooks. Elsewhere it works as
@@ -13,6 +14,7 @@ import { joinTypeorm } from './typeorm.ts'
  * @example export const pool = joinable(new pg.Pool({ connectionString: process.env.DATABASE_URL }))
  */
 export function joinable<Client extends object>(client: Client): Client {
+  enableJoining()
   const shape = Object(client) as Record<string | symbol, unknown>
   if (shape[originalKey] !== undefined) return client
   if (isPool(client)) return joinPool(client) as Client

@@ -5,18 +5,18 @@
 import { guardedClient } from '../../postgres/connection/guarded-client.ts'
 import { connectUnwatched } from '../../postgres/connection/shared-pool-warning.ts'
 import type { Result, Statement } from '../../postgres/executor.ts'
-import { currentScope, sessionKey, type CallScope } from '../../runtime/call-scope.ts'
+import { currentScope, sessionKey } from '../../runtime/call-scope.ts'
 import { within } from '../../runtime/timeout.ts'
-import type { UserFunctions } from '../../runtime/user-functions.ts'
 import type {
   Pool,
   PoolClient,
   QueryConfig,
   TransactionClient,
 } from '../../workflow/transaction-client.ts'
-import { Overlap } from './beside.ts'
+import { OpenWrites } from './beside.ts'
 import { JoinedPool } from './joined-pool.ts'
-import { boundaryOf, refused } from './nested-transactions.ts'
+import { joining, type Level, type Turn } from './level.ts'
+import { boundaryOf, overlap, refused } from './nested-transactions.ts'
 import { setStatement, type Session } from './sessions.ts'
 import type { UserSession } from './user-executor.ts'
 
@@ -29,75 +29,22 @@ const overdue = new WeakSet<Promise<void>>()
 /** For Hookledger's own pools, which have no `JoinedPool`: whether the default level is above READ COMMITTED. */
 const isolatedPools = new WeakMap<Pool, boolean>()
 
-/** A function's scope, or that of a nested transaction in it. At most one transaction is open directly in each. */
-export class Level implements CallScope {
-  readonly version = 1
-  readonly call: UserSession
-  readonly pools: Pick<UserFunctions, 'checkedPools' | 'database'>
-  readonly #parent: Level | undefined
-  #child: Level | undefined
-  #lastTurn: Promise<void> | undefined
-  #ended: Promise<void> | undefined
-
-  constructor(call: UserSession, pools: Level['pools'], parent?: Level) {
-    this.call = call
-    this.pools = pools
-    this.#parent = parent
-  }
-
-  connect(pool: Pool, waits = false): TransactionClient {
-    const connection = new JoinedConnection(this, pool, waits, (error) => {
-      if (client.listenerCount('error') > 0) client.emit('error', error)
-    })
-    const client: TransactionClient = guardedClient(
-      (statement) => connection.run({ ...statement, types: statement.types ?? pool.options.types }),
-      (listener) => this.call.onEnd(listener),
-    )
-    const release = (error?: Error): void => connection.release(error)
-    return Object.assign(client, { release, [sessionKey]: connection.session })
-  }
-
-  nested(): Level {
-    return this.#current().#child ?? this
-  }
-
-  /** Resolves when the transaction that is open in this level has ended. */
-  get freed(): Promise<void> | undefined {
-    const level = this.#current()
-    return level.#child && level.#child.#ended
-  }
-
-  /** Waits until no transaction is open in this level. The function does not end before the turn has. */
-  async takeTurn(): Promise<Turn> {
-    const level = this.#current()
-    const previous = level.#lastTurn
-    let pass = (): void => {}
-    const ended = (level.#lastTurn = new Promise((resolve) => (pass = resolve)))
-    this.call.waitFor(ended)
-    await Promise.race([previous, this.call.outcome])
-    if (level !== this.#current()) {
-      pass()
-      return this.takeTurn()
-    }
-    level.#child = new Level(this.call, this.pools, level)
-    level.#child.#ended = ended
-    const end = (): void => {
-      level.#child = undefined
-      pass()
-    }
-    return { inner: level.#child, end }
-  }
-
-  /** Work that outlives a transaction's callback continues in the level around it. */
-  #current(): Level {
-    const parent = this.#parent
-    return parent === undefined || parent.#child === this ? this : parent.#current()
-  }
+/** Lets the scopes of functions serve joinable clients. */
+export function enableJoining(): void {
+  joining.connect ??= connect
 }
 
-interface Turn {
-  readonly inner: Level
-  end(): void
+function connect(level: Level, pool: Pool, waits: boolean): TransactionClient {
+  level.call.openWrites ??= new OpenWrites()
+  const connection = new JoinedConnection(level, pool, waits, (error) => {
+    if (client.listenerCount('error') > 0) client.emit('error', error)
+  })
+  const client: TransactionClient = guardedClient(
+    (statement) => connection.run({ ...statement, types: statement.types ?? pool.options.types }),
+    (listener) => level.call.onEnd(listener),
+  )
+  const release = (error?: Error): void => connection.release(error)
+  return Object.assign(client, { release, [sessionKey]: connection.session })
 }
 
 /** What `connect()` of a joinable pool returns. It takes a real connection only for work after the commit. */
@@ -191,7 +138,7 @@ class JoinedConnection {
       try {
         return await this.#call.send(statement, this.session, () => awaitable() !== undefined)
       } catch (error) {
-        if (!(error instanceof Overlap)) throw error
+        if (error !== overlap) throw error
         const freed = awaitable()
         if (freed && !(await within(besideMs, freed))) overdue.add(freed)
       }

@@ -3,6 +3,7 @@
  * handler can only release or roll back to those that it created.
  */
 import { HookledgerError } from '../../core/errors.ts'
+import { processWide } from '../../runtime/process-wide.ts'
 import { control, withoutLeadingComments } from './user-sql.ts'
 
 /** What runs in place of a transaction control statement. */
@@ -97,7 +98,10 @@ export function noteWrite(open: Savepoints, writer: Owner): void {
     each.hasOtherWrite ||= each.owner !== writer && isInTransaction(open, each.owner)
 }
 
-const besideRefusals = new WeakSet<object>()
+/** Thrown for a statement that has not run, and should wait for another's transaction. The app never sees it. */
+export const overlap: Error = processWide('overlap', () => new Error('the statement must wait'))
+
+const besideRefusals = processWide('beside-refusals', () => new WeakSet<object>())
 
 export function besideRefusal(
   cause: string,

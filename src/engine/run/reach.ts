@@ -5,7 +5,13 @@
 import { anyFunction, anySetting } from '../../postgres/app-code.ts'
 import type { AppCode, CodePiece, ReadCatalog } from '../../postgres/app-code.ts'
 import { settingsIn } from './session-statements.ts'
-import { codeOf, withoutComments, withoutLeadingComments, wordsOf } from './user-sql.ts'
+import {
+  codeOf,
+  mayCallOwnFunction,
+  withoutComments,
+  withoutLeadingComments,
+  wordsOf,
+} from './user-sql.ts'
 
 /** What a statement can do. */
 export interface Reach {
@@ -34,6 +40,8 @@ export interface Reach {
   skipsLocks?: boolean
   /** It may queue a deferred trigger. */
   defers?: boolean
+  /** It cannot change a setting, catch a timeout or queue a trigger. */
+  isPlain?: boolean
 }
 
 /** It is valid in PostgreSQL too. A setting such as `app.current_user` does not match. */
@@ -95,6 +103,11 @@ type Rights = CodePiece['rights']
 
 const known = new WeakMap<AppCode, Map<string, Reach>>()
 
+/** What `reachOf` has already found for this text. */
+export function knownReach(code: AppCode, text: string): Reach | undefined {
+  return known.get(code)?.get(text)
+}
+
 /** Follows a statement, and reads from the catalog what `code` lacks for that. */
 export async function reachOf(code: AppCode, text: string, read: ReadCatalog): Promise<Reach> {
   const reaches = known.get(code) ?? new Map<string, Reach>()
@@ -152,6 +165,12 @@ export function follow(code: AppCode, text: string): Reach {
   // Every word of a locking statement was taken for a table.
   for (const table of reach.locked) if (!code.tables.has(table)) reach.locked.delete(table)
   noteUnknown(reach, code)
+  reach.isPlain = !(
+    reach.settings.size > 0 ||
+    reach.catches ||
+    reach.defers ||
+    mayCallOwnFunction(text)
+  )
   return reach
 }
 

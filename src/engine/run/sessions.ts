@@ -46,6 +46,8 @@ const watched = ['role', 'search_path', 'timezone', 'session_replication_role']
 export class Sessions {
   /** Joinable clients run on `db`, so they see its settings below their own. */
   readonly db: Session = new Session()
+  /** False until `run` has had a statement, so nothing needs to be switched or restored. */
+  isUsed = false
   /** The value of each changed setting before the function. */
   readonly #original: Record<string, string | null> = {}
   /** What the real session has in place of those. */
@@ -92,6 +94,7 @@ export class Sessions {
     sending: Sending,
     execute: (statement: Statement) => Promise<Result<object>>,
   ): Promise<Result<object>> {
+    this.isUsed = true
     const { session, changes, reach, values = this.settingsOf(session) } = sending
     if (changes?.reset !== undefined) return reset(session, changes.reset)
     if (session.unclear !== undefined)

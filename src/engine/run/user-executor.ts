@@ -1,24 +1,25 @@
 /** The `db` of a user function. It runs statements in the engine's transaction, but cannot end it. */
 import { HookledgerError, isPermanent } from '../../core/errors.ts'
-import { AppCode, type ReadCatalog } from '../../postgres/app-code.ts'
+import { AppCode, readCatalog, type ReadCatalog } from '../../postgres/app-code.ts'
 import type { Executor, Result, Statement } from '../../postgres/executor.ts'
 import { guardedClient, onTransactionEnd } from '../../postgres/connection/guarded-client.ts'
-import { keyedSettings, setConfig } from '../../postgres/keyed-plans.ts'
 import { sqlstateOf } from '../../postgres/sqlstate.ts'
 import { withoutScope } from '../../runtime/call-scope.ts'
 import type { EndListener, OnCommit } from '../../workflow/transaction-client.ts'
 import type { TransactionClient, TransactionOutcome } from '../../workflow/transaction-client.ts'
-import { OpenWrites, Overlap } from './beside.ts'
+import type { OpenWrites } from './beside.ts'
 import { DeferredTriggers } from './deferred-triggers.ts'
+import { FunctionFailure } from './function-failure.ts'
 import {
   boundaryOf,
   isInTransaction,
   noteWrite,
+  overlap,
   refused,
   translateControl,
 } from './nested-transactions.ts'
 import type { Owner, Savepoints } from './nested-transactions.ts'
-import { follow, reachOf, type Reach } from './reach.ts'
+import { follow, knownReach, reachOf, type Reach } from './reach.ts'
 import { sessionChangesOf } from './session-statements.ts'
 import { Sessions, type Session, type Values } from './sessions.ts'
 import { control, mayWrite, withoutLeadingComments } from './user-sql.ts'
@@ -32,7 +33,6 @@ export interface Earlier {
   hasLeftTriggers?: boolean
 }
 
-const catalogSettings = setConfig({ ...keyedSettings, plan_cache_mode: 'force_generic_plan' })
 const later = (error: unknown): unknown => error
 
 /** One function's access to a transaction. What waits for the transaction's end is added to `listeners`. */
@@ -45,12 +45,14 @@ export class UserSession {
   readonly name: string
   readonly outcome: Promise<TransactionOutcome>
   readonly sessions: Sessions = new Sessions()
+  readonly failure: FunctionFailure = new FunctionFailure()
+  /** Set by the first connection of a joinable client. */
+  openWrites: OpenWrites | undefined
   isOpen = true
   isCommitted = false
   readonly #tx: Executor
   readonly #code: AppCode
   readonly #earlier: Earlier
-  readonly #writes = new OpenWrites()
   readonly #triggers: DeferredTriggers
   /** The temporary tables that `db` has created outside a nested transaction. They last until the function ends. */
   readonly #lastDrops = new Set<string>()
@@ -59,11 +61,6 @@ export class UserSession {
   readonly #marks: { depth: number; isUndone: boolean }[] = []
   #timeout: string | undefined
   #savepoints: Savepoints = []
-  /** The first error. One inside a savepoint is cleared by rolling that back. */
-  #failure: { readonly error: unknown; readonly isRecoverable: boolean; by?: Owner } | null = null
-  /** An error that Hookledger has caused. It is recorded in place of whatever the function makes of it. */
-  #engineError: unknown
-  #lastError: unknown
   #queue: Promise<unknown> = Promise.resolve()
   /** The work of joinable clients, which may not have reached the queue. */
   readonly #pending: Promise<unknown>[] = []
@@ -123,8 +120,9 @@ export class UserSession {
     for (let last; last !== this.#queue || this.#pending.length > 0;)
       await (this.#pending.pop() ?? (last = this.#queue))
     this.close()
-    if (this.#failure !== null) throw this.#failure.error
+    if (this.failure.first !== null) throw this.failure.first.error
     if (this.hasTransaction('db')) throw refused('finish the nested transaction before returning')
+    if (!this.sessions.isUsed) return
     await this.#triggers.finish()
     await this.#dropTables(this.sessions.db, this.#lastDrops)
     for (const statement of this.sessions.switchTo({}))
@@ -149,7 +147,7 @@ export class UserSession {
   }
 
   get hasFailed(): boolean {
-    return this.#failure !== null
+    return this.failure.first !== null
   }
 
   get hasJoinedTransaction(): boolean {
@@ -158,8 +156,7 @@ export class UserSession {
 
   /** Fails the event, whatever the function catches or rolls back. */
   fail(error: unknown): unknown {
-    this.#failure = { error: (this.#failure ?? { error }).error, isRecoverable: false }
-    return error
+    return this.failure.fail(error)
   }
 
   /** On a connection from before the function, a write would repeat on a retry, and a read miss the batch's writes. */
@@ -180,34 +177,7 @@ export class UserSession {
     })
   }
 
-  /** The error to record. If PostgreSQL only says that the transaction is aborted, it is the one that aborted it. */
-  causeOf(thrown: unknown): unknown {
-    const error = this.#engineError ?? this.#unwrap(thrown)
-    if (!(error instanceof Error && 'code' in error)) return error
-    const first = this.#failure?.error
-    // Prisma copies the code of our own errors into one of its classes.
-    if (first instanceof Error && 'retryable' in first && Reflect.get(first, 'code') === error.code)
-      return first
-    return error.code === '25P02' ? (this.#lastError ?? error) : error
-  }
-
-  /** The database error behind an ORM's wrapper, which hides the SQLSTATE and quotes values. */
-  #unwrap(error: unknown): unknown {
-    if (!(error instanceof Error)) return error
-    if ('query' in error && 'params' in error) return error.cause ?? error
-    // Prisma 8, TypeORM and Sequelize keep the original under these names.
-    const originals = ['cause', 'driverError', 'parent'].map(
-      (name) => Reflect.get(error, name) as unknown,
-    )
-    const isWrapper = 'sqlState' in error || 'driverError' in error || 'sql' in error
-    if (isWrapper && this.#lastError && originals.includes(this.#lastError)) return this.#lastError
-    // Prisma 7 keeps no reference to the original, which is the last one that was thrown here.
-    const { meta } = error as { meta?: { driverAdapterError?: Error } }
-    const isFromPrisma = (meta?.driverAdapterError ?? error).name === 'DriverAdapterError'
-    return isFromPrisma ? (this.#lastError ?? error) : error
-  }
-
-  /** @throws Overlap if the statement should wait for another's transaction, and `mayWait` allows it */
+  /** @throws `overlap` if the statement should wait for another's transaction, and `mayWait` allows it */
   send(statement: Statement, owner: Sender, mayWait?: () => boolean): Promise<Result<object>> {
     return this.#enqueue(async () => {
       const text = withoutLeadingComments(statement.text)
@@ -216,6 +186,8 @@ export class UserSession {
       try {
         if (control.test(text)) return await this.#control(text, owner)
         const changes = sessionChangesOf(text, statement.values)
+        if (owner === 'db' && changes === undefined && this.#admitPlain(text))
+          return await this.#tx.execute(statement)
         const reach = await this.#admit({ ...statement, text }, owner, mayWait)
         const isInTransaction = this.hasTransaction(owner)
         isGuarded = owner !== 'db' && /^insert\b/i.test(text) && !isInTransaction
@@ -227,17 +199,25 @@ export class UserSession {
         if (changes?.drops) this.#dropLater(changes.drops, owner)
         if (owner === 'db') return result
         if (isInTransaction)
-          this.#writes.note(owner, { statement, reach, hasRows: result.rows.length > 0 })
+          this.openWrites?.note(owner, { statement, reach, hasRows: result.rows.length > 0 })
         else await this.#commit(session, this.sessions.applied)
         return result
       } catch (error) {
         if (isGuarded && sqlstateOf(error) === '23505') {
-          this.#lastError = error
+          this.failure.noteHarmless(error)
           await this.#commit(session, this.sessions.applied)
-        } else if (!(error instanceof Overlap)) this.#noteError(error, owner, statement.text)
+        } else if (error !== overlap) this.#noteError(error, owner, statement.text)
         throw error
       }
     })
+  }
+
+  /** Most functions send only known statements that change nothing but rows. Those need no preparation. */
+  #admitPlain(text: string): boolean {
+    const reach = knownReach(this.#code, text)
+    if (!reach?.isPlain || this.sessions.isUsed || this.#savepoints.length > 0) return false
+    for (const table of reach.writes) this.#earlier.writes.add(table)
+    return true
   }
 
   /** Finds what a statement can do, and prepares the transaction for it. */
@@ -252,7 +232,7 @@ export class UserSession {
       code,
       read,
     )
-    if (mayWait) this.#writes.admit(owner, { statement, reach }, mayWait())
+    if (mayWait) this.openWrites?.admit(owner, { statement, reach }, mayWait())
     if (reach.defers)
       await this.#triggers.admit(session, reach, owner === 'db' && !this.hasTransaction(owner))
     this.#requireOpen()
@@ -261,19 +241,10 @@ export class UserSession {
     return reach
   }
 
-  /** The savepoint undoes the planner's settings. It writes nothing, so it uses up no subtransaction. */
-  readonly #readCatalog: ReadCatalog = async <R extends object>(statement: Statement) => {
-    const savepoint = 'savepoint hookledger_catalog'
-    const before = [...this.sessions.switchTo({}), { text: savepoint }, catalogSettings]
-    const rows = await this.#tx.query<R>({ ...statement, before })
-    this.#requireOpen()
-    await this.#tx.execute({
-      text: `release ${savepoint}`,
-      before: [`rollback to ${savepoint}`],
-      later,
-    })
-    return rows
-  }
+  readonly #readCatalog: ReadCatalog = (statement) =>
+    readCatalog(this.#tx, { ...statement, before: this.sessions.switchTo({}) }, () =>
+      this.#requireOpen(),
+    )
 
   /** Does what a real commit of this session would do, and the release of a savepoint does not. */
   async #commit(session: Session, settings: Values): Promise<void> {
@@ -358,7 +329,8 @@ export class UserSession {
 
   async #control(given: string, owner: Sender): Promise<Result<object>> {
     // PostgreSQL answers the COMMIT of a transaction that has failed with a rollback.
-    const isAborted = owner !== 'db' && this.#failure?.by === owner && boundaryOf(given) === 'end'
+    const isAborted =
+      owner !== 'db' && this.failure.first?.by === owner && boundaryOf(given) === 'end'
     const translation = translateControl(isAborted ? 'rollback' : given, this.#savepoints, owner)
     const { command, statements, open, undoesAbove = Infinity } = translation
     const losesWrite = this.#savepoints[undoesAbove]?.hasOtherWrite === true
@@ -369,14 +341,14 @@ export class UserSession {
       await this.#tx.execute({ text, extended: true })
     }
     this.#savepoints = open
-    if (!this.hasTransaction(owner)) this.#writes.end(owner)
+    if (!this.hasTransaction(owner)) this.openWrites?.end(owner)
     this.sessions.controlled(session, command, open.length, undoesAbove)
     this.#triggers.controlled(open.length, undoesAbove)
     for (const mark of this.#marks) {
       mark.isUndone ||= mark.depth > undoesAbove
       mark.depth = Math.min(mark.depth, open.length)
     }
-    if (command === 'ROLLBACK' && this.#failure?.isRecoverable === true) this.#failure = null
+    if (command === 'ROLLBACK') this.failure.rolledBack()
     if (losesWrite)
       this.fail(
         refused(
@@ -387,17 +359,7 @@ export class UserSession {
   }
 
   #noteError(error: unknown, by: Sender, text = ''): void {
-    if (this.sessions.isEngineError(error, this.#sessionOf(by), text)) this.#engineError ??= error
-    // On connections of their own, the error of one would not have aborted the other's work.
-    if (sqlstateOf(error) === '25P02' && this.#failure?.isRecoverable && this.#failure.by !== by) {
-      const fix = 'an error aborted a nested transaction and a statement that ran beside it'
-      const refusal = refused(
-        `${fix}, so use its tx for that statement, or await the transaction first`,
-      )
-      this.#failure = { error: refusal, isRecoverable: false }
-    }
-    if (error === this.#engineError || error instanceof HookledgerError) this.fail(error)
-    this.#failure ??= { error, isRecoverable: this.#savepoints.length > 0, by }
-    if (sqlstateOf(error) !== '25P02') this.#lastError = this.#failure.error
+    const isEngines = this.sessions.isEngineError(error, this.#sessionOf(by), text)
+    this.failure.note(error, by, { isEngines, isRecoverable: this.#savepoints.length > 0 })
   }
 }

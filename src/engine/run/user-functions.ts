@@ -5,6 +5,7 @@ import { claimId, releaseId } from '../../inbox/inline-table.ts'
 import type { Ledger } from '../../ledger/ledger.ts'
 import type { AddOperation } from '../../outbox/add.ts'
 import { appCodeOf } from '../../postgres/app-code.ts'
+import { isAwaited } from '../../postgres/busy-lock.ts'
 import type { Executor } from '../../postgres/executor.ts'
 import { inScope } from '../../runtime/call-scope.ts'
 import { inOwnContext } from '../../runtime/own-context.ts'
@@ -16,8 +17,7 @@ import type { Registry } from '../../workflow/registry.ts'
 import type { EndListener } from '../../workflow/transaction-client.ts'
 import { EventFailure } from '../batch-failure.ts'
 import type { Plain } from '../shared/batch-data.ts'
-import { isAwaited } from './caught-timeouts.ts'
-import { Level } from './joined-connection.ts'
+import { Level } from './level.ts'
 import { UserSession, type Earlier } from './user-executor.ts'
 
 /** What calling a user function needs. */
@@ -72,7 +72,7 @@ export async function callFunction<T>(
     )
     throw await overdueError(tx, db, watchdogMs)
   } catch (error) {
-    throw new EventFailure(key, db.causeOf(error), name)
+    throw new EventFailure(key, db.failure.causeOf(error), name)
   } finally {
     db.close()
   }

@@ -7,15 +7,16 @@ import { setConfig } from '../keyed-plans.ts'
 export const beginStatement = 'begin isolation level read committed'
 
 /** Returns the rows of the last statement. Every transaction gets the `shared` settings. */
-export async function open(
+export function open(
   tx: Executor,
   guard: ConnectionGuard,
   opening: NonNullable<TransactionOptions['opening']>,
   shared: Settings,
   offer: Offer | undefined,
 ): Promise<Row[]> {
-  // The rollback keeps the first commit from including a transaction that another user left open.
-  const before: (string | Statement)[] = ['begin', 'rollback']
+  // The rollback keeps a commit in this round trip from including a transaction that another user left open.
+  const mayCommit = opening.length > 1 || (offer ?? opening[0]?.statement.later) !== undefined
+  const before: (string | Statement)[] = mayCommit ? ['begin', 'rollback'] : []
   for (const [index, { settings, statement }] of opening.entries()) {
     const isLast = index === opening.length - 1
     const offered = index === 0 && offer !== undefined ? carry(offer, guard) : undefined
@@ -25,7 +26,10 @@ export async function open(
     else if (!isLast) before.push(statement, { text: 'commit', isPublic: true })
   }
   const rows = tx.query({ ...(opening.at(-1)?.statement as Statement), before })
-  if (offer === undefined) return rows
+  return offer === undefined ? rows : afterOffer(rows, offer)
+}
+
+async function afterOffer(rows: Promise<Row[]>, offer: Offer): Promise<Row[]> {
   await rows.catch(() => offer.settle(undefined))
   // The response leaves first, even if a function of the app then blocks or ends the process.
   await new Promise((resolve) => setImmediate(resolve))

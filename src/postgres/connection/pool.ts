@@ -9,7 +9,7 @@ import { HookledgerError } from '../../core/errors.ts'
 import { giveBack, guardConnection, isOutside, statusOf } from './connection-guard.ts'
 import type { ConnectionGuard } from './connection-guard.ts'
 import { open, beginStatement } from './opening.ts'
-import type { Database, Executor, Row, Statement, TransactionOptions } from '../executor.ts'
+import type { Database, Executor, Result, Row, Statement, TransactionOptions } from '../executor.ts'
 import { NotSubmitted } from './flight.ts'
 import { setLocal } from '../keyed-plans.ts'
 import { Pipeline } from './pipeline.ts'
@@ -160,10 +160,12 @@ class PooledDatabase implements Database {
   async #checkOut(): Promise<pg.PoolClient> {
     for (;;) {
       const client = await connectAgain(this.#pool, this.#answerWithinMs)
-      await configureSession(this.#pool, client).catch((error: unknown) => {
-        giveBack(client, asError(error))
-        throw error
-      })
+      const configuring = configureSession(this.#pool, client)
+      if (configuring)
+        await configuring.catch((error: unknown) => {
+          giveBack(client, asError(error))
+          throw error
+        })
       if (isOutside(client)) return client
       giveBack(client, new Error('the connection was released inside a transaction'))
     }
@@ -190,7 +192,9 @@ class PooledDatabase implements Database {
       for (const listener of listeners.splice(0)) listener(outcome)
     }
     try {
-      const rows = await this.#begin(client, pipeline, guard, options)
+      const begun = this.#begin(client, pipeline, guard, options)
+      const more = options.withOpening?.(pipeline)
+      const rows = more ? (await Promise.all([begun, more]))[0] : await begun
       if (guard.wasInside()) throw notCommitted()
       options.onSetup?.(rows)
       const { query, execute } = pipeline
@@ -203,7 +207,7 @@ class PooledDatabase implements Database {
       const hasBegun = options.opening === undefined || pipeline.hasSent
       if (hasBegun && statusOf(client) === 'I') throw endedInside()
       committing = true
-      const command = await commit(pipeline, pipeline.canFly ? options.thenRead?.() : undefined)
+      const { command } = await commit(pipeline, pipeline.canFly ? options.thenRead?.() : undefined)
       pipeline.close()
       // COMMIT of a transaction that failed answers ROLLBACK without an error
       if (command !== 'COMMIT') throw rolledBack()
@@ -237,7 +241,7 @@ class PooledDatabase implements Database {
   }
 
   /** Returns the rows of the last statement that was sent with BEGIN. */
-  async #begin(
+  #begin(
     client: pg.PoolClient,
     pipeline: Pipeline,
     guard: ConnectionGuard,
@@ -248,23 +252,22 @@ class PooledDatabase implements Database {
     if (opening !== undefined)
       return open(pipeline, guard, opening, own, pipeline.canFly ? handOver?.take() : undefined)
     const text = [beginStatement, setLocal(own), setup].filter(Boolean).join('; ')
-    return resultOf<Row>({}, await send(client, text, this.#answerWithinMs)).rows
+    return send(client, text, this.#answerWithinMs).then((result) => resultOf<Row>({}, result).rows)
   }
 }
 
-/** Sends COMMIT, with the writes that are still due and a read after it, and returns its command tag. */
-async function commit(
+/** Sends COMMIT, with the writes that are still due and a read after it. */
+function commit(
   pipeline: Pipeline,
   read: ReturnType<NonNullable<TransactionOptions['thenRead']>>,
-): Promise<string | undefined> {
-  const [{ command }] = await Promise.all([
-    pipeline.execute({ text: 'commit', isTagged: true }),
+): Promise<Result<Row>> {
+  const committed = pipeline.execute<Row>({ text: 'commit', isTagged: true })
+  const done =
     read &&
-      pipeline.query<Row>(read).then(read.onRows, (error: unknown) => {
-        if (!isSound(error)) throw error
-      }),
-  ])
-  return command
+    pipeline.query<Row>(read).then(read.onRows, (error: unknown) => {
+      if (!isSound(error)) throw error
+    })
+  return done ? Promise.all([committed, done]).then(([result]) => result) : committed
 }
 
 /** Whether a connection can be reused after a statement of its own transaction failed like this. */

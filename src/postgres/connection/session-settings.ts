@@ -25,8 +25,11 @@ const isUsualSql = `current_setting('DateStyle') like 'ISO%' and current_setting
   and current_setting('default_transaction_isolation') = 'read committed'`
 
 /** Detects a pooler and unusual settings, and gives our own pool its timeout and no JIT. Sends one statement per connection. */
-export async function configureSession(pool: object, client: pg.PoolClient): Promise<void> {
-  if (configured.has(client) || !isOutside(client)) return
+export function configureSession(pool: object, client: pg.PoolClient): Promise<void> | undefined {
+  return configured.has(client) || !isOutside(client) ? undefined : configure(pool, client)
+}
+
+async function configure(pool: object, client: pg.PoolClient): Promise<void> {
   // A pooler announces a process id of its own. Only a wrapped client has none.
   const pid = (client as { processID?: number | null }).processID
   const isDirect = pid == null ? 'true' : `pg_backend_pid() = ${Number(pid)}`
