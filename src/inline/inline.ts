@@ -9,6 +9,7 @@ import { countRefusal } from '../inbox/rejection-reasons.ts'
 import type { IngestRequest } from '../inbox/verify.ts'
 import { processWide } from '../runtime/process-wide.ts'
 import { within, withTimeout } from '../runtime/timeout.ts'
+import { isWorkerd } from '../runtime/workerd.ts'
 import { applyDelivery, failed, ingestDelivery, type Reporter } from './delivery.ts'
 import { checkOptions, openInline, type InlineOptions, type InlineParts } from './options.ts'
 import type { Call, InlineResult } from './run-event.ts'
@@ -39,27 +40,32 @@ export const optionsOfInline: WeakMap<object, InlineOptions> = processWide(
 export function createInline(options: InlineOptions): Inline {
   const { limits } = checkOptions(options)
   const reporter = reporterOf(options)
-  const running = new Set<Promise<unknown>>()
+  const onIdle: (() => void)[] = []
   let opened: InlineParts | undefined
-  let calls = 0n
+  let [calls, running] = [0n, 0]
 
-  async function use<T>(work: (parts: InlineParts) => Promise<T>): Promise<T> {
-    const result = work((opened ??= openInline(options)))
-    running.add(result)
-    try {
-      return await result
-    } finally {
-      running.delete(result)
-    }
+  // On Workers a connection belongs to the request that opened it, and the runtime closes it afterwards.
+  const open = (): InlineParts =>
+    isWorkerd() ? openInline(options) : (opened ??= openInline(options))
+
+  function track<T>(work: Promise<T>): Promise<T> {
+    running++
+    work.then(end, end)
+    return work
+  }
+
+  function end(): void {
+    if (--running === 0) for (const resolve of onIdle.splice(0)) resolve()
   }
 
   async function ingest(request: IngestRequest): Promise<IngestOutcome> {
-    const call: Call = { key: ++calls, isOverdue: false }
+    const call: Call = { key: ++calls, source: request.source, isOverdue: false }
     // The rest of the limit is for reading the request and sending the response.
     const ms = Math.ceil(limits.requestTimeoutMs * 0.9)
     const deadline = performance.now() + ms
     try {
-      const work = use((parts) => ingestDelivery(parts, call, request, reporter))
+      const parts = open()
+      const work = track(ingestDelivery(parts, call, request, reporter))
       const outcome = await withTimeout(ms, work, () => {
         call.isOverdue = true
         throw new Error(
@@ -67,7 +73,7 @@ export function createInline(options: InlineOptions): Inline {
         )
       })
       // A serverless host may freeze the process after the response, so `onCommit` callbacks come first.
-      await opened?.functions.finished(deadline - performance.now(), { keys: [call.key] })
+      await parts.functions.finished(deadline - performance.now(), { keys: [call.key] })
       return outcome
     } catch (error) {
       reporter.fail(error, request.source)
@@ -87,13 +93,12 @@ export function createInline(options: InlineOptions): Inline {
       [countRefusal]: (source: string, reason: string, status: number) =>
         reporter.refuse(source, reason, { status }),
     }),
-    apply: (request) =>
-      use(async (parts) => {
-        const key = ++calls
-        const results = await applyDelivery(parts, { key, isOverdue: false }, request)
-        await parts.functions.finished(limits.watchdogMs, { keys: [key] })
-        return results
-      }),
+    async apply(request) {
+      const [parts, call] = [open(), { key: ++calls, source: request.source, isOverdue: false }]
+      const callbacks = (): Promise<void> =>
+        parts.functions.finished(limits.watchdogMs, { keys: [call.key] })
+      return track(applyDelivery(parts, call, request)).finally(callbacks)
+    },
     async prune(given = {}) {
       checkAction('prune()', given, ['days'])
       const { days = limits.identityRetentionDays } = given
@@ -101,12 +106,14 @@ export function createInline(options: InlineOptions): Inline {
         throw invalid(
           `days must be a whole number from ${fewestDays}, or a late retry would run again`,
         )
-      return use(({ connected, table }) => pruneIds(connected.database, table, days))
+      const { connected, table } = open()
+      return track(pruneIds(connected.database, table, days))
     },
     async stop() {
       const parts = opened
       opened = undefined
-      await within(limits.requestTimeoutMs + limits.watchdogMs, Promise.allSettled(running))
+      const ms = limits.requestTimeoutMs + limits.watchdogMs
+      if (running > 0) await within(ms, new Promise<void>((resolve) => onIdle.push(resolve)))
       await parts?.functions.finished(limits.watchdogMs)
       await parts?.connected.close?.()
     },

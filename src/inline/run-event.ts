@@ -24,6 +24,8 @@ export type InlineResult = 'processed' | 'duplicate' | 'ignored'
 export interface Call {
   /** Identifies its `onCommit` callbacks. */
   readonly key: bigint
+  /** The name of the source that received it. */
+  readonly source: string
   /** True once the sender has got 503 for a timeout. No handler starts after that. */
   isOverdue: boolean
 }

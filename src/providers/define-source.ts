@@ -135,7 +135,8 @@ function secretsOf(
 export function nameEvent(request: RawRequest, describe: SourceDefinition['describe']): NamedEvent {
   let body: unknown
   const { id, type, time, environment, account } = describe({
-    ...request,
+    headers: request.headers,
+    rawBody: request.rawBody,
     field: (path) => fieldOf((body ??= parseJson(request.rawBody)), path),
   })
   const occurredAt = dateOfText(time) ?? dateOfSeconds(time)

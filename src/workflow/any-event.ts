@@ -10,17 +10,26 @@ import type { AnyEvent } from './workflow.ts'
  * A Date cannot be frozen, so that every reading gives a new one.
  */
 export function anyEvent(event: InboxEvent, body: Readonly<Record<string, unknown>>): AnyEvent {
-  return Object.freeze({
-    ...body,
-    get receivedAt() {
-      return new Date(event.receivedAt)
+  // V8 makes a new hidden class each time for a literal that starts with a spread, or that has getters.
+  const all: object = { __proto__: Object.prototype, ...body }
+  const { receivedAt, occurredAt, synthetic, source } = event
+  Object.defineProperty(all, times, { value: { receivedAt, occurredAt } })
+  Object.defineProperty(all, 'receivedAt', received)
+  Object.defineProperty(all, 'occurredAt', occurred)
+  return Object.freeze(Object.assign(all, { synthetic, source })) as AnyEvent
+}
+
+const times = Symbol('times')
+const [received, occurred] = [timeGetter('receivedAt'), timeGetter('occurredAt')]
+
+function timeGetter(name: 'receivedAt' | 'occurredAt'): PropertyDescriptor {
+  return {
+    enumerable: true,
+    get(this: { [times]: Pick<InboxEvent, typeof name> }) {
+      const time = this[times][name]
+      return time === null ? null : new Date(time)
     },
-    get occurredAt() {
-      return event.occurredAt === null ? null : new Date(event.occurredAt)
-    },
-    synthetic: event.synthetic,
-    source: event.source,
-  })
+  }
 }
 
 /** Freezes parsed JSON in place and returns it. Iterative: depth is bounded by whoever parsed it. */

@@ -8,7 +8,7 @@ import { trackedStatus } from './older-pg.ts'
 
 /** What was heard on a checked-out connection. */
 export interface ConnectionGuard {
-  readonly settled: boolean
+  isSettled(): boolean
   /** Whether BEGIN found a transaction open: one that was under way when the connection was given back. */
   wasInside(): boolean
   /** False once the server has warned that a commit was not made safe. */
@@ -38,9 +38,8 @@ export function guardConnection(client: pg.PoolClient): ConnectionGuard {
   client.on('error', onError)
   client.on('notice', onNotice)
   return {
-    get settled() {
-      return settled
-    },
+    // A getter here would keep each transaction's objects alive until a full garbage collection.
+    isSettled: () => settled,
     wasInside: () => inside,
     isDurable: () => !unsafe,
     assertDurable() {

@@ -21,11 +21,12 @@ export function open(
     const isLast = index === opening.length - 1
     const offered = index === 0 && offer !== undefined ? carry(offer, guard) : undefined
     const flush = isLast || offered ? {} : { synchronous_commit: 'off' }
-    before.push(beginStatement, setConfig({ ...shared, ...settings, ...flush }))
+    before.push(beginStatement, setConfig(Object.assign({}, shared, settings, flush)))
     if (offered) before.push(offered.statement, statement, offered.commit)
     else if (!isLast) before.push(statement, { text: 'commit', isPublic: true })
   }
-  const rows = tx.query({ ...(opening.at(-1)?.statement as Statement), before })
+  // V8 makes a new hidden class each time for a literal that starts with a spread and adds to it.
+  const rows = tx.query(Object.assign({}, opening.at(-1)?.statement, { before }))
   return offer === undefined ? rows : afterOffer(rows, offer)
 }
 

@@ -224,7 +224,8 @@ class PooledDatabase implements Database {
       const isRefused = error instanceof HookledgerError || error instanceof NotSubmitted
       if (pipeline.failure !== undefined && (isRefused || isSound(error))) committing = false
       const rollback = ['rollback', options.afterRollback].filter(Boolean).join('; ')
-      if (!guard.settled) await abandon(client, committing ? null : rollback, error, answerWithinMs)
+      if (!guard.isSettled())
+        await abandon(client, committing ? null : rollback, error, answerWithinMs)
       guard.settle()
       const isUnconfirmed =
         error instanceof HookledgerError && error.code === 'HKL_TRANSACTION_UNKNOWN'
