@@ -49,6 +49,35 @@ begin
   delete from /* schema */inbox_waits where event_key = key;
 end $$;
 
+-- The buyer's name in a sale or a checkout, each of its words, and a sale's coupon and promotion code.
+create or replace function /* schema */label_terms(secret bytea, body bytea) returns bigint[]
+language plpgsql stable strict set search_path = pg_catalog, pg_temp as $$
+declare
+  content jsonb;
+  buyer text;
+begin
+  content := /* schema */readable_json(/* schema */readable_text(body));
+  buyer := left(coalesce(content #>> '{sale,buyer,name}', content #>> '{data,object,customer_details,name}'), 200);
+  return array(select distinct /* schema */term_hash(secret, /* schema */label_term(label))
+    from unnest(regexp_split_to_array(buyer, '[\s,]+') || array[buyer,
+      content #>> '{sale,raw,session,discounts,0,coupon}', content #>> '{sale,raw,session,discounts,0,promotion_code}']) label
+    where label <> '');
+exception when data_exception or program_limit_exceeded then
+  return null;
+end $$;
+revoke execute on function /* schema */label_terms from public;
+
+-- The search terms of these events.
+create or replace function /* schema */event_terms(keys bigint[]) returns setof /* schema */customer_index
+language sql stable set search_path = pg_catalog, pg_temp as $$
+  select e.event_key, t.terms || case when e.event_type in ('hookledger.sale', 'checkout.session.completed')
+    then /* schema */label_terms(b.secret, b.body) end, t.links
+  from /* schema */inbox_events e, lateral (select (select secret from /* schema */installation) as secret, coalesce(
+    (select p.body from /* schema */payloads p where p.event_key = e.event_key and p.received_on = (e.received_at at time zone 'UTC')::date),
+    (select h.body from /* schema */payloads_held h where h.event_key = e.event_key)) as body offset 0) b, /* schema */body_terms(b.secret, b.body) t
+  where e.event_key = any (keys)
+$$;
+
 -- A declined sale has no order, so it is found by the ids in the person's events and fetched objects.
 create or replace function /* schema */erase_declined_items(event_keys bigint[], evidence_ids bigint[], words text[]) returns void
 language sql set search_path = pg_catalog, pg_temp as $$
@@ -578,6 +607,7 @@ begin
         (select min(f ->> 'name') from jsonb_array_elements(earlier) f where f ->> 'product' = item ->> 'product'))) order by n), '[]'))
     from jsonb_array_elements(sale -> 'items') with ordinality i(item, n))
     || jsonb_strip_nulls(jsonb_build_object('invoice_number', sale #> '{raw,invoice,number}',
+      'coupon', coalesce(sale #>> '{raw,session,discounts,0,coupon}', sale #>> '{raw,session,discounts,0,promotion_code}'),
       'discount', (select jsonb_build_object('amount', off, 'currency', sale #> '{total,currency}')
         from jsonb_path_query(sale, '$.raw.session.total_details.amount_discount ? (@ > 0)') off)));
 end $$;
@@ -657,6 +687,13 @@ language sql stable security definer set search_path = pg_catalog, pg_temp set e
 $$;
 revoke execute on function /* schema */order_buyer from public;
 
+-- A name or a coupon as a term. Ids are trimmed, so the leading space keeps the two apart.
+create or replace function /* schema */label_term(label text) returns text
+language sql immutable set search_path = pg_catalog, pg_temp as $$
+  select ' ' || /* schema */with_case(btrim(regexp_replace(label, '\s+', ' ', 'g')), false)
+$$;
+revoke execute on function /* schema */label_term from public;
+
 -- Indexes the next events and returns their number. Gives way to a backlog, an erasure and another indexer.
 create or replace function /* schema */index_customers(batch integer) returns integer
 language plpgsql volatile security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set jit = off as $$
@@ -684,6 +721,32 @@ begin
   order by 1 desc limit 1
   on conflict (one_row) do update set event_key = excluded.event_key;
   return cardinality(keys);
+end $$;
+
+-- The newest events that name one of these terms. Events without an order, such as customer.created, are followed
+-- through their links. Up to `unindexed` recent bodies are read directly; `complete` is false if there are more.
+create or replace function /* schema */events_naming(wanted text[], unindexed integer, out keys bigint[], out complete boolean)
+language plpgsql stable security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = on set jit = off as $$
+declare
+  done constant bigint := coalesce((select event_key from /* schema */customer_index_progress), 0);
+  hashes constant bigint[] := array(select /* schema */term_hash(i.secret, case when starts_with(term, ' ') then /* schema */label_term(term) else term end)
+    from /* schema */installation i, unnest(wanted) term);
+  recent constant bigint[] := array(select e.event_key from /* schema */inbox_events e where e.event_key > done
+    and not exists (select from /* schema */customer_index i where i.event_key = e.event_key offset 0) order by 1 desc limit unindexed + 1);
+begin
+  complete := cardinality(recent) <= unindexed;
+  with fresh as materialized (select * from /* schema */event_terms(recent)),
+  direct as (
+    (select event_key, links from /* schema */customer_index where terms && hashes offset 0)
+    union all select event_key, links from fresh where terms && hashes order by 1 desc limit 500),
+  onward as (
+    select array_agg(distinct link) as links from direct, unnest(direct.links) link
+    where not exists (select from /* schema */ledger_decisions d where d.event_key = direct.event_key and d.final and d.order_id is not null offset 0))
+  select array(
+    select event_key from direct
+    union (select event_key from /* schema */customer_index where terms && (select links from onward) offset 0)
+    union select event_key from fresh where terms && (select links from onward) order by 1 desc limit 500) into keys;
 end $$;
 
 -- The items of an order's sale. With a reader it also returns the buyer, and logs that as a read of

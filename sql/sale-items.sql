@@ -19,6 +19,7 @@ begin
         (select min(f ->> 'name') from jsonb_array_elements(earlier) f where f ->> 'product' = item ->> 'product'))) order by n), '[]'))
     from jsonb_array_elements(sale -> 'items') with ordinality i(item, n))
     || jsonb_strip_nulls(jsonb_build_object('invoice_number', sale #> '{raw,invoice,number}',
+      'coupon', coalesce(sale #>> '{raw,session,discounts,0,coupon}', sale #>> '{raw,session,discounts,0,promotion_code}'),
       'discount', (select jsonb_build_object('amount', off, 'currency', sale #> '{total,currency}')
         from jsonb_path_query(sale, '$.raw.session.total_details.amount_discount ? (@ > 0)') off)));
 end $$;

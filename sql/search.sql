@@ -105,13 +105,37 @@ begin
   end loop;
 end $$;
 
+-- A name or a coupon as a term. Ids are trimmed, so the leading space keeps the two apart.
+create or replace function /* schema */label_term(label text) returns text
+language sql immutable set search_path = pg_catalog, pg_temp as $$
+  select ' ' || /* schema */with_case(btrim(regexp_replace(label, '\s+', ' ', 'g')), false)
+$$;
+
+-- The buyer's name in a sale or a checkout, each of its words, and a sale's coupon and promotion code.
+create or replace function /* schema */label_terms(secret bytea, body bytea) returns bigint[]
+language plpgsql stable strict set search_path = pg_catalog, pg_temp as $$
+declare
+  content jsonb;
+  buyer text;
+begin
+  content := /* schema */readable_json(/* schema */readable_text(body));
+  buyer := left(coalesce(content #>> '{sale,buyer,name}', content #>> '{data,object,customer_details,name}'), 200);
+  return array(select distinct /* schema */term_hash(secret, /* schema */label_term(label))
+    from unnest(regexp_split_to_array(buyer, '[\s,]+') || array[buyer,
+      content #>> '{sale,raw,session,discounts,0,coupon}', content #>> '{sale,raw,session,discounts,0,promotion_code}']) label
+    where label <> '');
+exception when data_exception or program_limit_exceeded then
+  return null;
+end $$;
+
 -- The search terms of these events.
 create or replace function /* schema */event_terms(keys bigint[]) returns setof /* schema */customer_index
 language sql stable set search_path = pg_catalog, pg_temp as $$
-  select e.event_key, t.terms, t.links
-  from /* schema */inbox_events e, /* schema */body_terms((select secret from /* schema */installation), coalesce(
+  select e.event_key, t.terms || case when e.event_type in ('hookledger.sale', 'checkout.session.completed')
+    then /* schema */label_terms(b.secret, b.body) end, t.links
+  from /* schema */inbox_events e, lateral (select (select secret from /* schema */installation) as secret, coalesce(
     (select p.body from /* schema */payloads p where p.event_key = e.event_key and p.received_on = (e.received_at at time zone 'UTC')::date),
-    (select h.body from /* schema */payloads_held h where h.event_key = e.event_key))) t
+    (select h.body from /* schema */payloads_held h where h.event_key = e.event_key)) as body offset 0) b, /* schema */body_terms(b.secret, b.body) t
   where e.event_key = any (keys)
 $$;
 
@@ -151,7 +175,8 @@ language plpgsql stable security definer set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set enable_bitmapscan = on set jit = off as $$
 declare
   done constant bigint := coalesce((select event_key from /* schema */customer_index_progress), 0);
-  hashes constant bigint[] := array(select /* schema */term_hash(i.secret, term) from /* schema */installation i, unnest(wanted) term);
+  hashes constant bigint[] := array(select /* schema */term_hash(i.secret, case when starts_with(term, ' ') then /* schema */label_term(term) else term end)
+    from /* schema */installation i, unnest(wanted) term);
   recent constant bigint[] := array(select e.event_key from /* schema */inbox_events e where e.event_key > done
     and not exists (select from /* schema */customer_index i where i.event_key = e.event_key offset 0) order by 1 desc limit unindexed + 1);
 begin

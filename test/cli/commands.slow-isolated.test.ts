@@ -80,7 +80,9 @@ describe('hookledger status', () => {
     expect([code, stderr]).toEqual([0, ''])
     expect(stdout).toContain('6 events in 8 deliveries, 2 duplicates')
     expect(stdout).toContain('0 lag (resolves automatically), 1 lag (needs an operator)')
-    expect(stdout).toContain('Then replay the 1 dead event. See: hookledger dead errors')
+    expect(stdout).toContain(
+      'Then replay the 1 dead event with hookledger replay --failed. See: hookledger dead errors',
+    )
   })
 })
 

@@ -91,7 +91,10 @@ describe('hookledger findings list --kind', () => {
 
   it('takes a kind of the engine that nothing has, and one that only a workflow makes', async () => {
     const none = await hookledger('findings', 'list', '--kind', 'over_refunded')
-    expect([none.code, none.stdout]).toEqual([0, 'no findings\n'])
+    expect([none.code, none.stdout]).toEqual([
+      0,
+      expect.stringMatching(/^no problems in this list/),
+    ])
     await fixture.finding({ kind: 'address_odd', order: '1001', evidence: {} })
     const own = await hookledger('findings', 'list', '--kind', 'address_odd')
     expect([own.code, own.stdout]).toEqual([0, expect.stringContaining('address_odd') as string])

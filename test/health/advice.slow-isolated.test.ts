@@ -21,14 +21,6 @@ const why = [
 const usd = (amount) => [{ amount: String(amount), currency: 'USD' }]
 const gauge = async (site, name) =>
   (await gauges(site.bench.db)).find((each) => each.name === name).values[0].value
-const repair = (site, { id }, choice) =>
-  site.invoke(async (hookledger) =>
-    (await partsOf(hookledger).repairs()).apply(
-      id,
-      { reason: 'as advised', actor: 'ada' },
-      { choice },
-    ),
-  )
 
 it('tells a hold of the app from an underpayment, and quotes neither in a notification', async () => {
   const fulfill = ({ order }) =>
@@ -56,7 +48,7 @@ it('tells a hold of the app from an underpayment, and quotes neither in a notifi
   for (const finding of await site.rows(
     `select finding_id as id from findings where kind = 'payment_held'`,
   ))
-    await repair(site, finding, 'accept')
+    await site.repair(finding, 'accept')
   await site.expectOver()
 })
 
@@ -71,10 +63,15 @@ it('names a key of another account', async () => {
     match: { path: /\/(cs|pi)_/ },
     respond: { status: 404, body: { error } },
   })
+  const emptyList = site.stripe.fault({
+    match: { path: /\/checkout\/sessions$/ },
+    respond: { status: 200, body: { object: 'list', data: [], has_more: false } },
+  })
   await site.sell()
   await site.keepRunning(6)
   await site.expectFirst('api_key_refused', /does not know cs_/, /belong to another account/)
   fault.remove()
+  emptyList.remove()
   await site.invoke((hookledger) => hookledger.reconcile())
   await site.expectOver()
   expect(await site.rows('select from shop.delivered')).toHaveLength(1)
@@ -99,7 +96,7 @@ it('names the permission that a refund lacks, which doctor lists', async () => {
   )
   expect(causes[0].money).toEqual(usd(500))
   fault.remove()
-  await repair(site, causes[0], 'retry')
+  await site.repair(causes[0], 'retry')
   await site.expectOver()
   expect(site.stripe.all('refund')).toHaveLength(1)
 })

@@ -39,6 +39,8 @@ describe.each(['cron', 'worker'] as const)('with a %s', (host) => {
     await site.expectFirst('buyers_skipped', /^1 buyer paid, and your code skipped them/)
     for (const command of ['status', 'doctor'])
       expect((await site.cli(command)).stdout).toContain(headline)
+    await site.cli('payments', 'mark', 'stripe:price_ebook')
+    await site.expectOver()
   })
 
   it('names a payment that nobody served', async () => {
@@ -50,6 +52,11 @@ describe.each(['cron', 'worker'] as const)('with a %s', (host) => {
     for (let runs = 0; runs < 2; runs++) await site.keepRunning(90)
     await site.tick()
     await site.expectFirst('unexplained_money', /^Unexplained money/)
+    for (const { id } of await site.rows(
+      `select finding_id as id from findings where state = 'open'`,
+    ))
+      await site.cli('problems', 'dismiss', id, '--until', '365d', '--reason', 'served by hand')
+    await site.expectOver()
   })
 
   it('names a redirect before the endpoint', async () => {
@@ -59,6 +66,8 @@ describe.each(['cron', 'worker'] as const)('with a %s', (host) => {
     await site.keepRunning(11)
     await site.tick()
     await site.expectFirst('webhooks_missing', /Stripe’s webhooks do not arrive/)
+    await site.sell()
+    await site.expectOver()
   })
 
   it('names an open dispute and its deadline, until it is decided', async () => {
@@ -100,6 +109,8 @@ describe.each(['cron', 'worker'] as const)('with a %s', (host) => {
     expect(warnings.find((line) => line.includes(' threw at '))).toContain(
       'incidents.slow-isolated.test.ts',
     )
+    delete site.broken.fulfill
+    await site.expectOver()
   })
 
   it('names a missing table', async () => {
@@ -113,6 +124,9 @@ describe.each(['cron', 'worker'] as const)('with a %s', (host) => {
       /^fulfill fails for 1 sale: .+"shop.licenses" does not exist/,
       /^fulfill fails for 1 sale \(SQLSTATE 42P01\)/,
     )
+    await site.rows('create table shop.licenses (id integer)')
+    onTestFinished(() => site.rows('drop table shop.licenses'))
+    await site.expectOver()
   })
 
   it('names a creates that throws, and does not blame Stripe', async () => {
@@ -122,6 +136,8 @@ describe.each(['cron', 'worker'] as const)('with a %s', (host) => {
     await site.tick()
     const { all } = await site.expectFirst('hook_fails', /^creates fails/)
     expect(all).not.toContain('API')
+    delete site.broken.creates
+    await site.expectOver()
   })
 
   it('names a mail service that answers 403, whose email is not done', async () => {
@@ -134,11 +150,13 @@ describe.each(['cron', 'worker'] as const)('with a %s', (host) => {
     expect(
       await site.rows(`select state from outbox_operations where destination = 'email'`),
     ).toEqual([{ state: 'pending' }])
+    delete site.broken.mail
+    await site.expectOver()
   })
 
   it('names a revoked key', async () => {
     const site = await open(host)
-    site.stripe.fault({
+    const fault = site.stripe.fault({
       respond: { status: 401, body: { error: { type: 'invalid_request_error' } } },
     })
     await site.sell()
@@ -146,11 +164,14 @@ describe.each(['cron', 'worker'] as const)('with a %s', (host) => {
     await site.expectFirst('api_key_refused', /^Stripe refuses the API key.+401/)
     await site.keepRunning(11)
     expect(await site.causes()).toEqual([expect.stringMatching(/^Stripe refuses the API key.+401/)])
+    fault.remove()
+    await site.invoke((hookledger) => hookledger.reconcile())
+    await site.expectOver()
   })
 
   it('names an outage of Stripe, also if nothing is sold during it', async () => {
     const site = await open(host)
-    site.stripe.fault({
+    const fault = site.stripe.fault({
       respond: {
         status: 503,
         headers: { 'stripe-should-retry': 'false', 'retry-after': '0' },
@@ -162,6 +183,11 @@ describe.each(['cron', 'worker'] as const)('with a %s', (host) => {
     await site.keepRunning(11)
     await site.tick()
     await site.expectFirst('provider_fails', /^Stripe’s API is failing.+503/)
+    fault.remove()
+    // A call reconciles after it has notified, so the message follows one call later.
+    await site.keepRunning(11)
+    expect(await site.causes()).toEqual([])
+    await site.expectOver()
   })
 
   it('names a migration that was not run, once an hour', async () => {
@@ -169,12 +195,15 @@ describe.each(['cron', 'worker'] as const)('with a %s', (host) => {
     await site.pass(3)
     await site.rows(`create table shop.last as select * from migrations order by migration_id desc limit 1;
       begin; set local session_replication_role = replica; delete from migrations where migration_id = (select migration_id from shop.last); commit`)
-    onTestFinished(() => site.rows('insert into migrations table shop.last; drop table shop.last'))
+    const migrate = 'insert into migrations table shop.last on conflict do nothing'
+    onTestFinished(() => site.rows(`${migrate}; drop table shop.last`))
     for (let starts = 0; starts < 2; starts++)
       await expect(site.tick()).rejects.toThrow('hookledger migrate')
     await site.expectFirst('cannot_start', /^Nothing is processed.+hookledger migrate/)
     expect(site.notifications).toHaveLength(1)
     expect((await site.cli('status')).code).toBe(1)
+    await site.rows(migrate)
+    await site.expectOver()
   })
 })
 
@@ -249,6 +278,8 @@ it('names a worker that froze on an event, at the next sale', async () => {
   expect(causes).toMatchObject([{ kind: 'event' }])
   // The process that raised the alarm did none of the worker's other work.
   expect(await site.rows('select from shop.delivered')).toHaveLength(1)
+
+  await site.expectOver()
 })
 
 it.each([

@@ -189,6 +189,13 @@ class Site {
     })
   }
 
+  repair({ id }, choice: string) {
+    const by = { reason: 'as advised', actor: 'ada' }
+    return this.invoke(async (hookledger) =>
+      (await partsOf(hookledger).repairs()).apply(id, by, { choice }),
+    )
+  }
+
   overview() {
     return this.invoke(async (hookledger) => (await startApi(hookledger)).get('/overview'))
   }

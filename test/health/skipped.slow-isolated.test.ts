@@ -1,6 +1,7 @@
 /** A paid buyer whom no code took is a question, until the owner has answered it. */
 import { handle } from 'hookledger'
 import { expect, it } from 'vitest'
+import { applyErasure } from '../../src/app/erase.ts'
 import { salesOfGroup } from '../../src/operator/takings/skipped.ts'
 import { startApi } from '../support/console-api.ts'
 import { useSite } from './site.ts'
@@ -90,6 +91,52 @@ it('offers no sale again that was served by hand, unless that is taken back', as
     })
   expect(await offerAfter('handled', 'other_app', 'unanswered')).toBe('not_offered')
   expect(await offerAfter('unanswered')).toBe('fulfilled')
+})
+
+it('holds a skipped sale whose answer a restore may have lost, and ends with its repair', async () => {
+  const site = await open('cron', { creates: () => false })
+  const sales = [(await site.sell()).id]
+  await site.keepRunning(11)
+  // The backup has the question, but not that the owner has since served the buyer.
+  await site.rows(
+    `update incarnations set lost = true, known_until = now() + interval '2 seconds', noticed_at = now() + interval '3 seconds'`,
+  )
+  delete site.broken.creates
+  await api(site, ({ post }) => post('/takings/confirm', { sales, reason: 'a new price' }))
+  const { causes } = await site.overview()
+  expect(causes).toMatchObject([{ title: 'A payment is held after a restore' }])
+  await site.repair(causes[0], 'keep')
+  await site.expectOver()
+  expect([await groups(site), await site.rows('select from shop.delivered')]).toEqual([[], []])
+})
+
+it('ends when a release that asks no questions has served the sale', async () => {
+  const site = await open('cron', { creates: () => false })
+  const { id } = await site.sell()
+  await site.keepRunning(11)
+  delete site.broken.creates
+  // Like release 0.8.0, this call knows nothing of the question.
+  await site.invoke((hookledger) =>
+    hookledger.orders.confirm({ id, payment: id, source: 'stripe' }),
+  )
+  expect(await groups(site)).toMatchObject([{ state: 'open' }])
+  await site.expectOver()
+})
+
+it('forgets a product that names an erased buyer, and keeps the question', async () => {
+  const site = await open('cron', { creates: () => false })
+  const product = site.stripe.createProduct({ name: 'Portrait of Ada' }).id
+  const lines = [{ price: site.stripe.createPrice({ unitAmount: 1900, product }).id }]
+  const subject = 'ada@example.com'
+  for (let sales = 0; sales < 2; sales++) await site.sell(true, { lines, customerEmail: subject })
+  await site.keepRunning(11)
+  await site.tick()
+  await applyErasure(site.bench.db, { subject, confirm: subject, reason: 'asked', actor: 'bob' })
+  expect(await groups(site)).toMatchObject([{ state: 'open', count: 2, product: null }])
+  expect(await site.rows(`select place from erasure_scan('{${subject}}')`)).toEqual([])
+  expect(
+    JSON.stringify([await site.causes(), await site.rows('table announced_causes')]),
+  ).not.toContain('Ada')
 })
 
 it('names a dropped tag, and claims nothing once untagged payments are marked', async () => {

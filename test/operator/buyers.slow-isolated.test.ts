@@ -1,5 +1,6 @@
 /** What the console and the export say about a sale's buyer, to whom, and for how long. */
 import { parse } from 'csv-parse/sync'
+import { hold } from 'hookledger'
 import { createConsole } from 'hookledger/console'
 import { expect, it } from 'vitest'
 import { applyErasure } from '../../src/app/erase.ts'
@@ -24,7 +25,7 @@ async function sell(price = {}, session = {}) {
     expect(response.status, path).toBe(200)
     return response.text()
   }
-  const json = async (path) => JSON.parse(await text(path))
+  const json = async (path, role?) => JSON.parse(await text(path, role))
   const exported = async () =>
     parse(await text('/export/payments.csv'), { columns: true, bom: true })
   const paths = [
@@ -80,6 +81,44 @@ it('keeps the buyer with keepBuyers, for admins alone, until an erasure', async 
   expect(await shop.column(`select order_id from orders where subject like 'erased:%'`)).toEqual([
     sale.id,
   ])
+})
+
+it('finds a sale by its buyer’s name or its coupon, but not for a viewer or after an erasure', async () => {
+  const { shop, sale, json, erase } = await sell({}, { coupon: 'TEN' })
+  const other = shop.buy({}, { email: 'emile@example.com', name: 'Émile Lovelace' })
+  await shop.deliver()
+  const found = async (q, role?) =>
+    (await json(`/search?q=${encodeURIComponent(q)}`, role)).items.map(({ id }) => id)
+  expect(await found('ada  LOVELACE')).toEqual([sale.id])
+  await indexCustomers(shop.parts.database(), Infinity)
+  expect([await found('ten'), await found('émile'), await found('Love')]).toEqual([
+    [sale.id],
+    [other.id],
+    [],
+  ])
+  expect(await found('Lovelace', 'operator')).toEqual([other.id, sale.id])
+  for (const q of ['Lovelace', ' lovelace']) expect(await found(q, 'viewer')).toEqual([])
+  expect((await json(`/orders/${sale.id}`)).app_order.sale.coupon).toBe('TEN')
+  await erase()
+  expect([await found('Lovelace'), await found('TEN')]).toEqual([[other.id], []])
+})
+
+it('keeps a buyer through a repair and a deploy without the option, whose erasure still reaches it', async () => {
+  const { shop, json, age, erase } = await sell()
+  await shop.deploy({ fulfill: () => Promise.reject(hold('sold out')) })
+  const { id } = shop.buy({}, { email: 'cy@example.com' })
+  await shop.deliver()
+  await age(true)
+  await shop.deploy({ fulfill: async () => {} })
+  const [finding] = await shop.column(`select finding_id from findings where kind = 'payment_held'`)
+  await (
+    await shop.parts.repairs()
+  ).apply(finding, { reason: 'in stock', actor: 'bob' }, { choice: 'accept' })
+  await shop.hookledger.runOnce({ budgetMs: 60_000 })
+  expect(await shop.column(`select state from orders where order_id = '${id}'`)).toEqual(['paid'])
+  expect((await json(`/orders/${id}/purchase`)).buyer).toBe('cy@example.com')
+  await erase('cy@example.com')
+  expect(await shop.column(`select place from erasure_scan('{cy@example.com}')`)).toEqual([])
 })
 
 it('does not keep a buyer whose erasure commits meanwhile', async () => {
@@ -145,5 +184,7 @@ it('counts a payment and its refund once, although 0.8.0 stored them under two s
     insert into fulfillment_effects select order_id, effect_type, effect_reference || ':0a1b', decision_id, amount, currency, payment_id,
       data || jsonb_build_object('source', n.source_id) from fulfillment_effects, n where effect_type = 'refund'`)
   expect(await exported()).toMatchObject([{ amount: '900', refunded: '500', items: '1 x Mug' }])
-  expect((await json('/sales/figures')).days).toMatchObject([{ payments: 1, sales: '900' }])
+  const { today, days, first_day: parts } = await json('/sales/figures')
+  expect(days).toMatchObject([{ payments: 1, sales: '900' }])
+  expect(parts).toMatchObject(days[0].day === today ? [{ part: 0, sales: '900' }] : [])
 })

@@ -50,7 +50,7 @@ export function SearchPage(): ReactNode {
       ) : items.length === 0 ? (
         <EmptyState title="No results">
           Enter a complete email address, user id, order id or provider id. Ids are case-sensitive;
-          email addresses are not.
+          email addresses are not. Operators can also enter a buyer’s name or a coupon’s id.
         </EmptyState>
       ) : (
         <ul className="hits">
@@ -93,7 +93,7 @@ function Hit({
 
 function HowToSearch(): ReactNode {
   return (
-    <EmptyState title="Search by email address or id">
+    <EmptyState title="Search by email address, name or id">
       An order, a customer or their email, an event, a payment intent or charge, an operation, a
       finding. Press <kbd>/</kbd> from anywhere to come back to the box.
     </EmptyState>

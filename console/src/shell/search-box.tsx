@@ -27,7 +27,7 @@ export function SearchBox(): ReactNode {
         id={searchFieldId}
         type="search"
         aria-label="Order, customer, email, event, payment or operation"
-        placeholder="Email, user, order, payment…"
+        placeholder="Email, name, user, order, payment…"
         value={text}
         maxLength={512}
         autoComplete="off"

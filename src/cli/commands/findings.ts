@@ -74,7 +74,7 @@ export const findingsCommand: CommandDef = commandGroup(
 )
 
 /**
- * A mistyped kind would be told as "no findings".
+ * A mistyped kind would be told as "no problems".
  *
  * @throws HookledgerError HKL_CLI_USAGE for a kind that neither the engine makes nor a finding here has
  */
@@ -86,7 +86,8 @@ async function requireKind(db: Database, kind: string): Promise<void> {
 }
 
 function listText(rows: readonly FindingView[], style: Style): string {
-  if (rows.length === 0) return 'no findings'
+  if (rows.length === 0)
+    return 'no problems in this list; hookledger status also checks webhooks, hooks, disputes and skipped sales'
   const hasAccounts = new Set(rows.flatMap((row) => row.account ?? [])).size > 1
   const table = tableOf(rows, (row) => ({
     id: row.finding_id.slice(0, 8),
@@ -98,7 +99,7 @@ function listText(rows: readonly FindingView[], style: Style): string {
     owner: row.owner,
     due: row.overdue ? style.bad(`overdue, ${relative(row.due_at)}`) : relative(row.due_at),
   }))
-  return `${table}\n${plural(rows.length, 'finding')}`
+  return `${table}\n${plural(rows.length, 'problem')}`
 }
 
 function endOf(row: FindingView): string[] {

@@ -1,5 +1,6 @@
 /** `hookledger takings`: what your providers took, and what became of it. */
 import type { CommandDef } from 'citty'
+import { readPurchases } from '../../operator/orders/purchases.ts'
 import {
   confirmSales,
   findSale,
@@ -8,7 +9,7 @@ import {
 } from '../../operator/takings/confirm.ts'
 import { findDeclined, listLines, type TakingsLine } from '../../operator/takings/lines.ts'
 import { moneyText } from '../../health/causes/cause.ts'
-import { printable } from '../../observe/printable.ts'
+import { printable, printableData } from '../../observe/printable.ts'
 import { answers, listSkipped, markGroup, salesOfGroup } from '../../operator/takings/skipped.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { countTakings, takingsSummary } from '../../takings/counts.ts'
@@ -16,11 +17,11 @@ import { notCountedAfter } from '../../takings/headline.ts'
 import { lineKinds, outcomes, periodMs, type TakingsOutcome } from '../../takings/outcomes.ts'
 import { actorOf, byArgs } from '../actor.ts'
 import { flag, oneOf, option, optionalPositional, positional } from '../args.ts'
-import { commandGroup, usageError } from '../command.ts'
+import { commandGroup, usageError, type CommandWorld } from '../command.ts'
 import { columns, plural } from '../format/table.ts'
-import { linesText, takingsText } from '../format/takings-text.ts'
+import { linesText, takingsText, type ShownLine } from '../format/takings-text.ts'
 import { limitArg, rowLimit } from '../limit.ts'
-import { databaseCommand } from '../project.ts'
+import { databaseCommand, type Parts } from '../project.ts'
 import { timeRange } from '../time-option.ts'
 
 const periodArgs = {
@@ -33,11 +34,15 @@ type PeriodArgs = Parameters<typeof timeRange>[0]
 const countCommand: CommandDef = databaseCommand(
   'Count payments, sales, refunds and disputes by outcome',
   periodArgs,
-  async ({ args, out, db, parts }) => {
+  async ({ args, out, world, db, parts }) => {
     const { since: from, until: to } = timeRange(args)
     const summary = await takingsSummary(db, parts.config, { from, to })
     const takings = await countTakings(db, parts.config, { from, to })
-    out.result(takings, (_, style) => takingsText({ ...summary, ...takings }, style))
+    const page = out.json
+      ? null
+      : await listLines(db, { ...filterOf(args), kind: 'payment', limit: 10 })
+    const newest = printableData(await withPurchases(db, parts, world, page?.items ?? []))
+    out.result(takings, (_, style) => takingsText({ ...summary, ...takings }, newest, style))
     if (!to && summary.readThrough) out.note(notCountedAfter(summary.readThrough))
     const isUnexplained = lineKinds.some((kind) => takings.counts[kind].unexplained > 0)
     return isUnexplained ? 3 : takings.complete ? 0 : 1
@@ -52,11 +57,11 @@ const listCommand: CommandDef = databaseCommand(
     ...periodArgs,
     limit: limitArg,
   },
-  async ({ args, out, db, parts }) => {
+  async ({ args, out, world, db, parts }) => {
     const { outcome, kind } = args
     const limit = rowLimit(args.limit)
     const { items, next } = await listLines(db, { ...filterOf(args), outcome, kind, limit })
-    out.rows(items, linesText)
+    out.rows(out.json ? items : await withPurchases(db, parts, world, items), linesText)
     if (next !== null) out.note(`only the first ${limit}: raise --limit to see more`)
     const { since: from, until: to } = timeRange(args)
     const { notes, readThrough } = await takingsSummary(db, parts.config, { from, to })
@@ -148,6 +153,24 @@ export const takingsCommand: CommandDef = commandGroup(
   },
   'count',
 )
+
+/** As in the console, each buyer's address is logged as a read. So `--json`, which monitors use, has none. */
+async function withPurchases(
+  db: Database,
+  { config }: Parts,
+  world: CommandWorld,
+  lines: readonly TakingsLine[],
+): Promise<ShownLine[]> {
+  const ids = lines.flatMap((line) => line.order_id ?? [])
+  const purchaseOf = await readPurchases(db, config.orders, ids, {
+    actor: actorOf(world),
+    roles: ['admin'],
+  })
+  return lines.map((line) => {
+    const { buyer, product } = purchaseOf(line.order_id)
+    return { ...line, buyer, bought: line.bought ?? product }
+  })
+}
 
 function filterOf(args: PeriodArgs): { from: string; to: string | undefined; unbounded: true } {
   const { since, until } = timeRange(args)

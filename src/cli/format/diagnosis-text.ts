@@ -8,7 +8,7 @@ import type { Style } from './output.ts'
 function commandFor({ code, kind, id }: Cause): string | null {
   if (code === 'hook_fails' && kind === 'event') return 'dead errors'
   if (code === 'buyers_skipped') return 'payments skipped'
-  if (kind === 'finding') return `findings show ${id?.slice(0, 8)}`
+  if (kind === 'finding') return `problems show ${id?.slice(0, 8)}`
   if (kind === 'operation') return `outbox show ${id}`
   return id === null ? null : `explain ${kind === 'event' ? id.slice(id.indexOf('/') + 1) : id}`
 }

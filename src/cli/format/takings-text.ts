@@ -7,7 +7,13 @@ import { lineKinds, outcomes } from '../../takings/outcomes.ts'
 import type { Style } from './output.ts'
 import { columns, joinLines, moment, tableOf } from './table.ts'
 
-export function takingsText(takings: TakingsSummary, style: Style): string {
+export type ShownLine = TakingsLine & { readonly buyer?: string | null }
+
+export function takingsText(
+  takings: TakingsSummary,
+  newest: readonly ShownLine[],
+  style: Style,
+): string {
   const { counts, notes, isOn, uncovered } = takings
   const rows = outcomes
     .filter((outcome) => lineKinds.some((kind) => counts[kind][outcome] > 0))
@@ -21,14 +27,15 @@ export function takingsText(takings: TakingsSummary, style: Style): string {
     (isOn || uncovered.length > 0) && style.strong(takingsHeadline(takings)),
     ...notes.map((note) => `${style.warning('incomplete:')} ${note}`),
     rows.length > 0 && `\n${columns([head, ...rows], [1, 2, 3, 4])}`,
-    rows.length > 0 && '\nlist them: hookledger takings list --outcome OUTCOME',
+    newest.length > 0 && `\nthe newest payments:\n${linesText(newest)}`,
+    rows.length > 0 && '\nlist them: hookledger payments list --outcome OUTCOME',
   ])
 }
 
-export function linesText(lines: readonly TakingsLine[]): string {
-  if (lines.length === 0) return 'no lines'
+export function linesText(lines: readonly ShownLine[]): string {
+  if (lines.length === 0) return 'no payments'
   const hasMerchants = lines.some(({ account }) => account !== null)
-  const cellsOf = (line: TakingsLine) => ({
+  const cellsOf = (line: ShownLine) => ({
     'time (UTC)': line.occurred_at.slice(0, 16).replace('T', ' '),
     kind: line.kind,
     amount: formatMoney(line),
@@ -36,11 +43,12 @@ export function linesText(lines: readonly TakingsLine[]): string {
     ...(hasMerchants && { account: line.account ?? '' }),
     'sale or payment': line.sale ?? line.payment ?? line.id,
     bought: line.bought ?? '',
+    buyer: line.buyer ?? '',
   })
   const isDeclined = lines.some(({ outcome }) => outcome === 'declined')
   return joinLines([
     tableOf(lines, cellsOf, [2]),
-    isDeclined && 'offer a declined sale again: hookledger takings confirm SALE',
+    isDeclined && 'offer a skipped sale again: hookledger payments confirm SALE',
   ])
 }
 
@@ -52,7 +60,7 @@ export function takingsStoryLines({ lines, declined }: TakingsStory, style: Styl
       ? [
           style.bad(`Sale ${declined.sale} was paid, but creates declined it.`),
           ...(declined.bought ? [`  bought: ${declined.bought}`] : []),
-          `  fix: if it is yours, correct creates, then run hookledger takings confirm ${declined.sale}`,
+          `  fix: if it is yours, correct creates, then run hookledger payments confirm ${declined.sale}`,
         ]
       : []),
     ...open.map(

@@ -65,7 +65,9 @@ function eventCause(
   const failure = eventFailureOf(error)
   const [reason, step] = failures[failure]
   const then =
-    dead === 0 ? 'The events are retried.' : `Then replay the ${plural(dead, 'dead event')}.`
+    dead === 0
+      ? 'The events are retried.'
+      : `Then replay the ${plural(dead, 'dead event')} with hookledger replay --failed.`
   const found = quoting(error, {
     ...about,
     code: 'hook_fails',

@@ -42,7 +42,10 @@ export async function findCustomer(
   const terms = named.length > 0 ? await termsOf(db, named) : [text, addressIn(text) ?? text]
   const [events] = await db.query<{ keys: string[]; complete: boolean }>({
     text: `select keys::text[], complete from ${db.schema}events_naming($1::text[], $2)`,
-    values: [exact?.kind === 'order' && /^\d+$/.test(text) ? [] : terms, unindexed],
+    values: [
+      exact?.kind === 'order' && /^\d+$/.test(text) ? [] : terms.map((term) => term.trim()),
+      unindexed,
+    ],
   })
   const reached = await ownersOf(
     db,

@@ -3,7 +3,7 @@ import { z } from 'zod'
 import { HookledgerError } from '../../core/errors.ts'
 import { requireEvent, unknownEvent } from '../events/event-named.ts'
 import { findingView, requireFinding } from '../findings/findings.ts'
-import { describeOrders } from '../orders/bought.ts'
+import { describeOrders, maySeeItems } from '../orders/bought.ts'
 import { causedBy, causedEvent } from '../outbox/operations.ts'
 import { describeOperation } from '../outbox/story.ts'
 import { operationDetail } from '../outbox/views.ts'
@@ -25,7 +25,7 @@ import {
   stateReason,
   stateReasonView,
 } from './order-why.ts'
-import { search, searchHit } from './search.ts'
+import { search, searchHit, ordersByLabel } from './search.ts'
 import { timelineEntry } from './timeline-entry.ts'
 import { timelineOf } from './timeline.ts'
 import { invalidInput, notFound } from '../shared/errors.ts'
@@ -73,6 +73,7 @@ export const explainRoutes: readonly ApiRoute[] = [
         .filter((id) => !items.some((hit) => hit.kind === 'order' && hit.id === id))
         .map((id) => row(id, `your table · by number ${q}`))
       const hits = [...items, ...numbered]
+      if (hits.length === 0 && maySeeItems(identity)) hits.push(...(await ordersByLabel(db, q)))
       const ids = hits.flatMap(({ kind, id }) => (kind === 'order' ? id : []))
       const bought = await describeOrders(db, orders, ids, identity, true)
       const described = hits.map((hit) => {

@@ -1,11 +1,18 @@
 /** What an id or a name leads to, of any kind: what `explain` finds, as links. */
 import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
-import { findCustomer, mayBeCustomer, ownersOf, subjectsNamed } from '../customers/find-customer.ts'
+import {
+  findCustomer,
+  mayBeCustomer,
+  ownersOf,
+  subjectsNamed,
+  unindexedLimits,
+} from '../customers/find-customer.ts'
 import { ordersWithFailing } from '../orders/failing.ts'
 import { text, type View } from '../shared/columns.ts'
+import { queryTexts } from '../shared/row-values.ts'
 import { meanings, takingsStory } from '../takings/lines.ts'
-import { findSubject, type Subject } from './find-subject.ts'
+import { findSubject, type Subject, distinct } from './find-subject.ts'
 
 export const searchHit = z.strictObject({
   kind: z.enum(['order', 'event', 'operation', 'finding', 'subject', 'customer', 'payment']),
@@ -43,6 +50,14 @@ export async function search(
   if (items.length > 0 && !subjects.includes(text))
     items.push({ kind: 'customer', id: text, title: text, where: 'all activity' })
   return { items, ...(!complete && { indexing: true }) }
+}
+
+/** The newest orders with this buyer's name, one word of it, or this coupon. They may be several people's, so no action uses this. */
+export async function ordersByLabel(db: Database, label: string): Promise<SearchHit[]> {
+  const sql = `select unnest(keys)::text from ${db.schema}events_naming(array[' ' || $1], $2)`
+  const keys = await queryTexts(db, sql, [label, unindexedLimits.console])
+  const orders = distinct((await ownersOf(db, keys, [])).map((row) => row.order_id))
+  return orderHits(db, orders.slice(0, mostHits))
 }
 
 async function exactHits(db: Database, text: string, found: Subject): Promise<SearchHit[]> {

@@ -17,6 +17,8 @@ export const saleView = z.strictObject({
   invoice_number: text.nullable(),
   /** What coupons took off a checkout. */
   discount: text.nullable(),
+  /** The id of its coupon or promotion code. */
+  coupon: text.nullable(),
   items: z.array(z.strictObject({ description: text, quantity: count, total: text })),
 })
 export type SaleView = View<typeof saleView>
@@ -70,10 +72,11 @@ export async function readSales(
       name = null,
       country = null,
       invoice_number = null,
+      coupon = null,
       discount: off,
     } = stored
     const discount = off ? formatMoney(money(off.amount, off.currency)) : null
-    sales.set(id, { email, name, country, invoice_number, discount, items })
+    sales.set(id, { email, name, country, invoice_number, discount, coupon, items })
   }
   return sales
 }

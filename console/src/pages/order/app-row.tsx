@@ -47,6 +47,7 @@ export function AppRow({
           ['Country', ifKnown(of.sale?.country)],
           ['Invoice', ifKnown(of.sale?.invoice_number)],
           ['Discount', ifKnown(of.sale?.discount)],
+          ['Coupon', ifKnown(of.sale?.coupon)],
           [
             'Items',
             of.sale?.items.map(({ quantity, description, total }, index) => (

@@ -12,9 +12,11 @@ import { useGet } from '../../use-api.ts'
 import { visibleText } from '../../visible-text.ts'
 import type { Overview } from '../types.ts'
 
-type Day = Answer<'GET /sales/figures'>['days'][number]
+type Figures = Answer<'GET /sales/figures'>
+type Day = Figures['days'][number]
+type Sums = Omit<Day, 'day'>
 
-function sum(days: readonly Day[], field: 'sales' | 'payments' | 'served'): string {
+function sum(days: readonly Sums[], field: 'sales' | 'payments' | 'served'): string {
   return String(days.reduce((total, day) => total + BigInt(day[field]), 0n))
 }
 
@@ -52,7 +54,7 @@ export function ShopFigures({ takings }: Pick<Overview, 'takings'>): ReactNode {
     <Section title="Sales" aside={aside} flush>
       <div className="shop-figures">
         <Read of={figures}>
-          {({ today }) =>
+          {({ today, first_day: parts }) =>
             currency === undefined ? (
               <p className="muted">No payment was recorded in the last 30 days.</p>
             ) : (
@@ -63,7 +65,10 @@ export function ShopFigures({ takings }: Pick<Overview, 'takings'>): ReactNode {
                   days={of(currency).filter(({ day }) => day === today)}
                 />
                 <Total name="Last 30 days" currency={currency} days={of(currency)} />
-                <DailyBars today={today} currency={currency} days={of(currency)} />
+                <Bars
+                  currency={currency}
+                  {...(parts.some(({ part }) => part > 0) ? byTime(parts) : byDay(today, all))}
+                />
               </>
             )
           }
@@ -86,7 +91,7 @@ interface Period {
   readonly days: readonly Day[]
 }
 
-function servedText(days: readonly Day[]): string {
+function servedText(days: readonly Sums[]): string {
   return `${countOf(sum(days, 'payments'), 'payment')}, ${groupedText(sum(days, 'served'))}\u00a0served`
 }
 
@@ -108,20 +113,44 @@ const dateFormat = new Intl.DateTimeFormat('en-US', {
   timeZone: 'UTC',
 })
 
-function DailyBars({ today, currency, days }: Period & { today: string }): ReactNode {
-  const highest = Math.max(1, ...days.map(({ sales }) => Number(sales)))
-  const dates = Array.from({ length: 30 }, (_, at) => Date.parse(today) - (29 - at) * 86_400_000)
+interface Chart {
+  readonly bars: readonly { readonly name: string; readonly rows: readonly Sums[] }[]
+  readonly caption: string
+}
+
+function byDay(today: string, days: readonly Day[]): Chart {
+  const bars = Array.from({ length: 30 }, (_, at) => {
+    const date = Date.parse(today) - (29 - at) * 86_400_000
+    return {
+      name: at === 29 ? 'Today' : dateFormat.format(date),
+      rows: days.filter(({ day }) => Date.parse(day) === date),
+    }
+  })
+  return { bars, caption: 'Before refunds, by UTC day' }
+}
+
+function byTime(parts: Figures['first_day']): Chart {
+  const bars = Array.from({ length: 30 }, (_, at) => {
+    const rows = parts.filter(({ part }) => part === at)
+    return { name: rows[0]?.first_at.slice(11, 19) ?? 'No sales', rows }
+  })
+  return { bars, caption: 'Before refunds, today in UTC' }
+}
+
+function Bars({ bars, caption, currency }: Chart & { currency: string }): ReactNode {
+  const ownOf = (rows: readonly Sums[]): Sums[] => rows.filter((row) => row.currency === currency)
+  const highest = Math.max(1, ...bars.map(({ rows }) => Number(sum(ownOf(rows), 'sales'))))
   return (
     <figure className="daily-bars">
-      <svg role="img" aria-label={`Sales in ${currency} on each of the last 30 days`}>
-        {dates.map((date, at) => {
-          const own = days.filter(({ day }) => Date.parse(day) === date)
+      <svg role="img" aria-label={`Sales in ${currency}. ${caption}`}>
+        {bars.map(({ name, rows }, at) => {
+          const own = ownOf(rows)
           const sales = sum(own, 'sales')
           const height = sales === '0' ? 0 : Math.max(3, (100 * Number(sales)) / highest)
           const place = { x: `${at * 3.36}%`, width: '2.56%', rx: 2 }
           return (
-            <g key={date}>
-              <title>{`${dateFormat.format(date)}: ${amountText(sales, currency)} ${currency}, ${servedText(own)}`}</title>
+            <g key={at}>
+              <title>{`${name}: ${amountText(sales, currency)} ${currency}, ${servedText(own)}`}</title>
               <rect {...place} height="100%" />
               <rect {...place} className="daily-bar" y={`${100 - height}%`} height={`${height}%`} />
             </g>
@@ -129,9 +158,9 @@ function DailyBars({ today, currency, days }: Period & { today: string }): React
         })}
       </svg>
       <figcaption>
-        <span>{dateFormat.format(dates[0])}</span>
-        <span>Before refunds, by UTC day</span>
-        <span>Today</span>
+        <span>{bars[0]?.name}</span>
+        <span>{caption}</span>
+        <span>{bars.at(-1)?.name}</span>
       </figcaption>
     </figure>
   )

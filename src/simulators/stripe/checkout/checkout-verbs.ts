@@ -168,6 +168,14 @@ function buildSession(
     customer_creation: input.customerCreation ?? (customer === null ? 'if_required' : null),
     customer_details: email === null ? null : { ...buyerDetails, email, name: null },
     customer_email: customer === null ? email : null,
+    ...(input.coupon !== undefined && {
+      discounts: [
+        {
+          coupon: input.promotionCode ? null : input.coupon,
+          promotion_code: input.promotionCode ?? null,
+        },
+      ],
+    }),
     expires_at: tx.now + (input.expiresInSeconds ?? 86_400),
     livemode: tx.livemode,
     managed_payments: input.isManaged ? { enabled: true } : null,
