@@ -2400,6 +2400,7 @@ interface Responses {
           country: string | null
           invoice_number: string | null
           discount: string | null
+          coupon: string | null
           items: {
             description: string
             quantity: number
@@ -2854,6 +2855,14 @@ interface Responses {
         payments: number
         served: number
         sales: string
+      }[]
+      first_day: {
+        currency: string
+        payments: number
+        served: number
+        sales: string
+        part: number
+        first_at: string
       }[]
     }
   }

@@ -120,7 +120,8 @@ it('ends when a release that asks no questions has served the sale', async () =>
     hookledger.orders.confirm({ id, payment: id, source: 'stripe' }),
   )
   expect(await groups(site)).toMatchObject([{ state: 'open' }])
-  await site.expectOver()
+  await site.keepRunning(11)
+  expect([await groups(site), await site.causes()]).toEqual([[], []])
 })
 
 it('forgets a product that names an erased buyer, and keeps the question', async () => {
