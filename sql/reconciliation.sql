@@ -30,11 +30,22 @@ language sql stable security definer set search_path = pg_catalog, pg_temp as $$
   where recipient is not null
 $$;
 
--- The id of a recovered copy of the object in this state, while its webhook can still arrive. Mollie retries for 26 hours.
-create or replace function /* schema */recovered_copy(source integer, object text, state_hash text) returns text
-language sql stable security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off as $$
-  select min(e.event_id) from /* schema */inbox_events e
-  where e.source_id = source and e.event_id > (object || ':') collate "C" and e.event_id < (object || ';') collate "C"
-    and case when e.via = 'reconciliation' and e.received_at > now() - interval '2 days'
-      then /* schema */copy_body(e.event_key) ->> 'stateHash' = state_hash end
+-- The id under which to store a copy of an object. If a recovery is involved, the first claim of the state wins. Two
+-- webhooks keep their own ids. A claim lasts while its webhook can still arrive: Mollie retries for 26 hours.
+create or replace function /* schema */claim_copy(source integer, own_id text, state_hash text, is_recovery boolean) returns text
+language plpgsql security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off as $$
+declare
+  claimed constant text := split_part(own_id, ':', 1) || ':' || state_hash;
+  agreed text;
+begin
+  delete from /* schema */copy_claims where source_id = source and state = claimed and expires_at < now();
+  insert into /* schema */copy_claims as c values (source, claimed, own_id, is_recovery, now() + interval '2 days')
+  on conflict (source_id, state) do update set is_recovered = c.is_recovered or is_recovery,
+    event_id = case when c.is_recovered or is_recovery then c.event_id else own_id end,
+    expires_at = case when c.is_recovered then c.expires_at else excluded.expires_at end
+  returning event_id into agreed;
+  delete from /* schema */copy_claims where ctid = any (array(
+    select ctid from /* schema */copy_claims where expires_at < now() limit 100 for update skip locked));
+  return agreed;
+end
 $$;

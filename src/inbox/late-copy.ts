@@ -15,7 +15,7 @@ export async function withRecoveredId(
   const event = JSON.parse(Buffer.from(body).toString()) as { id: string; stateHash?: string }
   if (event.stateHash === undefined) return body
   const [row] = await db.query<{ id: string | null }>({
-    text: `select ${db.schema}recovered_copy(source_id, split_part($4, ':', 1), $5) as id from ${db.schema}sources
+    text: `select ${db.schema}claim_copy(source_id, $4, $5, false) as id from ${db.schema}sources
       where provider = $1 and provider_account = $2 and environment = $3`,
     values: [provider, account, environment, event.id, event.stateHash],
   })

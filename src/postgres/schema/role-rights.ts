@@ -57,7 +57,7 @@ const receiver: readonly Right[] = [
     rejections:
       'select (source, reason, minute, times, last_at), insert (source, reason, times), update (times, last_at)',
   }),
-  ...execute('recovered_copy(integer, text, text)'),
+  ...execute('claim_copy(integer, text, text, boolean)'),
   ...upkeep,
 ]
 
@@ -139,7 +139,7 @@ const worker: readonly Right[] = [
   }),
   ...execute('newest_answers(bigint[], bigint)', 'gathered_payloads(bigint[])'),
   ...execute('is_change_stored(integer, text, text, text, timestamptz)'),
-  ...execute('delivered_recipients(integer)'),
+  ...execute('delivered_recipients(integer)', 'claim_copy(integer, text, text, boolean)'),
   ...onTables({
     rejections: 'delete',
     command_events: 'select, insert, update, delete',

@@ -39,7 +39,25 @@ export async function lostChanges(
     for (const each of await own(record ? [record] : [])) fresh.push(...records.eventsOf(each))
   }
   // The list can be behind the object, and a webhook can have arrived meanwhile.
-  return withUnseenChange(fresh)
+  const lost: MadeEvent[] = []
+  for (const event of await withUnseenChange(fresh))
+    lost.push(await withClaimedId(db, sourceId, event))
+  return lost
+}
+
+/** A webhook of the same state can still arrive before the event is stored. With one id, only one of them is. */
+async function withClaimedId(
+  db: RunDeps['db'],
+  sourceId: number,
+  event: MadeEvent,
+): Promise<MadeEvent> {
+  const { stateHash } = event.body
+  if (typeof stateHash !== 'string') return event
+  const [{ id }] = (await db.query<{ id: string }>({
+    text: `select ${db.schema}claim_copy($1, $2, $3, true) as id`,
+    values: [sourceId, event.eventId, stateHash],
+  })) as [{ id: string }]
+  return { ...event, eventId: id, body: { ...event.body, id } }
 }
 
 function objectOf({ eventId }: MadeEvent): string {

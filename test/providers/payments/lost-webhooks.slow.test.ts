@@ -5,6 +5,7 @@ import { mollie, paypal, perAccount } from 'hookledger/providers'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { partsOf } from '../../../src/hookledger.ts'
 import { shopOrders, shopTables } from '../../orders/own-shop.ts'
+import { backUp } from '../../support/back-up.ts'
 import { createBench, type Bench } from '../../support/hookledger-database.ts'
 import { emptyTables } from '../../support/probe.ts'
 import { ago } from './account.ts'
@@ -85,6 +86,22 @@ describe.each([
       expect(await bench.rows(`select kind from findings where state <> 'closed'`)).toEqual([])
     },
   )
+
+  it('runs again only for the events that a restore has lost', async () => {
+    const account = await create()
+    const { reconcile, deliver } = await open(account, type)
+    renew(account)
+    expect(await reconcile()).toBe(1)
+    const restore = await backUp(bench, 'fence_marks')
+    renew(account)
+    expect(await deliver()).toBe(2)
+    renew(account)
+    expect(await reconcile()).toBe(3)
+    await restore()
+    expect([await reconcile({ how: 'manual' }), await deliver(), await reconcile()]).toEqual([
+      5, 5, 5,
+    ])
+  })
 
   it('gets a loss from before the upgrade only through a range', async () => {
     const account = await create()
@@ -180,6 +197,38 @@ describe('Mollie', () => {
     await bench.rows('update retention set payload_days = 30, identity_days = 400')
     expect(await reconcile()).toBe(1)
     await bench.rows(`update installation set created_at = now() - interval '1 hour'`)
+  })
+
+  it('runs a handler once if an edit and its webhook arrive just before the recovered event is stored', async () => {
+    const account = await mollieAccount({ webhookUrl })
+    const { reconcile, deliver } = await open(account)
+    const id = account.pay('paid', renewal)
+    // The recovery's insert waits at this lock, after all its checks.
+    const gate = await bench.pool.connect()
+    onTestFinished(() =>
+      gate
+        .query('select pg_advisory_unlock_all(); drop function public.gate cascade')
+        .then(() => gate.release()),
+    )
+    await gate.query(`select pg_advisory_lock(7);
+      create function public.gate() returns trigger language plpgsql set lock_timeout = 0 as 'begin perform pg_advisory_xact_lock(7); return new; end';
+      create trigger gate before insert on inbox_events for each row when (new.via = 'reconciliation') execute function public.gate()`)
+    const recovery = reconcile()
+    await expect
+      .poll(() =>
+        bench.rows(
+          `select from pg_stat_activity where wait_event = 'advisory' and datname = current_database()`,
+        ),
+      )
+      .toHaveLength(1)
+    account.change(id, { metadata: { invoice: 7 } })
+    expect(await deliver()).toBe(1)
+    await gate.query('select pg_advisory_unlock(7)')
+    expect([await recovery, await reconcile()]).toEqual([1, 1])
+    await bench.rows(`update copy_claims set expires_at = now()`)
+    account.pay('paid', renewal)
+    await deliver()
+    expect(await bench.rows('select from copy_claims')).toHaveLength(1)
   })
 
   it("leaves out another app's payments", async () => {
