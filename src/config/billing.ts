@@ -14,6 +14,7 @@ import type { PlainHandler } from '../workflow/registry.ts'
 import type { Workflow } from '../workflow/workflow.ts'
 import { resolveCatalogue } from './billing-options.ts'
 import type { ConfiguredSource } from '../providers/known-source.ts'
+import { sharedNamesOf } from '../billing/rules/same-sources.ts'
 
 /** Billing on one provider. */
 export interface BillingProvider {
@@ -61,7 +62,11 @@ export function withBilling<Options extends Extended>(
     const accounts = new Map(own.map(({ name, account }) => [name, account]))
     const isAlone = !workflows.some((each) => each.sources.some((name) => accounts.has(name)))
     const isShadow = given.shadow?.includes(workflowName(provider, 'sale')) === true
-    const setup = { ...common, isShadow, provider, adapter, accounts, isAlone }
+    const configured = [...sources.values()].flatMap(({ source, account }) =>
+      source.provider === provider ? account : [],
+    )
+    const sharedNames = sharedNamesOf(schema, provider, [...accounts.values()], configured)
+    const setup = { ...common, isShadow, provider, adapter, accounts, isAlone, sharedNames }
     return {
       provider,
       adapter,

@@ -37,7 +37,7 @@ export class Ledger {
   lookupNames(
     tx: Pick<Executor, 'query'>,
     names: readonly SourceName[],
-    shared?: SharedNames,
+    shared?: readonly SharedNames[],
   ): Promise<BoundNames> {
     return lookupNames(this.#db, tx, names, shared)
   }

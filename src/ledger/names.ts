@@ -19,20 +19,26 @@ export async function lookupNames(
   db: Database,
   tx: Pick<Executor, 'query'>,
   names: readonly SourceName[],
-  shared?: SharedNames,
+  shared: readonly SharedNames[] = [],
 ): Promise<BoundNames> {
   const distinct = [...new Map(names.map((name) => [nameKey(name), name])).values()]
   if (distinct.length === 0) return new Map()
+  const twins = shared
+    .map(
+      ({ kinds, groupsSql }) =>
+        `select ids, ${kinds ? `'{${kinds.join()}}'` : 'null'}::text[] as kinds from (${groupsSql}) g`,
+    )
+    .join(' union all ')
   const ofTwins =
-    shared &&
+    twins &&
     `and n.order_id is not null union all select n.* from twins t cross join lateral (select * from ${db.schema}order_names
         where source_id = any (t.ids) and kind = k.kind and name = k.name and order_id is not null offset 0) n
-      where k.source_id = any (t.ids) and k.kind in ('${shared.kinds.join("', '")}') limit 1`
+      where k.source_id = any (t.ids) and (t.kinds is null or k.kind = any (t.kinds)) limit 1`
   const rows = await tx.query<SourceName & NamedOrder>({
-    text: `${shared ? `with twins as materialized (${shared.groupsSql}) ` : ''}select k.source_id as "sourceId", n.kind, n.name as value, n.order_id as "orderId", o.workflow
+    text: `${twins && `with twins as materialized (${twins}) `}select k.source_id as "sourceId", n.kind, n.name as value, n.order_id as "orderId", o.workflow
       from unnest($1::integer[], $2::text[], $3::text[]) as k(source_id, kind, name)
       cross join lateral (select * from ${db.schema}order_names n
-        where n.source_id = k.source_id and n.kind = k.kind and n.name = k.name ${ofTwins ?? 'offset 0'}) n
+        where n.source_id = k.source_id and n.kind = k.kind and n.name = k.name ${ofTwins || 'offset 0'}) n
       cross join lateral (select o.workflow from ${db.schema}orders o where o.order_id = n.order_id offset 0) o`,
     repeated: true,
     values: columnsOf(distinct, 'sourceId', 'kind', 'value'),

@@ -104,7 +104,8 @@ export interface FollowUp extends MadeEvent {
 
 /** Names that lead to their order from every source of a group, because the provider's ids are unique. */
 export interface SharedNames {
-  readonly kinds: readonly string[]
+  /** Default: all. */
+  readonly kinds?: readonly string[]
   /** Selects each group's source ids as the array `ids`. */
   readonly groupsSql: string
 }

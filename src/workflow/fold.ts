@@ -179,10 +179,10 @@ function open(ledger: OrderLedger, claim: Claim): void {
 
 function foreignAccount(ledger: OrderLedger, claim: Claim): string | null {
   const { event } = claim
-  // A built-in workflow admits its accounts itself, and may take an order's payments from several.
+  // A workflow that shares names admits its accounts itself, and may take an order's payments from several.
   if (
     ledger.provider === event.source.provider &&
-    claim.candidate.workflow.builtIn?.feature !== 'orders'
+    claim.candidate.workflow.builtIn?.sharedNames === undefined
   ) {
     return ledger.providerAccount === event.source.account
       ? null

@@ -50,7 +50,7 @@ export interface Registry {
   /** Every type that something handles, by source. */
   readonly types: ReadonlyMap<string, ReadonlySet<string>>
   readonly followUps?: FollowUps | undefined
-  readonly sharedNames?: SharedNames | undefined
+  readonly sharedNames?: readonly SharedNames[] | undefined
 }
 
 /**
@@ -98,7 +98,7 @@ export function createRegistry(
   return {
     workflows: byName,
     types,
-    sharedNames: workflows.map(({ builtIn }) => builtIn?.sharedNames).find(Boolean),
+    sharedNames: [...new Set(workflows.flatMap(({ builtIn }) => builtIn?.sharedNames ?? []))],
     followUps: workflows.map(({ builtIn }) => builtIn?.followUps).find(Boolean),
     candidates: (source, type) => byType.get(`${source}\n${type}`) ?? null,
   }

@@ -7,7 +7,7 @@ import type { At } from './fold-outcomes.ts'
 import { reversedSuffix, type LedgerEffect, type LedgerPayment } from './order.ts'
 import type { PaymentOutcome } from './outcome.ts'
 import { plainData } from './plain-data.ts'
-import type { Workflow } from './workflow.ts'
+import { isBilling, type Workflow } from './workflow.ts'
 
 /** A decision that changes something. */
 export type Change = Extract<AnyDecision, { kind: 'fulfill' | 'move' | 'reverse' | 'mirror' }>
@@ -54,8 +54,11 @@ export function sortChange(judged: Judged): SortedChange {
     else if (!fresh.some(same)) fresh.push(wanted)
   }
   const named = decision.kind === 'mirror' ? undefined : decision.payment
+  // A sale of billing has one account, whichever source reports it.
+  const isAnySource = isBilling(workflow)
   const recorded = ledger.payments.find(
-    (payment) => payment.sourceId === claim.event.sourceId && payment.id === named?.id,
+    (payment) =>
+      (isAnySource || payment.sourceId === claim.event.sourceId) && payment.id === named?.id,
   )
   const payment =
     named === undefined

@@ -15,7 +15,7 @@ import { createBench, type Bench } from '../support/hookledger-database.ts'
 import { emptyTables } from '../support/probe.ts'
 import { tellEntitlementChanges } from '../../src/engine/upkeep/entitlement-changes.ts'
 
-const secret = 'whsec_billing_0123456789abcdef'
+export const secret = 'whsec_billing_0123456789abcdef'
 export const day = 86_400
 
 export const products = {
@@ -177,11 +177,11 @@ export class Store {
     return this.queued.splice(0).filter(({ type }) => types.test(type))
   }
 
-  async receive(events: readonly object[]) {
+  async receive(events: readonly object[], source = 'stripe') {
     for (const event of events) {
       const rawBody = Buffer.from(JSON.stringify(event))
       const { status } = await this.hookledger.ingest({
-        source: 'stripe',
+        source,
         headers: signStripe(rawBody, secret),
         rawBody,
       })

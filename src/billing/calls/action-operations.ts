@@ -119,7 +119,9 @@ export async function sellerOfOrder(parts: BillingParts, order: string): Promise
       provider === row?.provider && account === row.account && environment === row.environment,
   )
   if (seller !== undefined) return seller
-  throw invalid(`no source of the catalogue sold order ${order}: configure its account again`)
+  throw invalid(
+    `no source of the catalogue sold order ${order}: configure its account again, or give its renamed source the option account: '${row?.account}'`,
+  )
 }
 
 /** Carries out an action once per key. Once it is recorded, a failure only makes it `pending`. */

@@ -108,8 +108,13 @@ export async function findNewerCatalogue(
  * The setting tells the triggers of `command_events` whose transaction this is. `offset 0` keeps a
  * lookup on its key: without statistics, PostgreSQL would search all of a source's subscriptions.
  */
-function contextSql(s: string): string {
-  return `select k.index, set_config('hookledger_worker.catalogue', $4, true) as catalogue,
+function contextSql(s: string, shared: BillingSetup['sharedNames']): string {
+  const twins = shared ? `with twins as materialized (${shared.groupsSql}) ` : ''
+  const ofTwin =
+    shared &&
+    `(select p.source_id from twins t cross join lateral (select source_id from ${s}ledger_payments
+      where source_id = any (t.ids) and payment_id = k.payment offset 0) p where k.source = any (t.ids) limit 1)`
+  return `${twins}select k.index, set_config('hookledger_worker.catalogue', $4, true) as catalogue,
       k.key in (select ${s}reserved_events($5::bigint[], $4)) as "isReserved",
       (select subject from ${s}orders where order_id = k.parent) as subject,
       ${memoSql(s, 'k.parent')} as memo,
@@ -120,8 +125,8 @@ function contextSql(s: string): string {
         select from ${s}order_names b where b.source_id = k.source and b.kind = n ->> 'kind'
           and b.name = n ->> 'value' and b.order_id is not null offset 0)) as "freeNames",
       exists (select from ${s}ledger_payments p
-        where p.source_id = k.source and p.payment_id = k.payment and p.order_id <> k.own offset 0) as "isPaymentTaken",
-      (select p.order_id from ${s}ledger_payments p where p.source_id = k.source and p.payment_id = k.payment and p.order_id <> k.own
+        where p.source_id = paid.source and p.payment_id = k.payment and p.order_id <> k.own offset 0) as "isPaymentTaken",
+      (select p.order_id from ${s}ledger_payments p where p.source_id = paid.source and p.payment_id = k.payment and p.order_id <> k.own
         and (select bool_and(e.effect_type = 'sale' and e.data ->> 'record' = 'checkout.session') filter (where e.effect_type in ('sale', 'item'))
             or bool_and(e.effect_type = 'sale' and e.data @> '{"isAdHoc": true}') from ${s}fulfillment_effects e
           where e.order_id = p.order_id and e.effect_type in ('sale', 'item', 'refund', 'dispute')) limit 1) as "emptySale",
@@ -129,7 +134,7 @@ function contextSql(s: string): string {
           select concat(i.data ->> 'quantity', ' ', i.data ->> 'product') from ${s}fulfillment_effects i
           where i.order_id = p.order_id and i.effect_type = 'item' and not i.data ? 'isSupplement'))
         from ${s}ledger_payments p cross join lateral (select data from ${s}fulfillment_effects where order_id = p.order_id and effect_type = 'sale' limit 1) e
-        where p.source_id = k.source and p.payment_id = k.payment and p.order_id <> k.own) as "paidSale",
+        where p.source_id = paid.source and p.payment_id = k.payment and p.order_id <> k.own) as "paidSale",
       case when k.since is not null and exists (select from ${s}erasures)
         then ${s}erased_subject(k.claimed, k.tagged, k.source, k.customer, k.since) end as "erasedAs",
       ${cutoverSql(s, '$2')} as "cutoverMs", ${clockOffsetSql(s)} as "clockOffsetMs",
@@ -138,7 +143,8 @@ function contextSql(s: string): string {
       k.received > now() - interval '10 minutes' and exists (select ${newerSql(s, '$2', '$3')}) as "mayLeave"
     from jsonb_to_recordset($1::text::jsonb)
       as k(index integer, key bigint, own text, parent text, source integer, names jsonb, payment text, received timestamptz,
-        claimed text, tagged boolean, customer text, since timestamptz)`
+        claimed text, tagged boolean, customer text, since timestamptz)
+      cross join lateral (select coalesce(${ofTwin ?? 'null'}, k.source) as source offset 0) paid`
 }
 
 /**
@@ -146,7 +152,7 @@ function contextSql(s: string): string {
  * unknown id to workers with a newer catalogue for ten minutes.
  */
 export function contextLookup(
-  { catalogue, provider, version }: BillingSetup,
+  { catalogue, provider, version, sharedNames }: BillingSetup,
   queryOf: (event: AnyEvent, fetched: unknown) => ContextQuery,
 ): Lookup<AnyEvent> {
   const mark = catalogueMark(version, catalogue)
@@ -175,7 +181,7 @@ export function contextLookup(
       }
     })
     const rows = await sql.query<BillingContext & Record<'mayLeave' | 'isReserved', boolean>>({
-      text: `${contextSql(sql.schema)} order by k.index`,
+      text: `${contextSql(sql.schema, sharedNames)} order by k.index`,
       repeated: true,
       values: [
         storable(JSON.stringify(keys)),

@@ -1,5 +1,6 @@
 /** The names of billing's workflows and orders, and how they compete with the app's for an event. */
 import { fingerprint } from '../../core/fingerprint.ts'
+import type { SharedNames } from '../../workflow/built-in.ts'
 import { keyText } from '../../workflow/checked-text.ts'
 import type { Name } from '../../workflow/order.ts'
 import { name, notOurs, type Resolution } from '../../workflow/resolution.ts'
@@ -19,6 +20,7 @@ export interface BillingSetup {
   readonly adapter: BillingAdapter
   /** Each source's own account, by source name. */
   readonly accounts: ReadonlyMap<string, string>
+  readonly sharedNames?: SharedNames | undefined
   /** True if none of the app's workflows reads these sources. */
   readonly isAlone: boolean
   /** True if `orders` fetches sales, and may then need a payment of a sale that is not billing's. */

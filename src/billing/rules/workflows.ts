@@ -212,6 +212,7 @@ function generate(setup: BillingSetup, kind: OrderKind, shape: Shape): Workflow 
   const builtIn: Workflow['builtIn'] = {
     findingKinds: billingFindingKinds,
     feature: 'billing',
+    ...(setup.sharedNames && { sharedNames: setup.sharedNames }),
     projection: { schema, project: creditProjection(catalogue), projectEvery },
     carriesFetch: (body) => commandOf(body)?.fetched !== undefined,
     asRecorded: withoutAddedFacts,

@@ -8,7 +8,7 @@ type Stored = Readonly<Record<'provider' | 'account' | 'environment', string>> &
 }
 
 const twice =
-  'Orders count each payment once, but handlers can run twice, and billing refuses the events of sales that it has under the other name.'
+  'Each payment counts once, but handlers can run twice, and the actions and customer links of billing stay with the first name.'
 
 /** One warning for each, with its fix. */
 export async function repeatedSources(
@@ -31,7 +31,7 @@ export async function repeatedSources(
     if (name === undefined) {
       if (peers[0] !== undefined && isSourceName(provider, account))
         warnings.push(
-          `The database has events of a source "${account}", which is no longer configured. If "${peers[0].name}" is its new name, give that source the option account: '${account}'. ${twice}`,
+          `The database has events of a source "${account}", which is no longer configured. If ${peers.map((each) => `"${each.name}"`).join(' or ')} is its new name, give that source the option account: '${account}'. ${twice}`,
         )
       continue
     }
