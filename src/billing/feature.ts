@@ -1,11 +1,13 @@
 /** Everything that billing adds to the generic code, beside its workflows. */
 import type { Feature } from '../app/feature.ts'
+import type { Check } from '../reconciliation/checks/check.ts'
 import { accountSource } from '../reconciliation/provider/sources.ts'
 import type { AttemptParts } from './calls/action-attempt.ts'
 import { allDestinations } from './calls/action-destinations.ts'
 import { billingKinds, checkBillingOrders, isBillingFinding } from './checks/billing.ts'
 import { checkCatalogues } from './checks/catalogues.ts'
 import { checkCreditDebt } from './checks/credit-debt.ts'
+import { checkDoubtedReturns } from './checks/doubted-returns.ts'
 import { checkMoney } from './checks/money/money.ts'
 import { checkBillingSetup } from './checks/setup.ts'
 import { coveredEvents, readSubjectWaits } from './checks/subject-waits.ts'
@@ -26,6 +28,8 @@ import { registerMeters } from './rules/usage/terms.ts'
 export function billingFeature(parts: AttemptParts & { readonly isDev: boolean }): Feature {
   const { config } = parts
   const { billing } = config
+  const unasked = new Set<string>()
+  const checkDoubts: Check = (deps, window) => checkDoubtedReturns(deps, window, unasked)
   return {
     start: { register: async (inside) => billing && registerMeters(inside, billing) },
     setup: (db) => checkBillingSetup(config, db),
@@ -36,11 +40,16 @@ export function billingFeature(parts: AttemptParts & { readonly isDev: boolean }
       orders: {
         kinds: billingKinds,
         owns: isBillingFinding,
-        check: (deps, tx, ids) => checkBillingOrders({ ...deps, billing }, tx, ids),
+        check: (deps, tx, ids) => checkBillingOrders({ ...deps, billing }, tx, ids, unasked),
       },
-      database: [checkCreditDebt, checkCatalogues, checkSubjects, checkUnsentUsage, checkMoney].map(
-        (check) => (deps, window) => check({ ...deps, billing }, window),
-      ),
+      database: [
+        checkDoubts,
+        checkCreditDebt,
+        checkCatalogues,
+        checkSubjects,
+        checkUnsentUsage,
+        checkMoney,
+      ].map((check) => (deps, window) => check({ ...deps, billing }, window)),
       coveredWaits: async (schema, tx) => [...coveredEvents(await readSubjectWaits(schema, tx))],
     },
     recover: (setup, run, recovered) => ({

@@ -95,6 +95,8 @@ export interface RefundFact {
   readonly id: string
   readonly payment: string | null
   readonly standing: 'pending' | 'succeeded' | 'failed'
+  /** Beside `failed`: the seller withdrew it. */
+  readonly isCanceled?: boolean | undefined
   readonly amount: bigint
   readonly currency: string
 }
@@ -107,6 +109,8 @@ export interface DisputeFact {
   readonly standing: 'open' | 'won' | 'lost'
   /** The bank has only requested information: no money has moved. */
   readonly isInquiry?: boolean | undefined
+  /** Beside `lost`: what the bank gave back to the seller, who had already refunded it. */
+  readonly restored?: bigint | undefined
 }
 
 /** What a record claims about money. */

@@ -79,9 +79,14 @@ function dismissedIn(dismissal: Dismissal = {}): string[] {
 export function excessFlags(
   payment: string,
   currency: string,
-  { paid, refunded, lost }: Readonly<Record<'paid' | 'refunded' | 'lost', bigint>>,
+  {
+    paid,
+    refunded,
+    lost,
+    restored,
+  }: Readonly<Record<'paid' | 'refunded' | 'lost' | 'restored', bigint>>,
 ): Flag[] {
-  const amount = refunded + least(lost, paid) - paid
+  const amount = refunded + least(lost, paid) - restored - paid
   if (amount <= 0n) return []
   const excess = formatMoney({ amount, currency })
   const reason = `refunds and a lost dispute exceed the payment by ${excess}`

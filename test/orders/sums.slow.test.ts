@@ -2,7 +2,8 @@
 import { describe, expect, it } from 'vitest'
 import { repeatedSources } from '../../src/health/setup/repeated-sources.ts'
 import { dismissFinding } from '../../src/reconciliation/findings/actions.ts'
-import { paid, refund, useOwnShop } from './own-scene.ts'
+import { dispute, paid, refund, useOwnShop } from './own-scene.ts'
+import { eur, Provider, shopOrders } from './own-shop.ts'
 import { openWith, providers } from './requests/scene.ts'
 
 const openShop = useOwnShop()
@@ -48,6 +49,25 @@ describe('a failed refund', () => {
     expect(await reasons(shop)).toEqual(expected)
   })
 
+  it('is not owed if an earlier release has stored its cancellation', async () => {
+    const provider = new Provider()
+    const pay = provider.source()
+    // The payment is too old to be listed.
+    pay.payments.list = async () => ({ payments: [], next: null })
+    const shop = await openShop({ provider, sources: { pay } })
+    const [failed] = refund(900, 'failed').refunds
+    await shop.play(paid(), refund(900), { id: 'p1', refunds: [{ ...failed, canceled: true }] })
+    await shop.reconcile()
+    await rewrite(
+      shop,
+      `${asOlder}; delete from fulfillment_effects where effect_type = 'canceledRefund'; delete from shop.calls`,
+    )
+    await shop.reconcile()
+    expect(
+      await shop.column('select kind from findings union all select hook from shop.calls'),
+    ).toEqual([])
+  })
+
   it('is not owed beyond its payment together with another', async () => {
     const shop = await openShop()
     await shop.play(paid(), refund(3000, 'failed'), refund(4900, 'failed'))
@@ -89,6 +109,42 @@ describe('a failed refund', () => {
       '500',
       '1000',
     ])
+  })
+})
+
+describe('a partially won dispute', () => {
+  it('is no excess on Stripe, also if an earlier release has stored it as lost', async () => {
+    const account = await providers.stripe()
+    const shop = await openWith(openShop, { pay: account })
+    const payment = account.start({ cents: 4900 })
+    account.refund(payment, 2000)
+    account.double.closeDispute(account.openDispute(payment), 'partially_won')
+    await shop.deliverAll().then(shop.reconcile)
+    await rewrite(
+      shop,
+      `delete from fulfillment_effects where effect_type = 'reinstatement'; delete from shop.calls`,
+    )
+    expect(await shop.reconcile().then(shop.summary)).toBe('lost')
+    expect(
+      await shop.column(
+        `select kind from findings where kind = 'refund_excess' union all select hook from shop.calls`,
+      ),
+    ).toEqual([])
+  })
+
+  it.each([
+    [2000, []],
+    [500, ['refunds and a lost dispute exceed the payment by 15.00 EUR']],
+  ])('counts %i that the bank returns after its verdict', async (cents, expected) => {
+    const shop = await openShop()
+    await shop.play(paid(), refund(2000), dispute('lost', 4900))
+    expect(await shop.summary()).toBe('lost fulfilled refund_excess')
+    shop.provider.change({
+      id: 'p1',
+      disputes: [{ ...dispute('lost', 4900).disputes[0], restored: eur(cents) }],
+    })
+    await shop.reconcile()
+    expect(await reasons(shop)).toEqual(expected)
   })
 })
 
@@ -147,6 +203,20 @@ describe('the total', () => {
       [{ amount: { amount: 4900n } }],
     ])
   })
+
+  it.each([
+    ['2020-01-01', 'partly_paid payment_held'],
+    ['2020-01-03', 'partly_paid'],
+  ])(
+    'is judged by a notBefore of %s if the first start noted no open rows',
+    async (day, summary) => {
+      const rows = shopOrders.rows.replace('select', `select timestamptz '${day}' as placed,`)
+      const shop = await openShop({ orders: { rows, columns: { notBefore: 'placed' } } })
+      await shop.rows(`update earlier_paid_rows set recorded_at = '2020-01-02'`)
+      await shop.play('installments = true', paid(3000))
+      expect(await shop.summary()).toBe(summary)
+    },
+  )
 
   it('is reported as short until a deposit from before the first start is confirmed', async () => {
     const shop = await openShop({
@@ -226,3 +296,28 @@ describe.each(Object.entries(providers))('two sources on one account of %s', (pr
     expect([await shop.summary(), await amount(shop, 'kept')]).toEqual([summary, cents - 901])
   })
 })
+
+it.each(Object.entries(providers))(
+  'refunds through a source of %s that was renamed beside another account',
+  async (provider, create) => {
+    const [other, account] = [await create(), await create()]
+    const shop = await openWith(openShop, { other, pay: account })
+    account.start({ cents: 4900 })
+    const second = account.start({ cents: 4900 })
+    await shop.deliverAll()
+    await rewrite(
+      shop,
+      `update sources set provider_account = 'former' where (provider, provider_account) = ('${provider}', 'pay')`,
+    )
+    await shop.repair('paid_twice', { choice: `refund:${second}` }).then(shop.send)
+    account.drop('after')
+    await shop.ask('refund', { amount: 500 }).then(shop.send)
+    await shop.expireKeys()
+    for (let round = 0; round < 3; round++) await shop.hurry().then(shop.send)
+    expect([await shop.summary(), await shop.statuses(), await amount(shop, 'kept')]).toEqual([
+      'paid fulfilled',
+      ['done', 'done'],
+      4400,
+    ])
+  },
+)

@@ -35,11 +35,12 @@ const planRules = [
   },
 ]
 
-/** Checks those of the orders that are billing's. */
+/** Checks those of the orders that are billing's. Adds to `unasked` those whose returns need a fetch first. */
 export async function checkBillingOrders(
   { db, registry, billing }: BillingCheckDeps,
   tx: Executor,
   ids: readonly string[],
+  unasked: Set<string>,
 ): Promise<Discrepancy[]> {
   const workflows = [...registry.workflows.values()].filter(isBilling).map(({ name }) => name)
   if (workflows.length === 0) return []
@@ -70,10 +71,12 @@ export async function checkBillingOrders(
     'cancel the subscription at the provider, or dismiss this finding if the period is a gift'
   const found = (kind: FindingKind, row: { order: string; fix?: string }): Discrepancy =>
     discrepancy(finding(kind, `order:${row.order}`, row), { orderId: row.order })
+  const returns = await checkReturns(db.schema, tx, ids, workflows)
+  for (const order of returns.unasked) unasked.add(order)
   return [
     ...twice.map((row) => found('paid_twice', row)),
     ...running.map((row) => found('refunded_but_running', { ...row, fix })),
-    ...(await checkReturns(db.schema, tx, ids, workflows)),
+    ...returns.found,
   ]
 }
 

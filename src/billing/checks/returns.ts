@@ -1,4 +1,4 @@
-/** Finds the sales whose buyer is owed a failed refund, or got money back twice. It reads only stored facts. */
+/** Finds the sales whose buyer is owed a failed refund, or got money back twice. */
 import { groupBy } from '../../core/group-by.ts'
 import { readOrders } from '../../ledger/read-orders.ts'
 import type { Executor } from '../../postgres/executor.ts'
@@ -23,35 +23,83 @@ interface StoredRefund extends Omit<TrackedRefund, 'amount' | 'payment' | 'left'
   readonly dismissal: Dismissal | null
 }
 
+/** By order: the refunds and disputes about which the provider must be asked. See `doubted-returns.ts`. */
+type Doubts = Map<string, readonly Doubt[]>
+export type Doubt = { readonly fact: 'refund' | 'dispute'; readonly id: string }
+
+/** The name under which `check_rotations` keeps how much of a refund was canceled, or of a dispute given back. */
+export function answerName(id: string): string {
+  return `return:${id}`
+}
+
+/** Reads only stored facts and answers. A sale that lacks an answer is in `unasked` instead of `found`. */
 export async function checkReturns(
   s: string,
   tx: Executor,
   ids: readonly string[],
   workflows: readonly string[],
-): Promise<Discrepancy[]> {
+): Promise<{ found: Discrepancy[]; doubts: Doubts; unasked: string[] }> {
+  const [found, doubts, unasked]: [Discrepancy[], Doubts, string[]] = [[], new Map(), []]
   const rows = await tx.query<StoredRefund>({ text: refundsSql(s), values: [ids, workflows] })
-  if (rows.length === 0) return []
+  if (rows.length === 0) return { found, doubts, unasked }
   const refunds = groupBy(rows, ({ order }) => order)
   const orders = await readOrders(s, tx, [...refunds.keys()])
-  return [...orders].flatMap(([order, ledger]) =>
-    flagsOf(ledger, refunds.get(order) ?? []).map(({ kind, figures }) =>
-      discrepancy(flaggedFinding(kind, `order:${order}`, { order, ...figures }, refundKinds), {
-        orderId: order,
-      }),
-    ),
-  )
+  for (const [order, ledger] of orders)
+    doubts.set(order, doubtsOf(ledger, refunds.get(order) ?? []))
+  const stored = await tx.query<{ name: string; amount: string }>({
+    text: `select name, after_order as amount from ${s}check_rotations where name = any ($1::text[])`,
+    values: [[...doubts.values()].flat().map(({ id }) => answerName(id))],
+  })
+  const answers = new Map(stored.map(({ name, amount }) => [name, BigInt(amount)]))
+  const excused = (id: string): bigint | undefined => answers.get(answerName(id))
+  for (const [order, ledger] of orders) {
+    const standing = (refunds.get(order) ?? []).filter(({ id }) => !excused(id))
+    const flags = flagsOf(ledger, standing, excused)
+    if (flags.length > 0 && doubts.get(order)?.some(({ id }) => excused(id) === undefined))
+      unasked.push(order)
+    else
+      for (const { kind, figures } of flags) {
+        const draft = flaggedFinding(kind, `order:${order}`, { order, ...figures }, refundKinds)
+        found.push(discrepancy(draft, { orderId: order }))
+      }
+  }
+  return { found, doubts, unasked }
 }
 
-function flagsOf(order: OrderLedger, stored: readonly StoredRefund[]): Flag[] {
+/** Earlier releases stored a canceled refund like a failed one, and a partially won dispute is stored as lost. */
+function doubtsOf(order: OrderLedger, refunds: readonly StoredRefund[]): Doubt[] {
+  const disputes = [...(recordOf(order)?.disputes.values() ?? [])]
+  return [
+    ...refunds.flatMap(({ id, failure, isPooled }): Doubt[] =>
+      failure && isPooled ? [{ fact: 'refund', id }] : [],
+    ),
+    ...disputes.flatMap(({ id, status }): Doubt[] =>
+      status === 'lost' ? [{ fact: 'dispute', id }] : [],
+    ),
+  ]
+}
+
+function flagsOf(
+  order: OrderLedger,
+  stored: readonly StoredRefund[],
+  excused: (id: string) => bigint | undefined,
+): Flag[] {
   const record = recordOf(order)
   if (record === undefined) return []
   const { sale, total, currency } = record
   const disputes = [...record.disputes.values()]
   const lost = sum(disputes.filter(({ status }) => status === 'lost'))
+  const restored = sum(disputes.map(({ id }) => ({ amount: excused(id) ?? null })))
   const refunded = sum([...record.refunds.values()].filter(({ failed }) => !failed))
   // An invoice can collect more than its total, such as an earlier balance.
   const paid = sum(order.payments) > total ? sum(order.payments) : total
-  const left = disputes.some(({ status }) => status === 'open') ? 0n : paid - refunded - lost
+  // What a customer's balance has paid cannot be refunded.
+  const direct = order.effects.filter(
+    (each) => each.payment !== null && record.refunds.get(each.reference)?.failed === false,
+  )
+  const isEmptied = order.payments.length > 0 && sum(direct) + lost >= sum(order.payments)
+  const left =
+    isEmptied || disputes.some(({ status }) => status === 'open') ? 0n : paid - refunded - lost
   const payment = order.payments[0]?.id ?? sale.id
   const refunds = stored.map((each) => ({
     ...each,
@@ -63,7 +111,7 @@ function flagsOf(order: OrderLedger, stored: readonly StoredRefund[]): Flag[] {
   const dismissal = stored[0]?.dismissal ?? undefined
   return [
     ...debtFlags(debtsOf(refunds, dismissal), currency, dismissal),
-    ...(lost > 0n ? excessFlags(payment, currency, { paid, refunded, lost }) : []),
+    ...(lost > 0n ? excessFlags(payment, currency, { paid, refunded, lost, restored }) : []),
   ].map(({ kind, figures }) => ({ kind, figures: { ...figures, sale: sale.id } }))
 }
 

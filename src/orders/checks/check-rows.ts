@@ -46,6 +46,7 @@ export async function checkAppRows(deps: OrdersCheckSetup, run: SourceRun): Prom
   await visitInRotation(check, start.rotated)
   await waiting.fetchProcessing()
   await waiting.fetchUnsettled()
+  await waiting.fetchDoubted()
   await waiting.settle()
   await closeFindings(check)
   if (start.has_requests) await checkOldRequests(deps, run)

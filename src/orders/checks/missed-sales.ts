@@ -17,7 +17,7 @@ import { ordersWorkflowName } from '../rules/options/options.ts'
 import { followedTypes } from '../rules/sales/announce.ts'
 import { announcedEvent, announcedType } from '../rules/sales/events.ts'
 import { createsFromMs } from '../rules/options/setup.ts'
-import { payingAccounts } from './paying-accounts.ts'
+import { formerAccounts, payingAccounts } from './paying-accounts.ts'
 import type { OrdersCheckSetup } from '../with-orders.ts'
 import { readPosition, savePosition } from '../../reconciliation/checks/positions.ts'
 
@@ -84,28 +84,54 @@ export async function catchUpSales(deps: OrdersCheckSetup, run: SourceRun): Prom
 /**
  * Marks the announcements that the provider's lists lead to as late, if another configuration may have taken their
  * sale. Its stored event cannot hold it once the provider has dropped that event, or while its fetch fails.
+ * A renamed source lists its recent sales again, and `creates` is not asked about those that it has declined.
  */
 export async function doubtListedSales(
-  { db, registry: { followUps } }: OrdersCheckSetup,
+  deps: OrdersCheckSetup,
   run: SourceRun,
   { sourceId, account }: RecordList,
   events: readonly MadeEvent[],
   recovered: RecoveredEvents,
 ): Promise<readonly MadeEvent[]> {
+  const {
+    db,
+    registry: { followUps },
+  } = deps
   const source = { name: run.source.name, account }
   const following = events.flatMap((event) => followUps?.of(source, event) ?? [])
-  if (![...events, ...following].some(({ eventType }) => eventType === announcedType)) return events
+  const announced = [...events, ...following].filter(({ eventType }) => eventType === announcedType)
+  if (announced.length === 0) return events
   // The page is not stored, so the next run reads it again.
   if (!caughtUp.has(run.signal))
     throw new Error('no sale was recovered, because an earlier check of this run failed')
   const lastMs = Number(await readPosition(db, lastMissed))
-  const isLate = ({ eventType, occurredAt }: MadeEvent): boolean =>
-    eventType === announcedType && Number(occurredAt) <= lastMs + saleSpanMs
-  const marked = (one: MadeEvent): MadeEvent => ({ ...one, body: { ...one.body, isLate: true } })
+  const declined = await declinedBeforeRename(deps, announced)
+  const marked = (one: MadeEvent): MadeEvent => {
+    if (one.eventType !== announcedType) return one
+    if (declined.includes(one.body['object']))
+      return { ...one, body: { ...one.body, forRows: true } }
+    const isLate = Number(one.occurredAt) <= lastMs + saleSpanMs
+    return isLate ? { ...one, body: { ...one.body, isLate } } : one
+  }
   // These are stored first, so that the recovered events' own announcements are duplicates.
-  const late = following.filter(isLate).map((event) => ({ sourceId, event: marked(event) }))
-  if (late.length > 0) await recovered.store(late)
-  return events.map((event) => (isLate(event) ? marked(event) : event))
+  const first = following.map(marked).filter((event) => !following.includes(event))
+  if (first.length > 0) await recovered.store(first.map((event) => ({ sourceId, event })))
+  return events.map(marked)
+}
+
+/** The announced objects that `creates` has declined under a former name. The owner may have served them by hand. */
+async function declinedBeforeRename(
+  deps: OrdersCheckSetup,
+  announced: readonly MadeEvent[],
+): Promise<unknown[]> {
+  const former = [...(await formerAccounts(deps)).keys()]
+  if (former.length === 0) return []
+  const rows = await deps.db.query<{ id: string }>({
+    text: `select object_id as id from ${deps.db.schema}creates_answers
+      where source_id = any ($1::integer[]) and object_id = any ($2::text[]) group by 1 having not bool_or(accepted)`,
+    values: [former, announced.map(({ body }) => String(body['object']))],
+  })
+  return rows.map(({ id }) => id)
 }
 
 /** A free sale has no payment whose record would close its finding. */

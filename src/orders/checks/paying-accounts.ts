@@ -2,11 +2,16 @@
 import { sourceIds } from '../../reconciliation/provider/sources.ts'
 import type { Payments } from '../rules/options/payments.ts'
 import type { OrdersCheckSetup } from '../with-orders.ts'
+import { isSourceNameSql } from '../../workflow/own-accounts.ts'
+import type { StoredSource } from '../rules/hooks/order-details.ts'
+import { successorsOf } from '../rules/route/former-names.ts'
 
 export interface PayingAccount {
   readonly payments: Payments
   /** Undefined for the source's own. */
   readonly account?: string
+  /** Set for a source's former name. `payments` may then be another account's, so use `fetchStored`. */
+  readonly former?: StoredSource
 }
 
 /** By source id. The sources' own accounts come first. */
@@ -30,6 +35,25 @@ export async function payingAccounts(setup: OrdersCheckSetup): Promise<Map<numbe
     )
     if (source !== undefined && !accounts.has(id))
       accounts.set(id, { payments: source.payments, account })
+  }
+  return accounts
+}
+
+/** The same for the names that sources have had. */
+export async function formerAccounts({
+  db,
+  sources,
+  orders,
+}: OrdersCheckSetup): Promise<Map<number, PayingAccount>> {
+  const stored = await db.query<StoredSource & { id: number }>({
+    text: `select source_id as id, provider, provider_account as account, environment from ${db.schema}sources
+      where ${isSourceNameSql} and environment = $1`,
+    values: [sources[0]?.environment ?? null],
+  })
+  const accounts = new Map<number, PayingAccount>()
+  for (const { id, ...former } of stored) {
+    const source = orders.sources.get(successorsOf(orders.sources, former)[0] ?? '')
+    if (source !== undefined) accounts.set(id, { payments: source.payments, former })
   }
   return accounts
 }

@@ -4,9 +4,9 @@
  */
 import { underWay } from '../rules/facts/attempts.ts'
 import { wantedRequest } from '../rules/requests/automatic.ts'
-import { commandEvent, fetchedEvent } from '../rules/route/read-report.ts'
+import { commandEvent, fetchedEvent, type Command } from '../rules/route/read-report.ts'
 import type { PaymentKey } from '../rules/facts/fact-data.ts'
-import type { InspectedOrder } from '../rules/rows/compare-with-ledger.ts'
+import { inspectNow, type InspectedOrder } from '../rules/rows/compare-with-ledger.ts'
 import { tagKey } from '../rules/options/options.ts'
 import type { ProviderPayment } from '../rules/options/payments.ts'
 import { fetchPayment } from '../rules/options/payment-records.ts'
@@ -17,10 +17,16 @@ import { RecordsError } from '../../workflow/records.ts'
 import { createThrottle } from '../../reconciliation/provider/client.ts'
 import { RecoveredEvents } from '../../reconciliation/recover/recovered-events.ts'
 import type { SourceRun } from '../../reconciliation/schedule/source-run.ts'
-import { payingAccounts, type PayingAccount } from './paying-accounts.ts'
+import { formerAccounts, payingAccounts, type PayingAccount } from './paying-accounts.ts'
 import { timesNotLost } from './planned-moves.ts'
 import { UnsettledOrders } from './unsettled-orders.ts'
 import type { OrdersCheckSetup } from '../with-orders.ts'
+import type { InjectedEvent } from '../../inbox/inject.ts'
+import { openFindings } from '../../reconciliation/findings/read.ts'
+import { refundKinds } from '../../workflow/kinds/refunds.ts'
+import { doubtedReturns } from '../rules/decide/returns.ts'
+import type { OrderFacts } from '../rules/facts/order-facts.ts'
+import { fetchStored } from '../rules/route/former-names.ts'
 
 const fetchesPerRun = 200
 const fetchMs = 20_000
@@ -44,7 +50,10 @@ export class WaitingOrders {
   /** Call it first. Returns the orders that were waiting after the last run. */
   async load(): Promise<string[]> {
     const { db } = this.#deps
-    this.#accounts = await payingAccounts(this.#deps)
+    this.#accounts = new Map([
+      ...(await payingAccounts(this.#deps)),
+      ...(await formerAccounts(this.#deps)),
+    ])
     // Stripe's list of events has every change, and its reads are metered.
     const metered = this.#deps.sources.flatMap(({ source }) =>
       source.records?.isMetered ? source.payments : [],
@@ -102,12 +111,46 @@ export class WaitingOrders {
         text: `select count(*)::text from ${db.schema}ledger_decisions where order_id = $1 and final`,
         values: [id],
       })
-      const event = commandEvent(
-        { order: id, action: 'review', ...(notLost.length > 0 && { notLost }) },
-        `${decisions?.count} ${row?.hash}`,
-      )
-      await this.#recovered.store([{ sourceId: this.sourceFor(order), event }])
+      const command = {
+        order: id,
+        action: 'review' as const,
+        ...(notLost.length > 0 && { notLost }),
+      }
+      const occasion = `${decisions?.count} ${row?.hash}`
+      const events = await this.#withDoubted(facts, command, occasion)
+      if (events.length === 0)
+        events.push({ sourceId: this.sourceFor(order), event: commandEvent(command, occasion) })
+      await this.#recovered.store(events)
     }
+  }
+
+  /** A bank can return its part after the verdict, and an earlier fetch can have failed. */
+  async fetchDoubted(): Promise<void> {
+    if (this.#run.options.how === 'scheduled') return
+    const { db, orders } = this.#deps
+    for await (const page of openFindings(db, Object.keys(refundKinds))) {
+      const ids = page.flatMap(({ orderId }) => orderId ?? [])
+      for (const { id: order, facts } of await inspectNow(db, orders.rows, ids)) {
+        const events = await this.#withDoubted(facts, { order, action: 'review' }, 'doubted')
+        if (events.length > 0) await this.#recovered.store(events)
+      }
+    }
+  }
+
+  /** The command with each doubted payment, so that its decision opens no false finding. After a failed fetch, the stored facts count. */
+  async #withDoubted(
+    facts: OrderFacts,
+    command: Command,
+    occasion: string,
+  ): Promise<InjectedEvent[]> {
+    const events: InjectedEvent[] = []
+    for (const { source: sourceId, payment: id } of doubtedReturns(facts)) {
+      const payment = await this.#fetchPayment(sourceId, id).catch(() => null)
+      this.#run.signal.throwIfAborted()
+      if (payment !== null)
+        events.push({ sourceId, event: commandEvent(command, occasion, payment) })
+    }
+    return events
   }
 
   /** Fetches the payments that have been under way for `relookMs`. One that fails is tried again after that time. */
@@ -150,8 +193,7 @@ export class WaitingOrders {
   async #fetch(keys: readonly PaymentKey[], wasProcessing: boolean): Promise<RecordsError | null> {
     try {
       for (const { source: sourceId, payment: id } of keys) {
-        const signal = AbortSignal.any([this.#run.signal, AbortSignal.timeout(fetchMs)])
-        const payment = await this.#fetchPayment(sourceId, id, signal)
+        const payment = await this.#fetchPayment(sourceId, id)
         if (
           payment === null ||
           (wasProcessing && payment.status === 'processing' && !payment.authorized)
@@ -169,12 +211,11 @@ export class WaitingOrders {
   }
 
   /** A merchant that cannot be read is skipped for the rest of the run, so that it stops no other. */
-  async #fetchPayment(
-    sourceId: number,
-    id: string,
-    signal: AbortSignal,
-  ): Promise<ProviderPayment | null> {
-    const { payments, account } = this.#accounts.get(sourceId) ?? {}
+  async #fetchPayment(sourceId: number, id: string): Promise<ProviderPayment | null> {
+    const signal = AbortSignal.any([this.#run.signal, AbortSignal.timeout(fetchMs)])
+    const { payments, account, former } = this.#accounts.get(sourceId) ?? {}
+    if (former !== undefined)
+      return fetchStored(this.#deps.orders, former, id, signal).catch(unlessRefused)
     if (payments === undefined) return null
     return fetchPayment(payments, id, signal, account).catch((error: unknown) => {
       if (account === undefined) throw error
@@ -182,4 +223,10 @@ export class WaitingOrders {
       return null
     })
   }
+}
+
+/** The former name may be that of an account which the shop has left. */
+function unlessRefused(error: RecordsError): null {
+  if (error.trouble !== 'refused') throw error
+  return null
 }

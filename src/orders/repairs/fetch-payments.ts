@@ -1,9 +1,10 @@
 /** Fetches the payments of one of the app's orders for a repair, from each of their sources. */
 import { HookledgerError } from '../../core/errors.ts'
 import { otherAccount } from '../rules/route/accounts.ts'
+import type { StoredSource } from '../rules/hooks/order-details.ts'
 import { ordersWorkflowName } from '../rules/options/options.ts'
 import type { ProviderPayment } from '../rules/options/payments.ts'
-import { fetchPayment } from '../rules/options/payment-records.ts'
+import { fetchStored } from '../rules/route/former-names.ts'
 import { namedOrder } from '../rules/route/find-order.ts'
 import { paymentsNamed, type FindingRow, type SourceRow } from '../../repair/findings/finding.ts'
 import type { OrdersRepairContext } from '../with-orders.ts'
@@ -36,7 +37,7 @@ export async function fetchOrderPayments(
     .filter((id) => !recorded.some((each) => each.id === id))
     .map((id) => ({ id, sourceId: finding.source?.sourceId ?? 0 }))
   const keys = [...recorded, ...unrecorded].reverse()
-  const sources = await db.query<SourceRow>({
+  const sources = await db.query<SourceRow & StoredSource>({
     text: `select source_id as "sourceId", provider, provider_account as account, environment
       from ${db.schema}sources where source_id = any ($1::integer[])`,
     values: [keys.map(({ sourceId }) => sourceId)],
@@ -52,7 +53,7 @@ export async function fetchOrderPayments(
     const asked = isRecorded ? id : (finding.reference?.id ?? id)
     const account = otherAccount(orders.sources, { ...source, name })
     const fetching =
-      payments.fetch && fetchPayment(payments, asked, AbortSignal.timeout(callMs), account)
+      payments.fetch && fetchStored(orders, source, asked, AbortSignal.timeout(callMs), account)
     const fetched = await fetching?.catch((cause: Error) => {
       const message = `fetching payment ${id} from source "${name}" failed: ${cause.message}; nothing was changed, try again`
       throw new HookledgerError('HKL_RECONCILE_UNAVAILABLE', message, { cause })

@@ -3,6 +3,7 @@ import type { ResolvedOrders } from '../../config/orders.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import type { RepairContext } from '../../repair/findings/ports.ts'
 import { otherAccount } from '../rules/route/accounts.ts'
+import { holderOf } from '../rules/route/former-names.ts'
 import type { StoredSource } from '../rules/hooks/order-details.ts'
 import type { PaymentKey } from '../rules/facts/fact-data.ts'
 import { inspectNow } from '../rules/rows/compare-with-ledger.ts'
@@ -46,9 +47,9 @@ export async function fetchOrderSale(
       'HKL_RECONCILE_UNAVAILABLE',
       `fetching the sale of order ${id} from source "${source}" failed: ${why}; nothing was changed, try again`,
     )
-  const asked = { source, account, id: wanted.payment }
   const signal = AbortSignal.timeout(callMs)
-  return fetchSale(orders, asked, signal)
+  return holderOf(orders, stored, wanted.payment, signal)
+    .then((holder) => fetchSale(orders, { source: holder, account, id: wanted.payment }, signal))
     .then<Sale | HookledgerError>((found) =>
       found === null || typeof found === 'string'
         ? failed('it has no such paid sale')

@@ -1,6 +1,6 @@
 /** Plans a repair of one of the app's orders. It is decided like an event, so the app's hooks run in its commit. */
 import type { ResolvedOrders } from '../../config/orders.ts'
-import { commandEvent, fetchedEvent, type Command } from '../rules/route/read-report.ts'
+import { commandEvent, fetchedEvent, itemsOf, type Command } from '../rules/route/read-report.ts'
 import { numbered, OrderFacts } from '../rules/facts/order-facts.ts'
 import { inspectOrders } from '../rules/rows/compare-with-ledger.ts'
 import { recordPayment } from '../rules/facts/record-payment.ts'
@@ -248,9 +248,10 @@ async function command(
 }
 
 function fold(repair: Repair, made: readonly MadeEvent[]): Promise<ProviderChange> {
-  // The decision needs to know only that the sale is at hand.
+  // The decision needs to know only that the sale is at hand, and the sum of its items.
+  const items = repair.sale instanceof Error ? undefined : itemsOf(repair.sale)
   const events = repair.sale
-    ? made.map((each) => ({ ...each, body: { ...each.body, sale: true } }))
+    ? made.map((each) => ({ ...each, body: { ...each.body, sale: true, items } }))
     : made
   const answers = { ...repair.answers, events }
   return providerChange(repair.context, repair.tx, { ...repair, answers, lenient: false })

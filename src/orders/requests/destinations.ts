@@ -25,7 +25,7 @@ import {
   type RequestBody,
 } from '../rules/requests/operations.ts'
 import { whatIsLeft } from '../rules/requests/plan.ts'
-import { fetchBeforeCall, findEarlierRefund, unread } from './earlier-refund.ts'
+import { fetchBeforeCall, findEarlierRefund, holderBeforeCall, unread } from './earlier-refund.ts'
 
 interface Sender {
   readonly db: Database
@@ -36,6 +36,7 @@ interface Sender {
 }
 
 type Receipt = Awaited<ReturnType<Sender['provider']['call']>>
+type Found = Awaited<ReturnType<NonNullable<Sender['provider']['lookup']>>>
 
 export function requestDestinations(db: Database, orders: ResolvedOrders): Destinations {
   const destinations = new Map<string, Destination>()
@@ -63,12 +64,17 @@ export function requireCapture({ options, sources }: ResolvedOrders): void {
 function destinationOf(sender: Sender): Destination {
   const { kind, provider } = sender
   const contract = requestContract(kind, provider)
-  const lookup = provider.lookup?.bind(provider)
+  const lookup = async (given: CustomCall<RequestBody>): Promise<Found> => {
+    const [holder, call] = await atHolder(sender, given)
+    if (holder.provider.lookup === undefined)
+      throw new Error(`the source has no payments.${kind}.lookup`)
+    return holder.provider.lookup(requestOf(call))
+  }
   const calling = (isUncertain: boolean): Destination =>
     custom<RequestBody>({
       contract,
-      call: (call) => send(sender, call, isUncertain),
-      lookup: lookup && ((call) => lookup(requestOf(call))),
+      call: async (call) => send(...(await atHolder(sender, call)), isUncertain),
+      lookup: provider.lookup && lookup,
     })
   const [first, again] = [calling(false), calling(true)]
   const error = `the source has no payments.${kind}.lookup, so only its records can tell`
@@ -82,6 +88,26 @@ function destinationOf(sender: Sender): Destination {
     isUnrepeatable: kind === 'refund',
     call: (request, signal) => (request.isUncertain === true ? again : first).call(request, signal),
   }
+}
+
+/** A decision cannot fetch, so it sends a renamed source's request to the provider's first source. This corrects that. */
+async function atHolder(
+  sender: Sender,
+  call: CustomCall<RequestBody>,
+): Promise<[Sender, CustomCall<RequestBody>]> {
+  const { orders, kind } = sender
+  const { body, signal } = call
+  if (body.former === undefined) return [sender, call]
+  const name = await holderBeforeCall(orders, body.former, body.payment, signal)
+  const payments = orders.sources.get(name)?.payments
+  const provider = payments?.[kind]
+  if (payments === undefined || provider === undefined)
+    throw new PermanentError(`source "${name}" cannot ${kind}`)
+  const params = kind === 'refund' ? payments.refund?.params : undefined
+  return [
+    { ...sender, payments, provider },
+    { ...call, body: { ...body, params } },
+  ]
 }
 
 async function send(

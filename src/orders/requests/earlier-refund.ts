@@ -8,7 +8,7 @@ import { NotDone } from '../../outbox/destinations/not-done.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { describeDatabaseError } from '../../postgres/sqlstate.ts'
 import { KeyRefused, RecordsError } from '../../workflow/records.ts'
-import { sourceNames } from '../rules/hooks/order-details.ts'
+import { readSources, type StoredSource } from '../rules/hooks/order-details.ts'
 import { isSame, OrderFacts } from '../rules/facts/order-facts.ts'
 import type {
   PaymentRequest,
@@ -28,6 +28,7 @@ import {
   type RefundIds,
 } from '../rules/requests/operations.ts'
 import { claimantsOf, fulfills, isOfLostRetry } from '../rules/requests/recognize.ts'
+import { holderOf } from '../rules/route/former-names.ts'
 
 /** A refund at the provider, with the id of the payment that has it. */
 type Listed = ProviderRefund & { readonly payment: string }
@@ -59,19 +60,23 @@ export async function findEarlierRefund(
   const facts = OrderFacts.of((await readOrders(s, db, [order]).catch(unread)).get(order))
   const request = requestsOf(facts).find((each) => each.key === key)
   if (request === undefined) return null
-  const names = await sourceNames(db, nameOf, facts).catch(unread)
+  const origins = await readSources(
+    db,
+    facts.captures.map(({ source }) => source),
+  ).catch(unread)
   const claimants = claimantsOf(facts, request)
   const firstKey = firstKeyOf(requestsOf(facts), key)
   const refunds: Listed[] = []
   for (const capture of facts.captures) {
-    const source = names.get(capture.source) ?? ''
-    const payments = sources.get(source)?.payments
+    const origin = origins.get(capture.source) as StoredSource
+    const holder = await holderBeforeCall({ sources, nameOf }, origin, capture.payment, call.signal)
+    const payments = sources.get(holder)?.payments
     if (payments?.refund === undefined) continue
     const { payment } = capture
     const asked = { ...call, id: payment, account: facts.accountOf(capture) }
     // A retry that an earlier release sent has the id of a first request.
     const wanted = claimants.flatMap((each) => {
-      const to = requestDestination(source, 'refund')
+      const to = requestDestination(nameOf(origin), 'refund')
       const id = requestOperationId(installation, to, { order, key: each.key, payment })
       return each.key === firstKey
         ? id
@@ -168,6 +173,13 @@ export function fetchBeforeCall(
     if (error.trouble === 'refused' && !(error instanceof KeyRefused && account === undefined))
       throw new PermanentError(error.message)
     throw new NotDone(error.message, error.retryAfterMs ? { retryAfterMs: error.retryAfterMs } : {})
+  })
+}
+
+/** Its errors tell the outbox that nothing was sent. */
+export function holderBeforeCall(...asked: Parameters<typeof holderOf>): Promise<string> {
+  return holderOf(...asked).catch((error: RecordsError) => {
+    throw new NotDone(error.message)
   })
 }
 

@@ -12,10 +12,10 @@ import type { Database } from '../../postgres/executor.ts'
 import type { Job } from '../../runtime/jobs.ts'
 import { withTimeout } from '../../runtime/timeout.ts'
 import type { OrderLedger } from '../../workflow/order.ts'
-import { sourceNames } from '../rules/hooks/order-details.ts'
+import { paymentKeys, readSources } from '../rules/hooks/order-details.ts'
 import { commandEvent } from '../rules/route/read-report.ts'
 import { OrderFacts } from '../rules/facts/order-facts.ts'
-import { fetchPayment } from '../rules/options/payment-records.ts'
+import { fetchStored } from '../rules/route/former-names.ts'
 import { overdueDays } from '../rules/requests/findings.ts'
 import { requestsOf } from '../rules/requests/facts.ts'
 import { requestJsonSql, type OpenRequest } from '../rules/requests/open.ts'
@@ -85,8 +85,10 @@ async function follow(
   const plan = (operations.length > 0 || recorded?.plan?.isFound) && recorded?.plan
   const found = facts.captures.filter(({ payment }) => payment === operations[0]?.found?.payment)
   const targets = found.length > 0 ? found : plan ? plan.targets : []
-  const names = await sourceNames(db, orders.nameOf, facts)
-  const isConfigured = (id: number): boolean => orders.sources.has(names.get(id) ?? '')
+  const stored = await readSources(
+    db,
+    paymentKeys(facts).map(({ source }) => source),
+  )
   // The event's id stays the same while it is queued, so a backlog gets no copies. A request that waits gets a new
   // one after each decision, and every request at each eighth look, in case one was lost to a failing hook.
   const states = operations.map(({ state, attempts }) => `${state} ${attempts}`)
@@ -106,10 +108,10 @@ async function follow(
   const events = await Promise.all(
     targets.map(async ({ source, payment: id }, index) => {
       const account = facts.accountOf({ source, payment: id })
-      const payments = orders.sources.get(names.get(source) ?? '')?.payments
+      const from = stored.get(source)
       const asked = (kind === 'capture' && operations[index]?.receipt) || id
       const fetching =
-        payments && fetchPayment(payments, asked, AbortSignal.timeout(fetchMs), account)
+        from && fetchStored(orders, from, asked, AbortSignal.timeout(fetchMs), account)
       // After a failure, the webhook or the next look brings the payment.
       const payment =
         fetching && (await withTimeout(fetchMs, fetching, () => undefined).catch(() => undefined))
@@ -118,7 +120,8 @@ async function follow(
     }),
   ).then((each) => each.flat())
   if (events.length === 0) {
-    const sourceId = [...names.keys()].find(isConfigured) ?? (await anySource(follower))
+    const configured = [...stored].find(([, each]) => orders.sources.has(orders.nameOf(each)))
+    const sourceId = configured?.[0] ?? (await anySource(follower))
     const event = commandEvent(isUnread ? { ...command, isUnread } : command, occasion)
     events.push({ sourceId, event })
   }

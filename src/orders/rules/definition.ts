@@ -67,6 +67,7 @@ function effectsOf(setup: OrdersSetup): Record<keyof FactData, EffectOptions> {
     refundOperation: {},
     reversal: {},
     dispute: {},
+    reinstatement: {},
     latePayment: {},
     lowered: {},
     exclusion: {},

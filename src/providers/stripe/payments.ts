@@ -25,6 +25,7 @@ import {
   textIn,
   type Json,
 } from './records/json-fields.ts'
+import { reinstatedOf } from './records/reinstated.ts'
 import { chargeOf } from './records/stripe-facts.ts'
 import { kindOfId } from './records/stripe-kinds.ts'
 import { saleOf, saleTypes, sessionMetadata } from './sales/notice.ts'
@@ -278,7 +279,9 @@ function returnsOf({
     }),
     disputes: facts.disputes?.flatMap(({ id, status, money, dueMs }) => {
       const due = dueMs !== undefined && { dueAt: new Date(dueMs) }
-      return status === 'inquiry' ? [] : [{ id, status, amount: money, ...due }]
+      const back = reinstatedOf(disputes.find((each) => each['id'] === id) ?? {})
+      const restored = back !== undefined && { restored: { ...money, amount: back } }
+      return status === 'inquiry' ? [] : [{ id, status, amount: money, ...due, ...restored }]
     }),
   }
 }

@@ -9,7 +9,7 @@ export const refundKinds: KindTable<'refund_excess' | 'refund_failed'> = {
       'Refunds and a lost dispute exceed their payment, a requested refund [met one from the dashboard](../guides/order-requests.md#sending), or a request was [refunded beyond its amount](../guides/order-requests.md#independent-checks). It closes if a pending refund is canceled.',
     cause: 'The buyer got {excess} too much back.',
     advice:
-      'Cancel a refund in the provider’s dashboard if it is still pending. If Stripe shows the dispute as partially won, the bank has returned the refunded part to you. Otherwise settle it with the buyer. Then dismiss this.',
+      'Cancel a refund in the provider’s dashboard if it is still pending. Otherwise settle it with the buyer. Then dismiss this.',
   },
   refund_failed: {
     ...contradiction('high'),

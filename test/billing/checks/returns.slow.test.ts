@@ -1,6 +1,6 @@
 /** Billing's failed refunds, and money that went back twice. */
 import { expect, it } from 'vitest'
-import { useStore } from '../store.ts'
+import { useStore, withFields } from '../store.ts'
 
 const open = useStore()
 
@@ -50,4 +50,28 @@ it('reports what each buyer is owed or got twice, until the sale is settled', as
   refund('other amount', 102)
   refund('requested', undefined)
   expect(await reported()).toEqual(['refund_excess 1.06', 'refund_failed 1.03'])
+})
+
+it('asks Stripe before it reports a partially won dispute, or a cancellation that an earlier release stored', async () => {
+  const store = await open()
+  const { stripe } = store
+  const [disputed, canceled, failed] = [1, 2, 3].map(() => ({
+    paymentIntent: store.buy('pack').paymentIntent,
+  }))
+  stripe.refund({ ...disputed, amount: 101 })
+  stripe.closeDispute(stripe.openDispute(disputed).id, 'partially_won')
+  const failing = stripe.refund({ ...failed, amount: 103 }).id
+  await store.deliver()
+  // The simulator cancels only a pending refund, but the Dashboard also cancels some that have succeeded.
+  const { id } = stripe.refund({ ...canceled, amount: 102, status: 'pending' })
+  await store.deliver(withFields(store.take(/^refund/), { status: 'succeeded' }))
+  stripe.cancelRefund(id)
+  stripe.failRefund(failing)
+  await store.deliver()
+  await store.bench.rows(`begin; set local session_replication_role = replica;
+    update fulfillment_effects set data = data - '{owed,createdMs}'::text[]; commit`)
+  await store.reconcile()
+  expect(
+    await store.column(`select evidence ->> 'refunds' from findings where kind like 'refund%'`),
+  ).toEqual([failing])
 })

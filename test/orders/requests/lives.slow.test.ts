@@ -1,7 +1,8 @@
 /**
  * Random lives with requests, on each provider. Webhooks are late, repeated and lost, calls and responses are
  * dropped or refused, and keys expire. `HOOKLEDGER_LIVES` sets their number, and `HOOKLEDGER_ROUND` the seed. With
- * the former, a worker of each shop is also killed, and the totals are printed.
+ * the former, a worker of each shop is also killed, and the totals are printed. Each shop has 50 lives, and
+ * `HOOKLEDGER_SEEDS=1000-1004` plays only the shops with those seeds.
  */
 import { fileURLToPath } from 'node:url'
 import { afterAll, expect, it, onTestFinished } from 'vitest'
@@ -23,13 +24,16 @@ const lives = Number(process.env['HOOKLEDGER_LIVES'] ?? 108)
 const isLong = process.env['HOOKLEDGER_LIVES'] !== undefined
 const size = Math.min(50, Math.ceil(lives / 6))
 const refusal = 'REFUSED_BY_THE_TEST'
+const [firstSeed, lastSeed = firstSeed] = (process.env['HOOKLEDGER_SEEDS'] ?? '0-Infinity')
+  .split('-')
+  .map(Number)
 const shops = Array.from({ length: Math.ceil(lives / size) }, (_, at) => ({
   provider: Object.keys(providers)[at % 3],
   autoCapture: at % 2 === 1,
   merchants: at % 5 === 0 ? 2 : 1,
   isRestored: at % 7 === 4,
   seed: Number(process.env['HOOKLEDGER_ROUND'] ?? 1) * 1000 + at,
-}))
+})).filter(({ seed }) => seed >= firstSeed && seed <= lastSeed)
 
 const worker = fileURLToPath(new URL('worker.ts', import.meta.url))
 

@@ -104,7 +104,7 @@ export function decideOrder(input: OrderInput, report: Report, setup: OrdersSetu
   if (captured !== undefined) recordIfLate(facts, row, { source: sourceId, payment: captured.id })
   if (command?.notLost !== undefined) recordNotLost(facts, command.notLost)
   advanceRequests(facts, report, context, event.receivedAt.getTime(), autoCapture)
-  if (command !== undefined) applyCommand(facts, command, row)
+  if (command !== undefined) applyCommand(facts, command, row, report.items)
 
   const wasPaused = (hadPayments || isFree(facts)) && order.state === 'processing'
   const hasNews = captured !== undefined || facts.added.length > 0 || command?.action === 'restore'
@@ -154,6 +154,8 @@ const blockedReason = `${heldPhrases.rowPaid}, probably by fulfill through anoth
 const untold: readonly string[] = [
   'pendingRefund',
   'refundOperation',
+  'canceledRefund',
+  'reinstatement',
   'reversal',
   'replacement',
   'expiry',
@@ -272,6 +274,7 @@ function applyCommand(
   facts: OrderFacts,
   { action, refund }: Command,
   row: AppRow | undefined,
+  items: Report['items'],
 ): void {
   if (refund !== undefined) facts.append('refundRequest', refund)
   if (action !== 'accept') return
@@ -296,7 +299,7 @@ function applyCommand(
       facts.append('acceptance', { source, payment, ...excess })
   const sale = kept.length === 0 ? facts.last('sale') : undefined
   if (sale) facts.append('acceptance', { source: sale.source, payment: row.id })
-  addFulfillment(facts, row)
+  addFulfillment(facts, row, items)
 }
 
 function addFulfillment(

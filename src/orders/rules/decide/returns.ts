@@ -9,7 +9,7 @@ import {
 } from '../../../workflow/refund-debts.ts'
 import { sum } from '../facts/amounts.ts'
 import type { Capture, OrderFacts } from '../facts/order-facts.ts'
-import { beganMs, refundsOf, reportsOf } from '../facts/refunds.ts'
+import { beganMs, hasCause, refundsOf, reportsOf } from '../facts/refunds.ts'
 import { requestsOf } from '../requests/facts.ts'
 import type { FactData } from '../facts/fact-data.ts'
 
@@ -56,15 +56,14 @@ function trackedRefunds(facts: OrderFacts, capture: Capture): TrackedRefund[] {
   })
 }
 
-/** Earlier releases did not record every failure. A refund that had succeeded counts as failed, and not as canceled. */
+/** Earlier releases did not record every failure. A refund that had succeeded counts as failed, unless a fetch shows it as canceled. */
 function failureOf(
   facts: OrderFacts,
   capture: Capture,
   id: string,
 ): Pick<FactData['failedRefund'], 'atMs' | 'known' | 'isEarly'> | undefined {
   const recorded = facts.all('failedRefund', capture).find(({ data }) => data.refund === id)
-  if (recorded || facts.all('canceledRefund', capture).some(({ data }) => data.refund === id))
-    return recorded?.data
+  if (hasCause(facts, capture, id)) return recorded?.data
   const { atMs, isEarly } = reportsOf(facts, capture, id).at(-1) ?? {}
   return atMs === undefined ? undefined : { atMs: atMs + 1, ...(isEarly && { isEarly }) }
 }
@@ -78,10 +77,26 @@ export function doubleReturns(facts: OrderFacts): Flag[] {
       .disputes(capture)
       .filter((each) => each.status === 'lost' && each.currency === currency)
     const refunds = refundsOf(facts, capture).filter(({ status }) => status !== 'failed')
+    const restored = facts.all('reinstatement', capture).map(({ data }) => BigInt(data.amount))
     return excessFlags(payment, currency, {
       paid,
       refunded: sum(refunds.map(({ amount }) => amount.amount)),
       lost: sum(losses.map(({ amount }) => BigInt(amount ?? 0))),
+      restored: sum(restored),
     })
   })
+}
+
+/** The payments whose finding a fetch could refute: the refund was only canceled, or the dispute partially won. */
+export function doubtedReturns(facts: OrderFacts): Capture[] {
+  const twice = doubleReturns(facts).map(({ figures }) => figures?.['payment'])
+  const isOwed = debtProblems(facts).length > 0
+  return facts.captures.filter(
+    (each) =>
+      twice.includes(each.payment) ||
+      (isOwed &&
+        trackedRefunds(facts, each).some(
+          ({ id, failure }) => failure && !hasCause(facts, each, id),
+        )),
+  )
 }

@@ -127,6 +127,8 @@ export interface FactData extends RequestFacts {
     readonly dueMs?: number
     readonly currency?: string
   }
+  /** The bank has given this much of a lost dispute back, because the seller had already refunded it. */
+  reinstatement: PaymentKey & { readonly dispute: string; readonly amount: string }
   /** A payment after the fulfillment, and the row and the order at that time. */
   latePayment: PaymentKey & {
     /** Null if it is unknown. The row's present total then stands for it. */

@@ -7,7 +7,7 @@ import type { FactData, PaymentKey, Sighting } from './fact-data.ts'
 import { refundId, refundSuffix, type OrderFacts } from './order-facts.ts'
 import { isRelease, recordIfRelease, recordLimits } from './record-limits.ts'
 import type { ProviderDispute, ProviderPayment } from '../options/payments.ts'
-import { beganMs, refundsOf } from './refunds.ts'
+import { beganMs, hasCause, refundsOf, reportsOf } from './refunds.ts'
 
 /** Where a payment's report came from. */
 export interface Origin {
@@ -163,7 +163,8 @@ function recordRefunds(
         currency: data.currency,
         ...failureOf(facts, payment, origin),
       })
-    if (hasFailed && refund.canceled) facts.append('canceledRefund', { ...key, refund: id })
+    if (status === 'failed' && refund.canceled && (hasFailed || looksFailed(facts, key, id)))
+      facts.append('canceledRefund', { ...key, refund: id })
     if (status === 'succeeded')
       addRefund(facts, reference, { ...data, ...(atMs !== undefined && { atMs }) })
     if (status !== 'pending' || facts.hasRefund(key, id)) continue
@@ -172,6 +173,11 @@ function recordRefunds(
   }
   for (const { reference, data } of facts.all('earlyRefund', key))
     if (!isRelease(facts, key, refundId(key, reference))) addRefund(facts, reference, data)
+}
+
+/** An earlier release has recorded its success and its end, but not the cause. */
+function looksFailed(facts: OrderFacts, key: PaymentKey, id: string): boolean {
+  return !hasCause(facts, key, id) && reportsOf(facts, key, id).at(-1)?.atMs !== undefined
 }
 
 /** A fetch of the whole payment has no time of the failure, but every refund that it lacks began later. */
@@ -249,6 +255,7 @@ function recordDisputes(
 ): void {
   for (const reported of disputes) {
     const { id: dispute, status } = reported
+    recordReinstatement(facts, key, reported)
     const receivedMs = event.receivedAt.getTime()
     const atMs = isPresent ? receivedMs : (event.occurredAt?.getTime() ?? receivedMs)
     const known = facts.disputes(key).find((each) => each.dispute === dispute)
@@ -273,6 +280,17 @@ function recordDisputes(
   }
 }
 
+/** It has a fact of its own, because it changes nothing that the order keeps, and so runs no hook. */
+function recordReinstatement(
+  facts: OrderFacts,
+  key: PaymentKey,
+  { id, status, restored }: ProviderDispute,
+): void {
+  if (status !== 'lost' || !restored?.amount) return
+  if (facts.all('reinstatement', key).some(({ data }) => data.dispute === id)) return
+  facts.append('reinstatement', { ...key, dispute: id, amount: String(restored.amount) })
+}
+
 const sums = ['amount', 'refunded', 'restored'] as const
 
 function sumsOf(
@@ -282,7 +300,7 @@ function sumsOf(
   return {
     amount: dispute.amount?.amount.toString() ?? null,
     refunded: dispute.refunded?.amount.toString() ?? null,
-    restored: dispute.restored?.amount.toString() ?? null,
+    restored: dispute.status === 'lost' ? null : (dispute.restored?.amount.toString() ?? null),
     ...(currency !== undefined && { currency }),
   }
 }

@@ -47,3 +47,9 @@ export function beganMs(facts: OrderFacts, key: PaymentKey, id: string): number 
     ...reports.flatMap((each) => each.createdMs ?? each.atMs ?? each.receivedMs ?? []),
   )
 }
+
+/** Whether a fact says that the refund has failed by itself, or that it was canceled. */
+export function hasCause(facts: OrderFacts, key: PaymentKey, id: string): boolean {
+  const causes = [...facts.all('failedRefund', key), ...facts.all('canceledRefund', key)]
+  return causes.some(({ data }) => data.refund === id)
+}

@@ -21,12 +21,21 @@ export async function sourceNames(
 ): Promise<ReadonlyMap<number, string>> {
   const missing = paymentKeys(facts).flatMap(({ source }) => (known.has(source) ? [] : source))
   if (missing.length === 0) return known
+  const stored = [...(await readSources(sql, missing))]
+  return new Map([...known, ...stored.map(([id, row]) => [id, nameOf(row)] as const)])
+}
+
+export async function readSources(
+  sql: BuiltInSql,
+  ids: readonly number[],
+): Promise<Map<number, StoredSource>> {
+  if (ids.length === 0) return new Map()
   const rows = await sql.query<StoredSource & { id: number }>({
     text: `select source_id as id, provider, provider_account as account, environment
       from ${sql.schema}sources where source_id = any ($1::integer[])`,
-    values: [missing],
+    values: [ids],
   })
-  return new Map([...known, ...rows.map(({ id, ...row }) => [id, nameOf(row)] as const)])
+  return new Map(rows.map(({ id, ...row }) => [id, row]))
 }
 
 export function detailsOf(
@@ -56,7 +65,7 @@ export function detailsOf(
 }
 
 /** An attempt that another has replaced is left out, because both are one payment to the buyer. */
-function paymentKeys(facts: OrderFacts): PaymentKey[] {
+export function paymentKeys(facts: OrderFacts): PaymentKey[] {
   const keys: PaymentKey[] = facts.payments.map(({ sourceId, id }) => ({
     source: sourceId,
     payment: id,

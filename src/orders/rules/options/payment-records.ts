@@ -110,7 +110,8 @@ export function factOf(payment: ProviderPayment): Fact {
   const { id, status, amount = { amount: 0n, currency: 'XXX' } } = payment
   const standing = status === 'paid' || status === 'failed' ? status : 'unpaid'
   // The ledger counts neither a reversal that was returned, nor what a refund exceeds its payment by.
-  const restored = sum((payment.disputes ?? []).map((each) => each.restored?.amount ?? 0n))
+  const won = (payment.disputes ?? []).filter((each) => each.status === 'won')
+  const restored = sum(won.map((each) => each.restored?.amount ?? 0n))
   const refunded = least(largest([refundedOf(payment, 'succeeded') - restored]), amount.amount)
   return { fact: 'payment', id, standing, ...amount, refunded }
 }

@@ -76,7 +76,10 @@ export interface ProviderDispute {
   readonly amount?: Money | undefined
   /** Beside `lost`: what the buyer got back that the provider also reports as a refund. It counts once. */
   readonly refunded?: Money | undefined
-  /** Beside `won`: how much of a reversal the provider's records show as credited to the seller again. */
+  /**
+   * What the provider's records show as credited to the seller again. Beside `won`, that is of a reversal. Beside
+   * `lost`, it is the part of `amount` that the seller had already refunded.
+   */
   readonly restored?: Money | undefined
   /** Beside `open`: until when the seller can respond. */
   readonly dueAt?: Date | undefined

@@ -9,6 +9,7 @@ import type { BuiltInApplyInput, EffectOptions } from '../../../workflow/workflo
 import type { StoredSource } from '../hooks/order-details.ts'
 import type { OrdersSetup } from '../options/setup.ts'
 import { OrderFacts } from '../facts/order-facts.ts'
+import { successorsOf } from '../route/former-names.ts'
 import { firstKeyOf, requestsOf, type RequestFacts, type Target } from './facts.ts'
 import {
   requestContract,
@@ -90,7 +91,9 @@ async function sendTo(
       ? retryOperationId(found.installation, { order, firstKey }, ownId)
       : ownId
   const params = kind === 'refund' ? payments?.refund?.params : undefined
-  const body: RequestBody = { ...target, order, params, rowHash }
+  const { installation: _, ...former } = found
+  const isUnclear = successorsOf(sources, former).length > 1
+  const body: RequestBody = { ...target, order, params, rowHash, ...(isUnclear && { former }) }
   await tx.query({
     text: `insert into ${s}outbox_destinations (destination, promise, window_ms) select $1::text, 'once', $2::bigint
       where not exists (select from ${s}outbox_destinations where destination = $1::text)

@@ -2,6 +2,7 @@
 import type { DestinationContract } from '../../../outbox/destination.ts'
 import { declaredContract } from '../../../outbox/destinations/declared-contract.ts'
 import { appOperationId } from '../../../postgres/permanent-id.ts'
+import type { StoredSource } from '../hooks/order-details.ts'
 import type { PaymentCall, RefundRequest } from '../options/payments.ts'
 import type { RequestKind, Target } from './facts.ts'
 
@@ -9,6 +10,8 @@ export interface RequestBody extends Omit<Target, 'source'> {
   readonly order: string
   readonly params?: RefundRequest['params']
   readonly rowHash?: string | undefined
+  /** The payment's source, if several configured ones may have taken over from it. */
+  readonly former?: StoredSource
 }
 
 /** How long the check before a call may take. */

@@ -76,13 +76,20 @@ export function readReport(
     terms: isOwn ? (event['terms'] as Terms | undefined) : undefined,
     together: isOwn ? (event['together'] as string[] | undefined) : undefined,
     hasSale: isOwn && event['sale'] !== undefined,
-    items: isOwn ? itemsOf(event['sale'] as Partial<Sale> | undefined) : undefined,
+    items: isOwn
+      ? ((event['items'] as Report['items']) ?? itemsOf(event['sale'] as Partial<Sale> | undefined))
+      : undefined,
     isPresent: isOwn || (event.synthetic && String(event['id']).startsWith('object:')),
   }
 }
 
-/** A stored sale has its amounts as text. A repair's event has no sale, because its plan must not hold one. */
-function itemsOf({ id = '', items = [], checkout, invoice }: Partial<Sale> = {}): Report['items'] {
+/** A stored sale has its amounts as text. A repair's event has only this result, because its plan must not hold a sale. */
+export function itemsOf({
+  id = '',
+  items = [],
+  checkout,
+  invoice,
+}: Partial<Sale> = {}): Report['items'] {
   if (items.length === 0 && !checkout && !invoice) return undefined
   return { itemsOf: id, itemsTotal: String(sum(items.map(({ total }) => BigInt(total.amount)))) }
 }

@@ -24,7 +24,7 @@ export interface AppRow {
   readonly payers?: readonly number[]
   /** It is paid, and already was when `orders` first started. */
   readonly wasPaidEarlier: boolean
-  /** When `orders` first started, if the row was open for installments then. */
+  /** When `orders` first started, if the row was open for installments then. A first start before 0.9.0 did not note that, so `notBefore` counts too. */
   readonly openAtStartMs?: number | null
   /** The query returns several rows with this id. */
   readonly isAmbiguous: boolean
@@ -183,8 +183,8 @@ export class AppRows {
               ${named(number)}::text as number, extract(epoch from ${named(notBefore)}::timestamptz)::float8 * 1000 as "notBeforeMs",
               (r.state::text = 'paid' and (select ${idHashSql} = any (e.hashes) from ${this.#schema}earlier_paid_rows e
                 where e.bucket = ${idHashSql} & ${bucketMask})) is true as "wasPaidEarlier",
-              case when ${optional('installments')} is true then (select extract(epoch from recorded_at)::float8 * 1000 from ${this.#schema}earlier_paid_rows e
-                where e.bucket = ${openBucketSql} and ${idHashSql} = any (e.hashes)) end as "openAtStartMs"
+              case when ${optional('installments')} is true then (select extract(epoch from min(e.recorded_at))::float8 * 1000 from ${this.#schema}earlier_paid_rows e
+                where e.bucket in (-1, ${openBucketSql}) and (${idHashSql} = any (e.hashes) or ${named(notBefore)}::timestamptz < e.recorded_at)) end as "openAtStartMs"
               ${this.#payersSql ? `, r.account::text as account, ${this.#payersSql} as payers` : ''}
               ${description ? `, left(${named(description)}::text, 200) as description` : ''}
               ${link ? `, ${named(link)}::text as link` : ''}

@@ -9,6 +9,7 @@ import { RecordsError } from '../../../workflow/records.ts'
 import { name, notOurs } from '../../../workflow/resolution.ts'
 import type { AnyEvent, AnyHandler, DecideInput } from '../../../workflow/workflow.ts'
 import { otherAccount } from '../route/accounts.ts'
+import { holderOf } from '../route/former-names.ts'
 import { paymentJson } from '../route/read-report.ts'
 import { tagKey } from '../options/options.ts'
 import type { Payments } from '../options/payments.ts'
@@ -150,7 +151,7 @@ async function gatherSale(
 ): Promise<SaleParts> {
   const { object: id, payment, order, isReturn } = bodyOf(event)
   const account = otherAccount(setup.sources, event.source)
-  const wanted = { source: event.source.name ?? '', account, id }
+  const wanted = { source: await holderOf(setup, event.source, id, signal), account, id }
   if (isReturn) return (await fetchReturns(setup, wanted, signal)) ?? notFound(event)
   // A buyer who waits on the success page goes first at the provider's rate limit.
   const fetch = () => fetchSale(setup, { ...wanted, priority: priority.change }, signal)

@@ -5,6 +5,7 @@
 import type { Fact, PaymentFact, ProviderRecord } from '../../../workflow/records.ts'
 import { amountOf, idIn, listIn, recordIn, textIn, type Json } from './json-fields.ts'
 import { kindOfId } from './stripe-kinds.ts'
+import { reinstatedOf } from './reinstated.ts'
 
 /** The facts of a record; none for an event, which tells of a moment and not of now. */
 export function factsOfStripe(record: ProviderRecord): readonly Fact[] {
@@ -21,11 +22,14 @@ export function factsOfStripe(record: ProviderRecord): readonly Fact[] {
       return [invoiceFact(object)]
     case 'refund': {
       const standing = refundStanding(object)
-      return [{ fact: 'refund', id, payment, standing, ...moneyOf(object, 'amount') }]
+      const canceled = object['status'] === 'canceled' && { isCanceled: true }
+      return [{ fact: 'refund', id, payment, standing, ...moneyOf(object, 'amount'), ...canceled }]
     }
     case 'dispute': {
       const inquiry = textIn(object, 'status')?.startsWith('warning_') && { isInquiry: true }
-      return [{ fact: 'dispute', id, payment, standing: disputeStanding(object), ...inquiry }]
+      const restored = reinstatedOf(object)
+      const more = { ...inquiry, ...(restored !== undefined && { restored }) }
+      return [{ fact: 'dispute', id, payment, standing: disputeStanding(object), ...more }]
     }
     default:
       return []

@@ -21,7 +21,7 @@ export interface OpenDisputeInput {
 }
 
 /** How a dispute ends. */
-export type DisputeOutcome = 'won' | 'lost' | 'warning_closed' | 'prevented'
+export type DisputeOutcome = 'won' | 'partially_won' | 'lost' | 'warning_closed' | 'prevented'
 
 /** A bank disputes a charge: `charge.dispute.created`, and `charge.dispute.funds_withdrawn` for a chargeback. */
 export function openDispute(tx: Transaction, input: OpenDisputeInput): Stripe.Dispute {
@@ -67,10 +67,28 @@ export function closeDispute(tx: Transaction, id: string, outcome: DisputeOutcom
   if (inquiry !== (outcome === 'warning_closed')) {
     throw refused(`A dispute with a status of ${dispute.status} cannot end as ${outcome}.`)
   }
+  if (outcome === 'partially_won') return winRefundedPart(tx, dispute)
   const closed = tx.change(dispute, { status: outcome, is_charge_refundable: outcome !== 'lost' })
   tx.emit('charge.dispute.closed', closed)
   if (outcome === 'won') tx.emit('charge.dispute.funds_reinstated', closed)
   return closed
+}
+
+/** The dispute is lost, but the bank returns what the seller had already refunded. */
+function winRefundedPart(tx: Transaction, dispute: Stripe.Dispute): Stripe.Dispute {
+  const { id: source, currency } = dispute
+  const refunded = tx.get('charge', dispute.charge as string).amount_refunded
+  if (refunded === 0) throw refused('Only the dispute of a refunded charge can be partially won.')
+  const moves = [-dispute.amount, refunded].map((amount) => ({
+    ...{ id: tx.id('transaction'), object: 'balance_transaction', type: 'adjustment' },
+    ...{ amount, currency, source, created: tx.now },
+  }))
+  const closed = tx.change(dispute, {
+    status: 'lost',
+    balance_transactions: moves as Stripe.BalanceTransaction[],
+  })
+  tx.emit('charge.dispute.closed', closed)
+  return tx.emit('charge.dispute.funds_reinstated', closed)
 }
 
 /** The seller submits evidence for a dispute or an inquiry: `charge.dispute.updated`. */
