@@ -35,6 +35,24 @@ function expected({ stripe }: Store, sales: ModelSale[], subject: string) {
   return Object.fromEntries(Object.entries(held).filter(([, amount]) => amount !== 0))
 }
 
+/** The sale's findings. A refund repeats a failed one's amount only if it returns all that is left. */
+function expectedReturns({ stripe }: Store, { paymentIntent, total }: ModelSale) {
+  const amounts = (kind: 'refund' | 'dispute', status: string) =>
+    stripe
+      .all(kind)
+      .flatMap((each) =>
+        each.payment_intent === paymentIntent && each.status === status ? each.amount : [],
+      )
+  const [failed, succeeded] = [amounts('refund', 'failed'), amounts('refund', 'succeeded')]
+  const left = [...succeeded, ...amounts('dispute', 'lost')].reduce(
+    (rest, each) => rest - each,
+    total,
+  )
+  if (left < 0) return ['refund_excess']
+  const isOwed = failed.length > 0 && left > 0 && amounts('dispute', 'needs_response').length === 0
+  return isOwed ? ['refund_failed'] : []
+}
+
 /** One subject's life at Stripe. Each `yield` lets other lives and deliveries happen. */
 function* life(store: Store, sales: ModelSale[], subject: string, below: (n: number) => number) {
   const { stripe } = store
@@ -129,5 +147,12 @@ test.each(seeds)('seed %i', async (seed) => {
   expect((await store.findings()).filter((kind) => !ofReturns.includes(kind))).toEqual(
     loss === 'none' ? [] : canceled.map(() => 'money_forfeited'),
   )
+  await store.reconcile()
+  for (const sale of sales) {
+    const found =
+      await store.column(`select kind from findings join ledger_payments using (order_id)
+      where payment_id = '${sale.paymentIntent}' and state = 'open' and kind in ('refund_failed', 'refund_excess')`)
+    expect(found, sale.paymentIntent).toEqual(expectedReturns(store, sale))
+  }
   expect(await store.failedChecks()).toEqual([])
 })

@@ -70,6 +70,8 @@ export interface Bill {
   readonly due: number
   readonly currency?: string
   readonly refunded: number
+  /** On Stripe: those that have not failed. */
+  readonly refunds?: readonly { readonly id: string; readonly amount: number }[]
   readonly dispute?: 'open' | 'won' | 'lost' | undefined
   readonly lines: readonly Line[]
   /** Metered units, including free ones. */
@@ -113,6 +115,7 @@ export interface Provider {
   setCanceling(of: Subscription, isCanceling: boolean): void
   end(of: Subscription): void
   refund(bill: Bill, amount: number): void
+  failRefund?(id: string): void
   dispute(bill: Bill, status: 'open' | 'won' | 'lost'): void
   pause?(of: Subscription): void
   schedule?(of: Subscription, choice: Choice): void

@@ -3,7 +3,7 @@ import { partsOf } from '../../src/hookledger.ts'
 import { auditChecks, defaultAuditLimits, runCheck } from '../../src/operator/audit/audit.ts'
 import { day, hour, minute, sum } from './books.ts'
 import { Life } from './life.ts'
-import { checkFindings, checkLosses, checkTakings } from './oracle/findings.ts'
+import { checkDebt, checkFindings, checkLosses, checkTakings } from './oracle/findings.ts'
 import { demand, Violation } from './oracle/history.ts'
 import { watchExpiry } from './page.ts'
 import { isStripe, type Script } from './script.ts'
@@ -114,6 +114,7 @@ async function finish(life: Life): Promise<void> {
     demand(result.holds, `the audit fails (${check.name})`, result)
   }
   checkFindings(life.books(), history, life.findings, open)
+  checkDebt(life.books(), history, open)
   checkLosses(life.books(), history, open)
 }
 

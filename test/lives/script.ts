@@ -66,6 +66,9 @@ export interface Step extends Choice {
   readonly hours?: number
   /** Counts back from the newest sale. */
   readonly nth?: number
+  /** For `failRefund`: `billing.refund` makes it, and support repeats it. */
+  readonly byApp?: boolean
+  readonly again?: boolean
   readonly won?: boolean
   readonly byTeam?: boolean
   readonly webhooks?: 'lost' | 'reversed' | 'twice'
@@ -169,6 +172,7 @@ export function productsOf(shop: Shop, release: number): Record<string, Product>
 const corrections = [
   'refund',
   'dashboardRefund',
+  'failRefund',
   'dispute',
   'closeDispute',
   'move',
@@ -326,11 +330,20 @@ export function generate(seed: number): Script {
     maybe(onStripe && (stripe.orders ? 0.7 : 0.2), { do: 'rollback', hours: pick(5, 120, 400) }),
     maybe(onStripe && 0.3, { do: 'collect' }),
   ]
-  for (const step of mishaps.filter((each) => each !== undefined)) {
+  const insert = (step: { do: string }, webhooks?: 'lost' | 'reversed' | 'twice'): void => {
     const last = steps.findIndex((each) => each.do === 'addSupport')
     const at = Math.floor(random() * (last < 0 ? steps.length : last))
-    steps.splice(at, 0, { ...step, webhooks: undefined })
+    steps.splice(at, 0, { ...step, webhooks })
   }
+  for (const step of mishaps) if (step) insert(step)
+  const failure = {
+    do: 'failRefund',
+    ...refund(),
+    byApp: maybe(0.5, true),
+    again: maybe(0.4, true),
+  }
+  if (maybe(onStripe && hasCorrections && 0.7, true))
+    insert(failure, maybe(0.3, 'lost', 'reversed', 'twice'))
   // JSON drops the undefined fields.
   return JSON.parse(
     JSON.stringify({

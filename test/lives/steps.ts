@@ -396,6 +396,27 @@ export const steps: Record<string, Act> = {
     )
   }),
   dashboardRefund: returning((life, _, bill, amount) => life.provider.refund(bill, amount)),
+  /** A refund fails an hour after its success. Support may then refund the same amount in the dashboard. */
+  async failRefund(life, { byApp = false, again, ...step }) {
+    const all = () =>
+      life
+        .books()
+        .bills.flatMap((bill) => (bill.refunds ?? []).map((each) => ({ ...each, bill: bill.id })))
+    const known = all().map(({ id }) => id)
+    await steps[byApp ? 'refund' : 'dashboardRefund']!(life, step)
+    const made = all().find(({ id }) => !known.includes(id))
+    if (!made) return
+    await life.pass(hour)
+    life.provider.failRefund!(made.id)
+    life.history.failedRefund = { ...made, isRequested: byApp, known }
+    await life.settle()
+    if (!again) return
+    await life.pass(hour)
+    life.provider.refund(
+      life.books().bills.find(({ id }) => id === made.bill)!,
+      made.amount,
+    )
+  },
   dispute: returning((life, _, bill) => bill.refunded === 0 && dispute(life, bill, 'open')),
   closeDispute(life, { won }) {
     const bill = life

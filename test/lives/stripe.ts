@@ -130,6 +130,7 @@ export async function openStripe(shop: Shop): Promise<Provider> {
     },
     end: ({ id }) => double.cancelSubscription(id),
     refund: ({ id }, amount) => double.refund({ paymentIntent: intentOf(double, id), amount }),
+    failRefund: (id) => double.failRefund(id),
     dispute({ id }, status) {
       const paymentIntent = intentOf(double, id)
       const dispute = double.all('dispute').find((each) => each.payment_intent === paymentIntent)
@@ -333,13 +334,19 @@ function intentOf(double: StripeDouble, sale: string): string {
   return String((payment ?? double.find('checkout.session', sale))?.payment_intent)
 }
 
-function returnsOf(double: StripeDouble, sale: string): Pick<Bill, 'refunded' | 'dispute'> {
+function returnsOf(
+  double: StripeDouble,
+  sale: string,
+): Pick<Bill, 'refunded' | 'refunds' | 'dispute'> {
   const intent = intentOf(double, sale)
   const status = double.all('dispute').find((each) => each.payment_intent === intent)?.status
+  const refunds = double
+    .all('refund')
+    .filter((each) => each.payment_intent === intent && each.status !== 'failed')
+    .map(({ id, amount }) => ({ id, amount }))
   return {
-    refunded: sum(double.all('refund'), (each) =>
-      each.payment_intent === intent ? each.amount : 0,
-    ),
+    refunds,
+    refunded: sum(refunds, ({ amount }) => amount),
     dispute: status === 'needs_response' ? 'open' : (status as Bill['dispute']),
   }
 }

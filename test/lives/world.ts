@@ -6,6 +6,7 @@ import pg from 'pg'
 import { migrate } from '../../src/postgres/schema/migrate.ts'
 import { createDatabase } from '../../src/postgres/connection/pool.ts'
 import { reusePlans } from '../support/reuse-plans.ts'
+import { shareClock } from '../support/shared-clock.ts'
 
 export interface World {
   readonly pool: pg.Pool
@@ -18,28 +19,11 @@ export interface World {
 /** Every life starts here, so that its months have the same lengths on every run. Some simulators know no leap years. */
 const firstDay = Date.parse('2032-12-20T09:00:00Z')
 
-const shifted = (name: string, volatility: string): string => `
-  alter function pg_catalog.${name}() rename to real_${name};
-  create function pg_catalog.${name}() returns timestamptz language plpgsql ${volatility} as $$ begin
-    return real_${name}() + pg_sequence_last_value('public.ahead_ms') * interval '1 millisecond';
-  end $$;`
-
 /** It changes `Date`, `pg` and the time functions of this empty database, so use them for nothing else. */
 export async function openWorld(url: string): Promise<World> {
   const pool = new pg.Pool({ connectionString: url, max: 4, idleTimeoutMillis: 0 })
   reusePlans()
-  await pool.query(`create sequence public.ahead_ms minvalue -9000000000000000;
-    ${shifted('now', 'stable')} ${shifted('statement_timestamp', 'stable')} ${shifted('clock_timestamp', 'volatile')}`)
-  const realNow = Date.now
-  let aheadMs = 0
-  Date.now = () => realNow() + aheadMs
-  globalThis.Date = new Proxy(Date, {
-    construct: (real, given) => Reflect.construct(real, given.length > 0 ? given : [Date.now()]),
-  })
-  const setTime = async (ms: number): Promise<void> => {
-    aheadMs = Math.round(ms) - realNow()
-    await pool.query(`select setval('public.ahead_ms', ${aheadMs})`)
-  }
+  const setTime = await shareClock(pool)
   await setTime(firstDay - 3_600_000)
   await migrate(createDatabase(pool, 'hookledger'), { environment: 'test', partitionsAheadDays: 1 })
   const { rows: tables } = await pool.query(`select relname from pg_class

@@ -121,6 +121,26 @@ export function checkLosses(books: Books, history: History, open: readonly Findi
     demand(isOpen(/paid_time_cut/), 'an early end is forgotten', last)
 }
 
+/** `refund_failed` is open exactly while the buyer is owed the refund. */
+export function checkDebt(
+  { bills }: Books,
+  { failedRefund: failed }: History,
+  open: readonly Finding[],
+): void {
+  const bill = bills.find(({ id }) => id === failed?.bill)
+  if (!failed || !bill) return
+  const isRepeated = bill.refunds!.some(
+    ({ id, amount }) => amount === failed.amount && !failed.known.includes(id),
+  )
+  const isOwed =
+    bill.refunded < bill.due &&
+    (bill.dispute ?? 'won') === 'won' &&
+    (failed.isRequested || !isRepeated)
+  const found = open.filter(({ kind }) => kind === 'refund_failed')
+  demand(isOwed || found.length === 0, 'false alarm (refund_failed)', found)
+  demand(!isOwed || found.length === 1, 'a failed refund is not reported', failed)
+}
+
 /** `seen` has every finding that was open after any reconciliation run, and `open` those of the last. */
 export function checkFindings(
   books: Books,
@@ -188,6 +208,8 @@ export function checkFindings(
     history.seenInRollback.has(id) && !open.some((each) => each.id === id)
   const judges: Record<string, (finding: Finding) => boolean> = {
     money_forfeited: isForfeited,
+    refund_failed: ({ evidence }) =>
+      'refunds' in evidence && evidence.refunds === history.failedRefund?.id,
     unexplained_money: wasUnserved,
   }
   for (const finding of seen) {

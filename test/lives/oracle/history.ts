@@ -48,6 +48,9 @@ export class History {
   readonly orderedSinceCancel = new Set<string>()
   /** The subject that remains after a merge. */
   mergedInto: string | undefined
+  /** `known` are the refunds that had been made when it failed. */
+  failedRefund:
+    { id: string; bill: string; amount: number; isRequested: boolean; known: string[] } | undefined
   cardWorks = true
 
   constructor(shop: Shop) {
