@@ -5,6 +5,7 @@ import { cached } from '../shared/cached.ts'
 import { count, digits, queryView, text, time, type View } from '../shared/columns.ts'
 import { readRoute, type ApiRoute } from '../shared/route.ts'
 import { rangePlans, recentPaymentsSql } from './recent-payments.ts'
+import { requireFittingPeriod } from './report-size.ts'
 
 const figuresDay = z.strictObject({
   /** The payment date, in UTC. */
@@ -26,14 +27,19 @@ const sumsSql = `count(*) as payments, count(*) filter (where is_served) as serv
 /** A day without payments has no row. */
 export async function shopFigures(db: Database): Promise<Figures> {
   const today = new Date().toISOString().slice(0, 10)
+  const from = new Date(Date.parse(today) - 29 * 86_400_000).toISOString()
   const statement = {
     text: `select (paid_at at time zone 'UTC')::date::text as day, currency, ${sumsSql}
       from (${recentPaymentsSql(db.schema)}) p where paid_at >= $1::timestamptz group by 1, 2 order by 1, 2`,
-    values: [new Date(Date.parse(today) - 29 * 86_400_000).toISOString()],
+    values: [from],
   }
-  const days = await db.transaction((tx) => queryView(tx, figuresDay, statement), {
-    setup: rangePlans,
-  })
+  const days = await db.transaction(
+    async (tx) => {
+      await requireFittingPeriod(db.schema, tx, from)
+      return queryView(tx, figuresDay, statement)
+    },
+    { setup: rangePlans },
+  )
   return { today, days }
 }
 

@@ -10,6 +10,7 @@ import { readRoute, type ApiRoute } from '../shared/route.ts'
 import { refundsSql } from './export.ts'
 import { isRunningSql, joinedSql, planProductsSql, soldProductsSql } from './products.ts'
 import { rangePlans, recentPaymentsSql, recordedFromSql } from './recent-payments.ts'
+import { requireFittingPeriod } from './report-size.ts'
 import { invalidInput } from '../shared/errors.ts'
 
 const salesDay = z.strictObject({
@@ -64,9 +65,13 @@ function salesByDay(
       from (${refundsSql(s)} and f.recorded_at >= ${recordedFromSql(s)} offset 0) p
       where not reversed and refunded_at >= $1::timestamptz and refunded_at < $2::timestamptz group by 1, 2, 3) t
     group by t.day, product, currency order by t.day, product, currency`
-  return db.transaction((tx) => queryView(tx, salesDay, { text, values: [from, to] }), {
-    setup: rangePlans,
-  })
+  return db.transaction(
+    async (tx) => {
+      await requireFittingPeriod(s, tx, from)
+      return queryView(tx, salesDay, { text, values: [from, to] })
+    },
+    { setup: rangePlans },
+  )
 }
 
 const subscribersByPlan = cached(30_000, (db) =>

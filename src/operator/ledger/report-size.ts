@@ -1,0 +1,33 @@
+/** Refuses a report that would only run into the statement timeout, and names a period that fits. */
+import { HookledgerError } from '../../core/errors.ts'
+import type { Executor } from '../../postgres/executor.ts'
+import { recordedFromSql } from './recent-payments.ts'
+
+/** About what the `busy-shop` benchmark reaches. */
+const paymentsPerMs = 30
+
+/**
+ * Only the start of the period matters, because a payment of any date may have been recorded since then.
+ *
+ * @throws HookledgerError HKL_API_TOO_SLOW
+ */
+export async function requireFittingPeriod(s: string, tx: Executor, from: string): Promise<void> {
+  // The period that it names has two thirds of the limit, so that it also fits on a slower server.
+  const [excess] = await tx.query<{ most: number; fitting: string | null }>({
+    text: `select most::float8, (select case when day <= (${s}billing_time() at time zone 'UTC')::date then day::text end from (
+          select ((recorded_at + (${s}billing_time() - now())) at time zone 'UTC')::date + 2 as day
+          from (select recorded_at from ${s}ledger_payments order by decision_id desc offset most * 2 / 3 limit 1) p) d) as fitting
+      from (select (extract(epoch from current_setting('statement_timeout')::interval) * ${1000 * paymentsPerMs})::bigint as most) t
+      where most > 0 and most < (select count(*) from (
+        select from ${s}ledger_payments where recorded_at >= ${recordedFromSql(s)} limit most + 1) p)`,
+    values: [from],
+  })
+  if (excess === undefined) return
+  const { most, fitting } = excess
+  const shorter =
+    fitting === null ? '' : `begin the period of the Sales page on ${fitting} or later, or `
+  throw new HookledgerError(
+    'HKL_API_TOO_SLOW',
+    `more than ${most.toLocaleString('en-US')} payments were recorded since the start of this period, which is too many for a page: ${shorter}use the export of payments ("hookledger export payments")`,
+  )
+}
