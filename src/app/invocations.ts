@@ -15,7 +15,7 @@ import type { RestoreCheck } from '../maintenance/restore-check.ts'
 import { describeDatabaseError } from '../postgres/sqlstate.ts'
 import { outOfTime } from '../reconciliation/provider/client.ts'
 import type { ReconcileReport } from '../reconciliation/report.ts'
-import { reconcileCondition } from '../reconciliation/schedule/due.ts'
+import { reconcileCondition, type ChecksWithoutApi } from '../reconciliation/schedule/due.ts'
 import type { Reconciler, ReconcilerOptions } from '../reconciliation/reconciler.ts'
 import type { Job } from '../runtime/jobs.ts'
 import { userFunctionsOf } from '../runtime/user-functions.ts'
@@ -41,6 +41,7 @@ export interface RunOnceResult extends WorkDone {
 export interface InvocationParts {
   readonly signals: Signals
   readonly config: AppConfig
+  features(which: 'configured'): Promise<readonly ChecksWithoutApi[]>
   runOnceParts(): Promise<RunOnceParts>
   reconciler(options: ReconcilerOptions): Promise<Reconciler>
   readonly restoreCheck: RestoreCheck
@@ -129,9 +130,10 @@ export class Invocations {
       work: { ...parts.work, onLookupFailed },
     }
     try {
-      const result = await (checks
+      const done = await (checks
         ? this.#withChecks(watched, until, failures)
         : drain(watched, until))
+      const result = { ...done, idle: done.idle && !parts.jobs.some((job) => job.hasWorkLeft?.()) }
       return failures.size === 0 ? result : { ...result, failures: [...failures] }
     } finally {
       await parts.work.functions.finished(until - performance.now(), { since })
@@ -153,10 +155,11 @@ export class Invocations {
       const decided = await decideGathering(parts, until)
       recovered += decided
     }
+    const features = await this.#parts.features('configured')
     const reconcile: Job = {
       name: 'reconcile',
       phase: 'periodic',
-      condition: reconcileCondition(parts.db.schema, this.#parts.config, 'resumes'),
+      condition: reconcileCondition(parts.db.schema, this.#parts.config, features, 'resumes'),
       turn: async () => {
         reconciliation = await this.#parts
           .reconciler({ decide })

@@ -62,6 +62,7 @@ export async function shadowSubjects(
   db: Database,
   after: string,
   limit: number,
+  skipped: number = 0,
 ): Promise<{ readonly subject: string; readonly isYoung: boolean }[]> {
   const s = db.schema
   return db.query({
@@ -70,11 +71,11 @@ export async function shadowSubjects(
         select distinct e.subject from ${s}entitlements e
         join ${s}orders o on o.order_id = e.order_id
         join ${s}shadow_workflows h on h.workflow = o.workflow and h.ended_at is null
-        where e.subject > $1 order by e.subject limit $2::integer) n
+        where e.subject > $1 order by e.subject limit $2::integer offset $3::integer) n
       join ${s}entitlements e on e.subject = n.subject
       join ${s}orders o on o.order_id = e.order_id
       group by e.subject order by e.subject`,
-    values: [after, limit],
+    values: [after, limit, skipped],
   })
 }
 

@@ -3,21 +3,22 @@ import type { Database } from '../postgres/executor.ts'
 
 const batch = 500
 
-/** Indexes new events until none is left or `until` (by `performance.now()`) has passed. */
-export function indexCustomers(db: Database, until: number): Promise<void> {
+/** Indexes new events until none is left (true) or `until` (by `performance.now()`) has passed (false). */
+export function indexCustomers(db: Database, until: number): Promise<boolean> {
   return inBatches(db, 'index_customers', until)
 }
 
 /** Copies the buyers of the indexed sales from their payloads, in the same way. */
-export function keepBuyers(db: Database, until: number): Promise<void> {
+export function keepBuyers(db: Database, until: number): Promise<boolean> {
   return inBatches(db, 'keep_sale_buyers', until)
 }
 
-async function inBatches(db: Database, name: string, until: number): Promise<void> {
+async function inBatches(db: Database, name: string, until: number): Promise<boolean> {
   do {
     const [row] = await db.query<{ events: number }>({
       text: `select ${db.schema}${name}(${batch}) as events`,
     })
-    if (row?.events !== batch) return
+    if (row?.events !== batch) return true
   } while (performance.now() < until)
+  return false
 }

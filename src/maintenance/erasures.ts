@@ -21,14 +21,15 @@ export async function callErasure(
   return row?.result
 }
 
-/** Starts no erasure after `until` (by `performance.now()`). Run it after the customer index, which finds the events. */
-export async function continueErasures(db: Database, until: number): Promise<void> {
+/** Starts no erasure after `until` (by `performance.now()`), and then returns false. Run it after the customer index, which finds the events. */
+export async function continueErasures(db: Database, until: number): Promise<boolean> {
   await db.query({ text: `select ${db.schema}forget_matches()` })
   do {
     const [row] = await db.query<{ subject: string | null }>({
       text: `select ${db.schema}claim_erasure() as subject`,
     })
-    if (row?.subject == null) return
+    if (row?.subject == null) return true
     await callErasure(db, 'finish_erasure($1::text)', [row.subject])
   } while (performance.now() < until)
+  return false
 }

@@ -11,17 +11,27 @@ const dueAt = new WeakMap<object, number>()
 
 /** A failure of the index does not stop the erasures. */
 export function supportJob(db: Database, instance: object, keepsBuyers: boolean): Job {
+  let hasWorkLeft = false
   return {
     name: 'customer index',
     phase: 'periodic',
-    condition: `${db.schema}has_support_work()`,
+    // Older sales may still lack their buyers when no event is new.
+    condition: keepsBuyers ? 'true' : `${db.schema}has_support_work()`,
+    hasWorkLeft: () => hasWorkLeft,
     turn: async (until) => {
       const now = performance.now()
       if (now < (dueAt.get(instance) ?? 0)) return false
       dueAt.set(instance, now + indexEveryMs)
-      const budgetMs = Math.min(indexBudgetMs, (until - now) / 2)
-      await indexCustomers(db, now + budgetMs).finally(() => continueErasures(db, now + budgetMs))
-      if (keepsBuyers) await keepBuyers(db, now + budgetMs)
+      const end = now + Math.min(indexBudgetMs, (until - now) / 2)
+      const finished: boolean[] = []
+      try {
+        finished.push(await indexCustomers(db, end))
+      } finally {
+        finished.push(await continueErasures(db, end))
+      }
+      if (keepsBuyers) finished.push(await keepBuyers(db, end))
+      hasWorkLeft = finished.includes(false)
+      if (hasWorkLeft) dueAt.delete(instance)
       return false
     },
   }

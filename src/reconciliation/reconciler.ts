@@ -48,7 +48,7 @@ export function createReconciler(parts: ReconcileParts & { readonly poller?: Pol
     name: 'reconcile',
     minIdleMs: pollMs,
     maxIdleMs: pollMs,
-    watch: parts.poller?.when(reconcileCondition(db.schema, config)),
+    watch: parts.poller?.when(reconcileCondition(db.schema, config, parts.features)),
     signals,
     turn: async () => {
       const waitMs = await wait()
@@ -72,7 +72,8 @@ export function createReconciler(parts: ReconcileParts & { readonly poller?: Pol
       const leftMs = Math.min(maxTimerMs, Math.max(0, Math.ceil(until - performance.now())))
       // The second half of the time is for processing and comparing what was listed.
       const listUntil = until - leftMs / 2
-      return reconcileDue(setup, { signal: AbortSignal.timeout(leftMs), listUntil })
+      const checkUntil = until - leftMs / 4
+      return reconcileDue(setup, { signal: AbortSignal.timeout(leftMs), listUntil, checkUntil })
     },
     run: async (options) => emitRuns(signals, await reconcile(setup, options)),
   }
@@ -80,7 +81,7 @@ export function createReconciler(parts: ReconcileParts & { readonly poller?: Pol
 
 async function reconcileDue(
   setup: ReconcileSetup,
-  limits: Pick<RunOptions, 'signal' | 'listUntil'>,
+  limits: Pick<RunOptions, 'signal' | 'listUntil' | 'checkUntil'>,
 ): Promise<ReconcileReport | null> {
   const options = { ...limits, actor: `reconciler:${process.pid}` }
   const due = await openDueRuns(setup, options)

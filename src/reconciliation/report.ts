@@ -21,6 +21,8 @@ export interface RunOptions {
   readonly signal?: AbortSignal | undefined
   /** When to stop listing and save a continuation, by `performance.now()`. */
   readonly listUntil?: number | undefined
+  /** When to stop checking orders, so that the later stages get some time too. */
+  readonly checkUntil?: number | undefined
   readonly onProgress?: ((progress: RunProgress) => void) | undefined
 }
 

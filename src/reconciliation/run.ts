@@ -4,6 +4,7 @@
  */
 import { reach } from '../core/failpoints.ts'
 import { runChecks } from './checks/checks.ts'
+import { CheckProgress } from './checks/progress.ts'
 import { compare } from './compare/compare.ts'
 import type { FetchRecord } from './compare/judge.ts'
 import { escalateOverdue } from './findings/escalate.ts'
@@ -45,7 +46,13 @@ export async function reconcile(
     )
     // The remaining stages belong to no source, so the first one reports them.
     const [first] = runs
-    if (first === undefined || first.signal.aborted) return
+    if (first === undefined) return
+    // The daily work is stored even if the time is up, because no later part of the run would do that.
+    const isDaily = (run: SourceRun): boolean => run.plan.hasEnded && !run.isRoutine
+    if (first.signal.aborted && (options.listUntil === undefined || !runs.some(isDaily))) {
+      for (const { steps } of runs) if (!steps.isOutOfTime) steps.interrupt()
+      return
+    }
     const from = new Date(Math.min(...runs.map(({ plan }) => plan.newFrom.getTime())))
     const recoveries = sources.map(({ recovery }) => recovery)
     await first.guard(() => reconcileDatabase(setup, first, from, recoveries))
@@ -108,15 +115,18 @@ async function reconcileDatabase(
   from: Date,
   recoveries: readonly Recovery[],
 ): Promise<void> {
-  const { now: to, signal } = run
+  const { now: to, signal, isRoutine } = run
   // 5. Check the stored data. A subscription whose access looks wrong is fetched before it is reported.
   // A new check goes into the list in checks/checks.ts.
   const verify = async (orderIds: readonly string[]): Promise<ReadonlySet<string>> => {
     for (const recovery of recoveries) await recovery.refreshSuspects(orderIds)
     return verifiedSuspects(setup.db, orderIds)
   }
-  const isRoutine = run.options.how === 'scheduled'
-  run.count(await runChecks(setup, { from, to, signal, isRoutine, verifySuspects: verify }))
+  const progress = await CheckProgress.load(setup, run, from)
+  run.count(
+    await runChecks(setup, { from, to, signal, isRoutine, progress, verifySuspects: verify }),
+  )
+  await progress.save()
   for (const { checks } of setup.features) await run.guard(async () => checks?.last?.(setup, run))
   // 6. Act on the findings: apply the automatic repairs, and escalate what is overdue.
   run.counts.repaired += (await setup.autoRepair?.(signal)) ?? 0

@@ -2,7 +2,7 @@
  * Builds what reconciliation needs from one configuration. No stage imports this file: each declares
  * the part that it uses, and `run.ts` passes it in.
  */
-import { sourceLookup, type ConfiguredSource } from '../providers/known-source.ts'
+import { sourceLookup } from '../providers/known-source.ts'
 import type { Signals } from '../core/signals.ts'
 import { contentOf } from '../engine/shared/stored-events.ts'
 import { Ledger } from '../ledger/ledger.ts'
@@ -14,18 +14,15 @@ import type { CheckDeps, FeatureChecks } from './checks/check.ts'
 import type { EscalationDeps } from './findings/escalate.ts'
 import { FindingsWriter } from './findings/write.ts'
 import { Preview } from './preview/preview.ts'
-import type { ApiSource } from './provider/sources.ts'
 import type { RecoveredEvents } from './recover/recovered-events.ts'
 import type { FeatureRecovery, RecoverDeps } from './recover/recover.ts'
 import type { ScheduleDeps } from './schedule/schedule.ts'
 import type { SourceRun } from './schedule/source-run.ts'
-import { noRecords } from '../workflow/records.ts'
+import { reconciledSources, type ChecksWithoutApi } from './schedule/due.ts'
 import type { ReconcileConfig } from './settings.ts'
 
 /** What a feature adds to reconciliation. */
-export interface ReconcileFeature {
-  /** Whether its checks must run for this source even if no source has an API. */
-  readonly checksWithoutApi?: (source: string) => boolean
+export interface ReconcileFeature extends ChecksWithoutApi {
   readonly checks?: FeatureChecks & {
     /** Runs before any source is read. */
     first?(setup: ReconcileSetup, run: SourceRun): Promise<void>
@@ -93,22 +90,4 @@ export function createSetup(parts: ReconcileParts): ReconcileSetup {
     addOperation: operationAdder(db.schema, installed.id, destinations),
     parse: (bytes) => contentOf(bytes, limits, 'fetch'),
   }
-}
-
-/** The app's rows are compared with the ledger even if no source has an API. */
-function reconciledSources(
-  sources: readonly ConfiguredSource[],
-  features: readonly ReconcileFeature[],
-): ApiSource[] {
-  const withApi = sources.filter(hasApiAccess)
-  const paying = sources.find(
-    ({ name, source }) =>
-      source.problem === undefined && features.some((each) => each.checksWithoutApi?.(name)),
-  )
-  if (withApi.length > 0 || paying === undefined) return withApi
-  return [{ ...paying, source: { ...paying.source, records: noRecords } }]
-}
-
-function hasApiAccess(source: ConfiguredSource): source is ConfiguredSource & ApiSource {
-  return source.source.records !== undefined && source.source.problem === undefined
 }

@@ -10,4 +10,6 @@ export interface Job {
   readonly phase?: 'sweep' | 'periodic'
   /** Starts no work after `until` (of `performance.now()`). Resolves whether what it did may have made more work due. */
   turn(until: number): Promise<boolean>
+  /** For a job that takes only a share of the time: whether its last turn left work. */
+  hasWorkLeft?(): boolean
 }

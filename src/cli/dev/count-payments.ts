@@ -61,7 +61,7 @@ export async function countPayments(
     { ...setup, settings: { ...setup.settings, lagMs: 0 } },
     source,
     { how: 'scheduled', actor: 'dev', signal },
-    { runId: randomUUID(), startedAt: now },
+    { runId: randomUUID(), how: 'scheduled', startedAt: now },
     now,
   )
   run.stopHeartbeat()

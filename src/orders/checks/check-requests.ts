@@ -46,6 +46,7 @@ export async function checkOldRequests(deps: OrdersCheckSetup, run: SourceRun): 
     if (last === undefined) return
     await checkRequests(deps, run, ids)
     await savePosition(db, 'order-requests', last)
+    run.advanced()
   }
 }
 

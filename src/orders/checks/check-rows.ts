@@ -93,6 +93,7 @@ async function visitDecided(check: RowCheck, position: string): Promise<void> {
     const ids = batch.map(([id]) => id)
     await visit(check, ids)
     await savePosition(db, 'app-orders', String(Math.min(settledMs, batch.at(-1)?.[1] ?? 0)))
+    check.run.advanced()
   }
   if (times.size > 0) await savePosition(db, 'app-orders', String(settledMs))
 }
@@ -101,12 +102,12 @@ async function visitInRotation(check: RowCheck, position: string): Promise<void>
   const { deps, run } = check
   const { rows } = deps.orders
   let after = position
-  for (let left = rotatedPerRun(run.options.how === 'scheduled'); left > 0; left -= batchSize) {
+  for (let left = rotatedPerRun(run.isRoutine); left > 0; left -= batchSize) {
     const ids = await inSnapshot(deps.db, (tx) => rows.idsAfter(tx, after, batchSize))
     await visit(check, ids)
     const next = ids.length < batchSize ? '' : (ids.at(-1) ?? '')
     if (next !== after) await savePosition(deps.db, 'app-rows', next)
-    if (next === '') return
+    if (next === '' || performance.now() >= (run.options.checkUntil ?? Infinity)) return
     after = next
   }
 }

@@ -5,11 +5,14 @@
 import type { RecoveredEvents } from '../../reconciliation/recover/recovered-events.ts'
 import { accountSource } from '../../reconciliation/provider/sources.ts'
 import type { SourceRun } from '../../reconciliation/schedule/source-run.ts'
+import { RecordsError } from '../../workflow/records.ts'
 import type { OrdersCheckSetup } from '../with-orders.ts'
-import { savePosition } from '../../reconciliation/checks/positions.ts'
+import { readPosition, savePosition } from '../../reconciliation/checks/positions.ts'
 
-/** The position is saved after each slice, so that runs with a time budget finish in the end. */
+/** The position is saved after each slice, and the cursor after each page, so that runs with a time budget finish in the end. */
 const sliceMs = 86_400_000
+
+type SavedPage = Readonly<{ fromMs: number; toMs: number; cursor: string }>
 
 export async function findEarlySales(
   { db, registry, orders }: OrdersCheckSetup,
@@ -31,18 +34,31 @@ export async function findEarlySales(
   // A webhook that is still under way fulfills its sale, so it gets the usual time to arrive.
   if (Number(row?.ms) >= run.settledBefore.getTime()) return
   const startMs = Math.max(createsFromMs, run.now.getTime() - (list.reachMs ?? Infinity))
+  const pagePosition = `early-sales-page:${name}`
+  const forgetLostCursor = async (error: unknown): Promise<never> => {
+    if (error instanceof RecordsError && error.trouble === 'cursor_lost')
+      await savePosition(db, pagePosition, 'null')
+    throw error
+  }
   for (let toMs = Number(row?.ms), lengthMs = sliceMs; toMs > startMs;) {
     const { sourceId } = await accountSource(db, run.source, account)
-    const [from, to] = [new Date(Math.max(startMs, toMs - lengthMs)), new Date(toMs)]
-    let [cursor, pages]: [string | null, number] = [null, 0]
+    const saved = JSON.parse((await readPosition(db, pagePosition)) ?? 'null') as SavedPage | null
+    const resumed = saved?.toMs === toMs ? saved : null
+    const fromMs: number = resumed?.fromMs ?? Math.max(startMs, toMs - lengthMs)
+    const [from, to] = [new Date(fromMs), new Date(toMs)]
+    let [cursor, pages]: [string | null, number] = resumed ? [resumed.cursor, 1] : [null, 0]
     do {
-      const page = await run.client.list({ kind: list.kind, account, from, to, cursor })
+      const page = await run.client
+        .list({ kind: list.kind, account, from, to, cursor })
+        .catch(forgetLostCursor)
       const events = page.records
         .flatMap((record) => source.records.eventsOf(record))
         .flatMap((event) => registry.followUps?.of({ name, account }, event, 'late') ?? [])
         .map((event) => ({ sourceId, event }))
       await recovered.store(events)
       ;[cursor, pages] = [page.next, pages + 1]
+      if (cursor !== null)
+        await savePosition(db, pagePosition, JSON.stringify({ fromMs, toMs, cursor }))
     } while (cursor !== null)
     toMs = from.getTime()
     lengthMs = pages === 1 ? lengthMs * 30 : sliceMs

@@ -45,14 +45,14 @@ export class UnsettledOrders {
   async fetchDue(fetch: (payment: PaymentKey) => Promise<RecordsError | null>): Promise<void> {
     if (this.#sourceIds.size === 0) return
     const { db, settings } = this.#deps
-    const { signal, steps, client, options, now } = this.#run
+    const { signal, steps, client, options, now, plan } = this.#run
     const throttle = createThrottle(settings.callsPerSecond, signal)
-    const ageMs = options.how === 'deep' ? 0 : settings.deepEveryMs
+    const dueBeforeMs = Math.max(+now - settings.deepEveryMs, plan.deepListedMs ?? 0)
     let callsLeft = Math.max(0, settings.callsPerPass - client.calls)
     const due = await db.query<{ id: string; is_recent: boolean }>({
       text: `select order_id as id, (select ${isRecentSql} from ${db.schema}orders o where o.order_id = u.order_id) is true as is_recent
         from ${db.schema}unsettled_orders u where fetched_at < $1::timestamptz order by fetched_at limit $2`,
-      values: [new Date(now.getTime() - ageMs).toISOString(), callsLeft],
+      values: [new Date(dueBeforeMs).toISOString(), callsLeft],
     })
     const unreachable = new Set<number>()
     for (const { id, is_recent: isRecent } of due) {
@@ -76,7 +76,8 @@ export class UnsettledOrders {
         values: [id],
       })
       callsLeft -= payments.length
-      if (callsLeft <= 0 || performance.now() >= (options.listUntil ?? Infinity)) return
+      if (callsLeft <= 0 || id === due.at(-1)?.id) return
+      if (performance.now() >= (options.checkUntil ?? Infinity)) return this.#run.continueLater()
     }
   }
 

@@ -172,6 +172,7 @@ export class WaitingOrders {
         text: `update ${db.schema}waiting_orders set fetched_at = now() where order_id = $1`,
         values: [id],
       })
+      this.#run.advanced()
       if (failure !== null)
         return void steps.problems.push(`fetching the payment of order ${id}: ${failure.message}`)
     }

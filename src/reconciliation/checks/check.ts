@@ -4,6 +4,7 @@ import type { Discrepancy, Resolution } from '../findings/discrepancy.ts'
 import { openFindings, type OpenFinding } from '../findings/read.ts'
 import type { CoveredWaits } from '../../engine/upkeep/wait-finding.ts'
 import type { RunDeps } from '../run-deps.ts'
+import type { CheckProgress } from './progress.ts'
 
 export interface CheckDeps extends RunDeps {
   readonly identityRetentionDays: number
@@ -19,6 +20,8 @@ export interface CheckWindow {
   readonly signal: AbortSignal
   /** The run is one of the frequent scheduled ones, and neither deep nor started by hand. */
   readonly isRoutine?: boolean
+  /** Without it, the checks read the whole period. */
+  readonly progress?: CheckProgress
   /** Has these subscriptions fetched, at most daily, and returns those that are now up to date. */
   readonly verifySuspects: (orderIds: readonly string[]) => Promise<ReadonlySet<string>>
 }

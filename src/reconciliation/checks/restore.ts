@@ -2,12 +2,13 @@
  * Follows the recovery from a restore or failover. Providers can replay only their own events, so the
  * finding never closes by itself: an operator has to repeat the app's lost writes, and dismiss it.
  */
+import { outOfTime } from '../provider/client.ts'
 import type { CheckDeps } from './check.ts'
 
 /**
  * Notes in the evidence that the providers' events are recovered, and closes the finding if it is also
  * dismissed. That takes a complete run over every kind of each source, begun after the lag had passed.
- * Returns the number of findings that were closed.
+ * Under a time budget, the parts of a run count together. Returns the number of findings that were closed.
  */
 export async function trackRestores({
   db,
@@ -20,15 +21,18 @@ export async function trackRestores({
   )
   const restores = (states: string): string =>
     `select finding_id, evidence from ${s}findings where kind = 'database_went_back' and ${states}`
+  const settled = `(f.evidence ->> 'noticed_at')::timestamptz + $2::bigint * interval '1 millisecond'`
   const rows = await db.query<{ id: string }>({
     text: `select f.finding_id::text as id
       from (${restores(`state in ('open', 'repairing') and not evidence ? 'provider_events'`)} union all ${restores(`state = 'dismissed'`)}) f
       where (select bool_and(exists (
           select from ${s}reconciliation_runs r where r.source = n.source and r.state = 'complete' and r.how <> 'range'
-            and r.coverage ?& n.kinds
-            and r.started_at >= (f.evidence ->> 'noticed_at')::timestamptz + $2::bigint * interval '1 millisecond'))
+            and r.started_at >= ${settled}
+            and (r.coverage ?& n.kinds or r.actor like 'reconciler:%' and n.kinds <@ array(
+              select jsonb_object_keys(p.coverage) from ${s}reconciliation_runs p
+              where p.source = r.source and p.started_at between ${settled} and r.started_at and (p.run_id = r.run_id or p.error = $3)))))
         from jsonb_to_recordset($1::text::jsonb) n(source text, kinds text[]))`,
-    values: [JSON.stringify(listed), settings.lagMs],
+    values: [JSON.stringify(listed), settings.lagMs, outOfTime],
   })
   if (rows.length === 0) return 0
   const updated = await db.query<{ state: string }>({

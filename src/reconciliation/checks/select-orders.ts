@@ -43,10 +43,15 @@ export async function checkSelectedOrders(
       compared += batch.length
     }
   }
-  await visitDecided(deps, window, check)
+  await visitDecided(deps, window, 'orders', check)
   // These orders became old enough in the window to be stuck.
-  const opened = `select o.order_id from ${deps.db.schema}orders o where o.opened_at >= $1::timestamptz and o.opened_at < $2::timestamptz`
-  await visitPeriod(deps, window, opened, deps.settings.stuckAfterMs, check)
+  const opened = `select o.order_id, o.opened_at as at from ${deps.db.schema}orders o where o.opened_at >= $1::timestamptz and o.opened_at < $2::timestamptz`
+  await visitPeriod(
+    deps,
+    window,
+    { name: 'stuck', statement: opened, backMs: deps.settings.stuckAfterMs },
+    check,
+  )
   await visitInRotation(deps, window, 'orders', check)
 
   const resolved: Resolution[] = []
@@ -70,31 +75,47 @@ export async function checkSelectedOrders(
 }
 
 /** Visits the orders with a decision in the window. An order may be visited more than once. */
-export function visitDecided(deps: CheckDeps, window: CheckWindow, visit: Visit): Promise<void> {
-  const decided = `select d.order_id from ${deps.db.schema}ledger_decisions d
-    where d.decided_at >= $1::timestamptz and d.decided_at < $2::timestamptz and d.order_id is not null`
-  return visitPeriod(deps, window, decided, 0, visit)
-}
-
-function visitPeriod(
-  { db }: CheckDeps,
-  { from, to, signal }: CheckWindow,
-  statement: string,
-  backMs: number,
+export function visitDecided(
+  deps: CheckDeps,
+  window: CheckWindow,
+  name: string,
   visit: Visit,
 ): Promise<void> {
-  const period = [from, to].map((time) => new Date(time.getTime() - backMs).toISOString())
-  return readByTime<{ order_id: string }>(db, statement, period, async (rows, tx) => {
-    const ids = rows.map((row) => row.order_id)
-    await visit(tx, ids)
-    return !signal.aborted
+  const decided = `select d.order_id, d.decided_at as at from ${deps.db.schema}ledger_decisions d
+    where d.decided_at >= $1::timestamptz and d.decided_at < $2::timestamptz and d.order_id is not null`
+  return visitPeriod(deps, window, { name, statement: decided, backMs: 0 }, visit)
+}
+
+/** Goes oldest first, and stops early only after it has advanced. */
+async function visitPeriod(
+  { db }: CheckDeps,
+  { from, to, progress }: CheckWindow,
+  { name, statement, backMs }: { name: string; statement: string; backMs: number },
+  visit: Visit,
+): Promise<void> {
+  const startMs = progress?.startMs(name) ?? from.getTime()
+  const period = [startMs, to.getTime()].map((ms) => new Date(ms - backMs).toISOString())
+  const text = `select order_id, floor(extract(epoch from at) * 1000)::float8 as ms from (${statement}) t order by ms`
+  let isFirst = true
+  let stoppedMs: number | undefined
+  await readByTime<{ order_id: string; ms: number }>(db, text, period, async (rows, tx) => {
+    const atMs = Number(rows[0]?.ms) + backMs
+    if (!isFirst && atMs > startMs && progress?.isOver) stoppedMs = atMs
+    else
+      await visit(
+        tx,
+        rows.map((row) => row.order_id),
+      )
+    isFirst = false
+    return stoppedMs === undefined
   })
+  progress?.reached(name, stoppedMs)
 }
 
 /** Visits the next share of all orders. Each `name` has its own position, which concurrent runs may repeat. */
 export async function visitInRotation(
   { db }: CheckDeps,
-  { signal, isRoutine }: CheckWindow,
+  { progress, isRoutine }: CheckWindow,
   name: string,
   visit: Visit,
 ): Promise<void> {
@@ -110,9 +131,8 @@ export async function visitInRotation(
       await visit(tx, batch)
       return batch
     })
-    if (signal.aborted) break
     after = ids[batchSize - 1] ?? ''
-    if (after === '') break
+    if (after === '' || progress?.isOver) break
   }
   if (after !== start) await savePosition(db, name, after)
 }

@@ -32,6 +32,10 @@ export class Steps {
     return this.problems.includes(outOfTime)
   }
 
+  get isInterrupted(): boolean {
+    return this.problems.includes(interrupted)
+  }
+
   /** `name` is stored in `key_refused` findings, which close when a step of that name succeeds. */
   async attempt(name: string, step: () => Promise<void>): Promise<void> {
     try {
@@ -63,7 +67,7 @@ export class Steps {
 
   /** An aborted run that made progress counts as out of time, which callers treat as normal. */
   reportAsOutOfTime(): void {
-    if (!this.problems.includes(interrupted)) return
+    if (!this.isInterrupted) return
     const others = this.problems.filter((each) => each !== interrupted && each !== outOfTime)
     this.problems.splice(0, Infinity, ...others, outOfTime)
   }

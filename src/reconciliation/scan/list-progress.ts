@@ -97,10 +97,10 @@ function rangeProgress(
  */
 async function eventProgress(deps: RunDeps, run: ListRun, list: RecordList): Promise<ListProgress> {
   const { schema } = deps.db
-  let checkpoint = await read(deps, list)
+  let checkpoint = await listCheckpoint(deps, list)
   const newFrom = checkpoint.through
   const begun = await begin(deps, run, list, checkpoint, checkpoint.position)
-  checkpoint = begun ?? (await read(deps, list))
+  checkpoint = begun ?? (await listCheckpoint(deps, list))
   let pending = checkpoint
   return {
     get position() {
@@ -117,7 +117,7 @@ async function eventProgress(deps: RunDeps, run: ListRun, list: RecordList): Pro
     },
     committed: () => void (checkpoint = pending),
     async reload() {
-      const stored = await read(deps, list)
+      const stored = await listCheckpoint(deps, list)
       const hasPendingVersion = pending !== checkpoint && stored.version === pending.version
       const isUnmoved = stored.version === checkpoint.version
       checkpoint = pending = stored
@@ -138,7 +138,7 @@ async function objectProgress(
   list: RecordList,
 ): Promise<ListProgress> {
   const { schema } = deps.db
-  let checkpoint = await read(deps, list)
+  let checkpoint = await listCheckpoint(deps, list)
   const newFrom = checkpoint.through
   const resumed = checkpoint.isUncompared ? null : checkpoint.position
   const begun = await begin(deps, run, list, checkpoint, resumed)
@@ -168,7 +168,7 @@ async function objectProgress(
     },
     committed: () => void ({ checkpoint, position } = pending),
     async reload() {
-      const stored = await read(deps, list)
+      const stored = await listCheckpoint(deps, list)
       if (isOwner && stored.version === pending.checkpoint.version && stored.runId === run.runId) {
         checkpoint = pending.checkpoint
         position = pending.position
@@ -181,7 +181,7 @@ async function objectProgress(
       if (window === null) return
       const closing = closingMove(window, postponed?.createdAt ?? null, checkpoint, deps)
       for (let attempts = 0; attempts < 10; attempts++) {
-        if (attempts > 0 || !isOwner) checkpoint = await read(deps, list)
+        if (attempts > 0 || !isOwner) checkpoint = await listCheckpoint(deps, list)
         // Another run's position stays, so that it can continue.
         const isOwn = checkpoint.runId === run.runId
         const move = { position: isOwn ? null : checkpoint.position, ...closing }
@@ -191,7 +191,7 @@ async function objectProgress(
   }
 }
 
-async function read(
+export async function listCheckpoint(
   { db }: RunDeps,
   { sourceId, kind, notBefore }: RecordList,
 ): Promise<Checkpoint> {

@@ -6,6 +6,7 @@ import { reach } from '../../core/failpoints.ts'
 import { RecordsError, type RecordPage } from '../../workflow/records.ts'
 import { retryPause } from '../../runtime/retry.ts'
 import { isTransient, maxPauseMs, retryForMs, retryTransient } from '../retry-transient.ts'
+import type { RunTrigger } from '../report.ts'
 import type { RunDeps } from '../run-deps.ts'
 import type { SourceRun } from '../schedule/source-run.ts'
 import { CheckpointLost, type ListProgress } from './list-progress.ts'
@@ -15,23 +16,24 @@ import { nextPosition, type Position } from './windows.ts'
 /** How often a slice starts over after the provider has expired its cursor. */
 const maxRestarts = 3
 
-/** Rejects with RecordsError, BudgetSpent, the signal's reason or a database error. */
+/** Stops after the page at which `until` has come. Rejects with RecordsError, BudgetSpent, the signal's reason or a database error. */
 export async function readList(
   deps: RunDeps,
   run: SourceRun,
   list: RecordList,
   progress: ListProgress,
   prepare: PreparePage,
+  { until = Infinity, how = run.options.how }: { until?: number; how?: RunTrigger } = {},
 ): Promise<void> {
   const { kind, account } = list
   const { pageSize, sliceMs } = deps.settings
-  if (progress.window !== null) run.coverage.begin(kind, progress.window)
+  if (progress.window !== null) run.coverage.begin(list, progress.window)
   let pages = 0
   let restarts = 0
   for (let at = progress.position; at !== null; at = progress.position) {
     run.signal.throwIfAborted()
     run.progress({ account, step: 'listing', kind, reached: at.sliceFrom, to: at.to })
-    const page = await requestPage(run, list, at, pageSize)
+    const page = await requestPage(run, list, at, pageSize, how)
     await reach('C1')
     if (page === null) {
       if (++restarts > maxRestarts) throw cursorKeepsExpiring(kind)
@@ -47,15 +49,17 @@ export async function readList(
     if (next === null) await reach('C6')
     run.coverage.page(kind, prepared.committed(), page.next === null)
     if (page.next === null) pages = restarts = 0
+    if (performance.now() >= until) return
   }
 }
 
 /** Null if the provider no longer knows the cursor. */
 async function requestPage(
-  { client, options: { how } }: SourceRun,
+  { client }: SourceRun,
   { kind, account }: RecordList,
   { sliceFrom: from, sliceTo: to, cursor }: Position,
   limit: number,
+  how: RunTrigger,
 ): Promise<RecordPage | null> {
   const isDeep = how === 'deep' || how === 'range'
   let page: RecordPage

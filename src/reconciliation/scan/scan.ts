@@ -9,6 +9,7 @@ import { retryTransient } from '../retry-transient.ts'
 import type { SourceRun } from '../schedule/source-run.ts'
 import { reportBeyondReach } from './beyond-reach.ts'
 import { openList } from './list-progress.ts'
+import { scanNewRecords } from './new-records.ts'
 import { eachOvertaking } from './overtaking.ts'
 import type { PageHandler, RecordList } from './page.ts'
 import { readList } from './read-list.ts'
@@ -29,6 +30,8 @@ export async function scan(
     const isPlatform = source.source.records.discovery !== undefined
     const { ids, accounts } = await (isPlatform ? selectAccounts : allAccounts)(deps, run)
     await handler.beforeLists([...ids.values()])
+    const lists = accounts.flatMap((each) => listsOf(deps, run, each, handler))
+    await scanNewRecords(deps, run, lists, handler)
     // The platform's own account comes first and alone, because it shows whether the key works.
     const others = isPlatform ? accounts.filter(({ account }) => account !== source.account) : []
     for (const each of accounts.slice(0, accounts.length - others.length))
@@ -46,27 +49,34 @@ async function scanAccount(
   handler: PageHandler,
 ): Promise<void> {
   const { steps, plan, unreadable } = run
-  const { account, sourceId, notBefore, objects } = selected
-  for (const kind of selectKinds(run)) {
-    // In slices, the day since an idle account was last read would cost four requests.
-    const isWhole = objects !== undefined || (kind.holds === 'events' && handler.isCatchingUp())
-    const list = { ...kind, account, sourceId, notBefore, ...(isWhole && { isNewestFirst: true }) }
+  const { account } = selected
+  for (const list of listsOf(deps, run, selected, handler)) {
     if (!steps.mayList || plan.isFinished(list) || unreadable.has(account)) continue
-    if (
-      kind.holds === 'objects' &&
-      (objects === 'none' || (objects && isUnneeded(deps, run, kind)))
-    )
-      continue
-    await steps.attempt(`${kind.kind} of ${account}`, () =>
+    await steps.attempt(`${list.kind} of ${account}`, () =>
       scanList(deps, run, list, handler).catch((error: unknown) => {
         // A restricted key may lack the permission for a kind that no workflow depends on.
         const isDenied = error instanceof KeyRefused && error.scope !== 'key'
-        if (isDenied && isUnneeded(deps, run, kind)) return
+        if (isDenied && isUnneeded(deps, run, list)) return
         if (run.signal.aborted || !unreadable.isolate(account, error)) throw error
       }),
     )
     await handler.settle(account)
   }
+}
+
+function listsOf(
+  deps: RunDeps,
+  run: SourceRun,
+  { account, sourceId, notBefore, objects }: SelectedAccount,
+  handler: PageHandler,
+): RecordList[] {
+  return selectKinds(run).flatMap((kind) => {
+    const isSkipped = objects === 'none' || (objects && isUnneeded(deps, run, kind))
+    if (kind.holds === 'objects' && isSkipped) return []
+    // In slices, the day since an idle account was last read would cost four requests.
+    const isWhole = objects !== undefined || (kind.holds === 'events' && handler.isCatchingUp())
+    return { ...kind, account, sourceId, notBefore, ...(isWhole && { isNewestFirst: true }) }
+  })
 }
 
 async function scanList(

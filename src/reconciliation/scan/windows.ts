@@ -45,7 +45,7 @@ export function planWindow({
 }
 
 /** Providers filter by whole seconds, so a bound inside a second would lose its records. */
-function wholeSecond(ms: number): Date {
+export function wholeSecond(ms: number): Date {
   return new Date(Math.floor(ms / 1000) * 1000)
 }
 

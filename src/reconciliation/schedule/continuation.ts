@@ -19,6 +19,10 @@ export interface Continuation {
   readonly localFromMs: number
   /** The same for each account of a platform. */
   readonly accountsFromMs?: readonly (readonly [string, number])[] | undefined
+  /** By list, the time up to which `scanNewRecords` has read ahead of the checkpoint. */
+  readonly newThroughMs?: Readonly<Record<string, number>> | undefined
+  /** When a deep run finished its lists. Its later parts list as a scheduled run does, and continue the checks. */
+  readonly deepListedMs?: number | undefined
 }
 
 /** The saved progress for a source, if there is any. */

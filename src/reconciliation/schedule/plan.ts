@@ -1,6 +1,7 @@
 /** What a run over one source still has to read and compare, given what its earlier invocations did. */
 import type { RunDeps } from '../run-deps.ts'
 import type { SeenRecords } from '../compare/seen-records.ts'
+import { outOfTime } from '../provider/client.ts'
 import type { ApiSource } from '../provider/sources.ts'
 import type { Steps } from '../provider/steps.ts'
 import { retryTransient } from '../retry-transient.ts'
@@ -17,14 +18,20 @@ interface PlannedRun extends ListRun {
   readonly unreadable: { has(account: string): boolean }
 }
 
+/** The `localFromMs` of a run that has only checks left. */
+const allCompared = Number.MAX_SAFE_INTEGER
+
 export class RunPlan {
   /** True if the run saves metered reads by listing no objects. */
   isEventsOnly = false
+  /** True once the lists have ended and were compared, so that no later invocation continues them. */
+  hasEnded = false
   readonly #deps: RunDeps
   readonly #run: PlannedRun
   /** The lists that this invocation read to their end. Only their windows may be closed. */
   readonly #read: { readonly list: RecordList; readonly progress: ListProgress }[] = []
   #finished: string[] = []
+  #newThroughMs: Record<string, number> = {}
   #resumed: Continuation | undefined
   #isSaved = false
 
@@ -46,6 +53,7 @@ export class RunPlan {
     if (saved.how !== how) this.isEventsOnly = false
     if (saved.how !== how || options.listUntil === undefined) return
     this.#finished = [...saved.finished]
+    this.#newThroughMs = { ...saved.newThroughMs }
     for (const hash of saved.compared) seen.compared.addHash(hash)
   }
 
@@ -56,6 +64,25 @@ export class RunPlan {
   finish(list: RecordList, progress: ListProgress): void {
     this.#read.push({ list, progress })
     this.#finished.push(`${list.kind} ${list.account}`)
+  }
+
+  newThroughMs({ kind, account }: RecordList): number {
+    return this.#newThroughMs[`${kind} ${account}`] ?? 0
+  }
+
+  readNewThrough({ kind, account }: RecordList, through: Date): void {
+    this.#newThroughMs[`${kind} ${account}`] = through.getTime()
+  }
+
+  /** When the deep run that this invocation is a part of finished its lists, if it has. */
+  get deepListedMs(): number | undefined {
+    const { options, steps, now } = this.#run
+    return options.how === 'deep' && !steps.isOutOfTime ? +now : this.#resumed?.deepListedMs
+  }
+
+  /** Whether this invocation read lists that an earlier part of its run had not already finished. */
+  get hasAdvanced(): boolean {
+    return this.#isSaved && !(this.hasEnded && this.#resumed?.localFromMs === allCompared)
   }
 
   /** The start of the period that no earlier run covered. */
@@ -91,13 +118,14 @@ export class RunPlan {
   async save(): Promise<void> {
     const { steps, options, seen } = this.#run
     this.#isSaved = true
+    this.hasEnded = !steps.isOutOfTime
     if (steps.isOutOfTime) {
       await this.#write({
         how: options.how,
         finished: this.#finished,
         confirmed: seen.confirmed.hashes(),
         compared: seen.compared.hashes(),
-        ...this.#uncompared(),
+        ...this.#carried(),
       })
     } else if (this.#resumed !== undefined) await this.#write(null)
   }
@@ -112,7 +140,7 @@ export class RunPlan {
 
   /** The next invocation repeats this one's listing, and skips what this one compared. */
   async saveAfterAbort(): Promise<void> {
-    if (this.#isSaved && this.#resumed !== undefined) return
+    if (this.#isSaved) return
     const { options, seen, steps } = this.#run
     const before = this.#resumed?.how === options.how ? this.#resumed : undefined
     const compared = seen.compared.hashes()
@@ -121,9 +149,24 @@ export class RunPlan {
       finished: before?.finished ?? [],
       confirmed: this.#resumed?.confirmed ?? [],
       compared,
-      ...this.#uncompared(),
+      ...this.#carried(),
     })
     if (compared.length > (before?.compared.length ?? 0)) steps.reportAsOutOfTime()
+  }
+
+  /** Makes the next invocation due at once. The checks keep their own positions. */
+  saveForChecks(): Promise<void> {
+    const { options, steps, now } = this.#run
+    // A deep run with any other problem is repeated from its start.
+    const isListed = options.how === 'deep' && steps.problems.every((each) => each === outOfTime)
+    return this.#write({
+      how: 'scheduled',
+      finished: [],
+      confirmed: [],
+      compared: [],
+      localFromMs: allCompared,
+      deepListedMs: isListed ? now.getTime() : this.#resumed?.deepListedMs,
+    })
   }
 
   get #isPlatform(): boolean {
@@ -139,11 +182,13 @@ export class RunPlan {
     return starts
   }
 
-  #uncompared(): Pick<Continuation, 'localFromMs' | 'accountsFromMs'> {
+  #carried(): Omit<Continuation, 'how' | 'finished' | 'confirmed' | 'compared'> {
     const { accountsFromMs } = this
     return {
       localFromMs: this.#uncomparedMs(),
       accountsFromMs: accountsFromMs && [...accountsFromMs],
+      newThroughMs: this.#newThroughMs,
+      deepListedMs: this.#resumed?.deepListedMs,
     }
   }
 

@@ -17,6 +17,7 @@ export interface NewRun {
 
 export interface OpenedRun {
   readonly runId: string
+  readonly how: RunTrigger
   readonly startedAt: Date
 }
 
@@ -36,12 +37,12 @@ export async function openDueRun(
   db: Database,
   run: Omit<NewRun, 'how'>,
   { everyMs, deepEveryMs }: { readonly everyMs: number; readonly deepEveryMs: number },
-): Promise<(OpenedRun & { readonly how: RunTrigger }) | null> {
+): Promise<OpenedRun | null> {
   await endSilentRuns(db, run.source)
   const how = (await isDeepDue(db, run.source, deepEveryMs)) ? 'deep' : 'scheduled'
   const opened = await insertRun(db, { ...run, how }, everyMs)
   if (opened !== null && how === 'deep') await dropOldRuns(db, run.source)
-  return opened === null ? null : { ...opened, how }
+  return opened
 }
 
 /** SQL that is true when {@link openDueRun} has a run to start or an abandoned run to end. */
@@ -68,7 +69,7 @@ async function insertRun(
   })
   return row === undefined
     ? null
-    : { runId: row.run_id, startedAt: new Date(Number(row.started_ms)) }
+    : { runId: row.run_id, how, startedAt: new Date(Number(row.started_ms)) }
 }
 
 /** An incomplete deep run is repeated, unless a finding shows that it would only fail again. */

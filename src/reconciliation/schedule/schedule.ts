@@ -19,7 +19,8 @@ export interface ScheduleDeps extends RunDeps {
 /** A run whose row {@link openDueRuns} has inserted. */
 export interface ScheduledRun extends OpenedRun {
   readonly source: string
-  readonly how: RunTrigger
+  /** Differs from the row's `how` in the parts of a deep run that follow its lists. */
+  readonly runsAs: RunTrigger
 }
 
 /** Inserts a run for each source that is due. Under a time budget, an unfinished run is always due. */
@@ -29,10 +30,12 @@ export async function openDueRuns(
 ): Promise<ScheduledRun[]> {
   const due: ScheduledRun[] = []
   for (const { name: source } of apiSources) {
-    const continues = listUntil !== undefined && (await readContinuation(db, source)) !== undefined
-    const intervals = continues ? { ...settings, everyMs: 0 } : settings
+    const saved = listUntil === undefined ? undefined : await readContinuation(db, source)
+    const intervals = saved ? { ...settings, everyMs: 0 } : settings
     const opened = await openDueRun(db, { source, actor }, intervals)
-    if (opened !== null) due.push({ ...opened, source })
+    if (opened === null) continue
+    const isListed = +opened.startedAt - (saved?.deepListedMs ?? -Infinity) < settings.deepEveryMs
+    due.push({ ...opened, source, runsAs: isListed ? 'scheduled' : opened.how })
   }
   return due
 }
@@ -52,12 +55,13 @@ export async function withSourceRuns(
   try {
     for (const source of sources) {
       const due = scheduled.find((run) => run.source === source.name)
-      const row = { source: source.name, how: due?.how ?? options.how, actor: options.actor }
+      const row = { source: source.name, how: due?.runsAs ?? options.how, actor: options.actor }
       const opened = due ?? (await retryTransient(() => openRun(db, row)))
       const now = await retryTransient(() => databaseNow(db))
       runs.push(new SourceRun(deps, source, { ...options, how: row.how, signal }, opened, now))
     }
     await stages(runs)
+    for (const run of runs) await run.guard(() => run.saveRest())
   } finally {
     ending.abort()
     for (const run of runs) run.stopHeartbeat()

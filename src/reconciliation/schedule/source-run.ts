@@ -39,22 +39,25 @@ export class SourceRun {
   /** The requests of takings, which have a budget of their own. */
   takingsCalls = 0
   readonly #db: Database
-  readonly #startedAt: Date
+  readonly #opened: OpenedRun
   readonly #heartbeat: NodeJS.Timeout
   #failure: string | null = null
+  #hasRest = false
+  #hasAdvanced = false
 
   constructor(
     deps: RunDeps,
     source: ApiSource,
     options: RunOptions & { readonly signal: AbortSignal },
-    { runId, startedAt }: OpenedRun,
+    opened: OpenedRun,
     now: Date,
   ) {
     const { db, settings } = deps
+    const { runId } = opened
     const { signal, listUntil } = options
     const { callsPerSecond, callsPerPass: budget } = settings
     this.#db = db
-    this.#startedAt = startedAt
+    this.#opened = opened
     this.runId = runId
     this.source = source
     this.options = options
@@ -69,6 +72,22 @@ export class SourceRun {
     // A lost heartbeat does not fail the run: its own statements will meet the same trouble.
     const beat = (): void => void touchRun(db, runId, this.#totals()).catch(() => {})
     this.#heartbeat = setInterval(beat, heartbeatMs).unref()
+  }
+
+  /** False if the daily checks are due: in a run by hand, and in the one part of a deep run in which its lists end. */
+  get isRoutine(): boolean {
+    return this.options.how === 'scheduled' || this.steps.isOutOfTime
+  }
+
+  /** A check calls this when it has stored progress. Only a run that made none fails when its time ends. */
+  advanced(): void {
+    this.#hasAdvanced = true
+  }
+
+  /** A check calls this when it has stored progress, and has no time for the rest. The run is then not complete. */
+  continueLater(): void {
+    this.advanced()
+    this.#hasRest = true
   }
 
   count({ opened = 0, closed = 0 }: { readonly opened?: number; readonly closed?: number }): void {
@@ -101,6 +120,15 @@ export class SourceRun {
     this.count(await retryTransient(() => this.unreadable.write()))
   }
 
+  /** After the last stage, leaves the unfinished checks to the next invocation. */
+  async saveRest(): Promise<void> {
+    const { steps, plan, options } = this
+    if (this.#hasRest) steps.interrupt()
+    if (!steps.isInterrupted || options.listUntil === undefined) return
+    if (this.#hasAdvanced || plan.hasAdvanced) steps.reportAsOutOfTime()
+    if (plan.hasEnded) await plan.saveForChecks()
+  }
+
   stopHeartbeat(): void {
     clearInterval(this.#heartbeat)
   }
@@ -116,14 +144,14 @@ export class SourceRun {
     return {
       runId,
       source: this.source.name,
-      how: this.options.how,
+      how: this.#opened.how,
       state,
       error,
       coverage: coverage.toJSON(),
       calls: this.client.calls + this.takingsCalls,
       injected: coverage.injected,
       ...this.counts,
-      startedAt: this.#startedAt,
+      startedAt: this.#opened.startedAt,
       finishedAt,
     }
   }

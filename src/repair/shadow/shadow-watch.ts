@@ -5,31 +5,37 @@
 import type { Signals } from '../../core/signals.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { describeDatabaseError } from '../../postgres/sqlstate.ts'
+import { readPosition, savePosition } from '../../reconciliation/checks/positions.ts'
 import type { Job } from '../../runtime/jobs.ts'
 import { load } from '../../runtime/load.ts'
 import type { ShadowConfig } from './shadow-config.ts'
+import type { ShadowComparison } from './shadow.ts'
 
 /** Minutes between two comparisons, whoever makes them. */
 const everyMinutes = 10
+/** It holds counts and no subject, so that an erasure has nothing to remove there. */
+const position = 'shadow'
 
-/** Compares where the last comparison is long enough ago; resolves whether it did. */
+/** Compares where the last comparison is long enough ago; resolves whether it did. The next call continues an unfinished one. */
 export async function watchShadow(
   db: Database,
   config: ShadowConfig,
   signals: Signals,
   until: number = Infinity,
-): Promise<boolean> {
+): Promise<boolean | 'unfinished'> {
   if (config.shadow.size === 0 || config.appEntitlements === undefined) return false
   try {
     const due = await db.query({ text: `select 1 where ${dueCondition(db)}` })
     if (due.length === 0) return false
-    const { compareShadow } = await load(import('./shadow.ts'))
-    await compareShadow(db, config, () => {
-      if (performance.now() > until)
-        throw new Error(
-          'the comparison ran out of time: raise budgetMs, or run "hookledger shadow"',
-        )
-    })
+    const { comparePages } = await load(import('./shadow.ts'))
+    const saved = await readPosition(db, position)
+    const done = saved ? (JSON.parse(saved) as ShadowComparison) : { subjects: 0, tooYoung: 0 }
+    for await (const counts of comparePages(db, config, done)) {
+      if (performance.now() < until) continue
+      await savePosition(db, position, JSON.stringify(counts))
+      return 'unfinished'
+    }
+    if (saved) await savePosition(db, position, '')
     return true
   } catch (error) {
     const message = error instanceof Error ? error.message : describeDatabaseError(error)
@@ -41,10 +47,18 @@ export async function watchShadow(
 /** Undefined if there is nothing to compare. */
 export function shadowJob(db: Database, config: ShadowConfig, signals: Signals): Job | undefined {
   if (config.shadow.size === 0 || config.appEntitlements === undefined) return undefined
-  // The other half of an invocation's time is for reconciliation, which follows.
-  const turn = (until: number): Promise<boolean> =>
-    watchShadow(db, config, signals, (performance.now() + until) / 2)
-  return { name: 'shadow', phase: 'periodic', condition: dueCondition(db), turn }
+  let result: boolean | 'unfinished' = false
+  return {
+    name: 'shadow',
+    phase: 'periodic',
+    condition: dueCondition(db),
+    hasWorkLeft: () => result === 'unfinished',
+    async turn(until) {
+      // The other half of an invocation's time is for reconciliation, which follows.
+      result = await watchShadow(db, config, signals, (performance.now() + until) / 2)
+      return result === true
+    },
+  }
 }
 
 function dueCondition({ schema }: Database): string {

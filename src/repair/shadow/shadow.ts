@@ -40,6 +40,20 @@ export async function compareShadow(
   config: ShadowConfig,
   onProgress: (subjects: number) => void = () => {},
 ): Promise<ShadowComparison> {
+  let counts: ShadowComparison = { subjects: 0, tooYoung: 0 }
+  for await (const reached of comparePages(db, config, counts)) {
+    counts = reached
+    onProgress(counts.subjects)
+  }
+  return counts
+}
+
+/** Continues after the subjects that `done` counts, and yields the counts after each page. Only its end stores the result. */
+export async function* comparePages(
+  db: Database,
+  config: ShadowConfig,
+  done: ShadowComparison,
+): AsyncGenerator<ShadowComparison> {
   const workflows = await openShadows(db)
   if (workflows.length === 0)
     throw invalid(`no workflow is in shadow mode: list one in shadow: ['…'] and restart`)
@@ -48,8 +62,10 @@ export async function compareShadow(
     throw invalid(
       "shadow mode needs the app's own entitlements to compare with: add appEntitlements",
     )
-  const counts = { subjects: 0, tooYoung: 0 }
-  let after = ''
+  const passed = done.subjects + done.tooYoung
+  const [reached] = passed === 0 ? [] : await shadowSubjects(db, '', 1, passed - 1)
+  const counts = reached ? { ...done } : { subjects: 0, tooYoung: 0 }
+  let after = reached?.subject ?? ''
   for (;;) {
     const page = await shadowSubjects(db, after, atOnce)
     const last = page.at(-1)?.subject
@@ -61,13 +77,12 @@ export async function compareShadow(
     await replaceDifferences(db, { after, until: last, judged: old }, found)
     counts.subjects += old.length
     counts.tooYoung += page.length - old.length
-    onProgress(counts.subjects)
+    yield counts
     after = last
   }
   // what is stored about subjects behind the last one is about nothing in shadow any more
   await replaceDifferences(db, { after, until: '\u{10ffff}', judged: [] }, [])
   await storeComparison(db, counts)
-  return counts
 }
 
 async function appAnswers(

@@ -228,8 +228,8 @@ describe('the list of differences', () => {
       appEntitlements: () => Promise.reject(new Error('the app is being rebuilt')),
     }
     expect(await watchShadow(shop.db, failing, signals)).toBe(false)
-    expect(await watchShadow(shop.db, config, signals, 0)).toBe(false)
-    expect(failures).toEqual(['shadow', 'shadow'])
+    expect(await watchShadow(shop.db, config, signals, 0)).toBe('unfinished')
+    expect(failures).toEqual(['shadow'])
     expect(await watchShadow(shop.db, config, signals)).toBe(true)
     expect(await listShadowDifferences(shop.db, 2)).toHaveLength(1)
     expect(await watchShadow(shop.db, config, signals)).toBe(false)

@@ -110,7 +110,7 @@ export async function checkMoney(
     for (const batch of inSlices(unchecked(await accountIds(db.schema, tx, ids)), batchSize))
       await check(tx, batch)
   }
-  await visitDecided(deps, window, visit)
+  await visitDecided(deps, window, 'money', visit)
   await visitInRotation(deps, window, 'money', visit)
   await checkAgain(unchecked(open.flatMap(({ orderId }) => orderId ?? [])))
 

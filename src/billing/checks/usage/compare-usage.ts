@@ -31,7 +31,8 @@ export async function compareUsage(deps: BillingCheckDeps, run: SourceRun): Prom
   const meterOf = meterReader(usage)
   let hasReopened = false
   for (const [index, period] of (await duePeriods(db, name)).entries()) {
-    if (index > 0 && performance.now() >= (run.options.listUntil ?? Infinity)) return
+    if (index > 0 && performance.now() >= (run.options.listUntil ?? Infinity))
+      return run.continueLater()
     const batches = await batchesOf(db, period)
     let result: Result = { dueAt: period.now + 6 * hour }
     try {
