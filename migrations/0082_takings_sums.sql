@@ -6,7 +6,17 @@ alter table /* schema */takings_sources
   -- The ids of earlier names of the provider's sources, under which a payment may be recorded too.
   add column former_ids integer[] not null default '{}',
   -- The settled lines before this time are still to be judged again. Null if none are.
-  add column review_before timestamptz;
+  add column review_before timestamptz default 'infinity',
+  -- That review covers all of them, or else the newest and the seventh whose turn it is.
+  add column reviews_all boolean not null default true,
+  add column review_turn integer not null default 0,
+  -- When the daily work last began. An unsettled line that was fetched earlier is fetched again.
+  add column day_began_at timestamptz,
+  -- The lines of the orders that were decided up to this decision have been judged again.
+  add column judged_decision bigint;
+
+-- The list is still to be read as far back as a deep run reads.
+alter table /* schema */takings_positions add column is_deep_due boolean not null default false;
 
 alter table /* schema */takings_lines
   -- For a payment, what the provider has refunded or is refunding. Null if that is unknown.

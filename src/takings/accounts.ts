@@ -1,13 +1,10 @@
 /** Stores what the configuration says about a source, and finds the accounts that have something to read. */
 import { sourceIds } from '../reconciliation/provider/sources.ts'
 import { readByTime } from '../reconciliation/read-by-time.ts'
-import { query, ms, type TakingsRun } from './context.ts'
+import { query, ms, visibleMs, type TakingsRun } from './context.ts'
 import { hourMs, periodMs } from './outcomes.ts'
 
-/** An event's time is that of its transaction's start, so it can become visible this much later. */
-const visibleMs = 300_000
-
-/** Returns true if the configuration has changed, which can change the outcome of any line. */
+/** A new configuration can change the outcome of any line, so it plans a full review, and then returns true. */
 export async function registerSource(context: TakingsRun): Promise<boolean> {
   const { db, config, run, owner, feed } = context
   const s = db.schema
@@ -38,7 +35,8 @@ export async function registerSource(context: TakingsRun): Promise<boolean> {
           and n.provider_account !~ '^acct_| ' and n.source_id <> all ($4::integer[]) order by 1)
       from ${s}installation i, (select min(first_registered_at) as oldest, max(first_registered_at) as newest
         from ${s}workflow_versions where workflow = 'billing-stripe-sale') w
-      on conflict (source) do update set (${columns}) = (${of('excluded')}) where (${of('t')}) is distinct from (${of('excluded')})
+      on conflict (source) do update set (${columns}) = (${of('excluded')}), review_before = 'infinity', reviews_all = true
+      where (${of('t')}) is distinct from (${of('excluded')})
       returning 1`,
     values: [
       owner.source,

@@ -15,7 +15,7 @@ export interface TakingsRun {
   readonly run: SourceRun
   readonly owner: Ownership
   readonly feed: Feed
-  /** True for a deep run, and for any that was started by hand. */
+  /** True for a run that was started by hand. Scheduled runs share the daily work, which is stored. */
   readonly isThorough: boolean
   readerOf(account: string | null): Reader
 }
@@ -33,6 +33,12 @@ export function query<R extends object>(db: Database, statement: Statement): Pro
 export function ms(time: string): string {
   return `floor(extract(epoch from ${time}) * 1000)::float8`
 }
+
+/** A row's time is that of its transaction's start, so it can become visible this much later. */
+export const visibleMs = 300_000
+
+/** The condition of the lines that every review and every count judges, even if they are settled. */
+export const isRecent = `l.occurred_at > now() - interval '2 days'`
 
 /** The condition of the index of the lines that each run judges again. */
 export const unsettled = `(l.outcome is null or l.outcome in ('waiting', 'unexplained', 'reported', 'dismissed') or l.wants_fetch)`

@@ -3,6 +3,7 @@ import { HookledgerError } from '../core/errors.ts'
 import { warnUnknown } from '../core/unknown-options.ts'
 import type { Database } from '../postgres/executor.ts'
 import { readOnlySetup } from '../postgres/keyed-plans.ts'
+import { isRecent, unsettled } from './context.ts'
 import { coverageOf, displayNames, type TakingsConfig } from './coverage.ts'
 import {
   countsOf,
@@ -52,20 +53,29 @@ export interface TakingsSummary extends Takings {
 
 const countMs = 600_000
 
-/** Judges each line of the period now. @throws HookledgerError HKL_TAKINGS_INVALID */
+/**
+ * Judges the recent and the doubtful lines now, and counts the others as the runs have stored them.
+ *
+ * @throws HookledgerError HKL_TAKINGS_INVALID
+ */
 export async function countTakings(
   db: Database,
   config: TakingsConfig,
   period: TakingsPeriod = {},
 ): Promise<Takings> {
+  const s = db.schema
   const [from, to] = checked(period)
   const { covered, uncovered } = coverageOf(config)
   const rows = await db.transaction(
     (tx) =>
       tx.query<CountRow>({
-        text: `select kind, ${outcomeSql} as outcome, count(distinct (id, coalesce(account, own_ids::text)))::integer as lines
-          from ${db.schema}takings_verdicts v join ${db.schema}takings_sources using (source)
-          where occurred_at >= ${fromSql} and occurred_at < coalesce($2::timestamptz, 'infinity') and source = any ($3::text[])
+        text: `select kind, outcome, count(distinct id)::integer as lines from (
+            select l.kind, coalesce(a.account, t.own_ids::text) || ' ' || l.id as id,
+              case when ${unsettled} or ${isRecent} or l.outcome not in ('served', 'returned', 'recorded') or t.reviews_all and l.occurred_at < t.review_before
+                then (select ${outcomeSql} from ${s}takings_verdicts v where v.source_id = l.source_id and v.id = l.id) else l.outcome end as outcome
+            from (select * from ${s}takings_lines where occurred_at >= ${fromSql} and occurred_at < coalesce($2::timestamptz, 'infinity') offset 0) l
+            join ${s}takings_accounts a using (source_id) join ${s}takings_sources t using (source)
+            where source = any ($3::text[]) offset 0) l
           group by 1, 2`,
         values: [from, to, covered],
         withinMs: countMs,

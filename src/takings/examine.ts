@@ -1,7 +1,7 @@
 /** Fetches a line's object again, with the others of its sale. A list shows an object only once, so lines go stale. */
 import { transaction, type TakingsRun } from './context.ts'
 import type { LineToExamine } from './feed.ts'
-import { storeSightings } from './store.ts'
+import { storeSightings, unsettle } from './store.ts'
 
 /** @throws RecordsError or BudgetSpent */
 export async function examine(context: TakingsRun, line: LineToExamine): Promise<void> {
@@ -20,10 +20,6 @@ export async function examine(context: TakingsRun, line: LineToExamine): Promise
         where source_id = $1 and id = $2`,
       values: [sourceId, id, isDeposit, paidBy],
     })
-    // What was learned about the sale can change the outcome of its other lines.
-    await tx.query({
-      text: `update ${db.schema}takings_lines set outcome = null where source_id = $1 and payments[1] = any ($2::text[])`,
-      values: [sourceId, seen.marks.map((each) => each.object_id)],
-    })
+    await unsettle(tx, db.schema, sourceId, seen.marks.map((each) => each.object_id))
   })
 }

@@ -50,7 +50,7 @@ export interface LineToExamine {
   readonly payment: string | null
   /** The check of sums that it fails. */
   readonly flaw?: string | null
-  /** For an invoice whose own outcome is known: only its payments are wanted. */
+  /** Its own outcome is known, so only an invoice's payments or a payment's refunded sum is wanted. */
   readonly is_explained?: boolean
 }
 

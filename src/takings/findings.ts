@@ -19,8 +19,8 @@ export interface Unexplained extends LineToExamine {
   readonly amount: string
   readonly currency: string
   readonly finding_id: string | null
-  /** Whether it was last fetched longer ago than a failed fetch is left alone. */
-  readonly may_fetch: boolean
+  /** It is fetched daily, and hourly until its finding opens. */
+  readonly is_due: boolean
 }
 
 /** The unexplained lines of the sales that have a finding, or for which there is room, oldest first. */
@@ -29,7 +29,8 @@ export async function readUnexplained(context: TakingsRun): Promise<Unexplained[
   const s = db.schema
   const lines = await query<Unexplained>(db, {
     text: `select v.source_id, v.account, v.kind, v.id, v.about, v.sale, v.payment, v.order_id, v.amount::text, v.currency, v.finding_id::text, v.flaw,
-        v.fetched_at is null or v.fetched_at < now() - least(t.grace, interval '1 hour') as may_fetch
+        v.fetched_at is null or v.fetched_at < greatest(t.day_began_at,
+          case when v.finding_id is null then now() - least(t.grace, interval '1 hour') else '-infinity' end) as is_due
       from ${s}takings_sources t join ${s}takings_accounts a using (source)
       cross join lateral (select l.id from ${s}takings_lines l where l.source_id = a.source_id and ${unsettled} and l.outcome = 'unexplained'
         order by l.finding_id is null, l.occurred_at, l.id limit ${10 * mostPerAccount}) l

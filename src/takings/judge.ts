@@ -4,11 +4,10 @@ import { inSlices } from '../reconciliation/in-slices.ts'
 import { query, transaction, unsettled, type TakingsRun } from './context.ts'
 import { dayMs, outcomeSql, periodMs } from './outcomes.ts'
 
-const pageSize = 1000
-const reviewedDays = 35
+export const pageSize = 1000
 const prunedAtOnce = 2000
 
-interface Key {
+export interface Key {
   readonly source_id: number
   readonly id: string
 }
@@ -51,40 +50,11 @@ async function* keysToJudge(db: Database, source: string): AsyncGenerator<Key[]>
   })
 }
 
-/** Stores that the lines of 35 days are to be judged again. Without `restarts`, an unfinished review keeps its place. */
-export async function planReview({ db, owner }: TakingsRun, restarts: boolean): Promise<void> {
-  await query(db, {
-    text: `update ${db.schema}takings_sources set review_before = 'infinity' where source = $1 and ($2 or review_before is null)`,
-    values: [owner.source, restarts],
-  })
-}
-
-/** Judges at least one page, newest first, and stores its place after each. Returns false if no review was due. */
-export async function continueReview({ db, owner, run }: TakingsRun): Promise<boolean> {
-  const s = db.schema
-  let [place] = await query<{ before: string | null }>(db, {
-    text: `select review_before::text as before from ${s}takings_sources where source = $1`,
-    values: [owner.source],
-  })
-  if (!place?.before) return false
-  while (place?.before) {
-    const keys: (Key & { at: string })[] = await query(db, {
-      text: `select source_id, id, occurred_at::text as at from ${s}takings_lines
-        where source_id + 0 = any (array(select source_id from ${s}takings_accounts where source = $1))
-          and occurred_at < $2::timestamptz and occurred_at >= now() - interval '${reviewedDays} days'
-        order by occurred_at desc fetch first ${pageSize} rows with ties`,
-      values: [owner.source, place.before],
-    })
-    for (const page of inSlices(keys, pageSize)) await judgePage(db, page)
-    // Another run may have moved the place or restarted the review, and then continues it.
-    ;[place] = await query<{ before: string | null }>(db, {
-      text: `update ${s}takings_sources set review_before = $3::timestamptz where source = $1 and review_before = $2::timestamptz
-        returning review_before::text as before`,
-      values: [owner.source, place.before, keys[pageSize - 1]?.at ?? null],
-    })
-    if (run.signal.aborted) break
-  }
-  return true
+/** Returns whether an outcome changed. */
+export async function judgeKeys(db: Database, keys: readonly Key[]): Promise<boolean> {
+  let isChanged = false
+  for (const page of inSlices(keys, pageSize)) isChanged = (await judgePage(db, page)) || isChanged
+  return isChanged
 }
 
 function judgePage(db: Database, keys: readonly Key[]): Promise<boolean> {
@@ -166,7 +136,7 @@ export async function storeCounts(db: Database, source: string, isChanged: boole
 }
 
 /** Removes what is older than `keptMs`, except unsettled lines and what explains them. */
-export async function prune({ db }: TakingsRun, keptMs: number): Promise<void> {
+export async function prune({ db, run }: TakingsRun, keptMs: number): Promise<void> {
   const s = db.schema
   const cutoff = `now() - interval '${keptMs / dayMs} days'`
   // A sale's line can be weeks younger than the first of its objects, as after a slow debit.
@@ -187,6 +157,6 @@ export async function prune({ db }: TakingsRun, keptMs: number): Promise<void> {
   ])
     for (let batches = 0; batches < 100; batches++) {
       const { rowCount } = await transaction(db, (tx) => tx.execute({ text }))
-      if (rowCount < prunedAtOnce) break
+      if (rowCount < prunedAtOnce || run.signal.aborted) break
     }
 }

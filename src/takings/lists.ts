@@ -23,6 +23,7 @@ interface Position {
   readonly window_from: number | null
   readonly window_to: number | null
   readonly cursor: string | null
+  readonly is_deep_due: boolean | null
 }
 
 interface Window {
@@ -31,8 +32,8 @@ interface Window {
   cursor: string | null
 }
 
-/** A list that fails keeps its reason in its position, and the others continue. */
-export async function readLists(context: TakingsRun): Promise<void> {
+/** A list that fails keeps its reason in its position, and the others continue. Returns what ran out, if anything did. */
+export async function readLists(context: TakingsRun): Promise<string | null> {
   const down = new Set<number>()
   for (const position of await duePositions(context)) {
     const { source_id: sourceId, account } = position
@@ -40,15 +41,13 @@ export async function readLists(context: TakingsRun): Promise<void> {
     try {
       await readList(context, position)
     } catch (error) {
+      if (error instanceof BudgetSpent) return error.message
       await noteFailure(context, position, error)
       if (isPassing(error)) down.add(sourceId)
-      if (
-        error instanceof BudgetSpent ||
-        (down.has(sourceId) && (account === null || down.size >= 3))
-      )
-        return
+      if (down.has(sourceId) && (account === null || down.size >= 3)) break
     }
   }
+  return null
 }
 
 /**
@@ -66,17 +65,17 @@ function duePositions({
 }: TakingsRun): Promise<Position[]> {
   const times = ['read_from', 'through', 'window_from', 'window_to']
   return query<Position>(db, {
-    text: `select a.source_id, a.account, k.kind, ${ms('a.started_at')} as started, p.cursor,
+    text: `select a.source_id, a.account, k.kind, ${ms('a.started_at')} as started, p.cursor, p.is_deep_due,
         ${times.map((each) => `${ms(`p.${each}`)} as ${each}`).join()}
       from ${db.schema}takings_accounts a cross join unnest($2::text[]) with ordinality k(kind, place)
       left join ${db.schema}takings_positions p on (p.source_id, p.kind) = (a.source_id, k.kind)
-      where a.source = $1 and ($3 or p.due_at is null or p.due_at <= now() - case
+      where a.source = $1 and ($3 or p.is_deep_due and p.problem is null or p.due_at is null or p.due_at <= now() - case
           when a.account is null and p.problem is null and p.window_to is null and p.through > coalesce(
             (select received_at from ${db.schema}inbox_events order by event_key desc limit 1), '-infinity')
           then interval '1 hour' else '0' end)
         and (a.account is null or $4 and (
         $5 or p.through is null or p.through <= a.news_at + $6::float8 * interval '1 millisecond'))
-      order by case when p.problem is not null then p.due_at end nulls first,
+      order by case when p.problem is not null or p.window_to is not null then p.due_at end nulls first,
         a.account is not null, min(p.due_at) over (partition by a.source_id) nulls first, a.source_id, k.place`,
     values: [
       owner.source,
@@ -114,7 +113,8 @@ async function readList(context: TakingsRun, position: Position): Promise<void> 
   // The first run, and the first after `createsFrom` has moved back, begin here.
   const first = Math.max(position.started, now - periodMs)
   const changesMs = context.feed.lists[position.kind]?.changesMs
-  const backMs = Math.max(changesMs ?? 0, how === 'deep' || changesMs ? deepMs : 0)
+  const isDeep = position.is_deep_due || (isThorough && how === 'deep')
+  const backMs = Math.max(changesMs ?? 0, isDeep || changesMs ? deepMs : 0)
   const start =
     through === null || readFrom === null || readFrom > first
       ? Math.min(first, through ?? Infinity)
@@ -130,7 +130,7 @@ async function readWindow(context: TakingsRun, position: Position, window: Windo
   const access = { owner, account, reader: context.readerOf(account) }
   // A scheduled run can continue the window of a deep one.
   const lateFrom =
-    isThorough || to - from >= dayMs
+    isThorough || position.is_deep_due || to - from >= dayMs
       ? Math.min(from, Math.max(position.started, +run.now - periodMs))
       : undefined
   const cursors = new Set<string | null>()
@@ -191,7 +191,7 @@ function positionStatement(
       values ($1, $2, ${start}, ${end}, ${end} + $5::float8 * interval '1 millisecond')
       on conflict (source_id, kind) do update set through = greatest(p.through, excluded.through),
         read_from = case when excluded.read_from > p.through then excluded.read_from else least(p.read_from, excluded.read_from) end,
-        due_at = excluded.due_at, window_from = null, window_to = null, cursor = null, problem = null`,
+        due_at = excluded.due_at, window_from = null, window_to = null, cursor = null, problem = null, is_deep_due = false`,
     values: [...values, everyMs + config.reconcileByHand.lagMs],
   }
 }

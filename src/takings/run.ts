@@ -12,12 +12,13 @@ import { ownershipOf, type TakingsConfig } from './coverage.ts'
 import { examine } from './examine.ts'
 import type { Feed, LineToExamine } from './feed.ts'
 import { closeFindings, openFindings, readUnexplained } from './findings.ts'
-import { continueReview, judgeLines, planReview, prune, storeCounts } from './judge.ts'
+import { judgeLines, prune, storeCounts } from './judge.ts'
 import { keptMs, readLists } from './lists.ts'
 import { mollieFeed } from './mollie-feed.ts'
 import { hourMs } from './outcomes.ts'
 import { paypalFeed } from './paypal-feed.ts'
 import { createReaders, isPassing } from './reader.ts'
+import { continueReview, followDecisions, planDay, planFullReview } from './review.ts'
 import { findSkipped } from './skipped.ts'
 import { stripeFeed } from './stripe-feed.ts'
 
@@ -31,20 +32,23 @@ export async function runTakings(
     ...{ db, findings, config, run },
     owner: ownershipOf(config, source.name),
     feed: feedOf(config, run),
-    isThorough: options.how !== 'scheduled',
+    isThorough: options.how !== 'scheduled' && !options.isDue,
     readerOf: createReaders(run, config.reconcileByHand),
   }
   const isReconfigured = await registerSource(context)
-  const isAll = isReconfigured || context.isThorough
-  if (isAll) await planReview(context, isReconfigured || !options.isDue)
+  // On a cron host, a deep run has several parts, and only the last begins the daily work.
+  const beginsDay = options.how === 'deep' && !steps.isOutOfTime
+  if (context.isThorough) await planFullReview(context)
+  else if (beginsDay) await planDay(context)
+  const hasPlanned = isReconfigured || context.isThorough || beginsDay
   // A provider that has just failed reconciliation is not asked again.
   const fetcher = new Fetcher(context, steps.isStopped ? (steps.problems.at(-1) ?? null) : null)
   // The lists have a budget of their own, so that one that does not end cannot keep a finding from opening.
-  if (!steps.isStopped)
-    await readLists({ ...context, readerOf: createReaders(run, config.reconcileByHand) })
+  const spent = steps.isStopped ? null : await readLists({ ...context, readerOf: createReaders(run, config.reconcileByHand) })
 
   let isChanged = await judgeLines(db, source.name, { signal })
-  if (isAll && !signal.aborted) await continueReview(context)
+  isChanged = (await followDecisions(context)) || isChanged
+  if (hasPlanned && !signal.aborted) await continueReview(context)
   const judgeAfter = async (lines: readonly LineToExamine[]): Promise<void> => {
     if (await fetcher.fetch(lines))
       isChanged = (await judgeLines(db, source.name, { signal })) || isChanged
@@ -53,27 +57,26 @@ export async function runTakings(
   const unexplained = await readUnexplained(context)
   await judgeAfter(
     unexplained.filter(
-      (each) => context.isThorough || (each.finding_id === null && each.may_fetch),
+      (each) => context.isThorough || each.is_due,
     ),
   )
   await closeFindings(context)
   if (unexplained.length > 0) await openFindings(context, (line) => fetcher.has(line))
   // The rest of an earlier run's review comes last, so that it delays no finding about a new sale.
-  const hasContinued = !isAll && !signal.aborted && (await continueReview(context))
-  await storeCounts(db, source.name, isChanged || isAll || hasContinued)
+  const hasContinued = !hasPlanned && !signal.aborted && (await continueReview(context))
+  await storeCounts(db, source.name, isChanged || hasPlanned || hasContinued)
   if (config.reconcileByHand.askAboutSkipped) await findSkipped(db, source.name)
-  const problem =
-    fetcher.problem ?? (signal.aborted ? 'the time ran out, and the next run continues' : null)
+  const problem = signal.aborted ? 'the time ran out, and the next run continues' : (fetcher.problem ?? spent)
   // The problem of a refused fetch stays until its line is fetched again, because no finding can open before that.
   const isPutOff =
     !context.isThorough &&
-    unexplained.some((each) => each.finding_id === null && !each.may_fetch && !fetcher.has(each))
+    unexplained.some((each) => each.finding_id === null && !each.is_due && !fetcher.has(each))
   if (problem !== null || !isPutOff)
     await query(db, {
       text: `update ${db.schema}takings_sources set problem = $2 where source = $1 and problem is distinct from $2`,
       values: [source.name, problem?.slice(0, 500) ?? null],
     })
-  if ((options.how === 'deep' || hasContinued) && !signal.aborted) await prune(context, keptMs)
+  if ((beginsDay || hasContinued) && !signal.aborted) await prune(context, keptMs)
 }
 
 function feedOf({ sources }: TakingsConfig, { source }: SourceRun): Feed {
@@ -124,7 +127,7 @@ class Fetcher {
     const { db } = this.#context
     const passes = isPassing(error)
     this.#tried.set(keyOf(line), false)
-    this.problem = `${line.id} could not be fetched: ${(error as Error).message}`
+    this.problem = error instanceof BudgetSpent ? error.message : `${line.id} could not be fetched: ${(error as Error).message}`
     this.#isStopped =
       passes && (error instanceof BudgetSpent || line.account === null || ++this.#outages >= 3)
     // Otherwise every run would ask again for what the provider refuses.
@@ -153,10 +156,11 @@ function linesToFetch({
   const staleMs = isThorough ? 0 : config.reconcileByHand.deepEveryMs + hourMs
   return query<LineToExamine>(db, {
     text: `select l.source_id, a.account, l.kind, l.id, l.payments[1] as payment,
-        l.payments is null and l.outcome not in ('waiting', 'unexplained') and not ($3 and l.outcome = 'unclaimed') as is_explained
-      from ${s}takings_lines l join ${s}takings_accounts a using (source_id)
+        l.kind = 'payment' and l.outcome = 'served'
+          or l.payments is null and l.outcome not in ('waiting', 'unexplained') and not ($3 and l.outcome = 'unclaimed') as is_explained
+      from ${s}takings_lines l join ${s}takings_accounts a using (source_id) join ${s}takings_sources t using (source)
       where a.source = $1 and ${unsettled} and l.wants_fetch
-        and (coalesce(l.fetched_at, case when l.status in ('pending', 'open') then l.seen_at end, '-infinity') < $2::timestamptz
+        and (coalesce(l.fetched_at, case when l.status in ('pending', 'open') then l.seen_at end, '-infinity') < greatest($2::timestamptz, t.day_began_at)
           or l.outcome = 'waiting' and l.status not in ('pending', 'open', 'appealed') and not l.is_deposit)
       order by l.fetched_at nulls first, l.occurred_at limit ${config.reconcileByHand.callsPerPass}`,
     values: [owner.source, new Date(+run.now - staleMs).toISOString(), owner.billingApp !== null],

@@ -54,7 +54,7 @@ async function storeLines(
   for (const line of lines) byId.set(line.id, { ...byId.get(line.id), ...withoutEmpty(line) })
   const next =
     'coalesce(excluded.payments, l.payments), excluded.amount, excluded.currency, excluded.status, excluded.refunded, excluded.detail'
-  await tx.query({
+  const changed = await tx.query<{ kind: string; payment: string }>({
     text: `insert into ${s}takings_lines as l (source_id, id, kind, payments, subscription, amount, currency, status, refunded, detail, occurred_at)
       select $1, g.id, g.kind, g.payments, g.subscription, g.amount, upper(g.currency), g.status, g.refunded, g.detail, to_timestamp(coalesce(g.at, 0))
       from jsonb_to_recordset($2::text::jsonb) g(id text, kind text, payments text[], subscription text, amount bigint,
@@ -65,8 +65,20 @@ async function storeLines(
       order by g.id
       on conflict (source_id, id) do update set (payments, amount, currency, status, refunded, detail) = (${next}), outcome = null,
         seen_at = case when l.status <> excluded.status or l.refunded > excluded.refunded then now() else l.seen_at end
-      where (l.payments, l.amount, l.currency, l.status, l.refunded, l.detail) is distinct from (${next})`,
+      where (l.payments, l.amount, l.currency, l.status, l.refunded, l.detail) is distinct from (${next})
+      returning kind, payments[1] as payment`,
     values: [sourceId, storable(JSON.stringify([...byId.values()]))],
+  })
+  const returned = changed.filter(({ kind }) => kind === 'refund' || kind === 'dispute')
+  await unsettle(tx, s, sourceId, returned.map(({ payment }) => payment))
+}
+
+/** Has all lines of these payments judged again, because news about one can change the outcome of the others. */
+export async function unsettle(tx: Pick<Executor, 'query'>, s: string, sourceId: number, payments: readonly string[]): Promise<void> {
+  if (payments.length === 0) return
+  await tx.query({
+    text: `update ${s}takings_lines set outcome = null where source_id = $1 and payments[1] = any ($2::text[]) and outcome is not null`,
+    values: [sourceId, payments],
   })
 }
 

@@ -52,7 +52,9 @@ async function examine({ owner, account, reader }: Access, line: LineToExamine):
   let isDeposit = false
   let paidBy: string[] | null = null
   const hasCatalogue = owner.billingApp !== null && account === null
-  if (kind === 'payment') isDeposit = await examinePayment(reader, seen, id, hasCatalogue)
+  if (kind === 'payment' && line.is_explained)
+    seen.charge(await reader.object('/v1/charges', id, { expand: ['payment_intent'] }))
+  else if (kind === 'payment') isDeposit = await examinePayment(reader, seen, id, hasCatalogue)
   else if (kind === 'refund')
     seen.refund(await reader.object('/v1/refunds', id, { expand: ['charge'] }))
   else if (kind === 'dispute') seen.dispute(await reader.object('/v1/disputes', id))

@@ -34,12 +34,13 @@ export function withTakings(shop) {
       await shop.takings()
     },
     /** Runs only takings, as the last stage of a run of this kind. Returns the paths that Stripe was asked for. */
-    async takings(how = 'manual', options = {}) {
+    async takings(how = 'manual', options = {}, prepare = (_run) => {}) {
       const { config, signals } = shop.parts
       const [db, installed] = [shop.parts.database(), await shop.parts.installation()]
       const setup = createSetup({ db, installed, config, signals, features: [] })
       const before = shop.requests?.()
       await withSourceRuns(setup, { how, actor: 'test', ...options }, [], async (runs) => {
+        runs.forEach((run) => prepare(run))
         for (const run of runs) await runTakings(config, setup, run)
       })
       return shop.stripe?.log
