@@ -19,8 +19,13 @@ alter table /* schema */takings_sources
 alter table /* schema */takings_positions add column is_deep_due boolean not null default false;
 
 alter table /* schema */takings_lines
-  -- For a payment, what the provider has refunded or is refunding. Null if that is unknown.
+  -- For a payment, what the provider has refunded or is refunding. For a lost dispute, what the bank has given back.
+  -- Null if that is unknown.
   add column refunded bigint,
+  -- The last fetch that stored `refunded`. One that failed, or one by release 0.8, sets only `fetched_at`.
+  add column summed_at timestamptz,
+  -- Nothing explained it at the last run, although it may still have been waiting.
+  add column lacks_verdict boolean not null default false,
   -- `owed` for a refund that failed and was not canceled, `as_refund` for a dispute whose money the provider also
   -- reports as a refund, and `no_credit` for an invoice that took nothing from the customer's balance.
   add column detail text;

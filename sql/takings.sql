@@ -24,7 +24,8 @@ select source_id, payments[1] as payment, max(amount) filter (where kind = 'paym
   coalesce(sum(amount) filter (where status in ('lost', 'appealed') and detail is null), 0) as losses,
   coalesce(sum(amount) filter (where status = 'lost' and detail = 'as_refund'), 0) as losses_as_refunds,
   bool_or(status = 'refunded') as is_refunded, bool_or(status in ('lost', 'appealed')) as has_loss, bool_or(status = 'open') as is_disputed,
-  bool_or(status = 'won' and detail is not null) as is_restored, min(currency) = max(currency) as has_one_currency
+  bool_or(status = 'won' and detail is not null) as is_restored, min(currency) = max(currency) as has_one_currency,
+  sum(refunded) filter (where status = 'lost') as reinstated
 from /* schema */takings_lines where kind <> 'sale' group by 1, 2;
 
 -- `verdict` is the outcome before the grace period, in which an unexplained line is still waiting.
@@ -40,14 +41,14 @@ select l.source_id, a.source, a.account, l.kind, l.id,
   -- sales that billing may have overlooked, invoices whose tag must reach their payments or whose refund no order would show,
   -- and refunded payments that may belong to an order's invoice. A line that the ledger has overtaken is fetched again.
   coalesce(l.status in ('pending', 'open', 'appealed') or m.is_deposit or j.verdict is null and z.is_stale
-    or u.over_at > coalesce(l.fetched_at, '-infinity') or l.fetched_at is null and (j.verdict is null
+    or u.over_at > coalesce(l.summed_at, '-infinity') or l.fetched_at is null and (j.verdict is null
     or l.status = 'refunded' and s.orders_from is not null and coalesce(p.order_id, k.session, k.invoice, t.app, v.declined) is null
     or j.verdict = 'unclaimed' and s.billing_from is not null and (l.kind = 'sale'
       -- A checkout that is captured later has no line of its own.
       or l.kind = 'payment' and k.invoice is null and k.session is not null and not exists (
         select from /* schema */takings_lines x where (x.source_id, x.id) = (l.source_id, k.session) offset 0))
     or l.payments is null and (c.is_rows or j.verdict in ('other_app', 'declined', 'unclaimed'))), false) as wants_fetch,
-  l.wants_fetch as wanted_fetch, w.flaw
+  l.wants_fetch as wanted_fetch, w.flaw, l.lacks_verdict as lacked_verdict
 from /* schema */takings_lines l
 join /* schema */takings_accounts a on a.source_id = l.source_id
 join /* schema */takings_sources s on s.source = a.source
@@ -206,7 +207,7 @@ left join lateral (
         and (l.status = 'paid') = (count(*) filter (where e.effect_type = 'refund') > count(*) filter (where e.effect_type = 'refund:reversed'))
     end as agrees,
     case when l.status = 'paid' then bool_and(coalesce(e.data ->> 'amount', e.amount::text) <> l.amount::text) filter (where e.effect_type = 'refund')
-      when l.status = 'lost' and l.detail is null then bool_and(least(coalesce(e.data ->> 'amount', e.amount::text)::numeric, p.amount) <> least(l.amount, p.amount))
+      when l.status = 'lost' and l.detail is null and l.refunded = 0 then bool_and(least(coalesce(e.data ->> 'amount', e.amount::text)::numeric, p.amount) <> least(l.amount, p.amount))
         filter (where e.data ->> 'status' = 'lost') end as has_other_amount,
     bool_or(e.effect_type = 'reversal') as is_reversal,
     min(e.decision_id) filter (where e.effect_type = 'refund:reversed') as failed_by,
@@ -222,7 +223,7 @@ cross join lateral (
   select case when count(*) > 0 and sum(e.amount) > l.refunded and sum(e.amount) > (
     select x.refunds from /* schema */takings_sums x where x.source_id = l.source_id and x.payment = l.payments[1]) then max(e.recorded_at) end as over_at
   from (select max(e.amount) as amount, max(e.recorded_at) as recorded_at from /* schema */fulfillment_effects e
-    where l.refunded is not null and o.feature is not null and e.order_id = p.order_id and e.effect_type = 'refund' and e.data ->> 'payment' = l.payments[1]
+    where l.kind = 'payment' and l.refunded is not null and o.feature is not null and e.order_id = p.order_id and e.effect_type = 'refund' and e.data ->> 'payment' = l.payments[1]
       and not exists (select from /* schema */fulfillment_effects x
         where (x.order_id, x.effect_type, x.effect_reference) = (e.order_id, 'refund:reversed', e.effect_reference) offset 0)
     group by split_part(e.effect_reference, ':', 1)) e
@@ -230,7 +231,7 @@ cross join lateral (
 -- The checks of sums. `src/takings/finding-kinds.ts` describes each.
 cross join lateral (select case
     when o.feature is null then null
-    when u.over_at <= l.fetched_at then 'refunded'
+    when u.over_at <= l.summed_at then 'refunded'
     when l.kind in ('payment', 'sale') then case when m.is_returned then null
       when o.feature = 'billing' then case when t.has_other_subject then 'subject' end
       when done.data ->> 'itemsOf' in (k.session, k.invoice) and not (done.data ->> 'itemsTotal')::bigint <@ any (t.items_totals) then 'items' end
@@ -239,8 +240,9 @@ cross join lateral (select case
       select from /* schema */fulfillment_effects e where e.order_id = o.order_id and e.effect_type = 'item')) then null
     when r.has_other_amount then 'amount'
     -- Refunds alone exceed a payment only on purpose, as for return postage on Mollie.
-    when l.status = 'lost' and h.has_one_currency and h.refunds > 0 and h.losses > 0
-      and (h.losses >= p.amount or h.refunds + 0.9 * h.losses > p.amount) then 'excess'
+    when l.status = 'lost' and h.has_one_currency and h.refunds > 0 and (
+      h.losses > h.reinstated and (h.losses - h.reinstated >= p.amount or h.refunds + 0.9 * (h.losses - h.reinstated) > p.amount)
+      or l.detail = 'as_refund' and not h.is_restored and h.refunds - 0.1 * h.losses_as_refunds > p.amount) then 'excess'
     when o.feature = 'billing' and (l.status = 'lost' or l.status = 'paid' and h.refunds >= b.amount) and (
       exists (select from /* schema */entitlements e where e.order_id = o.order_id and e.active and e.stated)
       or exists (select from /* schema */credit_lots x where x.order_id = o.order_id and x.subscription_id is null and h.refunds + h.losses >= b.amount
@@ -252,7 +254,13 @@ cross join lateral (select case
       or exists (select from /* schema */findings g where g.order_id = o.order_id
         and (g.kind = 'request_failed' or g.kind = 'refund_failed' and g.dismissed_until is not null) and g.last_seen_at >= r.failed_at) then null
     -- Refunds that only add up to the debt end it as retries, or where release 0.8 has counted them.
-    when (select bool_or(x.amount = l.amount) or sum(x.amount) >= l.amount and (
+    -- An equal one that began and was recorded before the failure is for another item.
+    when (select bool_or(x.amount = l.amount and not exists (
+            select from /* schema */fulfillment_effects e, /* schema */ledger_decisions y join /* schema */inbox_events n using (event_key)
+            where e.order_id = o.order_id and e.effect_type = 'refund' and split_part(e.effect_reference, ':', 1) = x.id
+              and e.decision_id < r.failed_by and y.decision_id = r.failed_by and n.event_id not like 'object:%'
+              and (x.occurred_at = n.occurred_at or x.occurred_at + interval '1 second' <= n.occurred_at) offset 0))
+        or sum(x.amount) >= l.amount and (
           r.failed_at < (select applied_at from /* schema */migrations where migration_id = 82)
           or exists (select from /* schema */order_requests y where y.order_id = o.order_id and y.retries is not null)
           or exists (select from /* schema */findings g where g.order_id = o.order_id and g.kind = 'refund_failed'))
@@ -266,8 +274,8 @@ left join lateral (
   from (select (select jsonb_object_agg(g.name, jsonb_build_array(g.is_open, g.finding_id, g.last_seen_at) order by g.is_open, g.last_seen_at) from /* schema */takings_findings g) -> n.name as found
     from unnest(array[l.id, k.session, k.invoice, o.order_id] || l.payments || t.order_ids || t.events || v.accepted) n(name) offset 0) x
   -- A row can be paid again, and any order can be refunded. A dismissal does not cover what happens afterwards.
-  where x.found is not null and (x.found -> 0 = 'true' or l.kind in ('payment', 'sale') and not c.is_rows
-    or l.occurred_at < (x.found ->> 2)::timestamptz + s.grace)
+  where x.found is not null and (x.found -> 0 = 'true' or l.kind in ('payment', 'sale') and not c.is_rows and w.flaw is distinct from 'refunded'
+    or greatest(l.occurred_at, r.failed_at, case when w.flaw = 'refunded' then u.over_at end) < (x.found ->> 2)::timestamptz + s.grace)
   order by 1 desc, 2 limit 1) f on true
 left join lateral (select g.finding_id, g.state from /* schema */findings g where g.finding_id = l.finding_id and g.state <> 'closed' offset 0) own on true
 cross join lateral (select

@@ -56,7 +56,9 @@ export async function registerSource(context: TakingsRun): Promise<boolean> {
   })
   for (const id of (await sourceIds(db, run.source, own)).values())
     await query(db, {
-      text: `insert into ${s}takings_accounts as a (source_id, source, started_at)
+      // After the option `account` has changed, the earlier one would be read with the same key, and count twice.
+      text: `with retired as (update ${s}takings_accounts set source = '' where source = $2 and account is null and source_id <> $1)
+        insert into ${s}takings_accounts as a (source_id, source, started_at)
         select $1, $2, date_trunc('second', least(created_at, to_timestamp($3::float8))) from ${s}installation
         on conflict (source_id) do update set source = excluded.source, account = null, started_at = excluded.started_at
         where (a.source, a.account, a.started_at) is distinct from (excluded.source, null, excluded.started_at)`,

@@ -43,6 +43,8 @@ export interface TakingsSummary extends Takings {
   readonly hasRun: boolean
   /** The counted lines that the owner has marked as another app's. */
   readonly marked: readonly (CountRow & { readonly hasPrice: boolean })[]
+  /** A line has an open finding, or nothing explains it yet. */
+  readonly hasUnresolved: boolean
   /** The ledger has a payment from after `readThrough`. */
   readonly hasNewer: boolean
   /** The selling sources as a sentence names them, such as `PayPal`. */
@@ -88,6 +90,9 @@ export async function countTakings(
 
 const fromSql = `coalesce($1::timestamptz, coalesce($2::timestamptz, now()) - interval '${periodMs / hourMs} hours')`
 
+const iso = (time: string): string =>
+    `to_char(${time} at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"')`
+
 function checked(period: TakingsPeriod): [from: string | null, to: string | null] {
   const invalid = (problem: string): HookledgerError =>
     new HookledgerError('HKL_TAKINGS_INVALID', `takings: ${problem}`)
@@ -118,6 +123,8 @@ interface SourceState {
   readonly gap: string | null
 }
 
+type StoredCount = CountRow & { readonly lacksVerdict?: boolean }
+
 interface Gap {
   readonly account: string | null
   readonly kind: string
@@ -141,8 +148,6 @@ export async function takingsSummary(
   const { covered, uncovered } = coverageOf(config)
   const isOn = covered.length > 0
   const { everyMs, deepEveryMs, lagMs } = config.reconcileByHand
-  const iso = (time: string): string =>
-    `to_char(${time} at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"')`
   const through = `case when $2::timestamptz is null and t.counted_at < p.through then t.counted_at else p.through end`
   const states = !isOn
     ? []
@@ -189,6 +194,7 @@ export async function takingsSummary(
       ]
   const times = (column: 'since' | 'read_through'): string[] =>
     states.flatMap((each) => each[column] ?? []).sort()
+  const rows = states.flatMap(({ counts }) => JSON.parse(counts ?? '[]') as StoredCount[])
   return {
     ...{ isOn, complete: notes.length === 0, notes, uncovered },
     hasRun: isOn && states.every(({ counts }) => counts !== null),
@@ -197,12 +203,13 @@ export async function takingsSummary(
       (from ?? to) !== null || !config.reconcileByHand.askAboutSkipped
         ? []
         : states.flatMap(({ marked }) => JSON.parse(marked ?? '[]') as TakingsSummary['marked']),
+    hasUnresolved: rows.some((each) => each.lacksVerdict || each.outcome === 'reported'),
     hasNewer: states.some((each) => each.has_newer),
     names: {
       covered: displayNames(config, covered),
       uncovered: displayNames(config, uncovered, covered),
     },
-    counts: countsOf(states.flatMap(({ counts }) => JSON.parse(counts ?? '[]') as CountRow[])),
+    counts: countsOf(rows),
     since: times('since').at(-1) ?? null,
     readThrough: times('read_through')[0] ?? null,
   }

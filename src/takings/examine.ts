@@ -16,7 +16,7 @@ export async function examine(context: TakingsRun, line: LineToExamine): Promise
   await transaction(db, async (tx) => {
     await storeSightings(tx, db.schema, sourceId, seen, true)
     await tx.query({
-      text: `update ${db.schema}takings_lines set fetched_at = now(), is_deposit = $3, payments = coalesce($4::text[], payments)
+      text: `update ${db.schema}takings_lines set fetched_at = now(), summed_at = now(), is_deposit = $3, payments = coalesce($4::text[], payments)
         where source_id = $1 and id = $2`,
       values: [sourceId, id, isDeposit, paidBy],
     })

@@ -79,10 +79,13 @@ export async function openFindings(
 export async function closeFindings({ db, findings, owner, run }: TakingsRun): Promise<void> {
   const s = db.schema
   const ended = await query<{ id: string }>(db, {
-    text: `select f.finding_id::text as id from ${s}findings f join ${s}takings_accounts a using (source_id)
-      where f.kind = 'unexplained_money' and f.state in ('open', 'repairing') and a.source = $1
+    text: `select f.finding_id::text as id from ${s}findings f join ${s}takings_accounts a using (source_id), ${s}takings_sources t
+      where f.kind = 'unexplained_money' and f.state in ('open', 'repairing') and t.source = $1 and (a.source = $1 or a.source_id = any (t.former_ids))
         and f.finding_id <> all (array(select l.finding_id from ${s}takings_lines l
-          where ${unsettled} and l.finding_id is not null and coalesce(l.outcome, 'unexplained') in ('unexplained', 'dismissed')))`,
+          where ${unsettled} and l.finding_id is not null and coalesce(l.outcome, 'unexplained') in ('unexplained', 'dismissed')
+            -- After a rename, the line under the new name decides.
+            and not (l.source_id = any (t.former_ids) and exists (
+              select from ${s}takings_lines x where x.source_id = any (t.own_ids) and x.id = l.id offset 0))))`,
     values: [owner.source],
   })
   const resolved = ended.map(({ id }) => ({ id, because: 'its money is explained' }))

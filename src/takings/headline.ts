@@ -27,7 +27,8 @@ const phrases: Readonly<Partial<Record<TakingsOutcome, string>>> = {
 
 /** Whether takings allow the claim that every paid customer is served. Open findings must allow it too. */
 export function isAllServed(summary: TakingsSummary): boolean {
-  const { complete, uncovered, marked } = summary
+  const { complete, uncovered, marked, hasUnresolved } = summary
+  if (hasUnresolved) return false
   // A marked group without a price could hide a tag that a deploy has dropped.
   if (marked.some(({ hasPrice }) => !hasPrice)) return false
   return complete && uncovered.length === 0 && isCounted(summary) && !hasDoubtful(summary)

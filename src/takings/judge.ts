@@ -85,10 +85,10 @@ function storeOutcomes(
   return tx.query({
     text: `with judged as materialized (
         select v.source_id, v.id, ${outcomeSql} as outcome, v.wants_fetch, v.verdict is null as is_open from ${from}
-        where (v.counted_as, v.wanted_fetch) is distinct from (${outcomeSql}, v.wants_fetch)),
+        where (v.counted_as, v.wanted_fetch, v.lacked_verdict) is distinct from (${outcomeSql}, v.wants_fetch, v.verdict is null)),
       locked as (select j.* from judged j cross join lateral (
         select from ${s}takings_lines l where (l.source_id, l.id) = (j.source_id, j.id) for update skip locked) l)
-      update ${s}takings_lines l set outcome = j.outcome, wants_fetch = j.wants_fetch
+      update ${s}takings_lines l set outcome = j.outcome, wants_fetch = j.wants_fetch, lacks_verdict = j.is_open
       from locked j where (l.source_id, l.id) = (j.source_id, j.id) returning l.source_id, l.id, j.is_open`,
     values,
   })
@@ -118,17 +118,23 @@ async function copyOlderAnswers(tx: Executor, s: string, keys: readonly Key[]): 
   return copied.length > 0
 }
 
+/** Two sources can read one account. This SQL chooses one of their lines `l`, beside a row of `takings_sources`. */
+export function isCountedHere(s: string): string {
+  return `(cardinality(own_ids) = 1 or not exists (select from unnest(own_ids) o(id) join ${s}takings_lines x
+    on (x.source_id, x.id) = (o.id, l.id) where o.id < l.source_id offset 0))`
+}
+
 /** Stores the counts of 30 days for the headline. Without a change, they are renewed hourly, because the period moves. */
 export async function storeCounts(db: Database, source: string, isChanged: boolean): Promise<void> {
   const s = db.schema
   await query(db, {
     text: `update ${s}takings_sources set counted_at = now(), counts = (select coalesce(jsonb_agg(c), '[]') from (
-        select l.kind, coalesce(l.outcome, 'waiting') as outcome, count(*) as lines from ${s}takings_lines l
+        select l.kind, coalesce(l.outcome, 'waiting') as outcome, count(*) as lines,
+          bool_or(l.lacks_verdict or l.outcome is null) as "lacksVerdict"
+        from ${s}takings_lines l
         where l.occurred_at >= now() - interval '${periodMs / dayMs} days'
           and l.source_id = any (array(select source_id from ${s}takings_accounts where source = $1))
-          -- Two sources can read one account.
-          and (cardinality(own_ids) = 1 or not exists (select from unnest(own_ids) o(id) join ${s}takings_lines x
-            on (x.source_id, x.id) = (o.id, l.id) where o.id < l.source_id offset 0))
+          and ${isCountedHere(s)}
         group by 1, 2) c)
       where source = $1 and ($2 or counted_at is null or counted_at < now() - interval '1 hour')`,
     values: [source, isChanged],

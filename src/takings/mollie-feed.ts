@@ -3,7 +3,7 @@ import * as z from 'zod/mini'
 import type { TakingsApiOf } from '../workflow/takings-api.ts'
 import type { Access, Feed, List } from './feed.ts'
 import { dayMs, periodMs } from './outcomes.ts'
-import { parsed } from './parse.ts'
+import { malformed, parsed } from './parse.ts'
 import {
   idShape as id,
   missing,
@@ -42,6 +42,7 @@ const chargebackShape = z.object({
 })
 
 const pageShape = z.object({
+  count: maybe(z.int()),
   _embedded: embedded,
   _links: z.object({ next: maybe(z.object({ href: z.string() })) }),
 })
@@ -85,7 +86,11 @@ function listOf(get: Get, name: string, read: (seen: PaymentLines, object: unkno
         limit: '250',
         ...(cursor && { from: cursor }),
       })
-      const { _embedded: lists, _links: links } = parsed(pageShape, found, 'Mollie')
+      const { _embedded: lists, _links: links, count } = parsed(pageShape, found, 'Mollie')
+      const next = links.next ? queryOf(links.next.href).get('from') : null
+      // Either would otherwise pass for the end of the list.
+      if (links.next && !next) throw malformed(found, '_links', 'Mollie')
+      if (count && !lists?.[name]) throw malformed(found, '_embedded', 'Mollie')
       const isLate = name === 'payments' && lateFrom !== undefined
       const [oldestMs, sinceMs] = isLate ? [from - periodMs, lateFrom] : [from, from]
       const seen = new PaymentLines(access)
@@ -97,7 +102,7 @@ function listOf(get: Get, name: string, read: (seen: PaymentLines, object: unkno
         if (atMs >= sinceMs && atMs < to)
           await seen.attempt(createdAt * 1000, () => read(seen, object))
       }
-      return seen.asPage(links.next && !isPast ? queryOf(links.next.href).get('from') : null)
+      return seen.asPage(isPast ? null : next)
     },
   }
 }

@@ -63,7 +63,7 @@ export class PaymentLines {
   }
 
   add(kind: 'refund' | 'dispute', payment: string, facts: Facts): void {
-    this.lines.push({ ...facts, kind, payments: [payment] })
+    this.lines.push({ ...facts, refunded: 0, kind, payments: [payment] })
   }
 
   /** Notes an object that cannot be read, so that it does not hide the others of its page. */

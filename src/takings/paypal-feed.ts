@@ -3,6 +3,7 @@
  * captures, and its list of transactions needs another permission, so the list of events names them.
  */
 import * as z from 'zod/mini'
+import { BudgetSpent } from '../reconciliation/provider/client.ts'
 import type { TakingsApiOf } from '../workflow/takings-api.ts'
 import type { Access, Feed, ListPage, PageRequest } from './feed.ts'
 import type { Line } from './line.ts'
@@ -127,10 +128,11 @@ export function paypalFeed(apiOf: TakingsApiOf): Feed {
   }
 }
 
+/** A page can need 300 requests. If the budget ends within it, the cursor is its query and the last capture that was read. */
 async function readPage(reading: Reading, { from, to, cursor }: PageRequest): Promise<ListPage> {
   const { seen, get, merchantId } = reading
   const second = (ms: number): string => `${new Date(ms).toISOString().slice(0, 19)}Z`
-  const query =
+  const { read_through: resumed, ...query }: Record<string, string> =
     cursor === null
       ? { page_size: '100', start_time: second(from), end_time: second(to) }
       : Object.fromEntries(new URLSearchParams(cursor))
@@ -141,12 +143,18 @@ async function readPage(reading: Reading, { from, to, cursor }: PageRequest): Pr
       await seen.attempt(Date.parse(String(event['create_time'])) || from, () =>
         noteEvent(captures, event),
       )
-  for (const [capture, news] of captures) {
-    const { completed, at } = news
-    if (completed && (merchantId === undefined || completed.payee?.merchant_id))
-      addCapture(reading, completed, { at, refunded: 0, isSnapshot: true })
-    else await seen.attempt(at * 1000, () => fetchCapture(reading, capture, news))
-  }
+  let last: string | undefined
+  for (const [capture, news] of [...captures].slice([...captures.keys()].indexOf(resumed ?? '') + 1))
+    try {
+      const { completed, at } = news
+      if (completed && (merchantId === undefined || completed.payee?.merchant_id))
+        addCapture(reading, completed, { at, refunded: 0, isSnapshot: true })
+      else await seen.attempt(at * 1000, () => fetchCapture(reading, capture, news))
+      last = capture
+    } catch (error) {
+      if (!(error instanceof BudgetSpent) || last === undefined) throw error
+      return seen.asPage(String(new URLSearchParams({ ...query, read_through: last })))
+    }
   const next = page.events.length > 0 && page.links.find(({ rel }) => rel === 'next')
   return seen.asPage(next ? String(queryOf(next.href)) : null)
 }
@@ -178,6 +186,7 @@ function addCapture(
   { seen, merchantId }: Reading,
   capture: Capture,
   more: Pick<Line, 'at' | 'refunded' | 'isSnapshot'>,
+  isAllBack = false,
 ): boolean {
   const { id, status, custom_id, invoice_id } = capture
   if (merchantId && (capture.payee?.merchant_id ?? merchantId) !== merchantId) return false
@@ -193,7 +202,7 @@ function addCapture(
         ? 'pending'
         : status === 'DECLINED' || status === 'FAILED'
           ? 'failed'
-          : 'paid',
+          : isAllBack ? 'refunded' : 'paid',
     },
     {
       ...(custom_id && { custom_id }),
@@ -224,7 +233,11 @@ async function fetchCapture(reading: Reading, id: string, { at, refunds }: News)
     .filter(({ status }) => refundStatuses[status] !== 'failed')
     .reduce((sum, each) => sum + each.amount.amount, 0)
   const payee = capture.payee?.merchant_id ? capture.payee : unit?.payee
-  if (!addCapture(reading, { ...capture, payee }, { at, refunded: isExact ? refunded : undefined }))
+  const claims = disputes.filter((each) => each.dispute_life_cycle_stage !== 'INQUIRY')
+  // Until that event is listed, only the status shows a full refund. It stays if a won claim restores the money.
+  const isAllBack = !isExact && capture.status === 'REFUNDED' && claims.length === 0 && (unit === undefined || refunded >= capture.amount.amount)
+  const more = { at, refunded: isExact ? refunded : undefined }
+  if (!addCapture(reading, { ...capture, payee }, more, isAllBack))
     return
   for (const refund of new Map([...refunds, ...entries].map((each) => [each.id, each])).values()) {
     const status = refundStatuses[refund.status]
@@ -236,7 +249,7 @@ async function fetchCapture(reading: Reading, id: string, { at, refunds }: News)
       at: isRefund ? (refund.create_time ?? at) : undefined,
     })
   }
-  for (const dispute of disputes.filter((each) => each.dispute_life_cycle_stage !== 'INQUIRY')) {
+  for (const dispute of claims) {
     const { dispute_outcome: outcome } = dispute
     const status = dispute.status === 'RESOLVED' ? verdicts.get(outcome?.outcome_code) : 'open'
     if (status === undefined) throw malformed({ id: dispute.dispute_id }, 'the outcome', 'PayPal')

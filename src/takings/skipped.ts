@@ -4,6 +4,7 @@
  */
 import type { Database, Executor } from '../postgres/executor.ts'
 import { transaction } from './context.ts'
+import { isCountedHere } from './judge.ts'
 import { dayMs, periodMs } from './outcomes.ts'
 
 const periodStart = `now() - interval '${periodMs / dayMs} days'`
@@ -144,6 +145,7 @@ export async function countMarked(tx: Executor, s: string, source: string): Prom
         select l.kind, l.outcome, k.price is not null as "hasPrice", count(*) as lines from ${s}skipped_sales k, lateral (
           select * from ${s}takings_lines where source_id = k.source_id and id = any (k.lines) offset 0) l
         where k.source = $1 and k.state = 'other_app' and l.${isSkipped} and l.occurred_at >= t.counted_at - interval '${periodMs / dayMs} days'
+          and ${isCountedHere(s)}
         group by 1, 2, 3) c)
       where source = $1`,
     values: [source],

@@ -55,10 +55,16 @@ async function storeLines(
   const next =
     'coalesce(excluded.payments, l.payments), excluded.amount, excluded.currency, excluded.status, excluded.refunded, excluded.detail'
   const changed = await tx.query<{ kind: string; payment: string }>({
-    text: `insert into ${s}takings_lines as l (source_id, id, kind, payments, subscription, amount, currency, status, refunded, detail, occurred_at)
-      select $1, g.id, g.kind, g.payments, g.subscription, g.amount, upper(g.currency), g.status, g.refunded, g.detail, to_timestamp(coalesce(g.at, 0))
+    text: `insert into ${s}takings_lines as l (source_id, id, kind, payments, subscription, amount, currency, status, refunded, detail, occurred_at, seen_at, finding_id)
+      select $1, g.id, g.kind, g.payments, g.subscription, g.amount, upper(g.currency), g.status, g.refunded, g.detail, to_timestamp(coalesce(g.at, 0)),
+        coalesce(former.seen_at, now()), former.finding_id
       from jsonb_to_recordset($2::text::jsonb) g(id text, kind text, payments text[], subscription text, amount bigint,
         currency text, status text, refunded bigint, detail text, at bigint, "isSnapshot" boolean)
+      -- A renamed source reads its lines again, and each keeps its finding and with it a dismissal.
+      left join lateral (select x.seen_at, x.finding_id from ${s}takings_lines x
+        where x.id = g.id and x.finding_id is not null and x.source_id = any (array(select unnest(t.former_ids)
+          from ${s}takings_accounts a join ${s}takings_sources t using (source) where a.source_id = $1 and a.account is null))
+        order by x.source_id desc limit 1) former on true
       where (g.at is not null or exists (select from ${s}takings_lines x where x.source_id = $1 and x.id = g.id offset 0))
         and (g."isSnapshot" is not true or not exists (
           select from ${s}takings_lines x where x.source_id = $1 and x.id = g.id and x.status <> 'pending' offset 0))

@@ -78,6 +78,9 @@ async function examine({ owner, account, reader }: Access, line: LineToExamine):
       seen.refund(each)
     for (const each of await reader.all('/v1/disputes', filter)) seen.dispute(each)
   }
+  // A dispute can have returned the payment since the daily list.
+  for (const charge of seen.disputed)
+    for (const each of await reader.all('/v1/disputes', { charge })) seen.dispute(each)
   return { seen, isDeposit, paidBy }
 }
 

@@ -66,6 +66,7 @@ const chargeShape = z.object({
   amount_captured: mapped(maybe(amount), (given) => given ?? 0),
   status: z.enum(['succeeded', 'pending', 'failed']),
   ...{ captured: z.boolean(), refunded: z._default(z.boolean(), false), metadata },
+  disputed: maybe(z.boolean()),
   source_transfer: z.optional(z.unknown()),
   invoice: named,
   payment_intent: maybe(z.union([id, z.object({ id, status: text, metadata })])),
@@ -75,6 +76,7 @@ const returnShape = z.object({
   ...{ id, created: time, amount, currency, status: text },
   payment_intent: named,
   charge: maybe(z.union([id, chargeShape])),
+  balance_transactions: maybe(z.array(z.object({ amount, currency }))),
 })
 
 const priceShape = z.object({
@@ -157,6 +159,8 @@ export class Sightings {
   readonly lines: Line[] = []
   readonly marks: Mark[] = []
   readonly claims: Claim[] = []
+  /** The ids of the charges that have a dispute. */
+  readonly disputed: string[] = []
   readonly #owner: Ownership
   readonly #account: string | null
 
@@ -179,6 +183,7 @@ export class Sightings {
     const sums = { amount, currency, refunded: charge.amount_refunded }
     this.lines.push({ id, kind: 'payment', payments: [payment], ...sums, status, at })
     if (at === undefined) return status
+    if (charge.disputed) this.disputed.push(id)
     const metadata = intent?.metadata ?? charge.metadata
     const shown = payment === id ? undefined : { id: payment, amount, currency }
     this.marks.push({ object_id: payment, invoice, ...this.#tag({ metadata, payment: shown }) })
@@ -312,9 +317,10 @@ export class Sightings {
     if (status === undefined) throw malformed(object, 'status')
     const payment = object.payment_intent ?? (typeof charge === 'string' ? charge : charge?.id)
     const detail = object.status === 'failed' ? 'owed' : undefined
+    const sums = { amount, currency, refunded: status === 'lost' ? reinstated(object) : undefined }
     // The refund of a customer's cash balance has no payment.
     if (payment)
-      this.lines.push({ id, kind, payments: [payment], amount, currency, status, detail, at })
+      this.lines.push({ id, kind, payments: [payment], ...sums, status, detail, at })
   }
 
   /** `idOf` sees the metadata of a sale without a payment of its own only if sales are fetched. */
@@ -350,6 +356,12 @@ function chargeStatus(
   const isAllBack =
     charge.amount_refunded === (isOlder ? amount : taken) && taken !== amount - taken
   return refunded || isAllBack ? 'refunded' : 'paid'
+}
+
+/** Stripe calls a partially won dispute lost. In another settlement currency, the part that came back may be any. */
+function reinstated({ amount, currency, balance_transactions: moved }: z.infer<typeof returnShape>): number {
+  const back = moved?.find((each) => each.amount > 0)
+  return back === undefined ? 0 : back.currency === currency ? back.amount : amount
 }
 
 function pricesOf({ price, pricing }: SaleLine): string[] {

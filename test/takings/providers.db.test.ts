@@ -117,6 +117,50 @@ describe.each([
     expect(await shop.problems()).toEqual([])
   })
 
+  it("report a payment that the adapter's list omits, from the lists that it reads", async () => {
+    const { source, start, api } = await create()
+    const list = async (query) => ({ ...(await source.payments.list(query)), payments: [] })
+    const pay = { ...source, records: undefined, payments: { ...source.payments, list } }
+    const shop = await open({ sources: { pay } })
+    const id = start()
+    const lists = () => {
+      const paths = api.traffic.splice(0).map(({ url }) => url.pathname)
+      return new Set(paths.filter((path) => /(?:payments|refunds|chargebacks|events)$/.test(path)))
+    }
+    await shop.hookledger.reconcile({ kinds: ['order_payment'] })
+    const ofReconciliation = lists()
+    expect(await shop.summary()).toBe('')
+    await shop.settle()
+    expect(await shop.problems()).toEqual([`payment ${id}`])
+    expect(lists()).toEqual(ofReconciliation)
+  })
+
+  it('report a chargeback of money that was already refunded', async () => {
+    const { account, shop, deliver } = await openWith(create)
+    const id = account.start()
+    await deliver()
+    const dispute = account.openDispute(id)
+    account.refund(id, 2000)
+    account.closeDispute(dispute, 'lost')
+    await deliver()
+    await shop.asOwner('delete from findings')
+    await shop.settle()
+    expect(await shop.problems()).toEqual([flaws.excess])
+  })
+
+  it.each(['accept', 'refund', 'keep'])('are silent after the repair %s of an underpayment', async (choice) => {
+    const { account, shop, deliver } = await openWith(create)
+    account.start({ cents: 1900 })
+    await deliver().then(shop.settle)
+    await shop.repair('payment_held', { choice })
+    await shop.send().then(deliver)
+    await shop.takings('scheduled')
+    await shop.settle()
+    expect(await shop.column('select kind from findings')).toEqual(['payment_held'])
+    const outcome = { accept: 'served', refund: 'returned', keep: 'dismissed' }[choice]
+    expect(await shop.outcomes()).toContain(`payment ${outcome}`)
+  })
+
   it('are incomplete while a list or a payment cannot be read, and count the others', async () => {
     const { account, shop } = await openWith(create)
     const [lost, odd] = [account.start(), account.pay('paid', { status: 'NEW' })]
@@ -152,6 +196,39 @@ it('takings leave out a capture on PayPal that paid another account', async () =
   account.pay('paid', { payee: { merchant_id: 'BUYER' } })
   await shop.settle()
   expect([await shop.outcomes(), (await shop.stored()).complete]).toEqual(['', true])
+})
+
+it('takings finish a page of PayPal whose captures need more requests than a run has', async () => {
+  const account = await paypalAccount()
+  const reconcile = { callsPerSecond: 10_000, lagMs: 0, callsPerPass: 5 }
+  const shop = await open({ sources: { pay: account.source }, reconcile })
+  for (const id of [1, 2].map((order) => account.start({ order }))) account.refund(id, 4900)
+  await shop.takings('scheduled')
+  expect((await shop.stored()).complete).toBe(false)
+  await shop.takings('scheduled')
+  expect(await shop.stored()).toMatchObject({ complete: true, counts: { payment: { returned: 2 } } })
+})
+
+it('takings see that a held capture was refunded after an inquiry, before they list its event', async () => {
+  const { account, shop, deliver } = await openWith(paypalAccount)
+  const id = account.start({ cents: 1900 })
+  await deliver().then(shop.settle)
+  account.closeDispute(account.openDispute(id, undefined, 'INQUIRY'), 'lost')
+  account.refund(id, 1900)
+  await deliver()
+  await shop.takings('scheduled')
+  expect(await shop.outcomes()).toContain('payment returned')
+})
+
+it.each([
+  ['has no payments', { _embedded: undefined, count: 2 }],
+  ['does not name the next', { _links: { next: { href: 'https://api.mollie.example/v2' } } }],
+])('takings are incomplete if a page of Mollie %s', async (_, change) => {
+  const { account, shop } = await openWith(mollieAccount)
+  const read = account.state.read.bind(account.state)
+  account.state.read = (url) => ({ ...read(url), ...change })
+  await shop.takings()
+  expect((await shop.stored()).complete).toBe(false)
 })
 
 describe("takings on the app's own adapter", () => {
