@@ -83,7 +83,9 @@ async function measure(sales: number): Promise<Figures> {
       features: [],
     })
     const run = (how: RunTrigger): Promise<unknown> =>
-      withSourceRuns(setup, { how, actor: 'bench', isDue: how !== 'manual' }, [], ([own]) => runTakings(config, setup, own!))
+      withSourceRuns(setup, { how, actor: 'bench', isDue: how !== 'manual' }, [], ([own]) =>
+        runTakings(config, setup, own!),
+      )
     await fill(shop, sales, () => run('manual'))
     const works: Record<string, () => Promise<unknown>> = {
       deep: () => run('deep'),

@@ -91,7 +91,7 @@ export async function countTakings(
 const fromSql = `coalesce($1::timestamptz, coalesce($2::timestamptz, now()) - interval '${periodMs / hourMs} hours')`
 
 const iso = (time: string): string =>
-    `to_char(${time} at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"')`
+  `to_char(${time} at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"')`
 
 function checked(period: TakingsPeriod): [from: string | null, to: string | null] {
   const invalid = (problem: string): HookledgerError =>

@@ -1,5 +1,6 @@
 /** Which sources takings cover, and what their configuration says about whose a sale is. */
 import type { ResolvedConfig } from '../config/options.ts'
+import { groupBy } from '../core/group-by.ts'
 
 export type TakingsConfig = Pick<
   ResolvedConfig,
@@ -29,9 +30,17 @@ export function coverageOf(config: TakingsConfig): { covered: string[]; uncovere
   const isReadable = ({ name, source }: (typeof selling)[number]): boolean =>
     source.records?.readForTakings !== undefined ||
     (source.payments?.list !== undefined && !billing?.catalogue.byId.has(name))
-  const names = (isCovered: boolean): string[] =>
-    selling.flatMap((each) => (isReadable(each) === isCovered ? each.name : []))
-  return { covered: names(true), uncovered: names(false) }
+  // Sources with one `account` have the same lines, so only one reads them. Billing's knows the catalogue.
+  const accounts = groupBy(
+    selling.filter(isReadable),
+    ({ source, account, environment }) => `${source.provider} ${account} ${environment}`,
+  )
+  return {
+    covered: [...accounts.values()].flatMap(
+      (same) => (same.find(({ name }) => billing?.catalogue.byId.has(name)) ?? same[0])?.name ?? [],
+    ),
+    uncovered: selling.flatMap((each) => (isReadable(each) ? [] : each.name)),
+  }
 }
 
 const brands = new Map([

@@ -20,6 +20,11 @@ export async function examine(context: TakingsRun, line: LineToExamine): Promise
         where source_id = $1 and id = $2`,
       values: [sourceId, id, isDeposit, paidBy],
     })
-    await unsettle(tx, db.schema, sourceId, seen.marks.map((each) => each.object_id))
+    await unsettle(
+      tx,
+      db.schema,
+      sourceId,
+      seen.marks.map((each) => each.object_id),
+    )
   })
 }

@@ -144,7 +144,9 @@ async function readPage(reading: Reading, { from, to, cursor }: PageRequest): Pr
         noteEvent(captures, event),
       )
   let last: string | undefined
-  for (const [capture, news] of [...captures].slice([...captures.keys()].indexOf(resumed ?? '') + 1))
+  for (const [capture, news] of [...captures].slice(
+    [...captures.keys()].indexOf(resumed ?? '') + 1,
+  ))
     try {
       const { completed, at } = news
       if (completed && (merchantId === undefined || completed.payee?.merchant_id))
@@ -202,7 +204,9 @@ function addCapture(
         ? 'pending'
         : status === 'DECLINED' || status === 'FAILED'
           ? 'failed'
-          : isAllBack ? 'refunded' : 'paid',
+          : isAllBack
+            ? 'refunded'
+            : 'paid',
     },
     {
       ...(custom_id && { custom_id }),
@@ -235,10 +239,13 @@ async function fetchCapture(reading: Reading, id: string, { at, refunds }: News)
   const payee = capture.payee?.merchant_id ? capture.payee : unit?.payee
   const claims = disputes.filter((each) => each.dispute_life_cycle_stage !== 'INQUIRY')
   // Until that event is listed, only the status shows a full refund. It stays if a won claim restores the money.
-  const isAllBack = !isExact && capture.status === 'REFUNDED' && claims.length === 0 && (unit === undefined || refunded >= capture.amount.amount)
+  const isAllBack =
+    !isExact &&
+    capture.status === 'REFUNDED' &&
+    claims.length === 0 &&
+    (unit === undefined || refunded >= capture.amount.amount)
   const more = { at, refunded: isExact ? refunded : undefined }
-  if (!addCapture(reading, { ...capture, payee }, more, isAllBack))
-    return
+  if (!addCapture(reading, { ...capture, payee }, more, isAllBack)) return
   for (const refund of new Map([...refunds, ...entries].map((each) => [each.id, each])).values()) {
     const status = refundStatuses[refund.status]
     const isRefund = isExact || refunds.some((each) => each.id === refund.id)

@@ -48,7 +48,8 @@ interface Place {
   readonly turn: number | null
 }
 
-const place = 'review_before::text as before, case when not reviews_all then review_turn end as turn'
+const place =
+  'review_before::text as before, case when not reviews_all then review_turn end as turn'
 
 /** Judges at least one page, newest first. Returns false if no review was due. */
 export async function continueReview({ db, owner, run }: TakingsRun): Promise<boolean> {
@@ -59,7 +60,7 @@ export async function continueReview({ db, owner, run }: TakingsRun): Promise<bo
   })
   if (!at?.before) return false
   while (at?.before) {
-    const values = [owner.source, at.before, at.turn]
+    const values: (string | number | null)[] = [owner.source, at.before, at.turn]
     const keys: (Key & { time: string })[] = await query(db, {
       text: `select source_id, id, occurred_at::text as time from ${s}takings_lines l
         where source_id + 0 = any (array(select source_id from ${s}takings_accounts where source = $1))

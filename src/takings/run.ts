@@ -44,7 +44,9 @@ export async function runTakings(
   // A provider that has just failed reconciliation is not asked again.
   const fetcher = new Fetcher(context, steps.isStopped ? (steps.problems.at(-1) ?? null) : null)
   // The lists have a budget of their own, so that one that does not end cannot keep a finding from opening.
-  const spent = steps.isStopped ? null : await readLists({ ...context, readerOf: createReaders(run, config.reconcileByHand) })
+  const spent = steps.isStopped
+    ? null
+    : await readLists({ ...context, readerOf: createReaders(run, config.reconcileByHand) })
 
   let isChanged = await judgeLines(db, source.name, { signal })
   isChanged = (await followDecisions(context)) || isChanged
@@ -55,18 +57,20 @@ export async function runTakings(
   }
   await judgeAfter(await linesToFetch(context))
   const unexplained = await readUnexplained(context)
-  await judgeAfter(
-    unexplained.filter(
-      (each) => context.isThorough || each.is_due,
-    ),
-  )
+  await judgeAfter(unexplained.filter((each) => context.isThorough || each.is_due))
   await closeFindings(context)
-  if (unexplained.length > 0) await openFindings(context, (line) => fetcher.has(line))
+  if (unexplained.length > 0) {
+    await openFindings(context, (line) => fetcher.has(line))
+    // A line can move to a new finding, as after its source was renamed.
+    await closeFindings(context)
+  }
   // The rest of an earlier run's review comes last, so that it delays no finding about a new sale.
   const hasContinued = !hasPlanned && !signal.aborted && (await continueReview(context))
   await storeCounts(db, source.name, isChanged || hasPlanned || hasContinued)
   if (config.reconcileByHand.askAboutSkipped) await findSkipped(db, source.name)
-  const problem = signal.aborted ? 'the time ran out, and the next run continues' : (fetcher.problem ?? spent)
+  const problem = signal.aborted
+    ? 'the time ran out, and the next run continues'
+    : (fetcher.problem ?? spent)
   // The problem of a refused fetch stays until its line is fetched again, because no finding can open before that.
   const isPutOff =
     !context.isThorough &&
@@ -127,7 +131,10 @@ class Fetcher {
     const { db } = this.#context
     const passes = isPassing(error)
     this.#tried.set(keyOf(line), false)
-    this.problem = error instanceof BudgetSpent ? error.message : `${line.id} could not be fetched: ${(error as Error).message}`
+    this.problem =
+      error instanceof BudgetSpent
+        ? error.message
+        : `${line.id} could not be fetched: ${(error as Error).message}`
     this.#isStopped =
       passes && (error instanceof BudgetSpent || line.account === null || ++this.#outages >= 3)
     // Otherwise every run would ask again for what the provider refuses.

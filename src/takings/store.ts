@@ -76,11 +76,21 @@ async function storeLines(
     values: [sourceId, storable(JSON.stringify([...byId.values()]))],
   })
   const returned = changed.filter(({ kind }) => kind === 'refund' || kind === 'dispute')
-  await unsettle(tx, s, sourceId, returned.map(({ payment }) => payment))
+  await unsettle(
+    tx,
+    s,
+    sourceId,
+    returned.map(({ payment }) => payment),
+  )
 }
 
 /** Has all lines of these payments judged again, because news about one can change the outcome of the others. */
-export async function unsettle(tx: Pick<Executor, 'query'>, s: string, sourceId: number, payments: readonly string[]): Promise<void> {
+export async function unsettle(
+  tx: Pick<Executor, 'query'>,
+  s: string,
+  sourceId: number,
+  payments: readonly string[],
+): Promise<void> {
   if (payments.length === 0) return
   await tx.query({
     text: `update ${s}takings_lines set outcome = null where source_id = $1 and payments[1] = any ($2::text[]) and outcome is not null`,

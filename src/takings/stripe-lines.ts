@@ -319,8 +319,7 @@ export class Sightings {
     const detail = object.status === 'failed' ? 'owed' : undefined
     const sums = { amount, currency, refunded: status === 'lost' ? reinstated(object) : undefined }
     // The refund of a customer's cash balance has no payment.
-    if (payment)
-      this.lines.push({ id, kind, payments: [payment], ...sums, status, detail, at })
+    if (payment) this.lines.push({ id, kind, payments: [payment], ...sums, status, detail, at })
   }
 
   /** `idOf` sees the metadata of a sale without a payment of its own only if sales are fetched. */
@@ -359,7 +358,11 @@ function chargeStatus(
 }
 
 /** Stripe calls a partially won dispute lost. In another settlement currency, the part that came back may be any. */
-function reinstated({ amount, currency, balance_transactions: moved }: z.infer<typeof returnShape>): number {
+function reinstated({
+  amount,
+  currency,
+  balance_transactions: moved,
+}: z.infer<typeof returnShape>): number {
   const back = moved?.find((each) => each.amount > 0)
   return back === undefined ? 0 : back.currency === currency ? back.amount : amount
 }

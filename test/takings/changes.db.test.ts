@@ -40,7 +40,9 @@ describe('a lost dispute', () => {
     stripe.refund({ paymentIntent, amount: 2000 })
     stripe.closeDispute(stripe.openDispute({ paymentIntent, amount: 4900 }).id, 'partially_won')
     await shop.deliver().then(shop.settle)
-    expect(await shop.outcomes()).toBe('dispute recorded, payment returned, refund recorded, sale returned')
+    expect(await shop.outcomes()).toBe(
+      'dispute recorded, payment returned, refund recorded, sale returned',
+    )
   })
 })
 

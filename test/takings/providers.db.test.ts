@@ -148,18 +148,21 @@ describe.each([
     expect(await shop.problems()).toEqual([flaws.excess])
   })
 
-  it.each(['accept', 'refund', 'keep'])('are silent after the repair %s of an underpayment', async (choice) => {
-    const { account, shop, deliver } = await openWith(create)
-    account.start({ cents: 1900 })
-    await deliver().then(shop.settle)
-    await shop.repair('payment_held', { choice })
-    await shop.send().then(deliver)
-    await shop.takings('scheduled')
-    await shop.settle()
-    expect(await shop.column('select kind from findings')).toEqual(['payment_held'])
-    const outcome = { accept: 'served', refund: 'returned', keep: 'dismissed' }[choice]
-    expect(await shop.outcomes()).toContain(`payment ${outcome}`)
-  })
+  it.each(['accept', 'refund', 'keep'])(
+    'are silent after the repair %s of an underpayment',
+    async (choice) => {
+      const { account, shop, deliver } = await openWith(create)
+      account.start({ cents: 1900 })
+      await deliver().then(shop.settle)
+      await shop.repair('payment_held', { choice })
+      await shop.send().then(deliver)
+      await shop.takings('scheduled')
+      await shop.settle()
+      expect(await shop.column('select kind from findings')).toEqual(['payment_held'])
+      const outcome = { accept: 'served', refund: 'returned', keep: 'dismissed' }[choice]
+      expect(await shop.outcomes()).toContain(`payment ${outcome}`)
+    },
+  )
 
   it('are incomplete while a list or a payment cannot be read, and count the others', async () => {
     const { account, shop } = await openWith(create)
@@ -206,7 +209,10 @@ it('takings finish a page of PayPal whose captures need more requests than a run
   await shop.takings('scheduled')
   expect((await shop.stored()).complete).toBe(false)
   await shop.takings('scheduled')
-  expect(await shop.stored()).toMatchObject({ complete: true, counts: { payment: { returned: 2 } } })
+  expect(await shop.stored()).toMatchObject({
+    complete: true,
+    counts: { payment: { returned: 2 } },
+  })
 })
 
 it('takings see that a held capture was refunded after an inquiry, before they list its event', async () => {

@@ -63,7 +63,8 @@ describe('a decision about an order', () => {
     shop.buy({ metadata: row(3), coupon: 'FREE' })
     for (const metadata of [{}, row(2)]) stripe.payInvoice(shop.invoice({ metadata }))
     const plan = { lines: [{ price: 'price_pro' }], metadata: tag, subscriptionMetadata: tag }
-    for (const each of [plan, { lines: club }]) stripe.renewSubscription(shop.buy(each).subscription)
+    for (const each of [plan, { lines: club }])
+      stripe.renewSubscription(shop.buy(each).subscription)
     stripe.refund({ paymentIntent: shop.buy().payment_intent, amount: 100 })
     await shop.deliver().then(shop.settle)
 
