@@ -37,7 +37,7 @@ export async function runTakings(
   }
   const isReconfigured = await registerSource(context)
   // On a cron host, a deep run has several parts, and only the last begins the daily work.
-  const beginsDay = options.how === 'deep' && !steps.isOutOfTime
+  const beginsDay = options.how === 'deep' && !run.isRoutine
   if (context.isThorough) await planFullReview(context)
   else if (beginsDay) await planDay(context)
   const hasPlanned = isReconfigured || context.isThorough || beginsDay
@@ -81,6 +81,7 @@ export async function runTakings(
       values: [source.name, problem?.slice(0, 500) ?? null],
     })
   if ((beginsDay || hasContinued) && !signal.aborted) await prune(context, keptMs)
+  if (signal.aborted) run.continueLater()
 }
 
 function feedOf({ sources }: TakingsConfig, { source }: SourceRun): Feed {
