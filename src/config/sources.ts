@@ -40,6 +40,20 @@ export function inboxSources(
   sources: ReadonlyMap<string, ConfiguredSource>,
   registry: Registry,
 ): ReadonlyMap<string, InboxSource> {
+  if (!hasBilling(registry)) return verifyingSources(sources)
+  return verifyingSources(
+    sources,
+    (name, { billing }) =>
+      (type, body) =>
+        eventPriority(billing, registry.candidates(name, type), type, () => parseJson(body)),
+  )
+}
+
+/** The sources as `verifyRequest` takes them. */
+export function verifyingSources(
+  sources: ReadonlyMap<string, ConfiguredSource>,
+  priorityIn?: (name: string, source: Source) => InboxSource['priorityOf'],
+): ReadonlyMap<string, InboxSource> {
   return new Map(
     [...sources].map(([name, { source, account, environment }]) => [
       name,
@@ -56,12 +70,7 @@ export function inboxSources(
         hasCopies: source.records?.changesOf !== undefined,
         reply: source.reply,
         invalidSignatureStatus: source.invalidSignatureStatus,
-        priorityOf: hasBilling(registry)
-          ? (type, body) =>
-              eventPriority(source.billing, registry.candidates(name, type), type, () =>
-                parseJson(body),
-              )
-          : undefined,
+        priorityOf: priorityIn?.(name, source),
       },
     ]),
   )

@@ -2,6 +2,7 @@
  * The built-in workflow `grant`: what support gives away is an order like any other, so that nobody is
  * entitled without a decision that says why, by whom, and until when. No event leads into it.
  */
+import { grantWorkflowName } from './registry.ts'
 import type { Workflow } from './workflow.ts'
 
 /** The state of a grant that holds; it entitles. */
@@ -12,7 +13,7 @@ export const endedState = 'ended'
 
 /** The workflow of what is given away. Its name is reserved. */
 export const grantWorkflow: Workflow = Object.freeze({
-  name: 'grant',
+  name: grantWorkflowName,
   sources: Object.freeze([]),
   initial: grantedState,
   opens: 'app',

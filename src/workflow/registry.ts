@@ -1,13 +1,15 @@
 /**
  * Which workflows and handlers look at which types of which source.
  */
-import { grantWorkflow } from './grant-workflow.ts'
 import type { HandlerOutbox } from './outbox-port.ts'
 import { invalid } from './workflow-options.ts'
 import { isBilling, type AnyEvent, type AnyHandler, type Workflow } from './workflow.ts'
 import type { Resolution } from './resolution.ts'
 import type { OnCommit, TransactionClient } from './transaction-client.ts'
 import { type FollowUps, type SharedNames } from './built-in.ts'
+
+/** The reserved name of the workflow of manual grants. */
+export const grantWorkflowName = 'grant'
 
 /** A plain function for an event that concerns no order. It counts as one workflow. */
 export interface PlainHandler {
@@ -77,7 +79,7 @@ export function createRegistry(
     return found
   }
   for (const workflow of workflows) {
-    if (workflow.name === grantWorkflow.name)
+    if (workflow.name === grantWorkflowName)
       invalid(`the workflow name "${workflow.name}" is reserved for manual grants: choose another`)
     if (byName.has(workflow.name)) invalid(`two workflows are named "${workflow.name}"`)
     byName.set(workflow.name, workflow)

@@ -146,13 +146,15 @@ class Flight {
   ) {
     this.text = configs.findLast(({ text }) => text !== 'commit')?.text
     this.query_timeout = Math.max(...configs.map((each) => each.query_timeout ?? 0)) || undefined
-    this.callback = (error) => {
+    // V8 puts a function that is assigned straight to a property into the old generation, where it keeps the rows.
+    const end = (error?: unknown): void => {
       // pg's timeout can also end a flight that still waits, but its error has no SQLSTATE.
       if (!this.#hasReachedPg && (!error || sqlstateOf(error) !== undefined))
         this.#failure = { error: new NotSubmitted() }
       const failure = this.#failure ?? (error ? { error } : this.#unsent)
       land({ results: [...this.#results], ...(failure && { failure }) })
     }
+    this.callback = end
     const callback = (error: unknown, result: pg.QueryResult): void => {
       if (error) this.#failure ??= { error }
       else if (this.#failure === undefined)
