@@ -48,6 +48,19 @@ export function claimId(table: string, event: InboxEvent, lockId?: string): Stat
   }
 }
 
+/**
+ * Makes the commit of a duplicate wait for the disk and a synchronous standby, by a write that it undoes. The first
+ * commit is visible even if its own wait was canceled, and a failover could still lose it.
+ */
+export function flushEarlier(table: string): Statement {
+  const write = `insert into ${table} (${key}, event_type) values ('', '', '', pg_backend_pid(), '')`
+  return {
+    text: `select ${flushedCommit}`,
+    before: ['savepoint flush', write, 'rollback to flush'],
+    later: (error) => error,
+  }
+}
+
 /** Removes the id of an event that its handler has declined, so that a replay runs. */
 export function releaseId(table: string, event: InboxEvent): Statement {
   return { text: `delete from ${table} where (${key}) = ($1, $2, $3, $4)`, values: keyOf(event) }

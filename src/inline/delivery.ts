@@ -3,7 +3,7 @@ import { HookledgerError } from '../core/errors.ts'
 import type { IngestOutcome } from '../inbox/receiver.ts'
 import type { InboxSource } from '../inbox/source.ts'
 import { verifyRequest } from '../inbox/verify.ts'
-import type { IngestRefusal, IngestRequest, Verified } from '../inbox/verify.ts'
+import type { IngestRefusal, IngestRequest, Unverified, Verified } from '../inbox/verify.ts'
 import type { InlineParts } from './options.ts'
 import { runEvent, type Call, type InlineResult } from './run-event.ts'
 
@@ -29,7 +29,7 @@ export async function ingestDelivery(
 ): Promise<IngestOutcome> {
   const checked = await verify(parts, parts.sources.get(request.source), request)
   if ('reason' in checked)
-    return reporter.refuse(request.source, checked.detail ?? checked.reason, checked.outcome)
+    return reporter.refuse(request.source, checked.detail ?? checked.reason, refusalOf(checked))
   const { done, failures } = await runAll(parts, call, checked, request)
   for (const { error, eventId } of failures) reporter.fail(error, request.source, eventId)
   if (failures.length > 0) return failed
@@ -52,12 +52,17 @@ export async function applyDelivery(
   const source = parts.sources.get(request.source)
   const checked = await verify(parts, source && trusted(source), request)
   if ('reason' in checked) {
-    if (checked.outcome.status === 200) return []
-    throw new HookledgerError(checked.outcome.code, checked.detail ?? checked.outcome.message)
+    const { code, message } = refusalOf(checked)
+    throw new HookledgerError(code, checked.detail ?? message)
   }
   const { done, failures } = await runAll(parts, call, checked, request)
   if (failures[0]) throw failures[0].error
   return done.map(({ result }) => result)
+}
+
+/** The inbox answers 200 for an object that the provider does not know. Here a wrong API key would then lose it. */
+function refusalOf({ outcome }: Unverified): IngestRefusal {
+  return outcome.status === 200 ? failed : outcome
 }
 
 function verify(

@@ -4,7 +4,7 @@ import { connect, type Connected } from '../config/connect.ts'
 import type { HookledgerOptions } from '../config/options.ts'
 import { resolveLimits } from '../config/resolve-limits.ts'
 import { statedEnvironment } from '../config/schema-environment.ts'
-import { configuredSources, inboxSources } from '../config/sources.ts'
+import { configuredSources, verifyingSources } from '../config/sources.ts'
 import { invalid, requireKnown, requireKnownKeys } from '../core/config-problem.ts'
 import { HookledgerError } from '../core/errors.ts'
 import { defaultLimits, type Limits } from '../core/limits.ts'
@@ -13,7 +13,11 @@ import { defaultTable, quotedTable } from '../inbox/inline-table.ts'
 import type { InboxSource } from '../inbox/source.ts'
 import type { LogTarget } from '../observe/log-target.ts'
 import { defaultSchema } from '../postgres/schema-name.ts'
-import { sourceLookup, type SourceLookup } from '../providers/known-source.ts'
+import {
+  sourceLookup,
+  type ConfiguredSource,
+  type SourceLookup,
+} from '../providers/known-source.ts'
 import { userFunctionsOf, type UserFunctions } from '../runtime/user-functions.ts'
 import type { Environment } from '../workflow/event.ts'
 import { createRegistry, type PlainHandler, type Registry } from '../workflow/registry.ts'
@@ -45,6 +49,7 @@ interface Settings {
 export interface InlineParts extends Settings {
   readonly environment: Environment
   readonly sources: ReadonlyMap<string, InboxSource>
+  readonly configured: ReadonlyMap<string, ConfiguredSource>
   readonly lookup: SourceLookup
   readonly connected: Connected
   readonly functions: UserFunctions
@@ -102,7 +107,8 @@ export function openInline(options: InlineOptions): InlineParts {
   return {
     ...settings,
     environment,
-    sources: inboxSources(sources, settings.registry),
+    sources: verifyingSources(sources),
+    configured: sources,
     lookup: sourceLookup(sources),
     connected: connect({ database, schemaName: defaultSchema, limits: settings.limits }, undefined),
     functions: userFunctionsOf({ signals, config: { prepare, database } }),

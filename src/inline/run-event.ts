@@ -6,7 +6,7 @@ import { inlineLockId } from '../engine/run/handler-keys.ts'
 import { runPlainHandler } from '../engine/run/user-functions.ts'
 import type { Plain } from '../engine/shared/batch-data.ts'
 import { contentOf } from '../engine/shared/stored-events.ts'
-import { claimId, createTableSql, releaseId } from '../inbox/inline-table.ts'
+import { claimId, createTableSql, flushEarlier, releaseId } from '../inbox/inline-table.ts'
 import type { IncomingEvent } from '../inbox/intake-statement.ts'
 import { renewAppCode } from '../postgres/app-code.ts'
 import type { Executor } from '../postgres/executor.ts'
@@ -43,7 +43,7 @@ export async function runEvent(
   await functions.prepared()
   let isNew: boolean | undefined
   const work = async (tx: Executor): Promise<InlineResult> => {
-    if (!isNew) return 'duplicate'
+    if (!isNew) return tx.execute(flushEarlier(table)).then(() => 'duplicate')
     if (call.isOverdue) throw new Error('the request timed out before its handler could start')
     const listeners: EndListener[] = []
     tx.onEnd?.((outcome) => {
@@ -83,8 +83,8 @@ const addOperation = (): Promise<never> => Promise.reject(needsEngine('outbox.ad
  * an operator, this throws, because the sender has the only copy.
  */
 function match(
-  { lookup, registry, environment, limits }: InlineParts,
-  { key }: Call,
+  { configured, lookup, registry, environment, limits }: InlineParts,
+  { key, source: route }: Call,
   { namespace, eventId, eventType, occurredAt }: IncomingEvent,
   rawBody: Uint8Array,
 ): Plain | null {
@@ -93,7 +93,14 @@ function match(
   const problem = unusable?.(eventType) ?? unknownShape(eventType)
   if (problem !== undefined) throw new PermanentError(problem)
   const handler = registry.candidates(source.name ?? '', eventType)?.plain
-  if (!handler) return null
+  if (!handler) {
+    // An account belongs to the first source that allows it, which may not be the one with the handler.
+    const isWanted = registry.candidates(route, eventType) !== null
+    if (!isWanted || !configured.get(route)?.source.allowsAccount(source.account)) return null
+    throw invalid(
+      `source ${source.name} has the same account, so give it the handlers of ${route} too`,
+    )
+  }
   if (source.environment !== environment)
     throw new HookledgerError(
       'HKL_CONFIG_ENVIRONMENT',

@@ -5,20 +5,14 @@ import { describe, expect, it } from 'vitest'
 import { diagnoseInlineTable } from '../../src/maintenance/inline-check.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import { runUpkeep } from '../../src/maintenance/upkeep.ts'
-import { workOff } from '../support/probe.ts'
-import { useScene } from './scene.ts'
+import { describeLibraries } from './libraries.ts'
+import { deliver, useScene } from './scene.ts'
 import { add, credit, signed } from './sender.ts'
 
 const scene = useScene()
 const ignore = async () => {}
 const fail = () => Promise.reject(new Error('planned'))
 
-async function deliver(app, ...requests) {
-  await Promise.all(requests.map((each) => app.ingest(each)))
-  if (app.runOnce) await workOff(app)
-}
-
-/** Each gives a function that inserts an id in a transaction of that library, and then calls `end`. */
 const viaDrizzle = (client) => (id, end) =>
   drizzle({ client }).transaction((tx) =>
     tx.execute(`insert into credits values ('${id}')`).then(end),
@@ -32,6 +26,8 @@ const libraries = {
       .transaction()
       .execute((tx) => tx.insertInto('credits').values({ id }).execute().then(end)),
 }
+
+describeLibraries(scene, libraries)
 
 describe.each(['inline', 'engine'])('a handler in the mode %s', (mode) => {
   const result = async (run, options) => {
@@ -81,21 +77,6 @@ describe.each(['inline', 'engine'])('a handler in the mode %s', (mode) => {
       await end(db)
     }
     expect([await result(run), calls]).toEqual([[[], 0], ['wrote']])
-  })
-
-  describe.each(Object.entries(libraries))('with %s', (_, open) => {
-    it.each([
-      ['commits', ignore, [['a'], 1]],
-      ['rolls back', fail, [[], 0]],
-    ])('nests transactions, and %s with the event', async (_, end, expected) => {
-      const run = async ({ db }) => {
-        const insert = open(db)
-        await insert('a', ignore)
-        await insert('b', fail).catch(ignore)
-        await end()
-      }
-      expect(await result(run)).toEqual(expected)
-    })
   })
 
   it('keeps its writes but not the id after notOurs', async () => {

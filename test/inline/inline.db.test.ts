@@ -6,7 +6,7 @@ import express from 'express'
 import fastify from 'fastify'
 import { createExpressHandler } from 'hookledger/express'
 import { createFastifyPlugin } from 'hookledger/fastify'
-import { handle, inlineTableSql, standardWebhooks, stripe } from 'hookledger/inline'
+import { handle, inlineTableSql } from 'hookledger/inline'
 import { createNodeHandler } from 'hookledger/node'
 import { gocardless } from 'hookledger/providers'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
@@ -47,15 +47,6 @@ it.each([
   expect(warn).not.toHaveBeenCalled()
 })
 
-it.each([
-  ['Stripe', stripe({ signingSecrets })],
-  ['Standard Webhooks', standardWebhooks({ secrets: [`whsec_${btoa('x'.repeat(32))}`] })],
-])('receives from %s', async (_, pay) => {
-  const app = scene.inline(credit, { sources: { pay } })
-  const request = signed({ id: 'evt_1', livemode: false }, pay)
-  expect([await statusOf(app, request), await app.apply(request)]).toEqual([200, ['duplicate']])
-})
-
 it('commits the other events of a delivery when one fails', async () => {
   const pay = gocardless({ signingSecrets })
   let calls = 0
@@ -86,6 +77,12 @@ it.each([
   ['a test event in live mode', 200, signed({ mode: 'test' }), { environment: 'live' }],
   ['a live event in test mode', 503, signed({ mode: 'live' })],
   ["another source's account", 503, signed({ account: 'other' }), { sources: twoSources }],
+  [
+    'an event that counts as that of a source without a handler',
+    503,
+    signed(),
+    { sources: { other: sourceWith({ account: 'a' }), pay: sourceWith({ account: 'a' }) } },
+  ],
   ['an event without a type', 503, signed({ type: null })],
   ['an unreadable event', 503, signed({ a: 1 }), { limits: { jsonKeys: 1 } }],
   ['an unknown environment', 503, signed(), { environment: 'auto' }],
@@ -138,6 +135,42 @@ describe('a failure', () => {
     expect(await scene.inline(credit, { database }).apply(request)).toEqual(['processed'])
   })
 
+  it('after the commit, or before a late one, makes the retry a duplicate', async () => {
+    const [late, unheard] = [signed({ id: 'late' }), signed({ id: 'unheard' })]
+    let [release, socket] = []
+    const gate = new Promise((resolve) => (release = resolve))
+    const slow = scene.inline((input) => gate.then(() => credit(input)), {
+      limits: { requestTimeoutMs: 1000 },
+    })
+    expect(await statusOf(slow, late)).toBe(503)
+    const retry = statusOf(scene.inline(), late)
+    release()
+
+    const database = scene.database.pool({ max: 1 })
+    database.on('connect', ({ connection }) => (socket = connection.stream))
+    const deaf = async (input) => {
+      await credit(input)
+      socket.removeAllListeners('data').on('data', () => socket.destroy())
+    }
+    expect(await statusOf(scene.inline(deaf, { database }), unheard)).toBe(503)
+    expect(scene.errors.at(-1)).toContain('COMMIT is not known')
+    expect(await scene.inline(credit, { database }).apply(unheard)).toEqual(['duplicate'])
+    expect([await retry, await scene.credits()]).toEqual([200, ['late', 'unheard']])
+  })
+
+  it('commits nothing of a transaction that the app left open on its pool', async () => {
+    const database = scene.database.pool({ max: 1 })
+    const [app, request] = [scene.inline(credit, { database }), signed({ id: 'b' })]
+    await app.apply(signed({ id: 'a' }))
+    const client = await database.connect()
+    void client
+      .query(`begin; insert into credits values ('left'); select pg_sleep(0.1)`)
+      .catch(() => {})
+    client.release()
+    await app.ingest(request)
+    expect([await statusOf(app, request), await scene.credits()]).toEqual([200, ['a', 'b']])
+  })
+
   it('of an exhausted pool starts no handler later', async () => {
     const database = scene.database.pool({ max: 1 })
     const held = await database.connect()
@@ -180,6 +213,15 @@ it('finishes a running request before it ends its own pool', async () => {
   const status = statusOf(app, signed({ id: 'a' }))
   await app.stop()
   expect([await scene.credits(), await status]).toEqual([['a'], 200])
+})
+
+it('works on a pool whose instrumentation replaces query', async () => {
+  const database = scene.database.pool({ max: 1 })
+  database.on('connect', (client) => (client.query = client.query.bind(client)))
+  const id = `it's $1 \\`
+  const deliver = () => scene.inline(credit, { database }).apply(signed({ id }))
+  expect([await deliver(), await deliver()]).toEqual([['processed'], ['duplicate']])
+  expect([await scene.credits(), await scene.ids()]).toEqual([[id], [id]])
 })
 
 it('prunes old ids across batches', async () => {

@@ -2,7 +2,13 @@ import { createHookledger } from 'hookledger'
 import { createInline, handle, inlineTableSql } from 'hookledger/inline'
 import { afterAll, beforeAll, beforeEach, onTestFinished } from 'vitest'
 import { createHookledgerDatabase } from '../support/hookledger-database.ts'
+import { workOff } from '../support/probe.ts'
 import { credit, creditsSql, pay } from './sender.ts'
+
+export async function deliver(app, ...requests) {
+  await Promise.all(requests.map((each) => app.ingest(each)))
+  if (app.runOnce) await workOff(app)
+}
 
 /** One database for a file, with both modes over it. */
 export function useScene(createDatabase = createHookledgerDatabase) {

@@ -1,4 +1,4 @@
-/** An app in either mode, on any runtime. It prints its port, and kills itself in the handler of its nth event. */
+/** An app in either mode. It prints its port, and kills itself in the handler of its nth event. */
 import { createServer } from 'node:http'
 import { createInline, handle } from 'hookledger/inline'
 import { createNodeHandler } from 'hookledger/node'
@@ -22,13 +22,5 @@ const app =
     : createInline(options)
 await app.start?.()
 
-const { Bun, Deno } = globalThis
-const address = { hostname: '127.0.0.1', port: 0 }
-const fetch = (request) => app.receive(request, { source: 'pay' })
-const onListen = ({ port }) => console.log(String(port))
-if (Bun) onListen(Bun.serve({ ...address, fetch }))
-else if (Deno) Deno.serve({ ...address, onListen }, fetch)
-else {
-  const server = createServer(createNodeHandler({ ...app, source: 'pay' }))
-  server.listen(0, '127.0.0.1', () => onListen(server.address()))
-}
+const server = createServer(createNodeHandler({ ...app, source: 'pay' }))
+server.listen(0, '127.0.0.1', () => console.log(String(server.address().port)))

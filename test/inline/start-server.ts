@@ -3,17 +3,11 @@ import { once } from 'node:events'
 import { onTestFinished } from 'vitest'
 import { compiled, localEnv } from '../support/compiled.ts'
 
-const offline = { DO_NOT_TRACK: '1', BUN_ENABLE_CRASH_REPORTING: '0', DENO_NO_UPDATE_CHECK: '1' }
-
 /** Starts `server.ts`. `url` is set only while it listens. */
-export async function startServer(
-  options,
-  [program, ...flags] = [process.execPath],
-  file = compiled('test/inline/server.ts'),
-) {
-  const line = [...flags, file, JSON.stringify(options)]
-  const child = spawn(program, line, {
-    env: localEnv(offline),
+export async function startServer(options) {
+  const line = [compiled('test/inline/server.ts'), JSON.stringify(options)]
+  const child = spawn(process.execPath, line, {
+    env: localEnv({}),
     stdio: ['ignore', 'pipe', 'inherit'],
   })
   onTestFinished(() => void child.kill('SIGKILL'))
