@@ -21,6 +21,7 @@ import {
   type Project,
 } from '../support/packed.ts'
 import { createTestDatabase } from '../support/test-database.ts'
+import { expectInlineToWork } from './inline-route.ts'
 
 const secret = 'whsec_0123456789abcdef'
 const next = 'node_modules/next/dist/bin/next'
@@ -50,6 +51,13 @@ beforeAll(async () => {
     `import { webhookRoute } from 'hookledger/next'
     import { hookledger } from '@/hookledger.config'
     export const POST = webhookRoute(hookledger, { source: 'shops' })`,
+  )
+  project.copy('test/stacks/fixtures/runtimes/inline.mjs', 'app/api/inline/inline.mjs')
+  project.write(
+    'app/api/inline/route.js',
+    `import { inline } from './inline.mjs'
+    const webhooks = inline()
+    export const POST = (request) => webhooks.receive(request, { source: 'pay' })`,
   )
   await project.install('--ignore-scripts')
   browser = await launchBrowser()
@@ -162,7 +170,7 @@ async function startBuild(cwd: string, command: string[]) {
   const advance = (days: number) => clock.advance({ stripe: double, db, settle }, days)
   const cron = (headers: Record<string, string> = { authorization: `Bearer ${secret}` }) =>
     fetch(`${url}/api/hookledger/cron`, { headers })
-  return { url, db, cron, double, clock, events, deliver, settle, advance }
+  return { url, db, pool, cron, double, clock, events, deliver, settle, advance }
 }
 
 type App = Awaited<ReturnType<typeof startBuild>>
@@ -401,6 +409,7 @@ it('works as a standalone Turbopack build, away from the project', async () => {
   cpSync(join(project.dir, '.next/standalone'), dir, { recursive: true, verbatimSymlinks: true })
   cpSync(join(project.dir, '.next/static'), join(dir, '.next/static'), { recursive: true })
   const app = await startBuild(dir, ['node', 'server.js'])
+  await expectInlineToWork(`${app.url}/api/inline`, app.pool)
   await expectPackToWork(app)
   await expectSubscriptionToWork(app)
   await expectUsageToWork(app)
@@ -411,6 +420,7 @@ it('works as a standalone Turbopack build, away from the project', async () => {
 it('works as a webpack build', async () => {
   await project.run(['node', next, 'build', '--webpack'])
   const app = await startBuild(project.dir, ['node', next, 'start', '--hostname', 'localhost'])
+  await expectInlineToWork(`${app.url}/api/inline`, app.pool)
   await expectPackToWork(app)
   await expectMerchantsApart(app)
 }, 600_000)

@@ -8,6 +8,7 @@ import { createHookledgerDatabase } from '../support/hookledger-database.ts'
 import { installPacked, root, type Project } from '../support/packed.ts'
 import { applyOnce, describeInApp, describeInHandler, useScene } from './conformance.ts'
 import { compare, expectSameRows, ormClients } from './differential.ts'
+import { describeBothModes } from './inline-orms.ts'
 import { describeJoinablePrisma, describeJoinableTypeOrm } from './joinable-orms.ts'
 import { features } from './old-programs.ts'
 import { describeQueryBuilders } from './query-builder-cases.ts'
@@ -87,6 +88,7 @@ describe.each(ends)('the %s supported ORMs', (end) => {
 
   describeJoinablePrisma(scene, load)
   describeJoinableTypeOrm(scene, load)
+  describeBothModes(load)
 
   it.each(['pg', 'Drizzle', 'Kysely', 'Knex', 'Prisma', 'TypeORM'])(
     'keeps handlers and requests apart on joinable %s',

@@ -14,6 +14,7 @@ import { freePort } from '../support/free-port.ts'
 import { createHookledgerDatabase } from '../support/hookledger-database.ts'
 import { installPacked, pinned, type Project } from '../support/packed.ts'
 import { tools } from '../support/tools.ts'
+import { expectInlineToWork } from './inline-route.ts'
 
 const secret = 'whsec_0123456789abcdef'
 const subject = 'user:1'
@@ -33,10 +34,10 @@ const commands = {
     ...'run --cached-only --allow-net=127.0.0.1 --allow-env --allow-read --allow-sys'.split(' '),
     'server.mjs',
   ],
-  async Workers({ PORT, DATABASE_URL, ...vars }) {
+  async Workers({ PORT, DATABASE_URL, MAIN = 'worker.mjs', ...vars }) {
     project.write('wrangler.json', {
       name: 'shop',
-      main: 'worker.mjs',
+      main: MAIN,
       compatibility_date: '2026-03-01',
       compatibility_flags: ['nodejs_compat'],
       triggers: { crons: ['* * * * *'] },
@@ -187,12 +188,24 @@ async function expectActionAndCalls(shop: Shop, runBackgroundWork: () => Promise
   expect(await (await fetch(`${shop.url}/console`)).text()).toContain('<script')
 }
 
+async function expectInlineRoutes({ url, database }: Shop) {
+  const pool = database.pool({ max: 1 })
+  for (const route of ['inline', 'inline-joined']) await expectInlineToWork(`${url}/${route}`, pool)
+}
+
+async function expectNoConnection(shop: Shop) {
+  const pool = shop.database.pool({ max: 1 })
+  const open = `select from pg_stat_activity where datname = current_database() and application_name = 'hookledger'`
+  await expect.poll(async () => (await pool.query(open)).rowCount, patience).toBe(0)
+}
+
 describe.each(['Bun', 'Deno'] as const)('on %s', (runtime) => {
   it('sells, spends, cancels and calls, with TLS and the address guard', async () => {
     const shop = await openShop(runtime)
     await expectSaleAndSpends(shop)
     await expectMerchantsApart(shop)
     await expectActionAndCalls(shop, async () => {})
+    await expectInlineRoutes(shop)
 
     let calls = 0
     const server = createServer(testCertificate, (_, response) => (calls++, response.end('{}')))
@@ -212,7 +225,15 @@ describe.each(['Bun', 'Deno'] as const)('on %s', (runtime) => {
 })
 
 it("runs a handler on Workers with the app's pool as its database", async () => {
-  await expectMerchantsApart(await openShop('Workers', { SHARES_POOL: '1' }))
+  const shop = await openShop('Workers', { SHARES_POOL: '1' })
+  await expectMerchantsApart(shop)
+  await expectInlineRoutes(shop)
+})
+
+it('runs inline handlers in a Worker without the engine, and keeps no connection', async () => {
+  const shop = await openShop('Workers', { MAIN: 'inline-worker.mjs' })
+  await expectInlineToWork(shop.url, shop.database.pool({ max: 1 }))
+  await expectNoConnection(shop)
 })
 
 it('does the same on Workers, refuses a host that is not listed, and keeps no connection', async () => {
@@ -226,9 +247,7 @@ it('does the same on Workers, refuses a host that is not listed, and keeps no co
     problem: expect.stringMatching(/cannot check which address.*allow: \['mail.example.test'\]/),
   })
 
-  const pool = shop.database.pool({ max: 1 })
-  const open = `select from pg_stat_activity where datname = current_database() and application_name = 'hookledger'`
-  await expect.poll(async () => (await pool.query(open)).rowCount, patience).toBe(0)
+  await expectNoConnection(shop)
   // The CLI loads the same configuration on Node.
   await project.run(['node_modules/.bin/hookledger', 'audit'], shop.variables)
 })
