@@ -79,8 +79,8 @@ async function outcomes(workflow, seller: keyof typeof sellers): Promise<string[
 
 const reported = ['', 'has', 'has refunded_there', 'has', 'has dispute_unseen']
 const printed = [
-  ['docs/guides/subscriptions.md', 'saas', 'subscription', reported],
-  ['docs/guides/subscriptions.md', 'identity', 'session', ['', '', '', '', '']],
+  ['docs/guides/workflows.md', 'saas', 'subscription', reported],
+  ['docs/guides/workflows.md', 'identity', 'session', ['', '', '', '', '']],
   ['docs/guides/testing.md', 'sale', 'session', reported.with(2, '')],
   ['docs/guides/workflows.md', 'sale', 'session', ['', 'has', '', 'has', '']],
   ['docs/guides/workflows.md', 'credits', 'invoice', reported],

@@ -2,9 +2,9 @@ import { describe, expect, it } from 'vitest'
 import { subscriptionStates } from '../../src/providers/stripe/subscription/states.ts'
 import { page, section, tableRows } from './pages.ts'
 
-const guide = page('docs/guides/subscriptions.md')
+const guide = page('docs/guides/workflows.md')
 
-describe('docs/guides/subscriptions.md', () => {
+describe('docs/guides/workflows.md', () => {
   it('says of every status of Stripe what becomes of access', () => {
     const told = tableRows(section(guide.text, 'Access by status'))
       .flatMap(([status = '']) => status.split(', '))

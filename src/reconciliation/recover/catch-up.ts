@@ -1,7 +1,7 @@
 /**
  * Catches up on what another configuration has passed over, as during a rollback. That configuration ignored the
  * events that it did not need, and its runs moved the checkpoints past lost webhooks. So each built-in workflow keeps
- * a position of its own in `catch_ups`. docs/internals/rollbacks.md gives the reasons for the order of the steps.
+ * a position of its own in `catch_ups`. docs/internals/subsystems.md gives the reasons for the order of the steps.
  */
 import { requeueIgnoredSql } from '../../inbox/requeue-ignored.ts'
 import { configurationName } from '../../ledger/register.ts'

@@ -1,7 +1,7 @@
 /**
  * Measures the money checks on faults in the adapters' translation. To add one, give it a row in the last
  * table, and a history in planted-histories.ts if none fits. Do not replace one that is missed: the results
- * are in docs/internals/money-checks.md.
+ * are in docs/internals/fault-matrix.md.
  */
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { stripeBilling } from '../../../src/providers/stripe/billing/adapter.ts'
