@@ -89,7 +89,7 @@ export async function diagnoseCauses<Also extends SignalName = never>(
       }) => shown,
     ),
     host: { kind: host?.kind ?? null, seen_at: isoOf(host?.seenAt ?? null) },
-    takings: facts ? takingsStanding(await takingsSummary(db, config)) : null,
+    takings: facts ? await readTakings(db, config) : null,
     never_run: unchecked.map(({ text }) => text),
   }
   const summary = summaryOf(report, found.length === 0 && (await hasUnserved(db, facts)))
@@ -104,4 +104,16 @@ async function hasUnserved(
   const { orderCount, eventCount } =
     known.unserved ?? (await readSnapshot(db, ['unserved'])).unserved
   return orderCount + eventCount > 0
+}
+
+/** The counts are stored, so they can still show as unserved a buyer whom a fix has just served. */
+async function readTakings(db: Database, config: ResolvedConfig): Promise<TakingsStanding | null> {
+  const summary = await takingsSummary(db, config)
+  const standing = takingsStanding(summary)
+  const { waiting, reported } = summary.counts.payment
+  if (standing === null || waiting + reported === 0) return standing
+  return {
+    ...standing,
+    headline: `${standing.headline} A fix shows here after the next reconciliation.`,
+  }
 }

@@ -9,7 +9,7 @@ import { isBodyGone } from '../workflow/kinds/operation.ts'
 const statusPattern = '(?:HTTP|status|returned|answered) ([1-5][0-9][0-9])(?![0-9])'
 
 // Node, SDKs and apps report these in their own words. A miss only makes the advice more general.
-const timeout = /timed out|response within|TimeoutError|ETIMEDOUT/
+const timeout = /timed out|response within|within \d+ ms|TimeoutError|ETIMEDOUT/
 const noConnection =
   /fetch failed|no (?:connection|response)|connection (?:failed|refused|reset|closed|was closed|broke)|host name|unreachable|\bE(?:CONN[A-Z]+|NOTFOUND)\b/
 

@@ -235,6 +235,43 @@ it('names events that wait after a rollback, until the newer deploy is retired',
   await site.expectOver()
 })
 
+it('calls a hanging hook a timeout, and serves its buyer with the advised command', async () => {
+  const limits = { watchdogMs: 200, maxAttempts: 1 }
+  const site = await open('cron', { fulfill: () => new Promise(() => {}), options: { limits } })
+  await site.sell()
+  await site.tick()
+  const { causes } = await site.expectFirst('hook_fails', /did not return/, /times out/)
+  expect(causes[0].action).toContain('hookledger replay --failed')
+  site.broken = {}
+  const replay = site.cli('replay', '--failed')
+  await site.until('not exists (select from inbox_dead)')
+  await site.tick()
+  expect((await replay).code).toBe(0)
+  await site.expectOver()
+  expect(site.notifications.at(-1).text).toContain('Its alarm was “fulfill fails for 1 sale”')
+})
+
+it('ends an alarm about webhooks with a copy of any event', async () => {
+  const site = await open('cron')
+  const events = []
+  site.stripe.onEvent((event) => events.push(event))
+  await site.sell()
+  await site.pass(1, ['invocations'])
+  for (let sales = 0; sales < 2; sales++) await site.sell(false)
+  await site.keepRunning(11)
+  expect(await site.causes()).toEqual([expect.stringContaining('do not arrive')])
+  site.events.push(events[0])
+  await site.deliver()
+  expect(await site.causes()).toEqual([])
+})
+
+it('raises no alarm in the scheduled call that ends a silence', async () => {
+  const site = await open('cron')
+  await site.pass(180)
+  await site.tick()
+  expect([await site.causes(), site.notifications]).toEqual([[], []])
+})
+
 it('does not take a run over an old range for a recent reconciliation', async () => {
   const site = await open('cron')
   await site.pass(180, ['invocations'])

@@ -15,7 +15,7 @@ import { causesText, takingsText, withNeverRun } from '../format/diagnosis-text.
 
 /** The command. */
 export const doctorCommand: CommandDef = command(
-  'Check the setup, server and schema; exit 3 on a problem',
+  'Check the setup, server and schema; exit 3 if they have a problem',
   {},
   async ({ args, out, world }) => {
     const project = await openProject(world, args.config)

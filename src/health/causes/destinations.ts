@@ -36,8 +36,9 @@ const failures: Readonly<Record<CallFailure, Words>> = {
   unknown: ['No attempt has succeeded.', 'Read its attempts, and fix what they name.'],
 }
 
-/** Orders and billing name their destinations at a provider with a colon. */
-const isProvider = (name: string): boolean => name.includes(':')
+/** Orders and billing name their destinations at a provider with a colon, except the one for repairs. */
+const isProvider = (name: string): boolean =>
+  name.includes(':') || name.startsWith('order-refunds-')
 
 function wordsOf(name: string, failure: CallFailure): Words {
   if (name === hookDestinationName)
@@ -68,7 +69,7 @@ export function destinationCause(
     dead > 0 &&
       (failure === 'refused'
         ? `${isEmail && config.orders?.options.resend ? 'use Send again on the order with the right address' : 'send a corrected one'}, or discard it`
-        : `run hookledger outbox retry --destination ${name}`),
+        : `run hookledger outbox retry --destination ${name} --reason fixed`),
   ].filter(Boolean)
   return quoting(error, {
     ...about,

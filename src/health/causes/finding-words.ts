@@ -36,8 +36,8 @@ export function wordsFor({
 /** For the kinds whose own sentence has a placeholder. Their `meaning` cannot serve, because the build removes it. */
 const plainReasons: Readonly<Record<string, string>> = {
   paid_twice: 'The buyer has paid more than once for one order.',
-  underpaid: 'The payment is less than the order’s total.',
-  overpaid: 'The payment is more than the order’s total.',
+  underpaid: 'The payment is too small.',
+  overpaid: 'The payment is too large.',
   currency_differs: 'The payment is in another currency than the order.',
   not_accepted: 'The workflow’s accepts rejected the payment, as for an unknown price.',
   fulfilled_twice: 'Two orders claim the same payment.',

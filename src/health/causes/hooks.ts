@@ -18,14 +18,20 @@ const failures: Readonly<Record<EventFailure, readonly [reason: string, step: st
     'Its SQL names a table, column or function that the database lacks.',
     'Run your app’s migration, or correct the query.',
   ],
-  privilege: ['The database role lacks a privilege for its SQL.', 'Grant it.'],
+  privilege: [
+    'The database role lacks a privilege for its SQL.',
+    'Grant it on the table or schema that hookledger status names.',
+  ],
   locked: ['Another transaction keeps a row or table locked.', 'End that transaction.'],
   constraint: [
     'A constraint of your tables rejects what it writes.',
     'Correct the data, such as the stock, or the code.',
   ],
   database_full: ['The database is out of disk, memory or connections.', 'Free or add some.'],
-  slow: ['It takes too long.', 'Move slow work to the outbox, and deploy.'],
+  slow: [
+    'It hangs or takes too long, so it times out.',
+    'Fix what it waits for, or move slow work to the outbox, and deploy.',
+  ],
   no_connection: ['A service that it calls cannot be reached.', 'Restore that service.'],
   unknown: ['The code throws an error.', 'Fix the error and deploy.'],
 }

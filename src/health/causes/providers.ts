@@ -26,7 +26,8 @@ export function providerCauses({
       const error = run?.error ?? fetch?.error ?? String(key.evidence['fix'])
       return {
         ...providerCause(name, error, key.since, true),
-        action: adviceFor(key),
+        // The finding's own advice is more exact, unless the reason has just quoted it.
+        ...(!error.includes(String(key.evidence['fix'])) && { action: adviceFor(key) }),
         kind: 'finding',
         id: key.id,
       } as const
@@ -80,7 +81,10 @@ const keyAdvice: Partial<Record<CallFailure, Advice>> = {
 }
 
 const outageAdvice: Partial<Record<CallFailure, Advice>> = {
-  outage: { reason: 'The provider has an outage.', action: 'Wait: it is retried.' },
+  outage: {
+    reason: 'The provider has an outage.',
+    action: 'Wait: it is retried. This ends with the next reconciliation that succeeds.',
+  },
   rate_limit: {
     reason: 'The account has reached its rate limit.',
     action: 'Wait: it is retried. If it lasts, slow down whatever else uses the account.',

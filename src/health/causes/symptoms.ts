@@ -34,7 +34,7 @@ export function lateWork(facts: Facts, host: Host, known: readonly FoundCause[])
         code: 'worker_stuck',
         kind: 'event',
         title: 'Events are not being processed',
-        reason: `${are(waiting.count, 'event')} waiting, and nothing was processed lately.`,
+        reason: `${are(waiting.count, 'event')} waiting, and nothing was processed lately, as when another transaction locks their rows.`,
         action: `End any long transaction that locks an order’s row. ${check}`,
       }),
     isLate(fetches.dueAt) &&

@@ -35,7 +35,13 @@ export function webhookCause(
   }
   const head = `${capitalized(name)}’s webhooks`
   if (refusal !== undefined) {
-    const { means, next } = rejectionReasons(refusal.reason)
+    const { means, next } =
+      refusal.reason === 'unknown_source'
+        ? {
+            means: 'Their URL names a source that is not configured, as after a rename.',
+            next: `Make the endpoint’s URL at the provider name the source ${name}.`,
+          }
+        : rejectionReasons(refusal.reason)
     return cause({
       ...about,
       code: 'webhooks_refused',

@@ -80,11 +80,17 @@ export async function notifyChanges(context: NotifyContext, isHost = false): Pro
   const causes = found.filter(
     ({ code, brief }) => brief !== null && !(isHost && notRunning.includes(code)),
   )
+  // The first scheduled call after a silence is about to reconcile.
+  const isResuming =
+    isHost && !facts.invocations.cron?.result && found.some(({ code }) => code === 'no_cron')
   const read = async (
     on: Pick<Database, 'schema' | 'query'>,
     seen: ProblemFacts,
   ): Promise<Change[]> => {
-    const problems = await compare(on, problemsOf(seen, config, hostOf(facts).patienceMs))
+    const present = problemsOf(seen, config, hostOf(facts).patienceMs).map((each) =>
+      isResuming && each.kind === 'reconciliation_stalled' ? { ...each, count: 0 } : each,
+    )
+    const problems = await compare(on, present)
     const announced = await on.query<Announced>({
       text: `select code, name, total::text, title, is_problem, ${mayRepeat},
         (extract(epoch from notified_at) * 1000)::double precision as notified_ms,
@@ -267,7 +273,7 @@ function problemChange(
   const mark = { code: explained, name: `${kind} ${name}` }
   const status = isOver ? 'resolved' : 'firing'
   const { path, [status]: text } = describeProblem(kind, name, count)
-  const wasExplained = announced.some((each) => each.code === explained && each.name === mark.name)
+  const wasExplained = announced.find((each) => each.code === explained && each.name === mark.name)
   const writes = [
     {
       text: `delete from ${s}notified_problems where kind = $1 and name = $2`,
@@ -279,10 +285,18 @@ function problemChange(
       values: [kind, name, count, newestAt],
     },
     cause
-      ? store(s, { ...mark, count: 0, title: '' }, false)
+      ? store(s, { ...mark, count: 0, title: cause.title }, false)
       : onRow(`delete from ${s}announced_causes`, mark),
   ].filter((each) => each !== false)
-  const message = { type: kind, status, name, count, text: cause?.brief ?? text, path } as const
+  const alarm = isOver && wasExplained?.title ? ` Its alarm was “${wasExplained.title}”.` : ''
+  const message = {
+    type: kind,
+    status,
+    name,
+    count,
+    text: cause?.brief ?? text + alarm,
+    path,
+  } as const
   return { writes, message, to: cause || (wasExplained && isOver) ? 'others' : 'all' }
 }
 
