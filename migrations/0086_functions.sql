@@ -850,7 +850,11 @@ select l.source_id, a.source, a.account, l.kind, l.id,
       or l.kind = 'payment' and k.invoice is null and k.session is not null and not exists (
         select from /* schema */takings_lines x where (x.source_id, x.id) = (l.source_id, k.session) offset 0))
     or l.payments is null and (c.is_rows or j.verdict in ('other_app', 'declined', 'unclaimed'))), false) as wants_fetch,
-  l.wants_fetch as wanted_fetch, w.flaw, l.lacks_verdict as lacked_verdict
+  l.wants_fetch as wanted_fetch,
+  -- These two only say why a line has no verdict.
+  coalesce(w.flaw, case when j.verdict is not null then null when r.is_known then 'status'
+    when l.kind = 'payment' and d.is_served and (p.amount, upper(p.currency)) <> (l.amount, l.currency) then 'paid' end) as flaw,
+  l.lacks_verdict as lacked_verdict
 from /* schema */takings_lines l
 join /* schema */takings_accounts a on a.source_id = l.source_id
 join /* schema */takings_sources s on s.source = a.source
@@ -915,6 +919,12 @@ left join lateral (
       order by array_position(i.ids, y.order_id) limit 1),
     (select n.order_id from /* schema */order_names n where i.may_be_named and n.source_id = any (k.sources)
       and n.kind in ('invoice', 'session') and n.name = l.id order by n.kind desc limit 1),
+    -- A workflow of the app's own need not record a payment. An effect that is keyed by it or by its sale counts too.
+    (select n.order_id from /* schema */order_names n where l.kind = 'payment' and v.accepted is null and t.app is null
+      and n.source_id = any (k.sources) and n.kind = 'payment_intent' and n.name = k.object
+      and exists (select from /* schema */orders y where y.order_id = n.order_id and y.workflow !~ '^(app-orders|billing-)' offset 0)
+      and exists (select from /* schema */fulfillment_effects e
+        where e.order_id = n.order_id and e.effect_reference in (k.object, k.session, k.invoice) offset 0) limit 1),
     -- A subscription can begin without an invoice.
     (select n.order_id from /* schema */order_names n where i.may_be_named and l.id like 'cs\_%'
       and n.source_id = any (k.sources) and n.kind = 'subscription' and n.name = l.subscription limit 1))
@@ -1007,7 +1017,7 @@ left join lateral (
           when l.status = 'open' and 'sale' <> all (s.lists) then array['open', 'won', 'lost'] else array[l.status] end)
       else bool_or(e.effect_type = 'release' or e.effect_type = 'reversal' and h.is_restored) or l.status <> 'pending'
         and (l.status = 'paid') = (count(*) filter (where e.effect_type = 'refund') > count(*) filter (where e.effect_type = 'refund:reversed'))
-    end as agrees,
+    end as agrees, count(*) > 0 as is_known,
     case when l.status = 'paid' then bool_and(coalesce(e.data ->> 'amount', e.amount::text) <> l.amount::text) filter (where e.effect_type = 'refund')
       when l.status = 'lost' and l.detail is null and l.refunded = 0 then bool_and(least(coalesce(e.data ->> 'amount', e.amount::text)::numeric, p.amount) <> least(l.amount, p.amount))
         filter (where e.data ->> 'status' = 'lost') end as has_other_amount,
@@ -1074,7 +1084,7 @@ cross join lateral (select case
 left join lateral (
   select (x.found ->> 0)::boolean as is_open, (x.found ->> 1)::uuid as finding_id
   from (select (select jsonb_object_agg(g.name, jsonb_build_array(g.is_open, g.finding_id, g.last_seen_at) order by g.is_open, g.last_seen_at) from /* schema */takings_findings g) -> n.name as found
-    from unnest(array[l.id, k.session, k.invoice, o.order_id] || l.payments || t.order_ids || t.events || v.accepted) n(name) offset 0) x
+    from unnest(array[l.id, k.session, k.invoice, regexp_replace(o.order_id, '^stripe:sale:', '')] || l.payments || t.order_ids || t.events || v.accepted) n(name) offset 0) x
   -- A row can be paid again, and any order can be refunded. A dismissal does not cover what happens afterwards.
   where x.found is not null and (x.found -> 0 = 'true' or l.kind in ('payment', 'sale') and not c.is_rows and w.flaw is distinct from 'refunded'
     or greatest(l.occurred_at, r.failed_at, case when w.flaw = 'refunded' then u.over_at end) < (x.found ->> 2)::timestamptz + s.grace)
@@ -1086,7 +1096,7 @@ cross join lateral (select
     when w.flaw is not null and f.is_open is null then case when own.state = 'dismissed' then 'dismissed' end
     when r.agrees then 'recorded'
     when m.is_returned then 'returned'
-    when d.is_served and l.status = 'paid' and (l.kind = 'sale'
+    when d.is_served and l.status = 'paid' and (l.kind = 'sale' or l.kind = 'payment' and o.feature is null and p.order_id is null and o.order_id <> all (array_remove(i.ids, null))
       or l.kind = 'payment' and p.applied and (p.amount, upper(p.currency)) = (l.amount, l.currency)) then 'served'
     when not f.is_open or own.state = 'dismissed' then 'dismissed'
     when l.status = 'pending' or m.is_deposit and not c.is_known and not c.is_rows then 'waiting'

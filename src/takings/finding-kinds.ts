@@ -6,10 +6,17 @@ export const flaws: Readonly<Record<string, string>> = {
   excess: 'more went back to the buyer than was paid',
   refunded: 'the ledger has more refunded than the provider',
   amount: 'the ledger has this refund or dispute with another amount',
+  status: 'the ledger has this refund or dispute in another status',
+  paid: 'the ledger has this payment with another amount',
   owed: 'the refund failed, and its amount has not gone back to the buyer',
   access: 'the purchase was returned, but the buyer still has its access or credits',
   items: 'the items that fulfill received do not add up to the sale',
   subject: 'it was granted to another subject than the sale names',
+}
+
+/** What `amount` is the amount of, so that nobody takes it for the difference. */
+function kindOf({ lines }: Readonly<Record<string, unknown>>): string {
+  return /\bpayment /.test(String(lines)) ? 'payment' : (/^\w+/.exec(String(lines))?.[0] ?? 'sum')
 }
 
 export const takingsFindingKinds: KindTable<'unexplained_money'> = {
@@ -20,7 +27,8 @@ export const takingsFindingKinds: KindTable<'unexplained_money'> = {
       'The provider has a payment, sale, refund or dispute that nothing in the ledger explains, or whose sums differ from it, `gather.overdueMs` after [takings](takings.md) first read it.',
     cause(evidence) {
       const provider = evidence['provider'] === undefined ? 'Stripe' : '{provider}'
-      if (evidence['problem'] !== undefined) return `${provider} lists {amount}, and {problem}.`
+      if (evidence['problem'] !== undefined)
+        return `${provider} lists a ${kindOf(evidence)} of {amount}, and {problem}.`
       return /\b(?:payment|sale) /.test(String(evidence['lines']))
         ? `${provider} took {amount}, and nothing shows that the buyer was served.`
         : `${provider} has a refund or dispute of {amount} that the ledger lacks.`

@@ -116,6 +116,19 @@ export async function followDecisions({ db, owner, run }: TakingsRun): Promise<b
   return isChanged
 }
 
+/** An unclaimed line cannot wait for that: if its late webhook has just been processed, the owner must not be asked about it. */
+export async function followClaims({ db, owner }: TakingsRun): Promise<boolean> {
+  const s = db.schema
+  const newest = `select distinct order_id from (select order_id from ${s}ledger_decisions
+    where decision_id > (select judged_decision from ${s}takings_sources where source = $1) order by decision_id desc limit ${10 * pageSize}) d`
+  const keys = await query<Key>(db, {
+    text: `${linesOfOrders(s, newest)} where l.outcome = 'unclaimed'
+      and (select max(occurred_at) from ${s}takings_lines where outcome in ('declined', 'unclaimed')) > now() - interval '${reviewedDays} days'`,
+    values: [owner.source],
+  })
+  return judgeKeys(db, keys)
+}
+
 /** The keys of the lines of source `$1` that the ids, payments and names of `orders` lead to. */
 function linesOfOrders(s: string, orders: string): string {
   return `select distinct l.source_id, l.id from (
@@ -130,6 +143,6 @@ function linesOfOrders(s: string, orders: string): string {
         where source = $1 and source_id = any ((select own_ids from ${s}takings_sources where source = $1) || n.source_id) offset 0) a
       left join lateral (select * from ${s}takings_objects where (source_id, object_id) = (a.source_id, n.name) offset 0) x on true) k
     cross join lateral (
-      select source_id, id from ${s}takings_lines where source_id = k.source_id and id = k.name
-      union all select source_id, id from ${s}takings_lines where source_id = k.source_id and payments[1] = k.name offset 0) l`
+      select source_id, id, outcome from ${s}takings_lines where source_id = k.source_id and id = k.name
+      union all select source_id, id, outcome from ${s}takings_lines where source_id = k.source_id and payments[1] = k.name offset 0) l`
 }

@@ -18,7 +18,7 @@ import { mollieFeed } from './mollie-feed.ts'
 import { hourMs } from './outcomes.ts'
 import { paypalFeed } from './paypal-feed.ts'
 import { createReaders, isPassing } from './reader.ts'
-import { continueReview, followDecisions, planDay, planFullReview } from './review.ts'
+import { continueReview, followClaims, followDecisions, planDay, planFullReview } from './review.ts'
 import { findSkipped } from './skipped.ts'
 import { stripeFeed } from './stripe-feed.ts'
 
@@ -50,6 +50,7 @@ export async function runTakings(
 
   let isChanged = await judgeLines(db, source.name, { signal })
   isChanged = (await followDecisions(context)) || isChanged
+  isChanged = (await followClaims(context)) || isChanged
   if (hasPlanned && !signal.aborted) await continueReview(context)
   const judgeAfter = async (lines: readonly LineToExamine[]): Promise<void> => {
     if (await fetcher.fetch(lines))

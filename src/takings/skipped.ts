@@ -68,6 +68,8 @@ function collectSql(s: string): string {
       left join lateral (select sale from ${s}creates_answers where l.outcome = 'declined' and source_id = l.source_id
         and object_id = any (array[n.object, o.session, o.invoice]) order by answered_at desc limit 1) x on true
       where l.${isSkipped} and l.kind in ('payment', 'sale') and l.status = 'paid'
+        -- Its sale opens a finding instead.
+        and not exists (select from ${s}takings_lines i where i.source_id = l.source_id and i.id in (o.session, o.invoice) and i.outcome = 'unexplained' offset 0)
         -- Billing has recorded the payment, and its invoice has another outcome, as with the finding unknown_price.
         and not exists (select from ${s}ledger_payments p join ${s}takings_lines i on (i.source_id, i.id) = (p.source_id, split_part(p.order_id, ':', 3))
           where (p.source_id, p.payment_id) = (l.source_id, n.object) and not i.${isSkipped} offset 0)

@@ -60,6 +60,31 @@ it('does not take the refund of a second item for the repeat of a failed one', a
   expect(await shop.problems()).toEqual([flaws.owed])
 })
 
+it('says that a refund has another status if the ledger lacks its failure', async () => {
+  const shop = await open()
+  const { payment_intent: paymentIntent } = shop.buy()
+  await shop.deliver()
+  const { id } = shop.stripe.refund({ paymentIntent, amount: 1000 })
+  await shop.deliver()
+  shop.stripe.failRefund(id)
+  await shop.settle()
+  expect(await shop.rows(`select verdict, flaw from takings_verdicts where id = '${id}'`)).toEqual([
+    { verdict: null, flaw: 'status' },
+  ])
+})
+
+it("asks no question about a declined payment whose row's sale has a finding", async () => {
+  const shop = await open()
+  const { id } = shop.buy({ metadata: { declined: 'yes' } })
+  await shop.deliver().then(shop.settle)
+  await shop.rows(
+    `update takings_objects set app = 'shop', order_ids = '{1}' where object_id = '${id}'`,
+  )
+  await shop.settle()
+  expect(await shop.outcomes()).toBe('payment declined, sale unexplained')
+  expect(await shop.rows('select from skipped_sales')).toEqual([])
+})
+
 it('compares no refunded sum after a fetch by release 0.8, which does not store it', async () => {
   const shop = await open()
   const { payment_intent: paymentIntent } = shop.buy()

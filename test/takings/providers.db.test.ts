@@ -1,9 +1,10 @@
 /** Takings on Mollie, PayPal and an adapter of the app's own. */
-import { describe, expect, it } from 'vitest'
+import pg from 'pg'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { flaws } from '../../src/takings/finding-kinds.ts'
 import { isAllServed, takingsHeadline } from '../../src/takings/headline.ts'
 import { attempt, paid, refund, useOwnShop } from '../orders/own-scene.ts'
-import { eur } from '../orders/own-shop.ts'
+import { eur, Provider } from '../orders/own-shop.ts'
 import { ago } from '../providers/payments/account.ts'
 import { mollieAccount } from '../providers/payments/mollie-account.ts'
 import { paypalAccount } from '../providers/payments/paypal-account.ts'
@@ -238,6 +239,28 @@ it.each([
 })
 
 describe("takings on the app's own adapter", () => {
+  it('add no query to a webhook', async () => {
+    const sent = vi.spyOn(pg.Client.prototype, 'query')
+    onTestFinished(() => sent.mockRestore())
+    const queries = async (without) => {
+      const provider = new Provider()
+      const shop = await open({ provider, sources: { pay: provider.source(without) } })
+      const { isOn } = await shop.stored()
+      if (isOn) await shop.takings()
+      // Catalog lookups fall into some of the webhooks, so the cheapest counts.
+      let least = Infinity
+      for (let order = 1; order <= 8; order++) {
+        sent.mockClear()
+        await shop.play(paid(4900, `p${order}`, order))
+        least = Math.min(least, sent.mock.calls.length)
+      }
+      return { isOn, least }
+    }
+    const uncounted = await queries(['list'])
+    expect(uncounted).toEqual({ isOn: false, least: expect.toSatisfy((count) => count > 2) })
+    expect(await queries([])).toEqual({ isOn: true, least: uncounted.least })
+  })
+
   it('keep apart the refunds of two payments that have one id', async () => {
     const shop = await open()
     await shop.play(attempt('processing'))

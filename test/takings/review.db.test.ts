@@ -1,6 +1,8 @@
 /** What scheduled runs judge and read again, and when. */
+import { defineWorkflow, fulfill, name, orderId, skip } from 'hookledger'
 import { describe, expect, it } from 'vitest'
 import { outOfTime } from '../../src/reconciliation/provider/client.ts'
+import { flaws } from '../../src/takings/finding-kinds.ts'
 import { club } from '../orders/sales/scene.ts'
 import { withoutCreates } from '../orders/sales/shop.ts'
 import { useTakingsShop } from './scene.ts'
@@ -44,7 +46,7 @@ describe('the daily work of takings', () => {
     await shop.takings('deep', due)
     expect(await counted()).toBeLessThan(8)
     for (let day = 2; day <= 7; day++) await shop.takings('deep', due)
-    expect(await shop.unexplained()).toHaveLength(8)
+    expect(await shop.problems()).toEqual(Array(8).fill(flaws.paid))
   })
 })
 
@@ -73,6 +75,30 @@ describe('a decision about an order', () => {
     const lines = await shop.rows('select * from takings_verdicts where order_id is not null')
     expect(lines.length).toBeGreaterThan(20)
     expect(lines.filter((line) => line.counted_as !== line.verdict)).toEqual([])
+  })
+
+  it("serves an unclaimed payment at once if the app's workflow has an effect for it", async () => {
+    const gifts = defineWorkflow('gifts', {
+      ...{ sources: ['stripe'], initial: 'open', opens: 'event', states: { open: {} } },
+      ...{ transitions: {}, effects: { gift: {} } },
+    }).on('charge.succeeded', {
+      order: () => orderId('fund'),
+      learn: ({ event }) => [name('payment_intent', event.data.object.payment_intent)],
+      decide({ event }) {
+        const { amount, payment_intent: reference } = event.data.object
+        return amount > 500
+          ? fulfill({ effects: [{ type: 'gift', reference }] })
+          : skip('too small')
+      },
+    })
+    const shop = await open(withoutCreates, { workflows: [gifts] })
+    for (const amount of [900, 500])
+      shop.stripe.payPaymentIntent(shop.stripe.createPaymentIntent({ amount }).id)
+    await shop.takings()
+    await shop.deliver()
+    await shop.takings('scheduled', due)
+    expect((await shop.stored()).counts.payment).toMatchObject({ served: 1, unclaimed: 1 })
+    expect(await shop.column('select amount from skipped_sales')).toEqual(['500'])
   })
 
   it('shows a refund in the next run, for one request', async () => {

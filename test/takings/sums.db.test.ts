@@ -97,6 +97,21 @@ describe('takings of billing', () => {
     )
   })
 
+  it("leave a renewal's failed refund to its own finding", async () => {
+    const shop = await openBilling()
+    const { subscription } = shop.buy({ lines: club })
+    const earlier = shop.stripe.all('charge')[0]
+    shop.stripe.renewSubscription(subscription)
+    await shop.deliver()
+    const renewal = shop.stripe.all('charge').find(({ id }) => id !== earlier.id)
+    const { id } = shop.stripe.refund({ paymentIntent: renewal.payment_intent, amount: 100 })
+    await shop.deliver()
+    shop.stripe.failRefund(id)
+    await shop.deliver()
+    await shop.reconcile()
+    expect(await shop.outcomes(id)).toBe('refund reported')
+  })
+
   it("accept the app's own invoice for a checkout", async () => {
     const shop = await openBilling()
     const invoice = shop.invoice()
