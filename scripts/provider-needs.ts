@@ -25,7 +25,6 @@ const metered: Features = {
 const uses = [
   ['Read', 'read_permissions'],
   ['Write', 'write_permissions'],
-  ['Write, for refunds and captures of orders', 'request_permissions'],
   ['Write, for actions such as refunds', 'action_permissions'],
   ['Write, for refunds, captures and cancellations', 'request_permissions'],
   ['For usage', 'usage_permissions'],

@@ -228,7 +228,7 @@ describe('usage', () => {
   })
 
   const deducted = async ({ store }: Shop) => {
-    const [, query] = /```sql\n([^`]+)```/.exec(readFileSync('docs/guides/usage.md', 'utf8'))!
+    const [, query] = /```sql\n([^`]+)```/.exec(readFileSync('docs/operations/restore.md', 'utf8'))!
     return (await store.bench.rows(query)).map((row) => Number(row.deducted))
   }
   const dismissAll = ({ store }: Shop) =>

@@ -136,7 +136,7 @@ export const comparisonKinds: KindTable<ComparisonKind> = {
   deleted_there: {
     ...contradiction('high'),
     label: 'deleted at provider',
-    meaning: 'The provider deleted a subscription, but release 0.2.0 or earlier left its access.',
+    meaning: 'The provider deleted a subscription, but its order still gives access.',
     cause: 'The provider has deleted the subscription, but it still gives access.',
     advice: 'Plan a repair to end the access, with --to and a state such as ended.',
     repairs: { plain: null, others: ['target', 'keep'] },
