@@ -424,6 +424,11 @@ export const known: Record<string, Script> = {
     'extendTrial',
     { do: 'wait', hours: 49 },
   ),
+  'a failed refund of a renewal': life(stripe, 'renewal', {
+    do: 'failRefund',
+    byApp: true,
+    webhooks: 'lost',
+  }),
   'a Payment Link with late lists, and a restore': {
     shop: { provider: 'flexible', credits: true, meter: 'shared', answers: 49, link: true },
     steps: [{ do: 'subscribe' }, { do: 'restore', hours: 26 }],

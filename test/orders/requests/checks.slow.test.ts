@@ -62,3 +62,13 @@ it('reports a request that ended without its refund, until the money has gone ba
   await shop.report('p1', 'dashboard 2', 1000)
   expect(await shop.findings()).toEqual([])
 })
+
+it('reports a retry without an amount that returned more than the first request asked for', async () => {
+  const shop = await open()
+  await shop.report('p1', 'refund', 1500, 'failed')
+  await shop.ask('refund', { key: 'again', retries: 'refund' }).then(shop.send)
+  // Release 0.7.0 stored no amount, and its worker could choose a larger one.
+  await shop.rows(`update order_requests set amount = null where key = 'again'`)
+  await shop.report('p1', 'again', 2000)
+  expect(await shop.findings()).toContain('refund_excess 5.00 EUR')
+})
