@@ -75,7 +75,7 @@ try {
       broken.set(kind, [...(broken.get(kind) ?? []), name])
       console.log(`${name}: ${dated(failure.message)}\n  '${JSON.stringify(failure.script)}'`)
     }
-    if (++played % 25 === 0 && played < scripts.length) progress()
+    if (++played % 10 === 0 && played < scripts.length) progress()
   }
   for (const [kind, names] of [...broken].sort()) console.log(`${kind}: ${names.join(', ')}`)
   progress()
