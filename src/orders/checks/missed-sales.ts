@@ -12,6 +12,7 @@ import type { RecordList } from '../../reconciliation/scan/page.ts'
 import type { SourceRun } from '../../reconciliation/schedule/source-run.ts'
 import type { MadeEvent } from '../../workflow/records.ts'
 import { commandEvent } from '../rules/route/read-report.ts'
+import { twinsSql } from '../rules/route/own-sources.ts'
 import { OrderFacts } from '../rules/facts/order-facts.ts'
 import { ordersWorkflowName } from '../rules/options/options.ts'
 import { followedTypes } from '../rules/sales/announce.ts'
@@ -84,7 +85,7 @@ export async function catchUpSales(deps: OrdersCheckSetup, run: SourceRun): Prom
 /**
  * Marks the announcements that the provider's lists lead to as late, if another configuration may have taken their
  * sale. Its stored event cannot hold it once the provider has dropped that event, or while its fetch fails.
- * A renamed source lists its recent sales again, and `creates` is not asked about those that it has declined.
+ * A renamed or repeated source lists its recent sales again, and `creates` is not asked about those that it has declined.
  */
 export async function doubtListedSales(
   deps: OrdersCheckSetup,
@@ -105,7 +106,7 @@ export async function doubtListedSales(
   if (!caughtUp.has(run.signal))
     throw new Error('no sale was recovered, because an earlier check of this run failed')
   const lastMs = Number(await readPosition(db, lastMissed))
-  const declined = await declinedBeforeRename(deps, announced)
+  const declined = await declinedElsewhere(deps, sourceId, announced)
   const marked = (one: MadeEvent): MadeEvent => {
     if (one.eventType !== announcedType) return one
     if (declined.includes(one.body['object']))
@@ -119,17 +120,23 @@ export async function doubtListedSales(
   return events.map(marked)
 }
 
-/** The announced objects that `creates` has declined under a former name. The owner may have served them by hand. */
-async function declinedBeforeRename(
+/**
+ * The announced objects that `creates` has declined under a former name, or before this source was added. The owner may
+ * have served them by hand. Another source's later answer does not count, because `creates` may test `sale.source`.
+ */
+async function declinedElsewhere(
   deps: OrdersCheckSetup,
+  sourceId: number,
   announced: readonly MadeEvent[],
 ): Promise<unknown[]> {
   const former = [...(await formerAccounts(deps)).keys()]
-  if (former.length === 0) return []
+  if (former.length === 0 && deps.orders.sources.size === 1) return []
   const rows = await deps.db.query<{ id: string }>({
     text: `select object_id as id from ${deps.db.schema}creates_answers
-      where source_id = any ($1::integer[]) and object_id = any ($2::text[]) group by 1 having not bool_or(accepted)`,
-    values: [former, announced.map(({ body }) => String(body['object']))],
+      where source_id = any (array(select unnest(ids) from (${twinsSql(deps.orders)}) t where $3 = any (ids))) and object_id = any ($2::text[])
+        and (source_id = any ($1::integer[]) or answered_at < (select created_at from ${deps.db.schema}sources where source_id = $3))
+      group by 1 having not bool_or(accepted)`,
+    values: [former, announced.map(({ body }) => String(body['object'])), sourceId],
   })
   return rows.map(({ id }) => id)
 }

@@ -36,3 +36,17 @@ it("stores the sum of the items when a repair fulfills a former name's sale", as
     ),
   ).toEqual([`${id} 4900`])
 })
+
+it('leaves a sale declined if a second source joins its account later', async () => {
+  const shop = await openShop({ creates: () => false })
+  shop.buy()
+  await shop.deliver()
+  const sources = { stripe: stripe(shop.access), second: stripe(shop.access) }
+  await shop.deploy({ creates: ({ source }) => source === 'second' }, { sources })
+  await shop.reconcile()
+  // Only the first source gets this sale's webhooks.
+  const { id } = shop.buy()
+  await shop.deliver()
+  await shop.reconcile()
+  expect(await shop.column('select order_id, state from orders')).toEqual([`${id} paid`])
+})
