@@ -6,11 +6,14 @@ import { inSnapshot } from '../../postgres/transactions.ts'
 import type { CheckDeps, CheckResult, CheckWindow } from '../../reconciliation/checks/check.ts'
 import { readPosition, savePosition } from '../../reconciliation/checks/positions.ts'
 import { openFindings } from '../../reconciliation/findings/read.ts'
+import { createProviderClient } from '../../reconciliation/provider/client.ts'
 import { refundKinds } from '../../workflow/kinds/refunds.ts'
 import { isBilling } from '../../workflow/workflow.ts'
 import { answerName, checkReturns, type Doubt } from './returns.ts'
 
 const fetchMs = 20_000
+/** One 429 must not open a finding, and an outage must not delay the other checks for long. */
+const attempts = 3
 
 /** Empties `unasked`, which the check of orders has filled. */
 export async function checkDoubtedReturns(
@@ -42,19 +45,22 @@ export async function checkDoubtedReturns(
 
 /** Undefined if no source of the order's provider can fetch it. */
 async function fetchExcused(
-  { sources }: CheckDeps,
+  { sources, settings }: CheckDeps,
   order: string,
   { fact, id }: Doubt,
   signal: AbortSignal,
 ): Promise<bigint | undefined> {
-  for (const {
-    account,
-    source: { provider, records },
-  } of sources) {
+  for (const configured of sources) {
+    const { account, source } = configured
+    const { provider, records } = source
     const reference = order.startsWith(`${provider}:`) && records?.referenceOf(fact, id, account)
     if (!records || !reference) continue
     const limited = AbortSignal.any([signal, AbortSignal.timeout(fetchMs)])
-    const record = await records.fetch(reference, limited).catch(() => null)
+    const client = createProviderClient(
+      { ...configured, source: { ...source, records } },
+      { callsPerSecond: settings.callsPerSecond, budget: attempts, signal: limited },
+    )
+    const record = await client.fetch(reference).catch(() => null)
     const [stated] = record ? records.factsOf(record) : []
     if (stated?.fact === 'refund') return stated.isCanceled ? stated.amount : 0n
     if (stated?.fact === 'dispute') return stated.restored ?? 0n

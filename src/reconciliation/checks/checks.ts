@@ -37,9 +37,14 @@ export async function runChecks(
   const results: CheckResult[] = []
   const added = deps.featureChecks.flatMap(({ database = [] }) => database)
   for (const check of [...checks, ...added]) results.push(await check(deps, window))
+  const found = results.flatMap((result) => result.found ?? [])
+  // One check can leave an order to a later one, which then confirms its finding.
+  const confirmed = new Set(found.map((each) => findings.idOf(each)))
   const { opened, closed } = await findings.write({
-    found: results.flatMap(({ found = [] }) => found),
-    resolved: results.flatMap(({ resolved = [] }) => resolved),
+    found,
+    resolved: results
+      .flatMap(({ resolved = [] }) => resolved)
+      .filter(({ id }) => !confirmed.has(id)),
   })
   const compared = results.reduce((sum, result) => sum + (result.compared ?? 0), 0)
   return { compared, opened: opened + reopened, closed: closed + closedEvents + closedRestores }

@@ -75,3 +75,33 @@ it('asks Stripe before it reports a partially won dispute, or a cancellation tha
     await store.column(`select evidence ->> 'refunds' from findings where kind like 'refund%'`),
   ).toEqual([failing])
 })
+
+it('keeps a debt open in the run that asks about a new dispute', async () => {
+  const store = await open()
+  const { stripe } = store
+  const { paymentIntent } = store.buy('pack')
+  const { id } = stripe.refund({ paymentIntent, amount: 101 })
+  await store.deliver()
+  const lose = () =>
+    stripe.closeDispute(stripe.openDispute({ paymentIntent, amount: 200 }).id, 'lost')
+  for (const step of [() => stripe.failRefund(id), lose]) {
+    step()
+    await store.deliver()
+    await store.reconcile()
+    expect(await store.findings()).toEqual(['refund_failed'])
+  }
+})
+
+it('asks again after a 429, instead of reporting a partially won dispute', async () => {
+  const store = await open()
+  const { stripe } = store
+  const { paymentIntent } = store.buy('pack')
+  stripe.refund({ paymentIntent, amount: 101 })
+  const { id } = stripe.openDispute({ paymentIntent })
+  stripe.closeDispute(id, 'partially_won')
+  await store.deliver()
+  const match = { path: `/v1/disputes/${id}` }
+  const fault = stripe.fault({ match, respond: { status: 429 }, once: true })
+  await store.reconcile()
+  expect([fault.hits, await store.findings()]).toEqual([1, []])
+})
