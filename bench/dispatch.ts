@@ -13,6 +13,7 @@ import { dispatchGraphileWorker } from './contestants/dispatch-graphile-worker.t
 import { dispatchHookledger } from './contestants/dispatch-hookledger.ts'
 import type { Contestant } from './contestants/contestant.ts'
 import { dispatchPgBoss, type DispatchPgBossOptions } from './contestants/dispatch-pg-boss.ts'
+import { installPeers } from './peers.ts'
 import type { BenchContext, Report } from './report.ts'
 
 /** What the destination is declared to take at once; the others are tried with as much. */
@@ -27,6 +28,7 @@ const pgBossSettings: readonly Omit<DispatchPgBossOptions, 'records'>[] = [
 
 /** Runs the comparison. */
 export async function benchDispatch({ server, options, log }: BenchContext): Promise<Report> {
+  const peers = installPeers()
   const child = fork(fileURLToPath(new URL('dispatch-destination.js', import.meta.url)))
   try {
     const destination = await startedDestination(child)
@@ -63,7 +65,7 @@ export async function benchDispatch({ server, options, log }: BenchContext): Pro
     return {
       bench: 'dispatch',
       unit: 'operations/s',
-      conditions: { pool: String(poolSize), destination: 'its own process, 5 ms a call' },
+      conditions: { ...peers, pool: String(poolSize), destination: 'its own process, 5 ms a call' },
       results: [...results.values()].map((each) => ({ ...each, median: Math.round(each.median) })),
       ratios: {
         vs_best: Math.min(...Object.values(ratios)),

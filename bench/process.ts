@@ -9,6 +9,7 @@ import { hookledger } from './contestants/hookledger.ts'
 import { ownSqlApply, ownSqlHandler, pgBossApply, pgBossHandler } from './contestants/own-sql.ts'
 import { pgBoss } from './contestants/pg-boss.ts'
 import { setBasedSql } from './contestants/set-based-sql.ts'
+import { installPeers } from './peers.ts'
 import type { BenchContext, Report } from './report.ts'
 
 const pgBossSettings = [
@@ -19,6 +20,7 @@ const pgBossSettings = [
 
 /** Runs the comparison. */
 export async function benchProcess({ server, options, log }: BenchContext): Promise<Report> {
+  const peers = installPeers()
   if (options.prepared) prepareStatements()
   const trial = Math.ceil(options.events / 20)
   log('choosing the best settings of the others')
@@ -51,6 +53,7 @@ export async function benchProcess({ server, options, log }: BenchContext): Prom
     bench: 'process',
     unit: 'events/s',
     conditions: {
+      ...peers,
       pool: String(poolSize),
       statements: options.prepared ? 'prepared by name' : 'as drivers send them by default',
     },

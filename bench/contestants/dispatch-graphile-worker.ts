@@ -1,5 +1,5 @@
 /** graphile-worker: a job an operation, which calls and writes how it ended. */
-import { Logger, run } from 'graphile-worker'
+import { startGraphile } from '../peers.ts'
 import type { Contestant } from './contestant.ts'
 import {
   call,
@@ -11,8 +11,6 @@ import {
   type BenchDestination,
   type QueuedOperation,
 } from './dispatch-call.ts'
-
-const quiet = new Logger(() => () => {})
 
 /** graphile-worker with this many jobs at a time. */
 export function dispatchGraphileWorker(
@@ -28,8 +26,8 @@ export function dispatchGraphileWorker(
       const client = connect(destination, concurrency)
       let left = events.length
       let done = (): void => {}
-      const options = { pgPool: pool, schema: jobs, logger: quiet, noHandleSignals: true }
-      const migrator = await run({ ...options, concurrency: 1, taskList: {} })
+      const options = { pgPool: pool, schema: jobs }
+      const migrator = await startGraphile({ ...options, concurrency: 1, taskList: {} })
       await migrator.stop()
       await pool.query(
         `select ${jobs}.add_jobs(array(select row('call', b::json, null, null, null, null, null, null)::${jobs}.job_spec from unnest($1::text[]) as b))`,
@@ -38,7 +36,7 @@ export function dispatchGraphileWorker(
       return {
         run: async () => {
           const finished = new Promise<void>((resolve) => (done = resolve))
-          const runner = await run({
+          const runner = await startGraphile({
             ...options,
             concurrency,
             taskList: {

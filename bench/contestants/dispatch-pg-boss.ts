@@ -1,6 +1,6 @@
 /** pg-boss: jobs fetched and completed by batches; each calls, and how it ended is written. */
-import PgBoss from 'pg-boss'
 import type pg from 'pg'
+import { bossDb, startBoss, type Boss } from '../peers.ts'
 import { inParallel, type Contestant } from './contestant.ts'
 import {
   call,
@@ -38,7 +38,7 @@ const names: Readonly<Record<DispatchPgBossOptions['records'], string>> = {
 }
 
 async function endInTransaction(
-  boss: PgBoss,
+  boss: Boss,
   pool: pg.Pool,
   schema: string,
   jobId: string,
@@ -48,9 +48,7 @@ async function endInTransaction(
   try {
     await client.query('begin')
     await record(client, schema, [result])
-    await boss.complete('call', jobId, undefined as never, {
-      db: { executeSql: async (text, values) => client.query(text, values) },
-    })
+    await boss.complete('call', jobId, null, bossDb(client))
     await client.query('commit')
   } finally {
     client.release()
@@ -68,18 +66,13 @@ export function dispatchPgBoss(
     prepare: async ({ pool, schema, events }) => {
       await createResults(pool, schema)
       const client = connect(destination, loops * width)
-      const boss = new PgBoss({
-        db: { executeSql: async (text, values) => pool.query(text, values) },
-        schema: `${schema}_jobs`,
-        supervise: false,
-        schedule: false,
-      })
-      boss.on('error', () => {})
-      await boss.start()
-      await boss.createQueue('call')
+      const boss = await startBoss(pool, `${schema}_jobs`, 'call')
       for (let from = 0; from < events.length; from += 1000) {
         const jobs = events.slice(from, from + 1000)
-        await boss.insert(jobs.map((event) => ({ name: 'call', data: operationOf(event) })))
+        await boss.insert(
+          'call',
+          jobs.map((event) => ({ data: operationOf(event) })),
+        )
       }
       const loop = async (): Promise<void> => {
         for (;;) {
@@ -106,7 +99,7 @@ export function dispatchPgBoss(
           await Promise.all(Array.from({ length: loops }, loop))
         },
         finish: async () => {
-          await boss.stop({ graceful: false, wait: true })
+          await boss.stop({ graceful: false })
           await client.close()
           await expectRecorded(pool, schema, destination, events.length)
         },

@@ -1,9 +1,7 @@
 /** graphile-worker: a job an event, each in a transaction of its own. */
-import { Logger, run } from 'graphile-worker'
+import { startGraphile } from '../peers.ts'
 import { countFulfilled, fulfillOne, prepareBusiness, type Session } from './business-writes.ts'
 import { expectAll, type Contestant } from './contestant.ts'
-
-const quiet = new Logger(() => () => {})
 
 /** graphile-worker with this many jobs at a time. */
 export function graphileWorker(concurrency: number): Contestant {
@@ -15,8 +13,8 @@ export function graphileWorker(concurrency: number): Contestant {
       const jobs = `${schema}_jobs`
       let left = events.length
       let done = (): void => {}
-      const options = { pgPool: pool, schema: jobs, logger: quiet, noHandleSignals: true }
-      const migrator = await run({ ...options, concurrency: 1, taskList: {} })
+      const options = { pgPool: pool, schema: jobs }
+      const migrator = await startGraphile({ ...options, concurrency: 1, taskList: {} })
       await migrator.stop()
       await pool.query(
         `select ${jobs}.add_jobs(array(select row('fulfill', b::json, null, null, null, null, null, null)::${jobs}.job_spec from unnest($1::text[]) as b))`,
@@ -25,7 +23,7 @@ export function graphileWorker(concurrency: number): Contestant {
       return {
         run: async () => {
           const finished = new Promise<void>((resolve) => (done = resolve))
-          const runner = await run({
+          const runner = await startGraphile({
             ...options,
             concurrency,
             taskList: {

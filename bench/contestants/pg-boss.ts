@@ -1,6 +1,6 @@
 /** pg-boss: jobs fetched and completed by batches, each in a transaction of its own. */
-import PgBoss from 'pg-boss'
 import type pg from 'pg'
+import { startBoss } from '../peers.ts'
 import { countFulfilled, fulfillOne, prepareBusiness, type Session } from './business-writes.ts'
 import { expectAll, inParallel, type Contestant } from './contestant.ts'
 
@@ -29,19 +29,11 @@ export function pgBoss(options: PgBossOptions): Contestant {
     prepare: async ({ pool, schema, events }) => {
       await prepareBusiness(pool, schema, events)
       await options.setUp?.(pool, schema)
-      const boss = new PgBoss({
-        db: { executeSql: async (text, values) => pool.query(text, values) },
-        schema: `${schema}_jobs`,
-        supervise: false,
-        schedule: false,
-      })
-      boss.on('error', () => {})
-      await boss.start()
-      await boss.createQueue('fulfill')
+      const boss = await startBoss(pool, `${schema}_jobs`, 'fulfill')
       for (let from = 0; from < events.length; from += 1000) {
         await boss.insert(
+          'fulfill',
           events.slice(from, from + 1000).map((event) => ({
-            name: 'fulfill',
             data: JSON.parse(event.body.toString()) as object,
           })),
         )
@@ -64,7 +56,7 @@ export function pgBoss(options: PgBossOptions): Contestant {
           await Promise.all(Array.from({ length: loops }, loop))
         },
         finish: async () => {
-          await boss.stop({ graceful: false, wait: true })
+          await boss.stop({ graceful: false })
           if (options.check !== undefined) await options.check(pool, schema, events.length)
           else expectAll(await countFulfilled(pool, schema), events.length)
         },

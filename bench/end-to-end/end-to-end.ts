@@ -1,10 +1,12 @@
 /** `end-to-end` and `workers`: from the first delivery to the last commit of the app's own SQL. */
 import { median, rounded } from '../figures.ts'
+import { installPeers } from '../peers.ts'
 import type { BenchContext, Report } from '../report.ts'
 import { deploy, type Deployed, type Deployment, type Load, type Measured } from './deployment.ts'
 import { releasedApp } from './releases.ts'
 
 const queues = ['graphile_worker', 'pg_boss']
+const isQueue = (route: string): boolean => queues.includes(route.split(':')[0] ?? '')
 
 /** `share` is the part of `--events` that a turn sends. A cold turn has a new process. */
 type Case = Omit<Load, 'events'> & { readonly delayMs: number; readonly share: number }
@@ -46,14 +48,14 @@ export async function benchEndToEnd(context: BenchContext): Promise<Report> {
     return names.length > 0 ? names : otherwise
   }
   const routes = chosen(false, ['handler', 'orders'])
+  const peers = routes.some(isQueue) && installPeers()
   const caseNames = chosen(true, ['local', '2ms', '2ms_lone'])
   const apps = releases.map((version) => ({ version, app: releasedApp(version) }))
   const sides: Side[] = [...new Set(routes.map(baselineOf))].map((name) => ({ name, route: name }))
   for (const name of routes) {
-    const isQueue = queues.includes(name.split(':')[0] ?? '')
     const route = queues.includes(name) ? await bestSetting(context, name) : name
     sides.push({ name: route, route })
-    if (!isQueue && name !== 'bare' && name !== 'one_at_a_time')
+    if (!isQueue(name) && name !== 'bare' && name !== 'one_at_a_time')
       sides.push(...apps.map(({ version, app }) => ({ name: `${name}@${version}`, route, app })))
   }
   const runs = new Map<string, Measured[]>()
@@ -90,6 +92,7 @@ export async function benchEndToEnd(context: BenchContext): Promise<Report> {
     bench: 'end-to-end',
     unit: 'events/s',
     conditions: {
+      ...peers,
       load: `${events} events a local turn over 32 connections, pool of 10`,
       differences:
         'Hookledger also stores bodies and decisions and retries failures; apply adds an order and an effect',
@@ -177,6 +180,7 @@ function baselineOf(route: string): string {
 /** Runs 1, 2 and 4 app processes with the database 10 ms away. */
 export async function benchWorkers({ server, options, log }: BenchContext): Promise<Report> {
   const route = options.only?.[0] ?? 'handler'
+  const peers = isQueue(route) && installPeers()
   const results = []
   for (const processes of [1, 2, 4]) {
     const { measured, bytesPerEvent } = await measureDeployment(
@@ -192,7 +196,7 @@ export async function benchWorkers({ server, options, log }: BenchContext): Prom
   return {
     bench: 'workers',
     unit: 'events/s',
-    conditions: { route, delay: '10 ms', pool: '10 per process' },
+    conditions: { ...peers, route, delay: '10 ms', pool: '10 per process' },
     results,
     ratios: Object.fromEntries(
       results.slice(1).map(({ processes, rate }) => [`${processes}_vs_1`, rounded(rate / one)]),

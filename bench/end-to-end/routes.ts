@@ -1,15 +1,14 @@
 /** The same queries behind one Express route, run in several ways. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import express, { type RequestHandler } from 'express'
-import { Logger, run } from 'graphile-worker'
 import type pg from 'pg'
-import PgBoss from 'pg-boss'
 import Stripe from 'stripe'
 import { createExpressHandler } from '../../src/http/express.ts'
 import { defineWorkflow, fulfill, handle, orderId } from '../../src/index.ts'
 import { inParallel } from '../contestants/contestant.ts'
 import { migrateInbox } from '../contestants/inbox.ts'
 import { benchSecret } from '../license.ts'
+import { startBoss, startGraphile } from '../peers.ts'
 import { paddleSource } from './deliveries.ts'
 
 type Queryable = { query(text: string, values: unknown[]): Promise<unknown> }
@@ -176,22 +175,18 @@ export const routes: Readonly<Record<string, Route>> = {
     ),
 
   async graphile_worker(pool, schema, concurrency) {
-    const runner = await run({
+    const runner = await startGraphile({
       pgPool: pool,
       schema,
       concurrency,
-      logger: new Logger(() => () => {}),
-      noHandleSignals: true,
       taskList: { credit: (event) => creditOnce(pool, schema, event as Paid) },
     })
     return verified((event) => runner.addJob('credit', event))
   },
 
   async pg_boss(pool, schema, concurrency) {
-    const db = { executeSql: (text: string, values: unknown[]) => pool.query(text, values) }
-    const boss = await new PgBoss({ db, schema, supervise: false, schedule: false }).start()
-    await boss.createQueue('credit')
-    // Faster than work(), which waits at least 500 ms between fetches.
+    const boss = await startBoss(pool, schema, 'credit')
+    // An idle work() waits at least 500 ms for its next fetch.
     const loop = async (): Promise<void> => {
       for (;;) {
         const jobs = await boss.fetch<Paid>('credit', { batchSize: 100 })
