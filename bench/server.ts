@@ -101,7 +101,7 @@ export async function withClient<T>(
 /** A pool of this size. */
 export function createBenchPool(url: string, max: number): pg.Pool {
   const pool = new pg.Pool({ connectionString: url, max })
-  pool.on('error', () => {})
+  pool.on('error', () => {}).on('connect', (client) => client.on('error', () => {}))
   return pool
 }
 

@@ -361,3 +361,20 @@ test('a replay can fetch a payment that the recorded run found in a list', async
   )
   expect(troubles(replayed.report)).toEqual([])
 })
+
+test('a recording that read each session and its payment separately still replays', async () => {
+  const only = ['sale', 'partial-refund']
+  const isCombined = (url) => /line_items.*payment_intent\./.test(String(url))
+  const { fetch } = globalThis
+  const refusing = vi
+    .spyOn(globalThis, 'fetch')
+    .mockImplementation(async (url, init) =>
+      isCombined(url) ? Response.json({ error: {} }, { status: 400 }) : fetch(url, init),
+    )
+  const played = await play(await openShop(), { only }).finally(() => refusing.mockRestore())
+  const recording = parseRecording(Buffer.from(played.recording()))
+  for (const life of recording.lives)
+    life.exchanges = life.exchanges.filter(({ path }) => !isCombined(path))
+  const { report } = await play({ recording }, { only })
+  expect([troubles(report), report.lives.length]).toEqual([[], 2])
+})
