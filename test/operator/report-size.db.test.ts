@@ -10,7 +10,7 @@ it('refuses a period that cannot be summed in time, and names one that can', asy
     bench.rows(`insert into ledger_payments (source_id, payment_id, order_id, amount, currency, applied, decision_id, recorded_at)
       select 1, '${daysAgo} ' || n, '1', 100, 'USD', true, 100 - ${daysAgo}, now() - interval '${daysAgo} days' from generate_series(1, ${count}) n`)
   await bench.rows(`insert into orders (order_id, workflow, state) values ('1', 'probe', 'paid')`)
-  await record(150_000, 20)
+  await record(125_000, 20)
   await record(3, 1)
   const hookledger = bench.another({}, bench.database.pool({ statement_timeout: 5000 }))
   const api = mountConsole(partsOf(hookledger), {
@@ -18,7 +18,7 @@ it('refuses a period that cannot be summed in time, and names one that can', asy
   })
   const get = async (path) => (await api.fetch(new Request(`http://shop.test/api${path}`))).text()
 
-  const refusal = /more than 150,000 payments .* on (\S+) or later, or use the export/
+  const refusal = /more than 125,000 payments .* on (\S+) or later, or use the export/
   expect(await get('/sales/figures')).toMatch(refusal)
   const [, from] = refusal.exec(await get('/sales'))
   expect(JSON.parse(await get(`/sales?from=${from}T00:00:00Z`)).days).toMatchObject([

@@ -39,11 +39,18 @@ const planRules = [
 export async function checkBillingOrders(
   { db, registry, billing }: BillingCheckDeps,
   tx: Executor,
-  ids: readonly string[],
+  given: readonly string[],
   unasked: Set<string>,
 ): Promise<Discrepancy[]> {
   const workflows = [...registry.workflows.values()].filter(isBilling).map(({ name }) => name)
   if (workflows.length === 0) return []
+  // Each rule would otherwise look up the shop's other orders too.
+  const own = await tx.query<{ id: string }>({
+    text: `select k.id from unnest($1::text[]) k(id) ${ofOrder(`${db.schema}orders`, 'k.id', 'o')} where o.workflow = any ($2::text[])`,
+    values: [given, workflows],
+  })
+  if (own.length === 0) return []
+  const ids = own.map(({ id }) => id)
   const values = [ids, workflows]
   const twice = await tx.query<Twice>({
     text: `${twiceSql(db.schema)} union all ${subscribedTwiceSql(db.schema)}`,

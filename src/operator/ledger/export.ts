@@ -38,7 +38,7 @@ export function ownerSql(s: string, orderId: string): string {
  * Lemon Squeezy reports a running total, of which each row has the increase. A refund that came with an imported sale has
  * no date of its own, so it takes that of the payment.
  */
-export function refundsSql(s: string): string {
+export function refundsSql(s: string, effects = `${s}fulfillment_effects`): string {
   return `select f.effect_reference as refund_id, f.effect_type, f.order_id, f.payment_id, f.currency, f.decision_id, f.recorded_at,
       f.amount - coalesce((select max(e.amount) from ${s}fulfillment_effects e
         where f.data -> 'cumulative' = 'true' and e.order_id = f.order_id and e.effect_type = 'refund'
@@ -47,9 +47,14 @@ export function refundsSql(s: string): string {
         and e.effect_type = 'sale' and e.decision_id = f.decision_id and e.data -> 'imported' = 'true' limit 1), f.recorded_at) as refunded_at,
       exists (select from ${s}fulfillment_effects r where r.order_id = f.order_id
         and r.effect_type = f.effect_type || ':reversed' and r.effect_reference = f.effect_reference offset 0) as reversed
-    from ${s}fulfillment_effects f
+    from ${effects} f
     where f.amount is not null and (f.payment_id is not null or f.effect_type = 'refund') and f.effect_type not like '%:reversed'
       and not (f.order_id like '%:sale:%' and f.effect_reference like 'finding:%') and not ${isCopiedRefundSql(s)}`
+}
+
+/** The effects of the order of `p`. Without the fence, the planner reads the index of all refunds or disputes for each payment. */
+function ownEffectsSql(s: string): string {
+  return `(select * from ${s}fulfillment_effects where order_id = p.order_id offset 0)`
 }
 
 /**
@@ -61,8 +66,8 @@ function lostSql(s: string): string {
     select distinct on (coalesce(e.data ->> 'dispute', e.data ->> 'id')) e.data ->> 'status' as status,
       least(e.recorded_at, to_timestamp(nullif((e.data ->> 'atMs')::numeric, 0) / 1000)) as at,
       coalesce(e.amount, case when e.data ->> 'currency' = p.currency then (e.data ->> 'amount')::bigint end, p.amount) as amount
-    from ${s}fulfillment_effects e join ${s}orders w on w.order_id = e.order_id
-    where e.order_id = p.order_id and e.effect_type = 'dispute' and e.data ->> 'payment' = p.payment_id and w.workflow ~ '^(app-orders$|billing-)'
+    from ${ownEffectsSql(s)} e join ${s}orders w on w.order_id = e.order_id
+    where e.effect_type = 'dispute' and e.data ->> 'payment' = p.payment_id and w.workflow ~ '^(app-orders$|billing-)'
     order by coalesce(e.data ->> 'dispute', e.data ->> 'id'), coalesce(e.data -> 'number', e.data -> 'turn') desc) d where status = 'lost')`
 }
 
@@ -77,7 +82,7 @@ function paymentsSql(s: string, { items: withItems, buyers }: Shown): string {
   const items = `jsonb_array_elements(b.summary -> 'items') item`
   const isFirst = `p.applied and not exists (select from ${s}ledger_payments e where e.order_id = p.order_id and e.applied
     and (e.decision_id, e.payment_id) < (p.decision_id, p.payment_id) and e.payment_id <> p.payment_id)`
-  const refunded = `(select coalesce(sum(r.amount), 0) from (${refundsSql(s)} and f.order_id = p.order_id
+  const refunded = `(select coalesce(sum(r.amount), 0) from (${refundsSql(s, ownEffectsSql(s))}
     and coalesce(f.payment_id, f.data ->> 'payment') = p.payment_id) r where not r.reversed)`
   return `select p.*, ${ownerSql(s, 'p.order_id')} as customer, ${paidAtSql(s)} as paid_at,
       coalesce(${soldSql(s, 'p.order_id')}, (select string_agg(distinct ${itemNameSql}, ' + ') from ${items})) as product,
@@ -141,7 +146,8 @@ function definitions(
 const conditions: Readonly<Record<string, string>> = {
   from: 'recorded_at >= ?::timestamptz',
   to: 'recorded_at < ?::timestamptz',
-  paid_from: 'paid_at >= ?::timestamptz',
+  // Nothing is recorded before it is paid, so the first bound skips the older history by its index.
+  paid_from: 'recorded_at >= ?::timestamptz and paid_at >= ?::timestamptz',
   paid_to: 'paid_at < ?::timestamptz',
   refunded_from: 'refunded_at >= ?::timestamptz',
   refunded_to: 'refunded_at < ?::timestamptz',
@@ -170,7 +176,7 @@ export async function exportCsv(
   const values: Value[] = []
   const where = Object.entries(conditions)
     .filter(([key]) => filter[key] !== undefined)
-    .map(([key, sql]) => sql.replace('?', () => `$${values.push(filter[key] as Value)}`))
+    .map(([key, sql]) => sql.replaceAll('?', () => `$${values.push(filter[key] as Value)}`))
   return db.transaction(
     async (tx) => {
       await tx.query({

@@ -4,7 +4,7 @@ import type { Executor } from '../../postgres/executor.ts'
 import { recordedFromSql } from './recent-payments.ts'
 
 /** About what the `busy-shop` benchmark reaches. */
-const paymentsPerMs = 30
+const paymentsPerMs = 25
 
 /**
  * Only the start of the period matters, because a payment of any date may have been recorded since then.

@@ -57,12 +57,17 @@ export function activityStatement(s: string): string {
   return [
     counts('received', 'inbox_events', 'received_at'),
     counts('delivered', 'inbox_events', 'received_at', { where: ` and via = 'webhook'` }),
-    counts('ignored', 'inbox_events e', 'received_at', {
-      where: ` and exists (select from ${s}inbox_ignored i where i.event_key = e.event_key offset 0)`,
-    }),
+    // Grouping two ranges saves a lookup for each event, and no estimate can turn it into a nested loop.
+    `(with recent as materialized (select event_key, received_at from ${s}inbox_events where received_at >= $2::timestamptz)
+      select 'ignored', extract(epoch from ${bucket('received_at')})::bigint, count(*) from (
+        select min(received_at) as received_at from (
+          select * from recent union all select event_key, null from ${s}inbox_ignored
+          where event_key between (select min(event_key) from recent) and (select max(event_key) from recent)) k
+        group by event_key having count(*) = 2) e group by 2)`,
     counts('deliveries', 'deliveries', 'received_at'),
+    // In a `where`, this would let the planner walk the index of all final decisions.
     counts('decided', 'ledger_decisions', 'decided_at', {
-      where: ' and final and event_key is not null',
+      count: 'count(*) filter (where final and event_key is not null)',
     }),
     counts('died', 'ledger_decisions', 'decided_at', { where: ` and kind = 'dead'` }),
     counts('sent', 'outbox_answers', 'answered_at', {

@@ -36,11 +36,11 @@ export class CheckProgress {
     return signal.aborted || performance.now() >= (options.checkUntil ?? Infinity)
   }
 
-  /** A deep run checks its day once more, because some rules apply only after a grace period. */
-  startMs(check: string): number {
+  /** With `repeats`, a deep run checks its day once more, because some rules apply only after a grace period. */
+  startMs(check: string, repeats: boolean): number {
     const { isRoutine, now } = this.#run
     const throughMs = this.#throughMs[check] ?? this.#fromMs
-    if (isRoutine || !this.#isStored) return throughMs
+    if (isRoutine || !repeats || !this.#isStored) return throughMs
     return Math.min(throughMs, this.#fromMs, now.getTime() - this.#deps.settings.deepEveryMs)
   }
 

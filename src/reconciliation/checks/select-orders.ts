@@ -93,7 +93,7 @@ async function visitPeriod(
   { name, statement, backMs }: { name: string; statement: string; backMs: number },
   visit: Visit,
 ): Promise<void> {
-  const startMs = progress?.startMs(name) ?? from.getTime()
+  const startMs = progress?.startMs(name, backMs === 0) ?? from.getTime()
   const period = [startMs, to.getTime()].map((ms) => new Date(ms - backMs).toISOString())
   const text = `select order_id, floor(extract(epoch from at) * 1000)::float8 as ms from (${statement}) t order by ms`
   let isFirst = true
