@@ -5,6 +5,7 @@ import { benchAccept } from './accept.ts'
 import { benchAccount } from './account.ts'
 import { benchBacklog } from './backlog.ts'
 import { benchBilling } from './billing.ts'
+import { benchBusyShop } from './busy-shop/busy-shop.ts'
 import { benchColdImport } from './cold-import.ts'
 import { benchConsole } from './console.ts'
 import { benchDispatch } from './dispatch.ts'
@@ -64,6 +65,7 @@ const benches: Readonly<Record<string, (context: BenchContext) => Promise<Report
   usage: benchUsage,
   takings: benchTakings,
   years: benchYears,
+  'busy-shop': benchBusyShop,
 }
 
 /** Defaults that keep a run to about five minutes. */
@@ -84,6 +86,7 @@ const smaller: Readonly<
   // Both histories must be longer than the 20,000 rows that one page of a list scans.
   takings: { records: '60000' },
   years: { records: '250000' },
+  'busy-shop': { records: '2000' },
 }
 
 async function main(): Promise<number> {
