@@ -47,7 +47,7 @@ it('repeats the reconciliation interval, and adds the lag for a lost webhook', (
 })
 
 it("rounds the benchmark's rate of a handler in the README", () => {
-  const [handler] = row('docs/benchmarks.md', 'End to end', 'Local database')
+  const [, handler] = row('docs/benchmarks.md', 'Benchmarks', 'A Hookledger handler')
   expect(stated(/processes about ([\d,]+) events a second/g).map(number)).toEqual([
     Math.round(handler / 10) * 10,
   ])
