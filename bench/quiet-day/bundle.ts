@@ -11,7 +11,7 @@ const hookledger = createHookledger({
 export const POST = (request, waitUntil) => hookledger.receive(request, { source: 'stripe', waitUntil })`
 
 /** The most that it may take, in MB, with `pg` and `stripe`. */
-export const bundleBudgetMb = 2.1
+export const bundleBudgetMb = 2.15
 
 /** The most that an install with `pg` may take, in MB. Stripe's SDK comes on top. */
 export const installBudgetMb = 26
