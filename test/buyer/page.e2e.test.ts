@@ -213,6 +213,8 @@ it('charges once for a double click and a lost response, and works by keyboard',
   await visit('ada', /2 seats/)
   const seats = page.getByRole('spinbutton', { name: 'Seats' })
   await seats.press('ArrowUp')
+  // Enter does nothing until the buyer's prices have loaded, which is when this button appears.
+  await button('Review change').waitFor()
   await seats.press('Enter')
   const shown = await button('Confirm and pay').innerText()
   await inspect('change-dialog')
