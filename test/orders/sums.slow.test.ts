@@ -57,6 +57,7 @@ describe('a failed refund', () => {
     const shop = await openShop({ provider, sources: { pay } })
     const [failed] = refund(900, 'failed').refunds
     await shop.play(paid(), refund(900), { id: 'p1', refunds: [{ ...failed, canceled: true }] })
+    await rewrite(shop, `update ledger_payments set recorded_at = now() - interval '60 days'`)
     await shop.reconcile()
     await rewrite(
       shop,
