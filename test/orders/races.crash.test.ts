@@ -24,6 +24,8 @@ const pick = <T>(...choices: T[]): T => choices[Math.floor(random() * choices.le
 const kills = ['W2', 'W4', 'hook', 'W5', 'W7']
 const perKill = Math.ceil(Number(process.env['HOOKLEDGER_LIVES'] ?? 160) / kills.length)
 const timeout = 7500 * perKill
+/** The rows predate the first start. If all payments of one were later, Hookledger would ask about an earlier deposit. */
+const start = Date.now() - 60_000
 
 /** What happens to one payment at the provider, in order. */
 function paymentHistory(order: number, id: string): ProviderPayment[] {
@@ -74,7 +76,6 @@ function lifeOf(shop: Shop, order: number, canceled: Set<number>): () => Promise
   const changes = pick(['a'], ['a'], ['a', 'b']).flatMap((each) =>
     paymentHistory(order, `${order}${each}`),
   )
-  const start = Date.now() - 60_000
   const steps = changes.flatMap((given, at) => {
     const change = { ...given, ...(given.amount && { paidAt: new Date(start + 2000 * at) }) }
     shop.provider.change(change)
