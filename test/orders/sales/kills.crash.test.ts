@@ -138,11 +138,13 @@ it('reads every line of takings although it is killed within and between their p
   for (let count = 0; count < 230; count++)
     shop.stripe.payPaymentIntent(shop.stripe.createPaymentIntent({ amount: 700, metadata }).id)
   const lines = []
+  // An unfinished list waits for the others, which are empty and store no cursor.
+  const savesCursor = 'insert into \\S*takings_positions[^)]*cursor'
   for (const [fatal, more] of [
     ['insert into \\S*takings_lines', 0],
-    ['insert into \\S*takings_positions', 1],
-    ['insert into \\S*takings_positions', 0],
-    ['insert into \\S*takings_positions', 1],
+    [savesCursor, 1],
+    [savesCursor, 0],
+    [savesCursor, 1],
   ]) {
     await killReconciler(shop, {}, fatal, more)
     lines.push(...(await shop.column('select count(*) from takings')))
