@@ -1664,6 +1664,7 @@ interface Responses {
           | 'verified'
           | 'closed'
           | 'acted'
+        tone?: 'bad' | 'warn'
         text: string
         details: string[]
         event_id: string | null
@@ -1854,6 +1855,7 @@ interface Responses {
           | 'verified'
           | 'closed'
           | 'acted'
+        tone?: 'bad' | 'warn'
         text: string
         details: string[]
         event_id: string | null
@@ -2108,6 +2110,7 @@ interface Responses {
           | 'verified'
           | 'closed'
           | 'acted'
+        tone?: 'bad' | 'warn'
         text: string
         details: string[]
         event_id: string | null
@@ -2471,6 +2474,7 @@ interface Responses {
           | 'verified'
           | 'closed'
           | 'acted'
+        tone?: 'bad' | 'warn'
         text: string
         details: string[]
         event_id: string | null
@@ -3184,6 +3188,7 @@ interface Responses {
         kind: 'finding' | 'event' | 'operation'
         id: string
         order_id: string | null
+        customer_id?: string
       }[]
       orders: {
         order_id: string

@@ -1,6 +1,7 @@
 /**
  * The phrase that stands for each code in a stored reason. Writers and readers both take it from here, so the rest of a
  * message can be reworded. Never change a phrase: earlier releases have stored it, and may still run on the database.
+ * For a new distinction, store a field or an error code instead of adding a phrase.
  */
 export const phrases = {
   // Events
@@ -10,7 +11,38 @@ export const phrases = {
   crashed: 'it crashed its worker',
   payloadExpired: 'payload expired',
   eventGone: 'the provider no longer has event',
+  unhandled: 'nothing handles',
+  unknownSource: 'no configured source',
+  unclaimed: 'nothing claimed it',
+  // Decisions and findings
+  moved: 'moved to',
+  saleDeclined: 'creates declined the sale',
+  receiptOf: 'receipt of sale',
+  awaitsRepair: 'wait for a repair',
+  purchaseReplaces: 'the purchase replaces',
+  draftInvoice: 'finalize and collect',
+  wholePeriod: 'this period',
+  // The SQL function `order_sale` writes this one.
+  buyerRead: 'see the buyer of order',
+  // Calls
+  timedOut: 'timed out',
+  incompleteResponse: 'no complete response within',
+  functionHung: 'did not return within',
+  noResponse: 'no response',
+  noConnection: 'no connection',
+  connectionFailed: 'connection failed',
+  connectionRefused: 'connection refused',
+  connectionReset: 'connection reset',
+  closedInRequest: 'connection closed',
+  closedInResponse: 'connection was closed',
+  connectionBroke: 'connection broke',
+  unresolved: 'host name',
+  unreachable: 'unreachable',
+  wrongServer: 'check apiBase',
+  returnedStatus: 'returned',
+  answeredStatus: 'answered',
   // Fetches
+  forSale: 'for sale',
   retryRequested: 'retry requested',
   inAppCode: 'in your code',
   inFetch: 'in fetch or gather',
@@ -26,6 +58,9 @@ export const phrases = {
   schemaOfOtherMode: 'but this schema holds',
   keyLacksPermission: 'apiKey lacks the permission',
   // Operations
+  notCalled: 'not called:',
+  notDone: 'not done:',
+  notApproved: 'approved',
   functionThrew: 'the function threw',
   paymentPending: 'is still being processed',
   // Reconciliation

@@ -6,12 +6,24 @@ import { hasPhrase, phrases, startsWithPhrase } from '../core/stored-phrases.ts'
 import { outOfTime } from '../reconciliation/provider/client.ts'
 import { isBodyGone } from '../workflow/kinds/operation.ts'
 
-const statusPattern = '(?:HTTP|status|returned|answered) ([1-5][0-9][0-9])(?![0-9])'
+const statusPattern = `(?:HTTP|status|${phrases.returnedStatus}|${phrases.answeredStatus}) ([1-5][0-9][0-9])(?![0-9])`
 
-// Node, SDKs and apps report these in their own words. A miss only makes the advice more general.
-const timeout = /timed out|response within|within \d+ ms|TimeoutError|ETIMEDOUT/
-const noConnection =
-  /fetch failed|no (?:connection|response)|connection (?:failed|refused|reset|closed|was closed|broke)|host name|unreachable|\bE(?:CONN[A-Z]+|NOTFOUND)\b/
+function isTimeout(error: string): boolean {
+  return (
+    /TimeoutError|ETIMEDOUT/.test(error) ||
+    hasPhrase(error, 'timedOut', 'incompleteResponse', 'functionHung')
+  )
+}
+
+/** Node's `fetch` gives its error no code, so that one is known only by its message. */
+function hasNoConnection(error: string): boolean {
+  return (
+    /fetch failed|\bE(?:CONN[A-Z]+|NOTFOUND)\b/.test(error) ||
+    hasPhrase(error, 'noResponse', 'noConnection', 'unresolved', 'unreachable') ||
+    hasPhrase(error, 'connectionFailed', 'connectionRefused', 'connectionReset') ||
+    hasPhrase(error, 'connectionBroke', 'closedInRequest', 'closedInResponse')
+  )
+}
 
 export function statusIn(error: string): number | undefined {
   return Number(RegExp(statusPattern).exec(error)?.[1]) || undefined
@@ -60,12 +72,12 @@ export function callFailureOf(error: string): CallFailure {
   if (hasPhrase(error, 'keyOfOtherMode', 'schemaOfOtherMode')) return 'other_mode'
   if (status === 429) return 'rate_limit'
   if (status >= 500 || status === 408) return 'outage'
-  if (error.includes('apiBase') || (status >= 300 && status < 400)) return 'wrong_server'
+  if (hasPhrase(error, 'wrongServer') || (status >= 300 && status < 400)) return 'wrong_server'
   if (status === 401) return 'unauthorized'
   if (status === 403 || hasPhrase(error, 'keyLacksPermission')) return 'forbidden'
   if (status === 404 || status === 410) return 'not_found'
   if (status >= 400) return 'refused'
-  if (timeout.test(error) || noConnection.test(error)) return 'no_response'
+  if (isTimeout(error) || hasNoConnection(error)) return 'no_response'
   return hasPhrase(error, 'functionThrew') ? 'threw' : 'unknown'
 }
 
@@ -91,14 +103,14 @@ export function eventFailureOf(error: string): EventFailure {
   if (state === '55P03' || state === '40P01') return 'locked'
   if (state.startsWith('23')) return 'constraint'
   if (state.startsWith('53')) return 'database_full'
-  if (state === '57014' || error.includes('watchdogMs') || timeout.test(error)) return 'slow'
-  return noConnection.test(error) ? 'no_connection' : 'unknown'
+  if (state === '57014' || error.includes('watchdogMs') || isTimeout(error)) return 'slow'
+  return hasNoConnection(error) ? 'no_connection' : 'unknown'
 }
 
 /** Why a reconciliation run did not complete. */
 export function runFailureOf(error: string): 'out_of_time' | 'provider' | 'unknown' {
   if (error === outOfTime) return 'out_of_time'
-  return /\bAPI\b|\bHTTP \d/.test(error) && !hasPhrase(error, 'recoveredEvents')
+  return callFailureOf(error) !== 'unknown' && !hasPhrase(error, 'recoveredEvents')
     ? 'provider'
     : 'unknown'
 }

@@ -1,5 +1,6 @@
 /** Gives an order, with its entitlements, to another subject. */
 import type { ActReason } from '../core/recorded-text.ts'
+import { phrases } from '../core/stored-phrases.ts'
 import type { Executor } from '../postgres/executor.ts'
 import type { EntitlementRow } from './current-entitlements.ts'
 
@@ -45,6 +46,6 @@ export async function moveOrder(
           active = excluded.active, stated = true, granted_by = excluded.granted_by, changed_by = excluded.changed_by, version = e.version + 1)
       insert into ${s}entitlement_changes (subject, order_id, decision_id, because)
       select distinct unnest(array[h.subject, $2]), $1, d.decision_id, 'repair' from held h, decided d where h.active`,
-    values: [order, to, `moved to ${to}: ${reason}`, actor, JSON.stringify(evidence)],
+    values: [order, to, `${phrases.moved} ${to}: ${reason}`, actor, JSON.stringify(evidence)],
   })
 }

@@ -2,6 +2,7 @@
  * A process leaves events that it does not know to a newer version. After a rollback nothing runs that
  * version, so processes record which versions they run, and retire newer ones that have fallen silent.
  */
+import { phrases } from '../core/stored-phrases.ts'
 import { requeueIgnoredSql } from '../inbox/requeue-ignored.ts'
 import { insertActions } from '../ledger/operator-actions.ts'
 import { configurationName, silentMinutes, type ConfigurationVersion } from '../ledger/register.ts'
@@ -94,7 +95,7 @@ export async function reviveVersions(
   const isRetired = `${isMine(running, 'm')} and retired_at is not null`
   // `ignored_at` is when its transaction began, which can be just before the retirement that it saw.
   const wasMissed = `exists (select from revived) and ${isHandled(running, 'event_type')} and event_type <> all ($1::text[])
-    and (reason = 'nothing handles ' || event_type or reason like 'no configured source %')
+    and (reason = '${phrases.unhandled} ' || event_type or reason like '${phrases.unknownSource} %')
     and ignored_at >= (select min(greatest(first_registered_at, retired_at - interval '1 minute')) from ${s}workflow_versions m where ${isRetired})`
   await tx.query({
     text: `with revived as (update ${s}workflow_versions m set retired_at = null where ${isRetired} returning 1),

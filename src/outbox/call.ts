@@ -2,6 +2,7 @@
  * One call of a destination, with an end: whatever the destination does, an outcome comes back by the
  * deadline. What went wrong before anything was sent is told apart from what nobody knows.
  */
+import { phrases } from '../core/stored-phrases.ts'
 import { checkedOutcome } from './checked-outcome.ts'
 import type { Destination, OutgoingRequest } from './destination.ts'
 import type { LeasedOperation } from './dispatch-context.ts'
@@ -32,7 +33,7 @@ export class CallsUnderWay {
   /** Ends what is under way, and lets nothing more begin. */
   stop(): void {
     this.#stopped = true
-    for (const end of this.#ends) end('no response before the dispatcher stopped')
+    for (const end of this.#ends) end(`${phrases.noResponse} before the dispatcher stopped`)
   }
 }
 
@@ -77,7 +78,7 @@ export async function callDestination(
 export function notCalled(kind: 'call' | 'lookup', error: string): AttemptOutcome {
   return kind === 'lookup'
     ? { kind: 'no_answer', error, called: false }
-    : { kind: 'retry', error: `not called: ${error}`, called: false }
+    : { kind: 'retry', error: `${phrases.notCalled} ${error}`, called: false }
 }
 
 function unknown(kind: 'call' | 'lookup', error: string): AttemptOutcome {
@@ -104,7 +105,7 @@ async function withDeadline(
   }
   calls.add(end)
   const soft = setTimeout(() => {
-    end(`timed out after ${callMs} ms`)
+    end(`${phrases.timedOut} after ${callMs} ms`)
   }, callMs)
   try {
     const call =

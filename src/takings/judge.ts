@@ -1,4 +1,5 @@
 /** Stores the outcomes that the view gives, so that a run knows which lines are unsettled, and can count the others cheaply. */
+import { phrases } from '../core/stored-phrases.ts'
 import type { Database, Executor, Value } from '../postgres/executor.ts'
 import { inSlices } from '../reconciliation/in-slices.ts'
 import { query, transaction, unsettled, type TakingsRun } from './context.ts'
@@ -105,7 +106,7 @@ async function copyOlderAnswers(tx: Executor, s: string, keys: readonly Key[]): 
       select distinct v.source_id, n.object, v.about, false from ${from}
       cross join lateral (select case v.kind when 'sale' then v.id when 'payment' then v.payment end as object) n
       cross join lateral (select from ${s}inbox_events e
-        join ${s}ledger_decisions d on d.event_key = e.event_key and d.final and d.reason = 'creates declined the sale'
+        join ${s}ledger_decisions d on d.event_key = e.event_key and d.final and d.reason = '${phrases.saleDeclined}'
         where e.source_id = v.source_id and e.event_id = any (array['announced:' || n.object,
           (select 'announced:' || o.event_id from ${s}takings_objects o where (o.source_id, o.object_id) = (v.source_id, n.object))])
         offset 0) d

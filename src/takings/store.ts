@@ -1,4 +1,5 @@
 /** Stores what was read. Every write can be repeated, and rows are written in key order, because runs may overlap. */
+import { phrases } from '../core/stored-phrases.ts'
 import type { Executor } from '../postgres/executor.ts'
 import { storable } from '../postgres/storable-text.ts'
 import type { Seen } from './feed.ts'
@@ -117,7 +118,7 @@ async function compareSubjects(
         select o.opened_at, case when o.subject in (n.subject, g.subject) then false
           else o.subject not like 'erased:%' and n.subject not like 'erased:%'
             and not exists (select from ${s}subject_merges m where m.from_subject in (n.subject, o.subject) offset 0)
-            and not exists (select from ${s}ledger_decisions x where x.order_id = any (g.orders || g.follows) and (x.kind = 'moved' and x.reason like 'moved to %' or exists (
+            and not exists (select from ${s}ledger_decisions x where x.order_id = any (g.orders || g.follows) and (x.kind = 'moved' and x.reason like '${phrases.moved} %' or exists (
               select from ${s}inbox_events e where e.event_key = x.event_key and e.event_id like 'object:import:%' offset 0)) offset 0)
             and not exists (select from ${s}fulfillment_effects e where e.order_id = any (g.orders) and e.effect_type = 'takeOver' offset 0)
             and (g."isTag" or not exists (select from ${s}customer_links x

@@ -2,6 +2,7 @@
  * Outcomes of events that belong to no order, as far as is known now: ignored, unreadable, claimed
  * twice, or waiting for the names of all that wait for it.
  */
+import { phrases } from '../core/stored-phrases.ts'
 import type { InboxEvent } from './event.ts'
 import { finding } from './finding-kinds.ts'
 import type { Name } from './order.ts'
@@ -19,7 +20,7 @@ export function orderlessOutcome(resolved: Orderless, decisionId: bigint): Outco
     case 'ignored':
       return { ...base, kind: 'ignored', reason: resolved.reason }
     case 'left':
-      return { ...base, kind: 'ignored', reason: `nothing handles ${event.eventType}` }
+      return { ...base, kind: 'ignored', reason: `${phrases.unhandled} ${event.eventType}` }
     case 'dead':
       return deadOutcome(event, decisionId, resolved.reason)
     case 'plain':
@@ -49,7 +50,7 @@ export function deadOutcome(event: InboxEvent, decisionId: bigint, reason: strin
 
 /** The outcome of an event that is ignored at the deadline of its wait. */
 export function unclaimedOutcome(event: InboxEvent, decisionId: bigint, waitsFor: string): Outcome {
-  const reason = `nothing claimed it: it waited for ${waitsFor}`
+  const reason = `${phrases.unclaimed}: it waited for ${waitsFor}`
   return { ...emptyOutcome, decisionId, event, kind: 'ignored', reason }
 }
 

@@ -2,6 +2,7 @@
  * Finds which order an event belongs to. Waiting is no claim; two claims are a
  * contradiction; a name leads to an order only for the workflow that the order belongs to.
  */
+import { phrases } from '../core/stored-phrases.ts'
 import { anyEvent } from './any-event.ts'
 import type { Environment, InboxEvent } from './event.ts'
 import type { ClaimInputs } from './gathering.ts'
@@ -96,13 +97,17 @@ export function resolveEvent(event: InboxEvent, context: ResolveContext): Resolv
   const isUnknown = event.source.name === null || !event.accountAllowed
   if (isUnknown && !context.mayIgnore) return { kind: 'left', event }
   if (event.source.name === null) {
-    return { kind: 'ignored', event, reason: 'no configured source has its provider and account' }
+    return {
+      kind: 'ignored',
+      event,
+      reason: `${phrases.unknownSource} has its provider and account`,
+    }
   }
   if (!event.content.readable) return { kind: 'dead', event, reason: event.content.reason }
   const candidates = context.registry.candidates(event.source.name, event.eventType)
   if (candidates === null) {
     if (!context.mayIgnore) return { kind: 'left', event }
-    return { kind: 'ignored', event, reason: `nothing handles ${event.eventType}` }
+    return { kind: 'ignored', event, reason: `${phrases.unhandled} ${event.eventType}` }
   }
   const unadmitted = event.accountAllowed ? undefined : readUnadmitted(event.source.account)
   if (unadmitted !== undefined) {

@@ -39,7 +39,9 @@ it('reports an unlinked subscriber once, by the customer id', async () => {
   await store.deliver()
   await store.reconcile()
   const api = await startApi(store.hookledger)
-  expect((await api.get(`/subjects/${customer}/summary`)).problems).toMatchObject([{ fix: 'link' }])
+  expect((await api.get(`/subjects/${customer}/summary`)).problems).toMatchObject([
+    { fix: 'link', customer_id: customer },
+  ])
   expect(
     (await api.get('/overview')).todo.flatMap(({ code, text }) =>
       code === 'never_checked' ? [] : text,

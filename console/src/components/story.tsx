@@ -11,6 +11,7 @@ import { Timeline, type TimelineItem } from './timeline.tsx'
 export interface StoryEntry {
   readonly at: string
   readonly what: string
+  readonly tone?: Tone
   readonly text: string
   readonly details: readonly string[]
   readonly decision_id: string | null
@@ -29,17 +30,6 @@ const tones: Readonly<Record<string, Tone>> = {
   verified: 'good',
   closed: 'good',
   acted: 'busy',
-}
-
-/** What a line says can be worse than its kind. */
-const refused = /rejected|dead|refused|failed|uncertain/
-const waiting = /waits|waiting/
-
-function toneOf({ what, text }: StoryEntry): Tone {
-  if (what === 'decided' && refused.test(text)) return 'bad'
-  if (what === 'decided' && waiting.test(text)) return 'warn'
-  if (what === 'called' && refused.test(text)) return 'warn'
-  return tones[what] ?? 'calm'
 }
 
 /** The story, the oldest first. */
@@ -79,7 +69,7 @@ function itemOf(entry: StoryEntry, links: StoryEntry['links'], index: number): T
     key: `${at} ${index}`,
     at,
     kind: wordsOf(what),
-    tone: toneOf(entry),
+    tone: entry.tone ?? tones[what] ?? 'calm',
     title: visibleText(text),
     to: first === undefined ? null : linkOf(first.kind, first.id),
     details: [

@@ -103,7 +103,7 @@ function Next({ operation }: { operation: Operation }): ReactNode {
       <Icon name={next.asks ? 'alert' : operation.state === 'sent' ? 'check' : 'clock'} />
       <div className="banner-text">
         <strong>{next.asks ? 'Needs attention: ' : ''}</strong>
-        {visibleText(next.text.replace('nothing: it is finished', 'Finished.'))}
+        {operation.finished_at === null ? visibleText(next.text) : 'Finished.'}
         {next.at !== null && (
           <>
             {' '}

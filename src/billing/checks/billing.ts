@@ -1,4 +1,5 @@
 /** Billing rules that span orders: a purchase or subscription that adds nothing, and an unpaid period that still runs. */
+import { phrases } from '../../core/stored-phrases.ts'
 import { mergedSubjectsSql } from '../rules/overview.ts'
 import { memoSql } from '../rules/subscription/memo.ts'
 import type { Executor } from '../../postgres/executor.ts'
@@ -31,7 +32,7 @@ const planRules = [
   },
   {
     sql: replacedSql,
-    fix: 'the purchase replaces this subscription, which still renews: cancel it',
+    fix: `${phrases.purchaseReplaces} this subscription, which still renews: cancel it`,
   },
 ]
 

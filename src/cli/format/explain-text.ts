@@ -106,7 +106,7 @@ function creditLine(entry: Explanation['credit_history'][number]): string {
   return cause === null ? what : `${what}, ${cause}`
 }
 
-function fixOf({ fix, kind, id, cause }: CustomerProblem): string {
+function fixOf({ fix, kind, id, customer_id: customer }: CustomerProblem): string {
   const ref = kind === 'event' ? id.slice(id.indexOf('/') + 1) : id.slice(0, 8)
   if (fix === null) return `details: hookledger explain ${kind === 'event' ? ref : id}`
   const commands = {
@@ -115,7 +115,7 @@ function fixOf({ fix, kind, id, cause }: CustomerProblem): string {
     replay: `replay ${ref}`,
     redecide: `replay ${ref} --redecide --plan`,
     retry: `outbox retry ${ref} --reason '…'`,
-    link: `subject link ${/ customer ([\w:-]+)/.exec(cause)?.[1] ?? 'CUSTOMER'} SUBJECT --reason '…'`,
+    link: `subject link ${customer ?? 'CUSTOMER'} SUBJECT --reason '…'`,
     grant: `grant SUBJECT --entitlement NAME --reason '…'`,
   }
   return `fix: hookledger ${commands[fix]}`

@@ -86,9 +86,9 @@ async function withDeadline(
   const tooLate = (): Error =>
     areAllAnswered(signal)
       ? new AppTooLate(
-          `timed out after ${callMs} ms ${phrases.inAppCode}, after the provider had responded`,
+          `${phrases.timedOut} after ${callMs} ms ${phrases.inAppCode}, after the provider had responded`,
         )
-      : new TooLate(`timed out after ${callMs} ms`)
+      : new TooLate(`${phrases.timedOut} after ${callMs} ms`)
   let grace: NodeJS.Timeout | undefined
   const abandoned = new Promise<never>((_, reject) => {
     signal.addEventListener('abort', () => (grace = setTimeout(reject, graceMs)))
@@ -235,8 +235,9 @@ function meaningOf(error: unknown, api: ProviderApi | undefined): DescribedFailu
     return { kind: 'unknown', text: error.message }
   const name = error instanceof Error && /^\w{1,60}$/.test(error.name) ? error.name : 'error'
   // Node's `fetch` reports every failed connection in this way.
-  if (error instanceof TypeError && error.message === 'fetch failed') return later('no connection')
-  if (name === 'AbortError' || name === 'TimeoutError') return later('timed out')
+  if (error instanceof TypeError && error.message === 'fetch failed')
+    return later(phrases.noConnection)
+  if (name === 'AbortError' || name === 'TimeoutError') return later(phrases.timedOut)
   return { kind: 'unknown', text: `${name} ${phrases.inFetch}` }
 }
 

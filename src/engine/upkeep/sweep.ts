@@ -2,6 +2,7 @@
  * Moves unfinished events on when their time has come. Any number of workers may sweep at once, because each
  * locks its rows with SKIP LOCKED.
  */
+import { phrases } from '../../core/stored-phrases.ts'
 import { withKeyedPlans } from '../../postgres/transactions.ts'
 import { storedPriority, wakeParts } from '../../inbox/wake-parts.ts'
 import { customerKind } from '../../ledger/link-customer.ts'
@@ -132,7 +133,7 @@ export async function expireDeferrals(ctx: SweepContext): Promise<number> {
           name: 'unclaimed',
           sql: `unclaimed_gone as (delete from ${s}inbox_deferred where event_key = any (:1::bigint[]) returning event_key, received_on, waits_for),
             unclaimed as (insert into ${s}inbox_ignored (event_key, received_on, reason, event_type)
-              select g.event_key, g.received_on, 'nothing claimed it: it waited for ' || g.waits_for, e.event_type
+              select g.event_key, g.received_on, '${phrases.unclaimed}: it waited for ' || g.waits_for, e.event_type
               from unclaimed_gone g join ${s}inbox_events e on e.event_key = g.event_key order by g.event_key returning 1)`,
           values: [ignored.map(({ event }) => event.key.toString())],
         },

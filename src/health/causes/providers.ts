@@ -55,6 +55,8 @@ export function providerCauses({
 
 function failingRuns({ name, run }: SourceRuns): FoundCause | undefined {
   if (!run?.error || runFailureOf(run.error) !== 'provider') return undefined
+  // A silent provider only leaves a run incomplete. A failed one has lost another connection, such as the database's.
+  if (run.state === 'failed' && callFailureOf(run.error) === 'no_response') return undefined
   const since = run.since ?? run.startedAt
   return run.startedAt - since >= failingMs ? providerCause(name, run.error, since) : undefined
 }

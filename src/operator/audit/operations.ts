@@ -2,6 +2,7 @@
  * P6: an operation has one request, is called only after its commit, and is never repeated
  * in a way that its destination cannot deduplicate.
  */
+import { phrases } from '../../core/stored-phrases.ts'
 import { checksOf } from './checks-of.ts'
 
 export const operationChecks = checksOf('P6', {
@@ -107,7 +108,7 @@ function calledPastWindow(s: string): string {
   const slack = `interval '1 second'`
   const attempt = (operation: string, number: string): string => `
       select t.number, t.kind, t.key_generation, t.started_at, x.outcome, x.answered_at,
-        (x.outcome = 'retry' and x.error like 'not called: %') is true as is_withheld
+        (x.outcome = 'retry' and x.error like '${phrases.notCalled} %') is true as is_withheld
       from ${s}outbox_attempts t left join ${s}outbox_answers x on x.attempt_id = t.attempt_id
       where t.operation_id = ${operation} and t.number = ${number}`
   return `with recursive walk as (

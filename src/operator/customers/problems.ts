@@ -2,6 +2,7 @@
 import { z } from 'zod'
 import { allKinds, causeOf } from '../../features/finding-kinds.ts'
 import type { Database } from '../../postgres/executor.ts'
+import { describeMissing } from '../../workflow/describe-missing.ts'
 import { chosenBy, recordOf } from '../../workflow/kinds/kind.ts'
 import { unlinkedCustomer } from '../../workflow/kinds/operation.ts'
 import { text, type View } from '../shared/columns.ts'
@@ -14,10 +15,12 @@ export const customerProblem = z.strictObject({
   kind: z.enum(['finding', 'event', 'operation']),
   id: text,
   order_id: text.nullable(),
+  /** The provider's customer, if the fix is `link`. */
+  customer_id: text.optional(),
 })
 export type CustomerProblem = View<typeof customerProblem>
 
-type Diagnosis = Pick<CustomerProblem, 'cause' | 'fix'>
+type Diagnosis = Pick<CustomerProblem, 'cause' | 'fix' | 'customer_id'>
 
 /** Reads the problems, findings first. */
 export async function customerProblems(
@@ -61,7 +64,8 @@ async function findings(
   })
 }
 
-const awaitsSale = 'is waiting for its sale to be recorded.'
+const awaitsSale = (waits: string | null | undefined): boolean =>
+  waits?.startsWith(describeMissing({ kind: 'effect', type: 'sale', reference: '' })) === true
 
 interface EventRow extends Record<
   'order_id' | 'last_error' | 'waits_for' | 'skipped',
@@ -102,10 +106,10 @@ async function events(
   }))
   // One link fixes every event that waits for it, and those that wait for its sale.
   const needsLink = problems.some(({ fix }) => fix === 'link')
-  return problems.filter((each) =>
+  return problems.filter((each, at) =>
     each.fix === 'link'
-      ? each === problems.find(({ cause }) => cause === each.cause)
-      : !(needsLink && each.cause.endsWith(awaitsSale)),
+      ? each === problems.find(({ customer_id: id }) => id === each.customer_id)
+      : !(needsLink && each.fix === null && awaitsSale(rows[at]?.waits_for)),
   )
 }
 
@@ -125,9 +129,13 @@ function diagnoseEvent({
     }
   const unlinked = unlinkedCustomer({ waits_for: waits })
   if (unlinked !== undefined)
-    return { cause: `The purchase names no user: customer ${unlinked} is not linked.`, fix: 'link' }
-  if (waits?.startsWith('effect sale'))
-    return { cause: `The ${type} event ${awaitsSale}`, fix: null }
+    return {
+      cause: `The purchase names no user: customer ${unlinked} is not linked.`,
+      fix: 'link',
+      customer_id: unlinked,
+    }
+  if (awaitsSale(waits))
+    return { cause: `The ${type} event is waiting for its sale to be recorded.`, fix: null }
   if (waits !== null) return { cause: `The ${type} event is waiting for ${waits}.`, fix: 'grant' }
   return { cause: `The ${type} event is waiting for a worker.`, fix: null }
 }

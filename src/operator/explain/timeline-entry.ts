@@ -18,6 +18,8 @@ export const timelineEntry = z.strictObject({
     'closed',
     'acted',
   ]),
+  /** Set if a decision or an attempt did not succeed. */
+  tone: z.enum(['bad', 'warn']).optional(),
   text: text,
   details: z.array(text),
   event_id: text.nullable(),

@@ -109,6 +109,8 @@ function decided(
   return {
     at: decision.decided_at,
     what: 'decided',
+    ...(['contradicted', 'dead'].includes(decision.kind) && { tone: 'bad' }),
+    ...(decision.kind === 'deferred' && { tone: 'warn' }),
     text: `${what}${wordsOf(decision.kind)}${movement(decision.from_state, decision.to_state)}`,
     details,
     event_id: event?.event_id ?? null,

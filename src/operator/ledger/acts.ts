@@ -4,6 +4,7 @@
  * disagree.
  */
 import { z } from 'zod'
+import { phrases } from '../../core/stored-phrases.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { fromRow, text, time, type View } from '../shared/columns.ts'
 import { flagFilter, period, textFilter } from '../shared/inputs.ts'
@@ -116,7 +117,7 @@ function actsStatement(s: string): string {
       'event:' || r.event_key as raw_target, coalesce(${event} r.event_key), 'event:' || r.event_key) as target,
       r.reason, r.actor, r.database_role, r.read_at as acted_at
     from ${s}payload_reads r where ($2::text is null or r.read_id < $2::text::bigint)
-      and ($12::boolean or not starts_with(r.reason, 'see the buyer of order '))`
+      and ($12::boolean or not starts_with(r.reason, '${phrases.buyerRead} '))`
   const requests = `select r.read_id, r.read_id::text as position, 'read_operation' as act, 'operation:' || r.operation_id as raw_target,
       'operation:' || r.operation_id as target, r.reason, r.actor, r.database_role, r.read_at as acted_at
     from ${s}operation_reads r where $3::text is null or r.read_id < $3::text::bigint`

@@ -29,7 +29,11 @@ export function operationEntries(operation: OperationRecord): TimelineEntry[] {
   const entry = entriesAbout({ kind: 'operation', id }, { decision_id: operation.decision_id })
   const called = operation.tries.map((attempt) => {
     const text = `${name}: ${attempt.kind} ${attempt.number}, ${outcomeOf(operation, attempt)}`
-    return entry('called', attempt.started_at, text, attemptDetails(operation, attempt))
+    const hasFailed = attempt.error !== null || unmetAction(operation) !== null
+    return {
+      ...entry('called', attempt.started_at, text, attemptDetails(operation, attempt)),
+      ...(hasFailed && { tone: 'warn' as const }),
+    }
   })
   if (operation.decision_id !== null) return called
   return [entry('recorded', at, `operation ${name} was recorded`, [id]), ...called]
@@ -49,8 +53,14 @@ export function outcomeOf(operation: OperationView, attempt: AttemptView): strin
   if (isEnd) return unmetAction(operation) ?? attempt.outcome
   if (attempt.outcome !== null)
     return `${attempt.outcome.replace('_', ' ')}${attempt.late ? ', too late' : ''}`
-  const isLast = attempt.number === operation.attempts
-  return operation.state === 'sending' && isLast ? 'in progress' : 'outcome unknown'
+  return isAbandoned(operation, attempt) ? 'outcome unknown' : 'in progress'
+}
+
+function isAbandoned(
+  { state, attempts }: OperationView,
+  { outcome, number }: AttemptView,
+): boolean {
+  return outcome === null && !(state === 'sending' && number === attempts)
 }
 
 function attemptDetails(operation: OperationView, attempt: AttemptView): string[] {
@@ -64,7 +74,7 @@ function attemptDetails(operation: OperationView, attempt: AttemptView): string[
   return [
     attempt.error !== null && `because ${attempt.error}`,
     attempt.late && 'the response arrived after the lease expired and is kept as evidence',
-    outcomeOf(operation, attempt) === 'outcome unknown' &&
+    isAbandoned(operation, attempt) &&
       'the dispatcher stopped or lost the database before it recorded a response',
     facts.filter((fact) => fact !== false).join(', '),
   ].filter((line) => line !== false)

@@ -116,7 +116,7 @@ async function callOnce<Body>(
       await reach('D2')
       return working
     })
-    if (result === early) return { kind: 'uncertain', error: 'timed out' }
+    if (result === early) return { kind: 'uncertain', error: phrases.timedOut }
     throwIfFailed(result)
     await reach('D3')
     await reach('D4')
@@ -139,7 +139,7 @@ const beforeActing: ReadonlyMap<unknown, 'retry' | 'refused'> = new Map([
 
 function thrown(error: unknown, canLookUp: boolean): CallOutcome {
   if (isNotDone(error)) {
-    const said = `not done: ${messageOf(error)}`
+    const said = `${phrases.notDone} ${messageOf(error)}`
     if (error.forGood === true) return { kind: 'refused', error: said, settlesEarlier: true }
     return { kind: 'retry', error: said, ...delayOf(error.retryAfterMs) }
   }

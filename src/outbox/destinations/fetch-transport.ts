@@ -5,6 +5,7 @@
  */
 import { isIP } from 'node:net'
 import { invalid } from '../../core/config-problem.ts'
+import { phrases } from '../../core/stored-phrases.ts'
 import { withDeadline } from './ended.ts'
 import type { ExchangeRequest, Transport } from './exchange.ts'
 import type { ClientsOptions } from './kept-clients.ts'
@@ -53,7 +54,7 @@ async function exchange(
       ...(await readBody(response, maxAnswerBytes)),
     }
   } catch {
-    const error = signal.aborted ? 'timed out' : 'fetch got no response'
+    const error = signal.aborted ? phrases.timedOut : `fetch got ${phrases.noResponse}`
     return { kind: 'unanswered', isWritten: true, error }
   }
 }

@@ -5,6 +5,7 @@
  */
 import { HookledgerError, isPermanent, PermanentError } from '../../core/errors.ts'
 import { isRecord } from '../../core/json-values.ts'
+import { phrases } from '../../core/stored-phrases.ts'
 import type { CallOutcome, Destination, EncodedSend, OutgoingRequest } from '../destination.ts'
 import { withDeferredProblem } from './deferred-problem.ts'
 import { readableAnswer, verdict, type HttpAnswer } from './http-answer.ts'
@@ -161,7 +162,7 @@ async function get(sender: Sender, path: string, signal: AbortSignal): Promise<H
   if (answer.kind === 'answered') return readableAnswer(answer)
   throw new HookledgerError(
     'HKL_HTTP_REQUEST_REFUSED',
-    `the lookup got no response: ${answer.error}`,
+    `the lookup got ${phrases.noResponse}: ${answer.error}`,
   )
 }
 

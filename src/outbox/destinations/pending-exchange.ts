@@ -5,6 +5,7 @@
  */
 import type { Dispatcher } from 'undici'
 import { areStepsPlanned, reach } from '../../core/failpoints.ts'
+import { phrases } from '../../core/stored-phrases.ts'
 import { failureText } from './failure-text.ts'
 
 /** An answer, or its beginning. */
@@ -59,7 +60,7 @@ export class PendingExchange implements Dispatcher.DispatchHandler {
 
   /** The deadline, or the signal: what is known by now is the result. */
   end(): void {
-    this.#break(this.#isWritten ? 'timed out' : 'not sent in time')
+    this.#break(this.#isWritten ? phrases.timedOut : 'not sent in time')
   }
 
   /** Something threw: as if the connection had broken. */
@@ -69,7 +70,7 @@ export class PendingExchange implements Dispatcher.DispatchHandler {
 
   onRequestStart(controller: Controller): void {
     if (this.#isOver || this.#isWritten) {
-      this.#break('the connection broke')
+      this.#break(`the ${phrases.connectionBroke}`)
       controller.abort(new Error('over'))
       return
     }

@@ -1,5 +1,6 @@
 /** PayPal's access token, and the downloads that a delivery needs. */
 import { Buffer } from 'node:buffer'
+import { phrases } from '../../core/stored-phrases.ts'
 import { VerificationFailure } from '../../inbox/source.ts'
 import { parseJson } from '../define-source.ts'
 
@@ -57,10 +58,10 @@ export async function download(
     if (response.ok) return bytes
     status = response.status
   } catch {
-    throw new VerificationFailure('verify_failed', `${request} got no response`)
+    throw new VerificationFailure('verify_failed', `${request} got ${phrases.noResponse}`)
   }
   if (status === 401 || status === 403) onRefused?.()
-  const text = `${request} returned ${status}`
+  const text = `${request} ${phrases.returnedStatus} ${status}`
   // A 401 for the event only means that the token was revoked. The retry gets a new one.
   if ((step === 'token' && status === 401) || (step !== 'certificate' && status === 403))
     throw new VerificationFailure('api_key_refused', `${text}: check apiKey and its environment`)

@@ -1,5 +1,6 @@
 /** Refunds, captures and voids PayPal's payments. */
 import { formatMoney, type Money } from '../../core/money.ts'
+import { phrases } from '../../core/stored-phrases.ts'
 import type {
   CaptureRequest,
   PaymentRequest,
@@ -144,7 +145,7 @@ async function captureApproval(api: Writer, order: Order, amount: Money): Promis
   const { capturable } = orderPayment(order, api.merchantId)
   if (capturable === undefined)
     throw refused(
-      `PayPal's order must be approved, with the intent CAPTURE, one purchase unit and merchantId as its payee`,
+      `PayPal's order must be ${phrases.notApproved}, with the intent CAPTURE, one purchase unit and merchantId as its payee`,
     )
   if (formatMoney(capturable) !== formatMoney(amount))
     throw refused(`the buyer approved ${formatMoney(capturable)}, not ${formatMoney(amount)}`)

@@ -1,5 +1,6 @@
 /** A JSON API with a bearer token, paced below the provider's rate limit. */
 import { setTimeout as sleep } from 'node:timers/promises'
+import { phrases } from '../../core/stored-phrases.ts'
 import { requestedWaitMs } from '../../outbox/destinations/retry-after.ts'
 import { priority, type Priority } from '../../core/priority.ts'
 import type { ProviderApi, VersionInUse } from '../../workflow/provider-api.ts'
@@ -58,7 +59,7 @@ export class RestError extends Error {
       : ''
     const fix = Object.hasOwn(fixes, reason) ? `: ${fixes[reason]}` : usual
     super(
-      `${request} ${response ? `returned ${status}${reason && ` (${reason})`}` : 'got no response'}${fix}`,
+      `${request} ${response ? `${phrases.returnedStatus} ${status}${reason && ` (${reason})`}` : `got ${phrases.noResponse}`}${fix}`,
     )
     this.reason = reason
     this.detail = detailOf(body)

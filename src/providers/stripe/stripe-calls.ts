@@ -51,10 +51,10 @@ export function stripeFailure(error: unknown, isKeyVerified = false): Failure {
   if (exception instanceof NotStripes) return ofOther(exception)
   if (typeof given.statusCode === 'number') return ofStatus(given, given.statusCode, isKeyVerified)
   if (given.type === 'StripeConnectionError') {
-    return later("Stripe's API: the connection failed or timed out")
+    return later(`Stripe's API: the connection failed or ${phrases.timedOut}`)
   }
   if (given.name === 'AbortError' || given.name === 'TimeoutError') {
-    return later("Stripe's API: the request timed out")
+    return later(`Stripe's API: the request ${phrases.timedOut}`)
   }
   if (error instanceof HookledgerError) return { kind: 'unknown', text: error.message }
   // what other code says of its failure may quote what it was given
@@ -112,7 +112,7 @@ function ofMissing(error: StripeErrorLike, line: string, isKeyVerified: boolean)
 }
 
 function ofOther({ status }: NotStripes): Failure {
-  const text = `HTTP ${status} is not a Stripe response; check apiBase and any proxy`
+  const text = `HTTP ${status} is not a Stripe response; ${phrases.wrongServer} and any proxy`
   return status >= 500 || status === 429 || status === 408 ? later(text) : { kind: 'unknown', text }
 }
 

@@ -3,6 +3,7 @@
  * events that it did not need, and its runs moved the checkpoints past lost webhooks. So each built-in workflow keeps
  * a position of its own in `catch_ups`. docs/internals/subsystems.md gives the reasons for the order of the steps.
  */
+import { phrases } from '../../core/stored-phrases.ts'
 import { requeueIgnoredSql } from '../../inbox/requeue-ignored.ts'
 import { configurationName } from '../../ledger/register.ts'
 import type { SourceLookup } from '../../providers/known-source.ts'
@@ -98,7 +99,7 @@ export class CatchUp {
       // an internal event back, so that is replayed again if the other configuration has taken it again.
       const isMissed = `i.event_type = any ($1::text[]) and i.ignored_at >= $2::timestamptz
         and exists (select from ${s}inbox_events e where e.event_key = i.event_key and e.source_id = any ($3::integer[]))
-        and (i.event_type = any ($4::text[]) and i.reason not like 'nothing claimed it%' or not exists (
+        and (i.event_type = any ($4::text[]) and i.reason not like '${phrases.unclaimed}%' or not exists (
           select from ${s}ledger_decisions d
           where d.event_key = i.event_key and not d.final and d.kind = 'ignored' and d.decided_at < $2::timestamptz))`
       const rows = await db.query<{ key: string }>({

@@ -3,7 +3,7 @@ import { formatMoney, type Money } from '../../core/money.ts'
 import type { LedgerEffect } from '../../workflow/order.ts'
 import { changesLedger, type PlanContent } from './plan.ts'
 
-/** The lines. */
+/** The lines. They begin with one for each record, which the console shows apart. */
 export function summaryOf(
   plan: PlanContent,
   notes: readonly string[],

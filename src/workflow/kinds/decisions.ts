@@ -1,4 +1,5 @@
 /** The kinds of finding that a decision opens. */
+import { phrases } from '../../core/stored-phrases.ts'
 import { anyRepair, contradiction, type Evidence, type KindTable } from './kind.ts'
 
 type DecisionKind =
@@ -180,7 +181,7 @@ export const decisionKinds: KindTable<DecisionKind> = {
 
 function paidTwiceCause({ earlier_order: earlier, fix }: Evidence): string {
   if (typeof earlier !== 'string') return 'The order was paid twice.'
-  if (String(fix).startsWith('the purchase replaces'))
+  if (String(fix).startsWith(phrases.purchaseReplaces))
     return 'The customer bought lasting access, and still pays for a subscription. Cancel it.'
   return earlier.includes(':subscription:')
     ? 'The customer pays for two subscriptions to the same thing. Cancel and refund one.'

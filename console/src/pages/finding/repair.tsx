@@ -121,17 +121,15 @@ function PlannedRepair({
       ) : (
         <>
           <ul>
-            {plan.summary
-              .filter((line) => !isEvidence(line))
-              .map((line) => (
-                <li key={line}>{visibleText(line)}</li>
-              ))}
+            {plan.summary.slice(plan.records.length).map((line) => (
+              <li key={line}>{visibleText(line)}</li>
+            ))}
           </ul>
           <DiffView label="What changes" before={linesBefore(plan)} after={linesAfter(plan)} />
-          {plan.summary.some(isEvidence) && (
+          {plan.records.length > 0 && (
             <details className="more">
               <summary>Provider records</summary>
-              {plan.summary.filter(isEvidence).map((line) => (
+              {plan.summary.slice(0, plan.records.length).map((line) => (
                 <p key={line}>{visibleText(line.replace('provider record ', ''))}</p>
               ))}
             </details>
@@ -146,11 +144,6 @@ function PlannedRepair({
       )}
     </ConfirmDialog>
   )
-}
-
-/** The lines of a plan that say what it was made from. */
-function isEvidence(line: string): boolean {
-  return line.startsWith('provider record ')
 }
 
 const choiceLabels: Readonly<Record<string, string>> = {

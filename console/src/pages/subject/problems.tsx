@@ -81,7 +81,10 @@ function noAccessCause({
     : `${name} is paid, but includes no entitlement.`
 }
 
-function actionOf({ fix, id, cause }: Problem, { access, sources }: Customer): Act | null {
+function actionOf(
+  { fix, id, customer_id: customerId }: Problem,
+  { access, sources }: Customer,
+): Act | null {
   const slash = id.indexOf('/')
   const event = { source: id.slice(0, slash), event_id: id.slice(slash + 1) }
   switch (fix) {
@@ -115,7 +118,7 @@ function actionOf({ fix, id, cause }: Problem, { access, sources }: Customer): A
             subject={access?.present}
             sources={sources.filter(({ provider }) => id.startsWith(`${provider}:`))}
             reason="The purchase named no user"
-            customerId={/ customer ([\w:-]+)/.exec(cause)?.[1]}
+            customerId={customerId}
             close={close}
           />
         ),

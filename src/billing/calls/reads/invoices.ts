@@ -1,4 +1,5 @@
 /** `billing.invoices` and `billing.upcoming`. Buyers can edit tags, so the provider is asked only about a linked customer. */
+import { phrases } from '../../../core/stored-phrases.ts'
 import type { Invoice, InvoicePage, UpcomingInvoice } from '../../rules/account/statements.ts'
 import { isOver } from '../../rules/commands/conditions.ts'
 import { checkedName } from '../../rules/credits/input.ts'
@@ -60,8 +61,8 @@ export async function withReturns<Row extends { readonly state: string }>(
   const db = parts.database()
   // A checkout's invoice is only a receipt, and only its decision's reason names the sale.
   const receipts = await db.query<Record<'receipt' | 'sale', string>>({
-    text: `select order_id as receipt, split_part(order_id, ':', 1) || ':sale:' || substring(reason from 'receipt of sale (\\S+)') as sale
-      from ${db.schema}ledger_decisions where order_id = any ($1::text[]) and to_state = 'receipt' and reason like '%receipt of sale %'`,
+    text: `select order_id as receipt, split_part(order_id, ':', 1) || ':sale:' || substring(reason from '${phrases.receiptOf} (\\S+)') as sale
+      from ${db.schema}ledger_decisions where order_id = any ($1::text[]) and to_state = 'receipt' and reason like '%${phrases.receiptOf} %'`,
     values: [rows.map(orderOf)],
   })
   const saleOf = (row: Row): string =>

@@ -1,4 +1,5 @@
 /** Compares a subscription's access with its paid lines. Pure. */
+import { phrases } from '../../../core/stored-phrases.ts'
 import {
   addUnits,
   buysTime,
@@ -251,7 +252,7 @@ function lockedOut({ of: { state, sales }, bills, held, nowMs }: Facts): Figures
     late && {
       has: 'nothing: the bill for the current period is not being collected',
       paidFor: `the overdue bill ${late.id}`,
-      fix: "finalize and collect the subscription's latest invoice at the provider, which makes it active again",
+      fix: `${phrases.draftInvoice} the subscription's latest invoice at the provider, which makes it active again`,
     }
   )
 }

@@ -1,4 +1,5 @@
 /** The kinds of finding that the money checks open. */
+import { phrases } from '../../../core/stored-phrases.ts'
 import { genericKinds, type FindingKind as GenericKind } from '../../../workflow/finding-kinds.ts'
 import {
   contradiction,
@@ -83,7 +84,7 @@ export const moneyCheckKinds: KindTable<FindingKind> = {
 export const finding: FindingMaker<FindingKind> = findingMaker(moneyCheckKinds)
 
 function awaitsInvoice({ fix }: Evidence): boolean {
-  return String(fix).startsWith('finalize')
+  return String(fix).startsWith(phrases.draftInvoice)
 }
 
 /** The kinds of finding that say that what a customer has may not match the money that the seller kept. */

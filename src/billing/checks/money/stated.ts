@@ -3,6 +3,7 @@
  * that has not passed through an adapter. The SQL function `provider_figures` copies it. Every figure is
  * optional, and one that is missing is not compared.
  */
+import { phrases } from '../../../core/stored-phrases.ts'
 import type { Executor } from '../../../postgres/executor.ts'
 
 /** A number, or a time in Unix seconds or ISO 8601. */
@@ -92,7 +93,7 @@ export async function readStatements(
     text: `select order_id as "orderId", decision_id::text as decision, event_key::text as event, evidence_id::text as response from (
         select d.order_id, d.decision_id, d.event_key, ${response} as evidence_id from unnest($1::text[]) k(id) cross join lateral (
           select * from ${s}ledger_decisions d where order_id = k.id collate "C" and final and kind <> 'contradicted' offset 0) d
-        where ${eventType} not in ('invoice_payment.paid', 'charge.captured') and d.reason not like '%wait for a repair'
+        where ${eventType} not in ('invoice_payment.paid', 'charge.captured') and d.reason not like '%${phrases.awaitsRepair}'
         union all
         select d.order_id, d.decision_id, case when ${response} is null then d.event_key end, ${response} from unnest($2::text[]) k(id)
         cross join lateral (select l.applied_by, o.state from ${s}looked_at l, ${s}orders o

@@ -1,4 +1,5 @@
 /** Finds usage that may never be billed. Only an operator, or an invoice that is right, ends these findings. */
+import { phrases } from '../../../core/stored-phrases.ts'
 import {
   lateUsage,
   unmeteredUsage,
@@ -42,7 +43,7 @@ function billedAfterAll(db: BillingCheckDeps['db']): Promise<Resolution[]> {
   return db.query<Resolution>({
     text: `select f.finding_id::text as id, 'the provider has billed the usage after all' as because from ${s}findings f
       where f.kind = 'money_forfeited' and f.state = 'open' and not f.evidence ? 'lost_proration'
-        and f.evidence ->> 'lost_usage' not like '%this period%'
+        and f.evidence ->> 'lost_usage' not like '%${phrases.wholePeriod}%'
         and (select bool_and(c.is_matched) from ${s}usage_periods p join ${s}usage_checks c using (period_id)
           where p.order_id = f.order_id and p.billable > 0 and p.starts_at <= ${s}billing_time(f.first_seen_at))`,
   })

@@ -1,5 +1,6 @@
 /** What a subscription has at stake, what a command would lose of it, and what it has lost. Pure. */
 import { formatMoney, money } from '../../../core/money.ts'
+import { phrases } from '../../../core/stored-phrases.ts'
 import type { BilledUsage, Command, CurrentBill, CurrentDiscount } from '../actions.ts'
 import type { CurrentSubscription, Loss, LossKind, Plan } from '../actions.ts'
 import type { Refusal } from '../action-endings.ts'
@@ -245,7 +246,7 @@ export function scheduleLoss({ items, terms }: Schedule): Loss {
 }
 
 function usageLoss({ price, units }: Stakes['metered'][number], isLater: boolean): Loss {
-  const what = units === undefined ? "this period's usage" : `${units} unbilled units`
+  const what = units === undefined ? `${phrases.wholePeriod}'s usage` : `${units} unbilled units`
   return {
     kind: 'usage',
     detail: `${what} of ${price}${isLater ? ', and any more until the renewal' : ''}`,

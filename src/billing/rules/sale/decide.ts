@@ -1,5 +1,6 @@
 /** Decides an event about a sale. Pure. */
 import { PermanentError } from '../../../core/errors.ts'
+import { phrases } from '../../../core/stored-phrases.ts'
 import {
   defer,
   effect,
@@ -69,7 +70,7 @@ export function decideSale(
   if (recorded === undefined && receipt !== undefined)
     return fulfill({
       to: 'receipt',
-      reason: `it is the receipt of sale ${receipt.of}`,
+      reason: `it is the ${phrases.receiptOf} ${receipt.of}`,
       effects: [{ type: 'receipt', reference: receipt.id }],
     })
   const record =
@@ -185,7 +186,7 @@ function apply(
   if (command?.action === 'history' && command.fetched === undefined) {
     const flag = lateReturnsFlag(record, changes.announcements, subject)
     if (flag !== undefined)
-      return withExtras(skip('its refunds and disputes wait for a repair'), { flags: [flag] })
+      return withExtras(skip(`its refunds and disputes ${phrases.awaitsRepair}`), { flags: [flag] })
   }
   const supplements = grants ? supplementsOf(catalogue, source, record, input) : []
   const items = withSupplements([...record.items, ...supplements])

@@ -1,4 +1,5 @@
 /** `autoCapture`: what to capture or release without being asked. Pure. */
+import { phrases } from '../../../core/stored-phrases.ts'
 import { authorizations, debits, type Authorization } from '../facts/attempts.ts'
 import type { Report } from '../route/read-report.ts'
 import { sum } from '../facts/amounts.ts'
@@ -84,7 +85,8 @@ export function isApprovedAgain(
   const key = { source: sourceId, payment: payment.id }
   const reason = requestsFor(requestsOf(facts), 'capture', key).at(-1)?.reason
   const isLater = (event.occurredAt?.getTime() ?? 0) > (facts.madeMs(key) ?? Infinity)
-  return reason != null && (isLater || /approved/i.test(reason))
+  // This also finds PayPal's own code, ORDER_NOT_APPROVED.
+  return reason != null && (isLater || reason.toLowerCase().includes(phrases.notApproved))
 }
 
 export function requestAutomatically(

@@ -1,5 +1,6 @@
 /** Ends planned requests, from the order's facts and the state of their operations. Pure. */
 import { formatMoney } from '../../../core/money.ts'
+import { phrases } from '../../../core/stored-phrases.ts'
 import { paymentStatus, replacedBy, wasAuthorized } from '../facts/attempts.ts'
 import { refundsOf } from '../facts/refunds.ts'
 import type { PaymentKey } from '../facts/fact-data.ts'
@@ -145,7 +146,8 @@ function cancelEnd(facts: OrderFacts, request: Request, progress: Progress): End
 function refusalOf({ operations, isFollowUp, isUnread }: Progress, index: number): string | null {
   const operation = operations[index]
   if (operation === undefined || !isFollowUp) return null
-  if (operation.state === 'dead') return (operation.error ?? 'refused').replace('not done: ', '')
+  if (operation.state === 'dead')
+    return (operation.error ?? 'refused').replace(`${phrases.notDone} `, '')
   if (operation.state === 'missing') return "the payment's source cannot make this request"
   return operation.state === 'discarded' && !isUnread ? 'an operator discarded its operation' : null
 }

@@ -1,4 +1,5 @@
 /** Reads what the rules of requests need beyond an order's facts. Orders without requests never get here. */
+import { phrases } from '../../../core/stored-phrases.ts'
 import type { BuiltInSql } from '../../../workflow/built-in.ts'
 import { commandType, fetchedType } from '../route/read-report.ts'
 import { ordersWorkflowName } from '../options/options.ts'
@@ -56,7 +57,7 @@ function unfinishedSql(s: string): string {
   // A sale that has reached `creates` has no tag, so it concerns only the order with its id. It may fail for days.
   const isOthers = `exists (select from ${s}fetches f
     where (f.order_id, f.source_id, f.kind, f.object_id) = (q.order_id, q.source_id, q.kind, q.object_id)
-      and f.last_error like '%orders.creates % for sale %:%' and strpos(f.last_error, ' sale ' || k.id || ':') = 0)`
+      and f.last_error like '%orders.creates % ${phrases.forSale} %:%' and strpos(f.last_error, ' ${phrases.forSale} ' || k.id || ':') = 0)`
   // The minute covers the events that arrived during the request's transaction.
   return `${isQueued('inbox_ready', `q.event_key <> all ($3::bigint[]) and (${isOfSale} or q.event_key < (select min(n) from unnest($3::bigint[]) n))`, '0')}
     or ${isQueued('inbox_delayed', 'true', '1 minute')}

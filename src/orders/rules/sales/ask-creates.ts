@@ -1,6 +1,7 @@
 /** Calls the app's `creates`, and checks its result. */
 import { HookledgerError } from '../../../core/errors.ts'
 import { money } from '../../../core/money.ts'
+import { phrases } from '../../../core/stored-phrases.ts'
 import type { Sale, SaleConditions } from '../options/sale.ts'
 import type { OrdersSetup } from '../options/setup.ts'
 
@@ -20,7 +21,7 @@ export async function askCreates(
     if (name === 'RetryAfter') throw error
     const words = [name, code].filter((each) => typeof each === 'string' && /^\w{1,60}$/.test(each))
     throw failed(
-      `threw ${words.join(' ') || 'an error'} for sale ${sale.id}: correct it, and the sale is retried`,
+      `threw ${words.join(' ') || 'an error'} ${phrases.forSale} ${sale.id}: correct it, and the sale is retried`,
       error,
     )
   }
@@ -28,7 +29,7 @@ export async function askCreates(
   const conditions = checkedConditions(result)
   if (conditions !== undefined) return conditions
   throw failed(
-    `has an invalid result for sale ${sale.id}: return true, false or { account, minimum }, where account is a string or null, and minimum is money(minorUnits, currency)`,
+    `has an invalid result ${phrases.forSale} ${sale.id}: return true, false or { account, minimum }, where account is a string or null, and minimum is money(minorUnits, currency)`,
   )
 }
 

@@ -3,6 +3,7 @@
  * one object; absent only by the complete list of everything that it could be.
  */
 import type StripeClient from 'stripe'
+import { phrases } from '../../../core/stored-phrases.ts'
 import type { LookupOutcome, OutgoingRequest } from '../../../outbox/destination.ts'
 import { pickReceipt } from '../../../outbox/destinations/receipt.ts'
 import type { Json } from '../records/json-fields.ts'
@@ -43,7 +44,7 @@ export async function lookUpStripe(
   const options = requestOptions(stored)
   let after: string | undefined
   for (let page = 0; page < mostPages; page++) {
-    if (signal.aborted) return { kind: 'no_answer', error: 'timed out' }
+    if (signal.aborted) return { kind: 'no_answer', error: phrases.timedOut }
     const params = { ...filter, limit: 100, ...(after !== undefined && { starting_after: after }) }
     const found = (await list(...stored.ids, params, options)) as ListPage
     const made = found.data.find(

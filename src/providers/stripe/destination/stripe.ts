@@ -3,6 +3,7 @@
  * and under the operation's key. What a call made is found again by the operation's id in its metadata.
  */
 import { HookledgerError } from '../../../core/errors.ts'
+import { phrases } from '../../../core/stored-phrases.ts'
 import { warnUnknown } from '../../../core/unknown-options.ts'
 import type { Destination } from '../../../outbox/destination.ts'
 import type { DeclaredContract } from '../../../outbox/destinations/declared-contract.ts'
@@ -111,7 +112,7 @@ function destinationOf(options: StripeCallsOptions): Destination<StripeCall> {
         const keyed = { idempotencyKey: request.key, maxNetworkRetries: 0 }
         const sent = { ...requestOptions(stored), ...keyed }
         const made = await ended(signal, () => method(...stored.ids, stored.params, sent))
-        if (made === early) return { kind: 'uncertain', error: 'timed out' }
+        if (made === early) return { kind: 'uncertain', error: phrases.timedOut }
         return { kind: 'sent', receipt: pickReceipt(made, receiptFields), ...statusOf(made) }
       } catch (error) {
         return stripeVerdict(error, resolved.contract, redactor)

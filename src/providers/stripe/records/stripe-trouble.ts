@@ -76,7 +76,7 @@ export function stripeTrouble(
     return make('unavailable', `${line}: will be retried`)
   }
   if (!seen.isJson || status < 400) {
-    return make('garbage', `${line} is not a Stripe response; check apiBase and any proxy`)
+    return make('garbage', `${line} is not a Stripe response; ${phrases.wrongServer} and any proxy`)
   }
   const { code, param } = fieldsOf(error)
   const context = `Stripe, ${asked.what}: ${line}`
@@ -95,13 +95,13 @@ export function stripeTrouble(
 function unanswered({ signal, callMs }: Asked, { failure }: SeenAnswer): string {
   if (signal.aborted) return 'aborted before the response'
   const isTimeUp = failure?.error instanceof Error && failure.error.name === 'TimeoutError'
-  if (failure === undefined || isTimeUp) return `no complete response within ${callMs} ms`
+  if (failure === undefined || isTimeUp) return `${phrases.incompleteResponse} ${callMs} ms`
   // The system's code, such as ECONNREFUSED.
   const given = fieldOf(failure.error, 'cause.code')
   const code = typeof given === 'string' && /^\w{1,60}$/.test(given) ? ` (${given})` : ''
   return failure.hasBegun
-    ? `the connection was closed before the response was complete${code}`
-    : `the connection failed or was closed before a response arrived${code}`
+    ? `the ${phrases.closedInResponse} before the response was complete${code}`
+    : `the ${phrases.connectionFailed} or was closed before a response arrived${code}`
 }
 
 /** `HTTP 403 StripePermissionError more_permissions_required_for_application req_1`. */

@@ -1,0 +1,45 @@
+import { readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, it } from 'vitest'
+import { phrases } from '../../src/core/stored-phrases.ts'
+import { callFailureOf, runFailureOf } from '../../src/health/stored-errors.ts'
+import { failureText } from '../../src/outbox/destinations/failure-text.ts'
+
+const root = join(import.meta.dirname, '../..')
+const read = (path) => readFileSync(join(root, path), 'utf8')
+
+it('leaves no search for our own wording in the code', () => {
+  const search = /(?:includes\(|sWith\(|\blike |starts_with\([\w.]+, )'([^'$]*[a-z] [a-z][^']*)'/g
+  const found = ['src', 'console/src', 'sql']
+    .flatMap((top) => readdirSync(join(root, top), { recursive: true }).map((at) => `${top}/${at}`))
+    .filter(
+      (path) => /\.(?:tsx?|sql)$/.test(path) && !/generated|^src\/(?:dev|simulators)/.test(path),
+    )
+    .flatMap((path) => [...read(path).matchAll(search)].map(([, words]) => words))
+  // These come from pg_dump, Polar, server-only and pg, which give no code.
+  expect(found.sort()).toEqual([
+    '-- PostgreSQL database dump',
+    'Remaining time on ',
+    'Remaining time on %',
+    'from a Client Component',
+    'timeout exceeded when trying to connect',
+  ])
+})
+
+it('agrees with the writers that do not import it', () => {
+  expect(read('sql/search.sql')).toContain(phrases.buyerRead)
+  expect(read('src/engine/run/user-functions.ts')).toContain(phrases.functionHung)
+})
+
+it.each(['ECONNREFUSED', 'ECONNRESET', 'EPIPE', 'EAI_AGAIN', 'ETIMEDOUT', 'ENETUNREACH', 'OTHER'])(
+  'reads what is stored for %s as no response',
+  (code) => expect(callFailureOf(failureText({ code }))).toBe('no_response'),
+)
+
+it.each([
+  ['event: Stripe, events: no complete response within 30000 ms', 'provider'],
+  ['order: GET /v1/orders returned 503', 'provider'],
+  ['order: GET /v1/orders got no response', 'provider'],
+  ['recovered events are waiting for a retry: HTTP 500', 'unknown'],
+  ['the limit of 500 calls was reached', 'unknown'],
+])('finds whose fault a run is: %s', (error, code) => expect(runFailureOf(error)).toBe(code))
