@@ -2,6 +2,7 @@
 import { sourceIds } from '../reconciliation/provider/sources.ts'
 import { readByTime } from '../reconciliation/read-by-time.ts'
 import { query, ms, visibleMs, type TakingsRun } from './context.ts'
+import { readingSources } from './coverage.ts'
 import { hourMs, periodMs } from './outcomes.ts'
 
 /** A new configuration can change the outcome of any line, so it plans a full review, and then returns true. */
@@ -54,15 +55,16 @@ export async function registerSource(context: TakingsRun): Promise<boolean> {
       run.source.environment,
     ],
   })
+  const reader = readingSources(config, provider)(run.source.account) ?? owner.source
   for (const id of (await sourceIds(db, run.source, own)).values())
     await query(db, {
       // After the option `account` has changed, the earlier one would be read with the same key, and count twice.
       text: `with retired as (update ${s}takings_accounts set source = '' where source = $2 and account is null and source_id <> $1)
         insert into ${s}takings_accounts as a (source_id, source, started_at)
-        select $1, $2, date_trunc('second', least(created_at, to_timestamp($3::float8))) from ${s}installation
+        select $1, $4, date_trunc('second', least(created_at, to_timestamp($3::float8))) from ${s}installation
         on conflict (source_id) do update set source = excluded.source, account = null, started_at = excluded.started_at
         where (a.source, a.account, a.started_at) is distinct from (excluded.source, null, excluded.started_at)`,
-      values: [id, owner.source, createsFrom ?? null],
+      values: [id, owner.source, createsFrom ?? null, reader],
     })
   if (orders?.accounts) await noteMerchants(context)
   return changed.length > 0
@@ -90,8 +92,9 @@ async function noteMerchants({ db, config, run, owner }: TakingsRun): Promise<vo
     (rows) => news.push(...rows) > 0,
   )
   const elsewhere = new Set([...config.sources.values()].map(({ account }) => account))
+  const readerOf = readingSources(config, source.source.provider)
   const merchants = news.filter(
-    ({ account }) => !elsewhere.has(account) && source.source.allowsAccount(account),
+    ({ account }) => !elsewhere.has(account) && readerOf(account) === owner.source,
   )
   // What a merchant sold before joining was never the platform's.
   await query(db, {

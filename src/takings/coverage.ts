@@ -1,6 +1,5 @@
 /** Which sources takings cover, and what their configuration says about whose a sale is. */
 import type { ResolvedConfig } from '../config/options.ts'
-import { groupBy } from '../core/group-by.ts'
 
 export type TakingsConfig = Pick<
   ResolvedConfig,
@@ -30,16 +29,31 @@ export function coverageOf(config: TakingsConfig): { covered: string[]; uncovere
   const isReadable = ({ name, source }: (typeof selling)[number]): boolean =>
     source.records?.readForTakings !== undefined ||
     (source.payments?.list !== undefined && !billing?.catalogue.byId.has(name))
-  // Sources with one `account` have the same lines, so only one reads them. Billing's knows the catalogue.
-  const accounts = groupBy(
-    selling.filter(isReadable),
-    ({ source, account, environment }) => `${source.provider} ${account} ${environment}`,
-  )
   return {
-    covered: [...accounts.values()].flatMap(
-      (same) => (same.find(({ name }) => billing?.catalogue.byId.has(name)) ?? same[0])?.name ?? [],
-    ),
+    covered: selling.filter(isReadable).map(({ name }) => name),
     uncovered: selling.flatMap((each) => (isReadable(each) ? [] : each.name)),
+  }
+}
+
+/**
+ * The source that reads an account. Several can have or admit it, as with a second endpoint for Connect, but its
+ * lines must count once. Billing's comes first for an account of its own, because it knows the catalogue.
+ */
+export function readingSources(
+  config: TakingsConfig,
+  provider: string,
+): (account: string) => string | undefined {
+  const { covered } = coverageOf(config)
+  const peers = [...config.sources.values()].filter(
+    ({ name, source }) => source.provider === provider && covered.includes(name),
+  )
+  return (account) => {
+    const own = peers.filter((each) => each.account === account)
+    const reader =
+      own.find(({ name }) => config.billing?.catalogue.byId.has(name)) ??
+      own[0] ??
+      peers.find(({ source }) => source.allowsAccount(account))
+    return reader?.name
   }
 }
 
