@@ -27,7 +27,7 @@ export async function findSkipped(db: Database, source: string): Promise<void> {
   if (due.length === 0) return
   await transaction(db, async (tx) => {
     await lockSkipped(tx, s, source)
-    for (const sql of [collectSql, earlierGroupsSql, classifySql, hastenRefundsSql])
+    for (const sql of [collectSql, renamedSql, earlierGroupsSql, classifySql, hastenRefundsSql])
       await tx.query({ text: sql(s), values: [source], withinMs: longestMs })
     await tx.query({
       text: `update ${s}takings_sources set skipped_at = now() where source = $1`,
@@ -54,8 +54,8 @@ export async function lockSkipped(tx: Executor, s: string, source: string): Prom
  */
 function collectSql(s: string): string {
   return `with own as materialized (
-      select source_id, least(${periodStart}, (select min(occurred_at) from ${s}skipped_sales where source = $1 and state in ('new', 'open'))) as start
-      from ${s}takings_accounts where source = $1 and account is null),
+      select source_id, own_ids || former_ids as ids, least(${periodStart}, (select min(occurred_at) from ${s}skipped_sales where source = $1 and state in ('new', 'open'))) as start
+      from ${s}takings_accounts join ${s}takings_sources using (source) where source = $1 and account is null),
     parts as (
       select l.source_id, coalesce(x.sale, o.session, case when l.kind = 'payment' then coalesce(
           (select session from ${s}takings_objects where (source_id, object_id) = (l.source_id, o.invoice)), o.invoice) end, n.object) as sale,
@@ -65,7 +65,7 @@ function collectSql(s: string): string {
       from own join ${s}takings_lines l on l.source_id = own.source_id and l.occurred_at >= own.start
       cross join lateral (select case l.kind when 'sale' then l.id else l.payments[1] end as object) n
       left join lateral (select * from ${s}takings_objects where (source_id, object_id) = (l.source_id, n.object) offset 0) o on true
-      left join lateral (select sale from ${s}creates_answers where l.outcome = 'declined' and source_id = l.source_id
+      left join lateral (select sale from ${s}creates_answers where l.outcome = 'declined' and source_id = any (own.ids)
         and object_id = any (array[n.object, o.session, o.invoice]) order by answered_at desc limit 1) x on true
       where l.${isSkipped} and l.kind in ('payment', 'sale') and l.status = 'paid'
         -- Its sale opens a finding instead.
@@ -88,8 +88,9 @@ function collectSql(s: string): string {
       select k.sale, k.source_id, $1 || ':' || coalesce(p.price, k.outcome) as group_id, k.outcome, p.price, k.lines, k.objects,
         coalesce(k.amount, (x.paid ->> 'amount')::bigint, 0) as amount, coalesce(k.currency, x.paid ->> 'currency') as currency,
         coalesce(k.occurred_at, (x.paid ->> 'at')::timestamptz) as occurred_at, least(k.seen_at, x.answered_at) as seen_at
-      from sales k
-      left join lateral (select * from ${s}creates_answers where (source_id, object_id, sale) = (k.source_id, k.sale, k.sale) offset 0) x on true
+      from sales k join own using (source_id)
+      left join lateral (select * from ${s}creates_answers where source_id = any (own.ids) and (object_id, sale) = (k.sale, k.sale)
+        order by source_id <> k.source_id limit 1) x on true
       -- Release 0.8.0 did not store whether a price is reusable.
       cross join lateral (select case when x.paid is not null then x.paid ->> 'price' else coalesce(x.items #>> '{0,price}', k.price) end as price) p
       where not exists (select from ${s}creates_answers where source_id = k.source_id and object_id = any (k.objects) and accepted offset 0)),
@@ -104,6 +105,24 @@ function collectSql(s: string): string {
         excluded.lines, excluded.objects, excluded.amount, excluded.currency, excluded.occurred_at),
       state = case when k.state in ('handled', 'processed') then k.state else 'new' end
     where (k.group_id, k.lines, k.amount) is distinct from (excluded.group_id, excluded.lines, excluded.amount)`
+}
+
+/** A renamed source finds its sales again. They show which name it had, and it takes over that name's answers. */
+function renamedSql(s: string): string {
+  return `with former as (
+      delete from ${s}skipped_sales where ctid = any (array(
+        select o.ctid from ${s}takings_sources t join ${s}skipped_sales k using (source), ${s}takings_sources n, lateral (
+          select ctid, source_id from ${s}skipped_sales where source = n.source and sale = k.sale offset 0) o
+        where t.source = $1 and n.source <> $1 and k.state = 'new' and o.source_id = any (t.former_ids || k.source_id)))
+      returning source, sale, state),
+    served as (
+      update ${s}skipped_sales k set state = f.state from former f, lateral (
+        select ctid from ${s}skipped_sales where source = $1 and sale = f.sale offset 0) r
+      where k.ctid = r.ctid and f.state in ('handled', 'processed')),
+    answers as (
+      delete from ${s}skipped_groups where split_part(group_id, ':', 1) = any (array(select distinct source from former)) returning *)
+    insert into ${s}skipped_groups (group_id, state)
+    select $1 || substring(group_id from ':.*'), state from answers order by 1 on conflict (group_id) do nothing`
 }
 
 /**

@@ -80,7 +80,10 @@ async function confirmSale(
   { sale: id, source, account }: SaleToConfirm,
 ): Promise<Omit<ConfirmedSale, 'sale'>> {
   const handled = await db.query({
-    text: `select from ${db.schema}skipped_sales where source = $1 and state = 'handled' and $2 = any (objects || sale)`,
+    // The mark can be under the source's former name, or under another source on the same account.
+    text: `select from ${db.schema}skipped_sales k, ${db.schema}takings_sources t
+      where t.source = $1 and (k.source = $1 or k.source_id = any (t.own_ids || t.former_ids))
+        and k.state = 'handled' and $2 = any (k.objects || k.sale)`,
     values: [source, id],
   })
   if (handled.length > 0) return { result: 'not_offered', detail: 'it is marked as served by hand' }
