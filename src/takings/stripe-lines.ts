@@ -76,7 +76,9 @@ const returnShape = z.object({
   ...{ id, created: time, amount, currency, status: text },
   payment_intent: named,
   charge: maybe(z.union([id, chargeShape])),
-  balance_transactions: maybe(z.array(z.object({ amount, currency }))),
+  balance_transactions: maybe(
+    z.array(z.object({ amount, currency, exchange_rate: maybe(z.number()) })),
+  ),
 })
 
 const priceShape = z.object({
@@ -357,14 +359,21 @@ function chargeStatus(
   return refunded || isAllBack ? 'refunded' : 'paid'
 }
 
-/** Stripe calls a partially won dispute lost. In another settlement currency, the part that came back may be any. */
+/**
+ * Stripe calls a partially won dispute lost. In another settlement currency, this is the most that can have come back:
+ * the share that the two rates give, and a tenth more for fees and the bank's own rate. Without rates, it is everything.
+ */
 function reinstated({
   amount,
   currency,
   balance_transactions: moved,
 }: z.infer<typeof returnShape>): number {
   const back = moved?.find((each) => each.amount > 0)
-  return back === undefined ? 0 : back.currency === currency ? back.amount : amount
+  if (back === undefined || back.currency === currency) return back?.amount ?? 0
+  const taken = moved?.find((each) => each.amount < 0)
+  if (!back.exchange_rate || !taken?.exchange_rate) return amount
+  const share = back.amount / back.exchange_rate / (-taken.amount / taken.exchange_rate)
+  return Math.min(amount, Math.ceil(1.1 * share * amount))
 }
 
 function pricesOf({ price, pricing }: SaleLine): string[] {

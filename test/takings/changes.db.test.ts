@@ -44,6 +44,33 @@ describe('a lost dispute', () => {
       'dispute recorded, payment returned, refund recorded, sale returned',
     )
   })
+
+  it.each([
+    ['both refunds, at a much lower rate', 2400, 0.6, []],
+    ['only one refund', 1800, 0.9, [flaws.excess]],
+    ['a part at an unknown rate', 1800, null, []],
+  ])('is judged in its own currency if the bank returns %s', async (_, back, rate, problems) => {
+    const shop = await open()
+    const { stripe } = shop
+    const { payment_intent: paymentIntent } = shop.buy()
+    await shop.deliver()
+    for (const amount of [2000, 2000]) stripe.refund({ paymentIntent, amount })
+    const { id } = stripe.openDispute({ paymentIntent, amount: 4900 })
+    const dispute = {
+      ...stripe.closeDispute(id, 'partially_won'),
+      balance_transactions: [
+        { amount: -4410, currency: 'eur', exchange_rate: 0.9 },
+        { amount: back, currency: 'eur', exchange_rate: rate },
+      ],
+    }
+    for (const [path, body] of [
+      [`/v1/disputes/${id}`, dispute],
+      ['/v1/disputes', { object: 'list', data: [dispute], has_more: false }],
+    ])
+      stripe.fault({ match: { path }, respond: { status: 200, body } })
+    await shop.deliver().then(shop.settle)
+    expect(await shop.problems()).toEqual(problems)
+  })
 })
 
 it('does not take the refund of a second item for the repeat of a failed one', async () => {
