@@ -32,3 +32,6 @@ alter table /* schema */takings_lines
 
 -- What the items of a checkout or invoice can add up to.
 alter table /* schema */takings_objects add column items_total int8range;
+
+-- For the skipped sales of migration 84, which locks the queues and so must not read a large table.
+create index takings_lines_skipped_idx on /* schema */takings_lines (occurred_at) where outcome in ('declined', 'unclaimed');

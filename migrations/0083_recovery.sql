@@ -12,3 +12,6 @@ create table /* schema */unsettled_orders (
   fetched_at timestamptz not null,
   constraint unsettled_orders_pkey primary key (order_id)
 );
+
+-- For the skipped sales of migration 84. Here, only new answers wait while it is built.
+create index creates_answers_declined_idx on /* schema */creates_answers (answered_at) where not accepted;

@@ -56,9 +56,3 @@ alter table /* schema */takings_sources add column skipped_at timestamptz, add c
 -- A sale's first reusable price. For a declined sale, also its total and the time of its payment.
 alter table /* schema */takings_objects add column price text;
 alter table /* schema */creates_answers add column paid jsonb;
-create index takings_lines_skipped_idx on /* schema */takings_lines (occurred_at) where outcome in ('declined', 'unclaimed');
-create index creates_answers_declined_idx on /* schema */creates_answers (answered_at) where not accepted;
-
--- These are fetched once more for their prices. Otherwise their next renewals would form new groups, and raise an alarm.
-update /* schema */takings_lines set fetched_at = null, wants_fetch = true
-where kind = 'sale' and outcome = 'unclaimed' and fetched_at is not null and occurred_at > now() - interval '30 days';

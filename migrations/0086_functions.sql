@@ -596,6 +596,9 @@ begin
   delete from /* schema */inbox_events e using old where e.event_key = old.event_key;
   get diagnostics gone = row_count;
   perform /* schema */drop_history(keys, '{}');
+  -- Each claim removes expired ones too, so these are what a source's last webhooks have left.
+  delete from /* schema */copy_claims where ctid = any (array(
+    select ctid from /* schema */copy_claims where expires_at < now() limit 10000 for update skip locked));
   return gone;
 end $$;
 

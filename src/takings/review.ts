@@ -16,6 +16,21 @@ export async function planFullReview({ db, owner }: TakingsRun): Promise<void> {
   })
 }
 
+/**
+ * Release 0.8 stored no prices, so the first run has its unclaimed sales fetched again. Otherwise their next renewals
+ * would form new groups, and raise an alarm. A migration cannot do this, because 0.8 may run after it.
+ */
+export async function planFirstFetches({ db, owner }: TakingsRun): Promise<void> {
+  const s = db.schema
+  await query(db, {
+    text: `update ${s}takings_lines set fetched_at = null, wants_fetch = true
+      where (select judged_decision is null from ${s}takings_sources where source = $1)
+        and source_id + 0 = any (array(select source_id from ${s}takings_accounts where source = $1))
+        and kind = 'sale' and outcome = 'unclaimed' and fetched_at is not null and occurred_at > now() - interval '30 days'`,
+    values: [owner.source],
+  })
+}
+
 /** Plans a day's lists, fetches and review. An unfinished review keeps its place and its turn. */
 export async function planDay({ db, owner, run }: TakingsRun): Promise<void> {
   const s = db.schema

@@ -18,7 +18,14 @@ import { mollieFeed } from './mollie-feed.ts'
 import { hourMs } from './outcomes.ts'
 import { paypalFeed } from './paypal-feed.ts'
 import { createReaders, isPassing } from './reader.ts'
-import { continueReview, followClaims, followDecisions, planDay, planFullReview } from './review.ts'
+import {
+  continueReview,
+  followClaims,
+  followDecisions,
+  planDay,
+  planFirstFetches,
+  planFullReview,
+} from './review.ts'
 import { findSkipped } from './skipped.ts'
 import { stripeFeed } from './stripe-feed.ts'
 
@@ -36,6 +43,7 @@ export async function runTakings(
     readerOf: createReaders(run, config.reconcileByHand),
   }
   const isReconfigured = await registerSource(context)
+  if (context.owner.billingApp !== null) await planFirstFetches(context)
   // On a cron host, a deep run has several parts, and only the last begins the daily work.
   const beginsDay = options.how === 'deep' && !run.isRoutine
   if (context.isThorough) await planFullReview(context)

@@ -347,6 +347,14 @@ describe('drop_identities', () => {
     ).toBe(1)
   })
 
+  it('removes the expired claims of copies, although no further copy arrives', async () => {
+    await shop.pool
+      .query(`select claim_copy(1, 'tr_old:a', 'a', true), claim_copy(1, 'tr_new:a', 'a', true);
+      update copy_claims set expires_at = now() where event_id = 'tr_old:a'`)
+    expect(await one('select drop_identities(400, 10)')).toBe(0)
+    expect(await one('select array_agg(event_id) from copy_claims')).toEqual(['tr_new:a'])
+  })
+
   it('is bounded, and old events that never finish do not stand in its way', async () => {
     for (const order of ['1', '2', '3'])
       await put(await deliverOrder(order), 'inbox_dead', { attempts: '1', reason: `'x'` })
