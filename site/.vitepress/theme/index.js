@@ -22,7 +22,12 @@ const Diagram = {
     async function draw() {
       await loadMermaid()
       const { mermaid } = globalThis
-      mermaid.initialize({ startOnLoad: false, theme: isDark.value ? 'dark' : 'neutral' })
+      mermaid.initialize({
+        startOnLoad: false,
+        theme: isDark.value ? 'dark' : 'neutral',
+        // Labels are measured outside the article, whose taller lines would cut off their ends.
+        themeCSS: 'p { line-height: inherit; }',
+      })
       svg.value = (await mermaid.render(`diagram-${drawn++}`, decodeURIComponent(props.source))).svg
     }
     onMounted(() => watch(isDark, draw, { immediate: true }))
