@@ -38,7 +38,14 @@ export async function checkBilling(
     await checkLookups(seller, shop)
     await checkActions(seller, shop)
     await shop.reconcile()
-    deepEqual(await shop.problems(), [], 'no finding is open and no event is unfinished')
+    const problems = await shop.problems()
+    // The buyer is still owed the one refund that `checkPurchases` has let fail.
+    const debt = seller.failRefund && problems.find(({ what }) => what === 'refund_failed')
+    deepEqual(
+      problems.filter((each) => each !== debt),
+      [],
+      'no finding is open and no event is unfinished',
+    )
   } finally {
     await hookledger.stop()
   }

@@ -123,7 +123,7 @@ export class Shop {
     await db.transaction((tx) => linkCustomer({ db, config: parts.config }, tx, link))
   }
 
-  problems(): Promise<object[]> {
+  problems(): Promise<{ what: string; why: string | null }[]> {
     const db = partsOf(this.#hookledger).database()
     return db.query({
       text: `select kind as what, evidence::text as why from ${db.schema}findings where state = 'open'
