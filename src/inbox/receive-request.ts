@@ -17,7 +17,7 @@ export interface ReceiveOptions {
   readonly account?: string | undefined
   /**
    * The platform's promise to keep the process alive after the response. With it, the delivered events
-   * are worked off here and now, for hosts that run no worker.
+   * are processed in this invocation, for hosts that run no worker.
    */
   readonly waitUntil?: (work: Promise<unknown>) => void
 }

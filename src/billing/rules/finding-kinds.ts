@@ -102,7 +102,7 @@ export const billingFindingKinds: KindTable<FindingKind> = {
     cause:
       'After a restore, usage was not sent again because the provider already had as many units, most recently {units} {meter}. That is correct if the app has repeated its lost reports.',
     advice:
-      'Ask your developer whether the app has repeated all its lost usage reports. If so, everything is billed: invoice nothing. If not, have them repeated with their original keys. Invoice only those that can never be repeated, as the usage reference describes. Then dismiss this.',
+      'Ask your developer whether the app has repeated all its lost usage reports. If so, everything is billed: invoice nothing. If not, have them repeated with their original keys. Invoice only those that can never be repeated, as the guide to restores describes. Then dismiss this.',
   },
   subject_differs: {
     ...contradiction('high'),
