@@ -70,12 +70,6 @@ async function embeddedMigrations() {
 export const migrations = JSON.parse(gunzipSync(Buffer.from('${packed}', 'base64')))`
 }
 
-/** Only the manual's generator reads the `meaning` of a kind of finding, so every route would carry it for nothing. */
-const withoutMeanings = {
-  filter: { id: /src\/(?:workflow\/kinds\/.*|.*[/-]kinds)\.ts$/ },
-  handler: (code) => code.replace(/^ {4}meaning:\s+(['"]).*\1,\n/gm, ''),
-}
-
 function bundle(format, dir, names) {
   const replacements = {
     [source('server/console/page-files')]: embeddedConsole,
@@ -116,7 +110,6 @@ function bundle(format, dir, names) {
       {
         name: 'replacements',
         load: (id) => replacements[id]?.(),
-        transform: withoutMeanings,
         buildEnd: findEager,
       },
     ],

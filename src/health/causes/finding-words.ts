@@ -33,7 +33,7 @@ export function wordsFor({
   }
 }
 
-/** For the kinds whose own sentence has a placeholder. Their `meaning` cannot serve, because the build removes it. */
+/** For the kinds whose own sentence has a placeholder. Their `meaning` is Markdown for developers. */
 const plainReasons: Readonly<Record<string, string>> = {
   paid_twice: 'The buyer has paid more than once for one order.',
   underpaid: 'The payment is too small.',

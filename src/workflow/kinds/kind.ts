@@ -38,7 +38,7 @@ export interface KindRecord {
   readonly severity: 'low' | 'medium' | 'high'
   /** The name in the console. The default is the kind, with spaces for underscores. */
   readonly label?: string
-  /** When it opens, as Markdown for the table in `docs/reference/findings.md`. The build removes it. */
+  /** When it opens, as Markdown for the table in `docs/reference/findings.md`. */
   readonly meaning: string
   /** What happened, for support staff. `{name}` stands for that field of the evidence. */
   readonly cause: ByEvidence<string>
