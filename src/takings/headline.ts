@@ -72,7 +72,7 @@ export interface TakingsStanding {
 export function takingsStanding(summary: TakingsSummary): TakingsStanding | null {
   const { isOn, hasRun, complete, uncovered, notes, readThrough } = summary
   if (!isOn && uncovered.length === 0) return null
-  const end = readThrough && isCounted(summary) && notCountedAfter(readThrough)
+  const end = readThrough && isCounted(summary) && notCountedAfter(readThrough, summary.since)
   return {
     headline: [takingsHeadline(summary), end].filter(Boolean).join(' '),
     all_served: isAllServed(summary),
@@ -123,8 +123,12 @@ const paymentsOf = (names: readonly string[]): string =>
   `${joined(names.map((name) => `${name}'s`))} payments`
 
 /** A provider's list is read hourly, so the count can lack a sale that the owner has just seen. */
-export const notCountedAfter = (time: string): string =>
-  `Payments after ${time.slice(0, 16).replace('T', ' ')} UTC are not counted yet.`
+export function notCountedAfter(time: string, since: string | null = null): string {
+  const minute = time.slice(0, 16)
+  // Beside the minute in which the count begins, that same minute would read as an empty period.
+  if (since !== null && minute <= since) return 'The newest payments are not counted yet.'
+  return `Payments after ${minute.replace('T', ' ')} UTC are not counted yet.`
+}
 
 function listed(
   counts: Readonly<Record<TakingsOutcome, number>>,

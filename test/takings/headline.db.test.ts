@@ -2,13 +2,19 @@ import { stripe } from 'hookledger'
 import { perAccount } from 'hookledger/providers'
 import { describe, expect, it } from 'vitest'
 import { countPayments } from '../../src/cli/dev/count-payments.ts'
-import { quietVerdict, takingsStanding } from '../../src/takings/headline.ts'
+import { notCountedAfter, quietVerdict, takingsStanding } from '../../src/takings/headline.ts'
 import { useTakingsShop } from './scene.ts'
 
 const open = useTakingsShop()
 const verdict = async (shop) => quietVerdict(takingsStanding(await shop.stored()))
 
 describe('the headline', () => {
+  it('does not end the count in the minute in which it begins', () => {
+    const end = (time) => notCountedAfter(`2027-01-01T${time}Z`, '2027-01-01T19:12:05Z')
+    expect(end('19:12:45')).toBe('The newest payments are not counted yet.')
+    expect(end('19:13:00')).toBe('Payments after 2027-01-01 19:13 UTC are not counted yet.')
+  })
+
   it('claims nothing until the first payments are counted, which dev does at once', async () => {
     const shop = await open({}, { reconcile: {} })
     const uncounted = "No problems found. Stripe's payments have not been counted yet."

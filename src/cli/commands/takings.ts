@@ -43,7 +43,7 @@ const countCommand: CommandDef = databaseCommand(
       : await listLines(db, { ...filterOf(args), kind: 'payment', limit: 10 })
     const newest = printableData(await withPurchases(db, parts, world, page?.items ?? []))
     out.result(takings, (_, style) => takingsText({ ...summary, ...takings }, newest, style))
-    if (!to && summary.readThrough) out.note(notCountedAfter(summary.readThrough))
+    if (!to && summary.readThrough) out.note(notCountedAfter(summary.readThrough, summary.since))
     const isUnexplained = lineKinds.some((kind) => takings.counts[kind].unexplained > 0)
     return isUnexplained ? 3 : takings.complete ? 0 : 1
   },
