@@ -92,6 +92,23 @@ export async function act(
   )
 }
 
+/** Makes the retries of a destination's pending operations due now, and returns their number. */
+export function endBackoff(db: Database, destination: string, by: ActReason): Promise<number> {
+  return db.transaction(async (tx) => {
+    const { length: count } = await tx.query({
+      text: `update ${db.schema}outbox_operations set next_attempt_at = now() where operation_id = any (array(
+          select operation_id from ${db.schema}outbox_operations
+          where destination = $1 and state = 'pending' and attempts > 0 and next_attempt_at > now()
+          for no key update skip locked)) returning 1`,
+      values: [destination],
+    })
+    const target = `destination:${destination}`
+    if (count > 0)
+      await recordAction(db.schema, tx, { action: 'outbox retry', target, by, details: { count } })
+    return count
+  })
+}
+
 async function destinationOf(db: Database, operationId: string): Promise<string> {
   const [row] = await db.query<{ destination: string }>({
     text: `select destination from ${db.schema}outbox_operations where operation_id = $1::uuid`,

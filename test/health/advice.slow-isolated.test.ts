@@ -251,6 +251,68 @@ it('calls a hanging hook a timeout, and serves its buyer with the advised comman
   expect(site.notifications.at(-1).text).toContain('Its alarm was “fulfill fails for 1 sale”')
 })
 
+it('ends a long backoff with the advised replay, and says what is still open before that', async () => {
+  const fulfill = () => Promise.reject(new Error('no column'))
+  const site = await open('cron', { fulfill, options: { limits: { maxAttempts: 1 } } })
+  await site.sell()
+  await site.tick()
+  site.broken.options = { limits: { firstRetryMs: 3_600_000 } }
+  await site.sell()
+  await site.rows(`update inbox_delayed set due_at = now() + interval '1 hour', attempts = 5`)
+  site.broken = {}
+  await site.cli('replay', '--all-dead')
+  await site.tick()
+  expect(site.notifications.at(-1).text).toMatch(
+    /^Resolved: no dead events. Still open: fulfill fails for 1 sale.+replay --failed/,
+  )
+  await site.cli('replay', '--failed')
+  await site.tick()
+  expect(await site.causes()).toEqual([])
+  await site.expectOver()
+  expect(site.notifications.at(-1).text).toMatch(/^Resolved: fulfill fails/)
+})
+
+it('ends the backoff of a fetch with the advised reconciliation', async () => {
+  const site = await open('cron', { creates: (sale) => sale.nothing.id })
+  await site.sell()
+  await site.pass(6, ['invocations'])
+  await site.rows(`update fetches set due_at = now() + interval '5 minutes', told = false`)
+  expect((await site.overview()).causes[0].action).toContain('hookledger reconcile')
+  site.broken = {}
+  await site.invoke((hookledger) => hookledger.reconcile())
+  await site.tick()
+  expect(await site.causes()).toEqual([])
+})
+
+it.each([429, 500])('ends the backoff of an email after a %i as advised', async (statusCode) => {
+  const site = await open('cron', { mail: () => ({ error: { statusCode } }) })
+  await site.sell()
+  await site.pass(6, ['invocations'])
+  await site.rows(`update outbox_operations set next_attempt_at = now() + interval '1 hour'`)
+  const [, line] = /run hookledger (.+)\.$/.exec((await site.overview()).causes[0].action)
+  site.broken = {}
+  expect((await site.cli(...line.split(' '))).stdout).toContain('1 operation to email queued')
+  await site.tick()
+  expect(await site.causes()).toEqual([])
+})
+
+it('announces no recovery while a locked row waits and other buyers are served', async () => {
+  const site = await open('cron', { shop: 'rows' })
+  await site.rows(`insert into shop.carts (id) values ('locked')`)
+  const holder = await site.bench.pool.connect()
+  onTestFinished(() => holder.release(true))
+  await holder.query('begin; select from shop.carts for update')
+  await site.sell(true, { paymentIntentMetadata: { hookledger_order: 'shop:locked' } })
+  const wait = (minutes) =>
+    site.pass(minutes, ['invocations', 'reconciliation_runs']).then(() => site.tick())
+  await wait(16)
+  await site.sell()
+  for (let runs = 0; runs < 2; runs++) await wait(1)
+  expect(site.notifications).toMatchObject([{ name: 'worker_stuck', status: 'firing' }])
+  await holder.query('rollback')
+  await site.expectOver()
+})
+
 it('ends an alarm about webhooks with a copy of any event', async () => {
   const site = await open('cron')
   const events = []

@@ -226,6 +226,7 @@ class Site {
         ['title', 'reason', 'action'].map((part) => expect.stringContaining(causes[0][part])),
       )
     expect(doctor.stdout).not.toContain('no problems found')
+    expect(doctor.stdout.includes('doctor exits with 0')).toBe(doctor.code === 0)
     await expect.poll(() => this.notifications, patiently).not.toEqual([])
     expect(this.notifications[0].text).toMatch(notified)
     const all = JSON.stringify([status.stdout, causes, this.notifications])
@@ -241,6 +242,10 @@ class Site {
     await this.keepRunning(1)
     const last = new Map(this.notifications.map((each) => [`${each.type} ${each.name}`, each]))
     expect([...last.values()].filter(({ status }) => status === 'firing')).toEqual([])
+    const distinct = (key) => new Set(this.notifications.map(key)).size
+    expect(distinct(({ text }) => text)).toBe(
+      distinct(({ type, name, text }) => type + name + text),
+    )
   }
 
   /** A day with one sale and some stray requests, after which nothing may be wrong. */

@@ -30,6 +30,7 @@ it('asks once about a declined price, within 15 minutes, until its sales are ser
   const { causes } = await site.expectFirst(
     'buyers_skipped',
     /^2 buyers paid for Workbook <b>, and your code skipped them/,
+    /^2 buyers paid, and your code skipped them.+price_new/,
   )
   expect(causes).toMatchObject([
     { name: 'stripe:price_new', money: [{ amount: '3800', currency: 'USD' }] },
@@ -136,7 +137,11 @@ it('forgets a product that names an erased buyer, and keeps the question', async
   expect(await groups(site)).toMatchObject([{ state: 'open', count: 2, product: null }])
   expect(await site.rows(`select place from erasure_scan('{${subject}}')`)).toEqual([])
   expect(
-    JSON.stringify([await site.causes(), await site.rows('table announced_causes')]),
+    JSON.stringify([
+      await site.causes(),
+      await site.rows('table announced_causes'),
+      site.notifications,
+    ]),
   ).not.toContain('Ada')
 })
 

@@ -83,7 +83,7 @@ function doctorText(report: DoctorReport, style: Style): string {
   const passed =
     report.causes.length > 0
       ? style.warning(
-          `the setup passes these checks, but ${plural(report.causes.length, 'problem')} at the top must be solved`,
+          `the setup is in order, so doctor exits with 0; "hookledger status --check" exits with 3 for the ${plural(report.causes.length, 'problem')} at the top`,
         )
       : style.good('no problems found')
   const verdict = report.healthy

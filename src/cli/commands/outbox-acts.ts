@@ -9,7 +9,8 @@ import { actAnswer, requireDestination } from '../../operator/outbox/controls.ts
 import { listOperations } from '../../operator/outbox/list.ts'
 import { noneInSequence } from '../../operator/outbox/operations.ts'
 import { nextStep } from '../../operator/outbox/story.ts'
-import { oneOf, option, positional, type Positional } from '../args.ts'
+import { endBackoff } from '../../outbox/acts.ts'
+import { flag, oneOf, option, positional, type Positional } from '../args.ts'
 import { command, usageError, type CommandInput } from '../command.ts'
 import type { Ending } from '../exit-codes.ts'
 import { requireOperation } from '../named-operation.ts'
@@ -32,14 +33,16 @@ export const retryCommand: CommandDef = command(
   {
     id: { ...idArg, required: false },
     destination: option("Retry all of this destination's operations that need attention", 'NAME'),
+    now: flag('With --destination, also retry those that wait for their next attempt'),
     ...byArgs,
   },
   async (input) => {
-    const { id, destination } = input.args
+    const { id, destination, now = false } = input.args
     if ((id === undefined) === (destination === undefined))
       throw usageError('specify what to retry: one operation, or --destination NAME')
+    if (id !== undefined && now) throw usageError('--now needs --destination NAME')
     if (id !== undefined) return actOnOne(input, id, (acts, each, by) => acts.retry(each, by))
-    return retryAll(input, destination ?? '')
+    return retryAll(input, destination ?? '', now)
   },
 )
 
@@ -95,16 +98,20 @@ const atOnce = 500
  * All that wait for a person, each in a commit of its own, with its own record. What changed meanwhile is left
  * alone, and so is what nobody but a person can tell the outcome of.
  */
-function retryAll({ args, out, world }: Input, destination: string): Promise<Ending> {
+function retryAll({ args, out, world }: Input, destination: string, now: boolean): Promise<Ending> {
   const by = requireBy(world, args)
   return withDatabase(world, args.config, async (db, { parts }) => {
     await requireDestination(db, parts.config.destinations, destination)
     const acts = await parts.outboxActs()
-    const counts = { retried: 0, changed: 0, undecided: 0 }
+    const counts = {
+      retried: now ? await endBackoff(db, destination, by) : 0,
+      changed: 0,
+      undecided: 0,
+    }
     for (let after: string | undefined; ;) {
       const filter = { states: ['dead', 'uncertain'], destination, after, limit: atOnce }
       const asking = await listOperations(db, filter, noneInSequence)
-      for (const operation of asking.filter((each) => nextStep(each).asks)) {
+      for (const operation of asking.filter((each) => now || nextStep(each).asks)) {
         const retried = acts.retry(operation.operation_id, by)
         counts[await retried.then(() => 'retried' as const, whyNotRetried)]++
         out.progress(`${counts.retried} retried`)

@@ -62,6 +62,7 @@ export function destinationCause(
   const things = isEmail
     ? plural(count, 'email')
     : `${plural(count, isProvider(name) ? 'request' : 'message')} to ${name}`
+  const retry = `run hookledger outbox retry --destination ${name} --now --reason fixed`
   const next = [
     unknown > 0 &&
       `check there whether ${count === 1 ? 'it' : `${unknown} of them`} arrived, and record that with hookledger outbox resolve`,
@@ -69,7 +70,7 @@ export function destinationCause(
     dead > 0 &&
       (failure === 'refused'
         ? `${isEmail && config.orders?.options.resend ? 'use Send again on the order with the right address' : 'send a corrected one'}, or discard it`
-        : `run hookledger outbox retry --destination ${name} --reason fixed`),
+        : retry),
   ].filter(Boolean)
   return quoting(error, {
     ...about,
@@ -78,7 +79,7 @@ export function destinationCause(
     name,
     title: `${things} ${unknown === count ? 'may not have been sent' : `${count === 1 ? 'is' : 'are'} failing`}`,
     reason,
-    action: `${step} ${next.length === 0 ? 'It is retried.' : `Then ${next.join(', and ')}.`}`,
+    action: `${step} ${next.length === 0 ? `It is retried, at once if you then ${retry}.` : `Then ${next.join(', and ')}.`}`,
     kind: 'operation',
     order_id: order,
     link: `/outbox?destination=${encodeURIComponent(name)}`,

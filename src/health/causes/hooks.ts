@@ -51,7 +51,8 @@ export function hookCauses({ failingEvents: events, failingFetches, now }: Facts
         code: 'hook_fails',
         title: `${name} fails`,
         reason: 'Your function throws, takes too long or returns an invalid value.',
-        action: 'Fix the error and deploy. The events are retried.',
+        action:
+          'Fix the error and deploy. The events are retried, at once if you then run hookledger reconcile.',
         explains: ['findings fetch_overdue'],
       })
     })
@@ -72,7 +73,7 @@ function eventCause(
   const [reason, step] = failures[failure]
   const then =
     dead === 0
-      ? 'The events are retried.'
+      ? 'The events are retried, at once if you then run hookledger replay --failed.'
       : `Then replay the ${plural(dead, 'dead event')} with hookledger replay --failed.`
   const found = quoting(error, {
     ...about,

@@ -82,22 +82,24 @@ const keyAdvice: Partial<Record<CallFailure, Advice>> = {
   },
 }
 
+const retried = 'It is retried, at once if you then run hookledger reconcile.'
+
 const outageAdvice: Partial<Record<CallFailure, Advice>> = {
   outage: {
     reason: 'The provider has an outage.',
-    action: 'Wait: it is retried. This ends with the next reconciliation that succeeds.',
+    action: `Wait until it is back. ${retried}`,
   },
   rate_limit: {
     reason: 'The account has reached its rate limit.',
-    action: 'Wait: it is retried. If it lasts, slow down whatever else uses the account.',
+    action: `Wait, or slow down whatever else uses the account. ${retried}`,
   },
   no_response: {
     reason: 'It does not respond, or cannot be reached from this host.',
-    action: 'Wait: it is retried. If the provider reports no outage, check your network.',
+    action: `Wait if the provider reports an outage, and otherwise check your network. ${retried}`,
   },
   wrong_server: {
     reason: 'Something other than the provider responds.',
-    action: 'Correct apiBase, or the proxy in between.',
+    action: `Correct apiBase, or the proxy in between. ${retried}`,
   },
 }
 
@@ -125,7 +127,7 @@ function providerCause(name: string, error: string, since: number, isKey = false
     title:
       failure in outageAdvice ? `${provider}’s API is failing` : `Requests to ${provider} fail`,
     reason: 'It rejects a request, or its response cannot be read.',
-    action: 'Correct the error that hookledger status quotes. It is retried.',
+    action: `Correct the error that hookledger status quotes. ${retried}`,
     ...outageAdvice[failure],
   })
 }

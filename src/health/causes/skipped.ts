@@ -21,14 +21,17 @@ export function skippedCauses({ openSkipped, config }: Facts): FoundCause[] {
     .map((each) => {
       const { group, count, money, since } = each
       const { reason, action } = adviceFor(each)
-      return cause({
+      const draft = {
         ...{ count, money, since, reason },
         code: 'buyers_skipped',
         name: group,
         title: skippedTitle(each),
         action: `${action} If they are another app’s, run hookledger payments mark ${group}.`,
         link: '/payments',
-      })
+      }
+      // No erasure can take a notification back, so it names the price and not the product.
+      const { brief } = cause({ ...draft, title: skippedTitle({ ...each, product: null }) })
+      return cause({ ...draft, brief })
     })
 }
 

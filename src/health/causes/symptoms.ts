@@ -28,6 +28,7 @@ export function lateWork(facts: Facts, host: Host, known: readonly FoundCause[])
   const late = [
     waiting !== null &&
       rollback === undefined &&
+      !facts.findings.some(({ kind }) => kind === 'event_stuck') &&
       isLate(Math.max(waiting.since, decidedAt ?? 0)) &&
       cause({
         ...waiting,

@@ -141,8 +141,8 @@ async function compare(
   return [...lasting, ...over].sort((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1))
 }
 
-function explains({ explains: keys }: FoundCause, { kind, name, isOver }: Compared): boolean {
-  return !isOver && (keys.includes(kind) || keys.includes(`${kind} ${name}`))
+function explains({ explains: keys }: FoundCause, { kind, name }: Problem): boolean {
+  return keys.includes(kind) || keys.includes(`${kind} ${name}`)
 }
 
 const mostReasons = 3
@@ -168,7 +168,7 @@ function changesOf(
 ): Change[] {
   const changed = problems.filter((each) => each.hasChanged)
   const causeOf = (problem: Compared): FoundCause | undefined =>
-    causes.find((each) => explains(each, problem))
+    causes.find((each) => !problem.isOver && explains(each, problem))
   const keyOf = ({ code, name }: Announced | FoundCause): string => `${code} ${name}`
   const groups = groupBy(found, keyOf)
   const causes = [...groups.values()].map(merged)
@@ -181,23 +181,32 @@ function changesOf(
         (each) =>
           causeOf(each) === cause && (!known || each.hasChanged || each.count >= cause.count),
       )
+    const own = problems.filter((each) => causeOf(each) === cause)
+    const speaksForCause = !isProblem && (!known || own.length === 1)
     return [
       ...causeChange(s, cause, known, isProblem),
-      ...changed
-        .filter((each) => causeOf(each) === cause)
-        .map((each) => problemChange(s, each, cause, announced)),
+      ...own
+        .filter((each) => each.hasChanged)
+        .map((each, at) => problemChange(s, each, cause, announced, speaksForCause && at === 0)),
     ]
   })
   // While nothing runs, a cause that is not seen may only be hidden.
   const isBlind = causes.some(({ code }) => notRunning.includes(code))
+  // Other events can be processed while those of a locked row go on waiting.
+  const isStillWaiting = ({ code, notified_ms: at }: Announced): boolean =>
+    code === 'worker_stuck' && facts.waiting !== null && facts.waiting.since < at
   const gone = announced.filter(
-    (each) => !isBlind && each.code !== explained && !groups.has(keyOf(each)),
+    (each) =>
+      !isBlind && each.code !== explained && !groups.has(keyOf(each)) && !isStillWaiting(each),
   )
   return [
     ...current,
     ...changed
       .filter((each) => !causeOf(each))
-      .map((each) => problemChange(s, each, undefined, announced)),
+      .map((problem) => {
+        const lasting = causes.find((each) => explains(each, problem))
+        return problemChange(s, problem, lasting, announced)
+      }),
     ...gone.flatMap((each) => goneChange(s, facts, each)),
   ]
 }
@@ -263,11 +272,13 @@ function goneChange(s: string, facts: Facts, known: Announced): Change[] {
 /** A row with this code records that Slack did not get a problem, so that it does not get its recovery either. */
 const explained = 'explained'
 
+/** @param speaksForCause - No other type carries the cause's text, so this one needs no words of its own. */
 function problemChange(
   s: string,
   problem: Compared,
   cause: FoundCause | undefined,
   announced: readonly Announced[],
+  speaksForCause = false,
 ): Change {
   const { kind, name, count, newestAt, isOver } = problem
   const mark = { code: explained, name: `${kind} ${name}` }
@@ -284,20 +295,25 @@ function problemChange(
       text: `insert into ${s}notified_problems (kind, name, total, newest_at) values ($1, $2, $3::bigint, to_timestamp($4::float8 / 1000) + interval '999 microseconds')`,
       values: [kind, name, count, newestAt],
     },
-    cause
+    cause && !isOver
       ? store(s, { ...mark, count: 0, title: cause.title }, false)
       : onRow(`delete from ${s}announced_causes`, mark),
+    // Every channel is told that the cause lasts, so every channel must hear of its end.
+    isOver &&
+      cause !== undefined &&
+      onRow(`update ${s}announced_causes set is_problem = true`, cause),
   ].filter((each) => each !== false)
   const alarm = isOver && wasExplained?.title ? ` Its alarm was “${wasExplained.title}”.` : ''
+  const note = cause ? ` ${isOver ? 'Still open' : 'The cause'}: ${cause.brief}` : alarm
   const message = {
     type: kind,
     status,
     name,
     count,
-    text: cause?.brief ?? text + alarm,
+    text: (speaksForCause && cause?.brief) || text + note,
     path,
   } as const
-  return { writes, message, to: cause || (wasExplained && isOver) ? 'others' : 'all' }
+  return { writes, message, to: (isOver ? wasExplained : cause) ? 'others' : 'all' }
 }
 
 async function announce(

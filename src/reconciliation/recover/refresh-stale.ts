@@ -3,6 +3,7 @@
  * therefore queues a fetch of the mirrored objects that have gone longest without one. The event's id
  * follows the object's last response, so concurrent runs queue the same fetch once.
  */
+import { phrases } from '../../core/stored-phrases.ts'
 import { withKeyedPlans } from '../../postgres/transactions.ts'
 import type { InjectedEvent } from '../../inbox/inject.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
@@ -227,7 +228,7 @@ export function skipMalformed(error: unknown): null {
   throw error
 }
 
-/** Makes the fetches due now that are backing off with a finding. */
+/** Makes the fetches due now that are backing off with a finding, or for long enough to raise an alarm. */
 export async function retryFailedFetches(
   { db }: RefreshDeps,
   sourceIds: readonly number[],
@@ -235,7 +236,8 @@ export async function retryFailedFetches(
   const key = 'order_id, source_id, kind, object_id'
   const text = `update ${db.schema}fetches set due_at = now() where (${key}) in (
     select ${key} from ${db.schema}fetches
-    where source_id = any ($1::integer[]) and told and leased_until is null and due_at > now()
+    where source_id = any ($1::integer[]) and leased_until is null and due_at > now()
+      and (told or attempts > 0 and asked_at < now() - interval '5 minutes' and last_error <> '${phrases.retryRequested}')
     for update skip locked)`
   await withKeyedPlans(db, (tx) => tx.query({ text, values: [sourceIds] }))
 }

@@ -42,7 +42,7 @@ export const operationKinds: KindTable<OperationKind> = {
     cause:
       'Event {event} of type {type} is ready, but every worker puts it back. Others may be waiting too.',
     advice:
-      'Run hookledger status. Have a developer end any long transaction that locks the order’s row, and check that the workers run the newest configuration. If neither applies, report a bug. This closes when the event is processed.',
+      'Have a developer end any long transaction that locks the order’s row, and check that the workers run the newest configuration. If neither applies, report a bug. This closes when the event is processed.',
     unserved: 'an event is not being processed',
   },
   fetch_overdue: {
