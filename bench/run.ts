@@ -6,6 +6,7 @@ import { benchAccount } from './account.ts'
 import { benchBacklog } from './backlog.ts'
 import { benchBilling } from './billing.ts'
 import { benchBusyShop } from './busy-shop/busy-shop.ts'
+import { startMeteredServer } from './busy-shop/server.ts'
 import { benchColdImport } from './cold-import.ts'
 import { benchConsole } from './console.ts'
 import { benchDispatch } from './dispatch.ts'
@@ -86,7 +87,7 @@ const smaller: Readonly<
   // Both histories must be longer than the 20,000 rows that one page of a list scans.
   takings: { records: '60000' },
   years: { records: '250000' },
-  'busy-shop': { records: '2000' },
+  'busy-shop': { records: '2000', rounds: '1' },
 }
 
 async function main(): Promise<number> {
@@ -127,7 +128,7 @@ async function main(): Promise<number> {
     workers: positive(values.workers),
     provider: values.provider,
   }
-  const server = await startBenchServer()
+  const server = await (run === benchBusyShop ? startMeteredServer() : startBenchServer())
   try {
     const report = await run({ server, options, log: (line) => process.stderr.write(`${line}\n`) })
     await print(report, await server.conditions(), options)

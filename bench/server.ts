@@ -72,7 +72,7 @@ function removeDirectory(directory: string): void {
   rmSync(directory, { recursive: true, force: true })
 }
 
-async function readConditions(url: string): Promise<Record<string, string>> {
+export async function readConditions(url: string): Promise<Record<string, string>> {
   return withClient(url, async (client) => {
     const conditions: Record<string, string> = {}
     for (const name of reported) {

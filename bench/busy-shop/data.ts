@@ -11,7 +11,7 @@ import { createShop, playSales, secret, shopTables } from './shop.ts'
 
 type Column = Readonly<{ name: string; type: string }>
 
-const tables =
+export const copiedTables: readonly string[] =
   `carts inbox_events inbox_ignored deliveries payloads customer_index sale_items evidence looked_at creates_answers
   orders order_names ledger_decisions ledger_payments fulfillment_effects entitlements entitlement_ends customer_links
   credit_accounts credit_lots credit_entries outbox_operations outbox_attempts outbox_answers takings_lines takings_objects`.split(
@@ -22,10 +22,13 @@ const generatedKeys =
   /^(event_key|sequence|(decision|delivery|attempt|evidence|account|lot|entry)_id|(granted|changed|applied)_by)$/
 /** More than the twenty sales use of any key. */
 const keysPerCopy = 250
-/** Older bodies would be most of the data. Of those, reports read only the sales, and checks only billing's evidence. */
-const hasBody = `c.back < interval '3 days'`
 
-export async function fillShop(pool: pg.Pool, salesPerDay: number): Promise<Copies> {
+/** Bodies over three days old would be most of the data. By default, only those that reports and checks read are copied. */
+export async function fillShop(
+  pool: pg.Pool,
+  salesPerDay: number,
+  { hasAllBodies = false }: { hasAllBodies?: boolean } = {},
+): Promise<Copies> {
   await pool.query(`create extension pg_stat_statements; ${shopTables}`)
   await migrate(createDatabase(pool, 'hookledger'), { environment: 'test' })
   const start = `date_trunc('second', now()) - interval '${days + 1} days'`
@@ -35,19 +38,20 @@ export async function fillShop(pool: pg.Pool, salesPerDay: number): Promise<Copi
   await pool.query(`insert into payloads select 0, (now() at time zone 'UTC')::date - n, '' from generate_series(1, ${days}) n;
     select make_payload_partitions(1); delete from payloads where event_key = 0`)
   const statements: pg.QueryConfig[] = []
-  for (const table of tables) statements.push(await copyStatement(pool, table, copies))
+  for (const table of copiedTables) statements.push(await copyStatement(pool, table, copies))
   const each = Array.from({ length: copies.count }, (_, n) => ({
     n,
     back: `${copies.secondsBack(n)} seconds`,
+    has_body: hasAllBodies || copies.secondsBack(n) < 3 * 86_400,
     args: copies.values(n),
   }))
   const client = await pool.connect()
   try {
     await client.query(
-      `begin; set local session_replication_role = replica; set local jit = off; truncate ${tables.join()} cascade`,
+      `begin; set local session_replication_role = replica; set local jit = off; truncate ${copiedTables.join()} cascade`,
     )
     await client.query(
-      `create temporary table copies on commit drop as select * from json_to_recordset($1) c(n bigint, back interval, args text[])`,
+      `create temporary table copies on commit drop as select * from json_to_recordset($1) c(n bigint, back interval, has_body boolean, args text[])`,
       [JSON.stringify(each)],
     )
     for (const statement of statements) await client.query(statement)
@@ -124,7 +128,7 @@ async function copyStatement(
     text: `with t as materialized (select * from json_to_recordset($1) t(${typed.join()}, is_sale boolean, event_at timestamptz, fetch_key bigint))
       insert into ${table} (${columns.map(({ name }) => name).join()}) overriding system value
       select copy.* from copies c, lateral (select ${columns.map((each) => copyOf(table, each)).join()} from t
-        where ${isPayloads ? `is_sale or ${hasBody}` : 'true'} offset 0) copy`,
+        where ${isPayloads ? 'is_sale or c.has_body' : 'true'} offset 0) copy`,
     values: [JSON.stringify(rows)],
   }
 }
@@ -136,7 +140,7 @@ function copyOf(table: string, column: Column): string {
   if (name === 'body')
     return table === 'payloads'
       ? bytes
-      : `case when ${hasBody} or workflow like 'billing-%' then ${bytes} end`
+      : `case when c.has_body or workflow like 'billing-%' then ${bytes} end`
   if (name === 'evidence')
     return `jsonb_set_lax(${text}::jsonb, '{fetch,evidence}',
       to_jsonb((fetch_key + c.n * ${keysPerCopy})::text), false, 'return_target')`

@@ -2,7 +2,10 @@
 import { readFileSync } from 'node:fs'
 import type pg from 'pg'
 
-export type Cost = Record<'buffers' | 'cpu_ms' | 'requests' | 'statements' | 'longest_ms', number>
+export type Cost = Record<
+  'buffers' | 'cpu_ms' | 'requests' | 'statements' | 'longest_cpu_ms',
+  number
+>
 
 const requestMs = 150
 const roundTripMs = 1
@@ -10,6 +13,7 @@ const roundTripMs = 1
 export class Meter {
   requests = 0
   #roundTrips = 0
+  #longestCpuMs = 0
   readonly #pool: pg.Pool
   readonly #serverPid: number
 
@@ -17,20 +21,33 @@ export class Meter {
   constructor(pool: pg.Pool, serverPid: number) {
     this.#pool = pool
     this.#serverPid = serverPid
-    pool.on('connect', (client) =>
-      (client as unknown as pg.Client).connection.on('readyForQuery', () => this.#roundTrips++),
-    )
+    pool.on('connect', (client) => {
+      const { connection, processID } = client as unknown as pg.Client & { processID: number }
+      let before = 0
+      // This must run before the client sends its next statement.
+      connection.prependListener('readyForQuery', () => {
+        const cpuMs = cpuMsOf(processID)
+        this.#longestCpuMs = Math.max(this.#longestCpuMs, cpuMs - before)
+        this.#roundTrips++
+        before = cpuMs
+      })
+    })
   }
 
-  /** Only `longest_ms` is wall time. */
+  /** `longest_cpu_ms` is the CPU time of the longest round trip, without its parallel workers. */
   async measure(work: () => Promise<unknown>): Promise<Cost> {
     await this.#pool.query('select pg_stat_statements_reset()')
     const [cpuMs, requests] = [this.#serverCpuMs(), this.requests]
+    this.#longestCpuMs = 0
     await work()
-    const used = { cpu_ms: this.#serverCpuMs() - cpuMs, requests: this.requests - requests }
+    const used = {
+      cpu_ms: this.#serverCpuMs() - cpuMs,
+      longest_cpu_ms: this.#longestCpuMs,
+      requests: this.requests - requests,
+    }
     const { rows } = await this.#pool
       .query<Cost>(`select sum(shared_blks_hit + shared_blks_read)::integer as buffers,
-      sum(calls)::integer - 1 as statements, max(max_exec_time)::integer as longest_ms from pg_stat_statements`)
+      sum(calls)::integer - 1 as statements from pg_stat_statements`)
     return { ...rows[0]!, ...used }
   }
 
@@ -75,9 +92,13 @@ export class Meter {
   #serverCpuMs(): number {
     const server = this.#serverPid
     const pids = [server, ...readProc(`${server}/task/${server}/children`).trim().split(' ')]
-    const ticks = pids.flatMap((pid) => readProc(`${pid}/stat`).split(' ').slice(13, 17))
-    return 10 * ticks.reduce((sum, each) => sum + Number(each), 0)
+    return pids.map(cpuMsOf).reduce((sum, each) => sum + each)
   }
+}
+
+function cpuMsOf(pid: number | string): number {
+  const ticks = readProc(`${pid}/stat`).split(' ').slice(13, 17)
+  return 10 * ticks.reduce((sum, each) => sum + Number(each), 0)
 }
 
 /** Empty if the process has just ended. */

@@ -1,11 +1,17 @@
 /** What is measured: every GET route of the console with its exports, every background job, and the runs of a day. */
 import type pg from 'pg'
 import { apiRoutes } from '../../src/api/routes.ts'
+import { rollUpCredits } from '../../src/billing/jobs/roll-up.ts'
+import { findCauses } from '../../src/health/diagnose.ts'
+import { problemSignals } from '../../src/health/notify/problems.ts'
 import { partsOf, type Hookledger } from '../../src/hookledger.ts'
+import { keepBuyers } from '../../src/maintenance/customer-index.ts'
+import { gauges } from '../../src/operator/status/gauges.ts'
 import { status } from '../../src/operator/status/status.ts'
 import { dueConditions } from '../../src/postgres/conditions.ts'
 import { withSourceRuns } from '../../src/reconciliation/schedule/schedule.ts'
 import { createSetup } from '../../src/reconciliation/setup.ts'
+import { compareShadow } from '../../src/repair/shadow/shadow.ts'
 import { mountConsole } from '../../src/server/console/console.ts'
 import { runTakings } from '../../src/takings/run.ts'
 import type { Meter } from './meter.ts'
@@ -61,6 +67,7 @@ export async function jobWork(hookledger: Hookledger): Promise<Record<string, Wo
   const { db, jobs } = await partsOf(hookledger).runOnceParts()
   const work: Record<string, Work> = {
     status: { run: () => status(db) },
+    metrics: { run: () => gauges(db) },
     poll: {
       run: () =>
         dueConditions(
@@ -78,6 +85,38 @@ export async function jobWork(hookledger: Hookledger): Promise<Record<string, Wo
       ...(job.name === 'customer index' && { before }),
     }
   return work
+}
+
+/** The work of options that the shop does not set, and an erasure. It changes the data, so it comes last. */
+export async function optionalWork(
+  pool: pg.Pool,
+  hookledger: Hookledger,
+): Promise<Record<string, Work>> {
+  const parts = partsOf(hookledger)
+  const db = parts.database()
+  const { rows } = await pool.query<{ subject: string }>(
+    'select subject from credit_accounts except select subject from entitlements order by 1 limit 1',
+  )
+  const erasure = { subject: rows[0]!.subject, reason: 'bench', actor: 'bench' }
+  return {
+    'job notifications': { run: () => findCauses(db, parts.config, problemSignals) },
+    'job roll-up': { run: () => rollUpCredits(db, { creditRetentionDays: 35 }, Infinity) },
+    'job kept buyers': { run: () => keepBuyers(db, Infinity) },
+    erasure: {
+      async run() {
+        const result = await hookledger.erase(erasure)
+        if (result.status !== 'done') throw new Error(JSON.stringify(result))
+      },
+    },
+    'job shadow': {
+      before: `insert into shadow_workflows (workflow) values ('billing-stripe-subscription')`,
+      run: async (figures) =>
+        Object.assign(
+          figures,
+          await compareShadow(db, { ...parts.config, appEntitlements: async () => [] }),
+        ),
+    },
+  }
 }
 
 /** `atMs` is the time of the newest sale. */
