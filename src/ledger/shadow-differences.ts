@@ -4,6 +4,7 @@ import { columnsOf } from '../postgres/columns.ts'
 import type { Database } from '../postgres/executor.ts'
 import { storable } from '../postgres/storable-text.ts'
 import type { ShadowDifference } from '../workflow/shadow-difference.ts'
+import { entitlementsWithOrders } from './shadow.ts'
 
 /** A stretch of subjects that was gone through: what it does not name any more is not in shadow. */
 export interface JudgedSubjects {
@@ -26,9 +27,9 @@ export async function replaceDifferences(
       text: `delete from ${s}shadow_differences d
         where d.subject > $1 and d.subject <= $2
           and (d.subject = any ($3::text[]) or not exists (
-            select from ${s}entitlements e join ${s}orders o on o.order_id = e.order_id
+            select from ${entitlementsWithOrders(s)}
             join ${s}shadow_workflows h on h.workflow = o.workflow and h.ended_at is null
-            where e.subject = d.subject))
+            where e.subject = d.subject offset 0))
           and not exists (select from unnest($4::text[], $5::text[]) as n(subject, entitlement)
             where n.subject = d.subject and n.entitlement = d.entitlement)`,
       values: [after, until, judged, ...columnsOf(found, 'subject', 'entitlement')],

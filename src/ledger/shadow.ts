@@ -4,6 +4,7 @@
  */
 import { invalid } from '../core/config-problem.ts'
 import type { Database, Executor } from '../postgres/executor.ts'
+import { withKeyedPlans } from '../postgres/transactions.ts'
 import { entitles, type Workflow } from '../workflow/workflow.ts'
 import { recordAction } from './operator-actions.ts'
 import { registerStates } from './register.ts'
@@ -65,18 +66,16 @@ export async function shadowSubjects(
   skipped: number = 0,
 ): Promise<{ readonly subject: string; readonly isYoung: boolean }[]> {
   const s = db.schema
-  return db.query({
-    text: `select e.subject, bool_or(o.updated_at > now() - interval '${youngSeconds} seconds') as "isYoung"
-      from (
-        select distinct e.subject from ${s}entitlements e
-        join ${s}orders o on o.order_id = e.order_id
-        join ${s}shadow_workflows h on h.workflow = o.workflow and h.ended_at is null
-        where e.subject > $1 order by e.subject limit $2::integer offset $3::integer) n
-      join ${s}entitlements e on e.subject = n.subject
-      join ${s}orders o on o.order_id = e.order_id
-      group by e.subject order by e.subject`,
-    values: [after, limit, skipped],
-  })
+  const text = `select e.subject, bool_or(o.updated_at > now() - interval '${youngSeconds} seconds') as "isYoung"
+    from ${entitlementsWithOrders(s)} where e.subject > $1 group by e.subject
+    having bool_or(o.workflow in (select workflow from ${s}shadow_workflows where ended_at is null))
+    order by e.subject limit $2::integer offset $3::integer`
+  return withKeyedPlans(db, (tx) => tx.query({ text, values: [after, limit, skipped] }))
+}
+
+/** Without the fence, the planner reads all orders for each page of subjects. */
+export function entitlementsWithOrders(s: string): string {
+  return `${s}entitlements e cross join lateral (select * from ${s}orders where order_id = e.order_id offset 0) o`
 }
 
 /** So long after a change the app's own handler may not have come to its answer yet. */
@@ -102,8 +101,7 @@ export async function shadowEntitlements(
         case coalesce(r.combine, 'any') when 'sum' then sum(e.quantity)::bigint else max(e.quantity) end as quantity,
         case when bool_or(e.valid_until is null) then null else max(e.valid_until) end as "validUntil",
         array_agg(e.order_id order by e.order_id) as "orderIds"
-      from ${s}entitlements e
-      join ${s}orders o on o.order_id = e.order_id
+      from ${entitlementsWithOrders(s)}
       join ${s}shadow_workflows h on h.workflow = o.workflow and h.ended_at is null
       join ${s}workflow_states w on w.workflow = o.workflow and w.state = o.state
       left join ${s}entitlement_rules r on r.entitlement = e.entitlement
