@@ -1,5 +1,8 @@
 import { expect, it, onTestFinished } from 'vitest'
+import { z } from 'zod'
 import { partsOf } from '../../src/hookledger.ts'
+import { queryPeriod } from '../../src/operator/ledger/report-size.ts'
+import { text } from '../../src/operator/shared/columns.ts'
 import { mountConsole } from '../../src/server/console/console.ts'
 import { createProbe, probeWorkflow } from '../support/probe.ts'
 
@@ -24,4 +27,18 @@ it('refuses a period that cannot be summed in time, and names one that can', asy
   expect(JSON.parse(await get(`/sales?from=${from}T00:00:00Z`)).days).toMatchObject([
     { payments: 3 },
   ])
+})
+
+it('gives a period that fits three times the timeout, and leaves the connection as it was', async () => {
+  const bench = await createProbe({ workflows: [probeWorkflow()] })
+  onTestFinished(() => bench.close())
+  const db = partsOf(bench.another({}, bench.database.pool({ statement_timeout: 5000 }))).database()
+  const statement = {
+    text: `select current_setting('statement_timeout') as timeout where $1 <> ''`,
+    values: ['2026-01-01'],
+  }
+  expect(await queryPeriod(db, z.object({ timeout: text }), statement)).toEqual([
+    { timeout: '15s' },
+  ])
+  expect(await db.query(statement)).toEqual([{ timeout: '5s' }])
 })

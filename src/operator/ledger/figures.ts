@@ -5,7 +5,7 @@ import { cached } from '../shared/cached.ts'
 import { count, digits, queryView, text, time, type View } from '../shared/columns.ts'
 import { readRoute, type ApiRoute } from '../shared/route.ts'
 import { rangePlans, recentPaymentsSql } from './recent-payments.ts'
-import { requireFittingPeriod } from './report-size.ts'
+import { queryPeriod } from './report-size.ts'
 
 const figuresDay = z.strictObject({
   /** The payment date, in UTC. */
@@ -33,14 +33,7 @@ export async function shopFigures(db: Database): Promise<Figures> {
       from (${recentPaymentsSql(db.schema)}) p where paid_at >= $1::timestamptz group by 1, 2 order by 1, 2`,
     values: [from],
   }
-  const days = await db.transaction(
-    async (tx) => {
-      await requireFittingPeriod(db.schema, tx, from)
-      return queryView(tx, figuresDay, statement)
-    },
-    { setup: rangePlans },
-  )
-  return { today, days }
+  return { today, days: await queryPeriod(db, figuresDay, statement) }
 }
 
 const chartView = figuresView.extend({

@@ -1,17 +1,40 @@
 /** Refuses a report that would only run into the statement timeout, and names a period that fits. */
+import type { z } from 'zod'
 import { HookledgerError } from '../../core/errors.ts'
-import type { Executor } from '../../postgres/executor.ts'
-import { recordedFromSql } from './recent-payments.ts'
+import type { Database, Executor } from '../../postgres/executor.ts'
+import { queryView, type View } from '../shared/columns.ts'
+import { rangePlans, recordedFromSql } from './recent-payments.ts'
 
-/** About what the `busy-shop` benchmark reaches. */
+/** The `busy-shop` benchmark reaches a little less in a millisecond of CPU time. */
 const paymentsPerMs = 25
+/** A period that fits gets this many statement timeouts, so that it also ends on a slow or busy server. */
+const margin = 3
+
+/** Runs a report on `recentPaymentsSql`, whose first value is the start of its period. */
+export function queryPeriod<Schema extends z.ZodObject>(
+  db: Database,
+  view: Schema,
+  statement: { readonly text: string; readonly values: readonly string[] },
+): Promise<View<Schema>[]> {
+  return db.transaction(
+    async (tx) => {
+      await requireFittingPeriod(db.schema, tx, statement.values[0] as string)
+      const [raised] = await tx.query<{ ms: number }>({
+        text: `select ms, set_config('statement_timeout', ms::text, true)
+          from (select least(setting::bigint * ${margin}, 2e9)::integer as ms from pg_settings where name = 'statement_timeout') t where ms > 0`,
+      })
+      return queryView(tx, view, { ...statement, ...(raised && { withinMs: raised.ms + 5000 }) })
+    },
+    { setup: rangePlans },
+  )
+}
 
 /**
  * Only the start of the period matters, because a payment of any date may have been recorded since then.
  *
  * @throws HookledgerError HKL_API_TOO_SLOW
  */
-export async function requireFittingPeriod(s: string, tx: Executor, from: string): Promise<void> {
+async function requireFittingPeriod(s: string, tx: Executor, from: string): Promise<void> {
   // The period that it names has two thirds of the limit, so that it also fits on a slower server.
   const [excess] = await tx.query<{ most: number; fitting: string | null }>({
     text: `select most::float8, (select case when day <= (${s}billing_time() at time zone 'UTC')::date then day::text end from (

@@ -9,8 +9,8 @@ import { period } from '../shared/inputs.ts'
 import { readRoute, type ApiRoute } from '../shared/route.ts'
 import { refundsSql } from './export.ts'
 import { isRunningSql, joinedSql, planProductsSql, soldProductsSql } from './products.ts'
-import { rangePlans, recentPaymentsSql, recordedFromSql } from './recent-payments.ts'
-import { requireFittingPeriod } from './report-size.ts'
+import { recentPaymentsSql, recordedFromSql } from './recent-payments.ts'
+import { queryPeriod } from './report-size.ts'
 import { invalidInput } from '../shared/errors.ts'
 
 const salesDay = z.strictObject({
@@ -65,13 +65,7 @@ function salesByDay(
       from (${refundsSql(s)} and f.recorded_at >= ${recordedFromSql(s)} offset 0) p
       where not reversed and refunded_at >= $1::timestamptz and refunded_at < $2::timestamptz group by 1, 2, 3) t
     group by t.day, product, currency order by t.day, product, currency`
-  return db.transaction(
-    async (tx) => {
-      await requireFittingPeriod(s, tx, from)
-      return queryView(tx, salesDay, { text, values: [from, to] })
-    },
-    { setup: rangePlans },
-  )
+  return queryPeriod(db, salesDay, { text, values: [from, to] })
 }
 
 const subscribersByPlan = cached(30_000, (db) =>
