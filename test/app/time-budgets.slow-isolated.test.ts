@@ -2,6 +2,7 @@
 import { Socket } from 'node:net'
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { advance } from '../billing/credits/store.ts'
+import { useLossShop } from '../billing/loss-shop.ts'
 import { useStore } from '../billing/store.ts'
 import { day, hour, useUsageShop } from '../billing/usage/shop.ts'
 import { paid, useOwnShop } from '../orders/own-scene.ts'
@@ -14,6 +15,7 @@ import { useTakingsShop } from '../takings/scene.ts'
 
 const [openSales, openStore] = [useTakingsShop(), useStore()]
 const [openUsage, openOwn] = [useUsageShop(), useOwnShop()]
+const openLosses = useLossShop()
 const budgetMs = 600_000
 const nothing = /(?!)/
 const hourMs = 3_600_000
@@ -55,6 +57,13 @@ async function withSales(count, ...options) {
   const shop = await openSales(...options)
   times(count, () => shop.buy())
   return shop
+}
+
+/** Refunds a part of the payment, and loses a dispute about all of it. */
+function returnTwice(stripe, paymentIntent) {
+  const { amount } = stripe.find('payment_intent', paymentIntent)
+  stripe.refund({ paymentIntent, amount: 101 })
+  stripe.closeDispute(stripe.openDispute({ paymentIntent, amount }).id, 'lost')
 }
 
 const smallPages = { reconcile: { callsPerSecond: 10_000, lagMs: 0, pageSize: 2 } }
@@ -162,6 +171,48 @@ const jobs = {
       slow: /unsettled_orders set fetched_at = now/,
       share: 0.8,
       done: `orders where state = 'paid'`,
+      all: 3,
+    }
+  },
+  async 'the doubted returns of billing'() {
+    const store = await openStore()
+    times(4, () => returnTwice(store.stripe, store.buy('pack').paymentIntent))
+    await store.deliver()
+    const shop = { hookledger: store.hookledger, rows: store.bench.rows }
+    return {
+      shop,
+      slow: /^GET \/v1\/disputes\//,
+      share: 0.4,
+      done: `findings where kind = 'refund_excess'`,
+      all: 4,
+    }
+  },
+  async 'the doubted returns of orders'() {
+    const shop = await withSales(3)
+    await shop.deliver()
+    for (const { id } of shop.stripe.all('payment_intent')) returnTwice(shop.stripe, id)
+    await shop.deliver()
+    return {
+      shop,
+      slow: /app-doubts[^]{4}[\da-f]{8}-/,
+      done: `inbox_events where event_id like 'review:%'`,
+      all: 3,
+    }
+  },
+  async 'lost prorations'() {
+    const { store, buyer } = await openLosses()
+    for (const name of ['ada', 'bob', 'eve']) {
+      const each = await buyer(name, { seats: 1 })
+      await each.change({ quantity: 2, prorate: 'next_invoice' })
+      store.stripe.cancelSubscription(each.current().id)
+    }
+    await store.deliver()
+    const shop = { hookledger: store.hookledger, rows: store.bench.rows }
+    return {
+      shop,
+      slow: /^GET \/v1\/subscriptions\//,
+      share: 0.4,
+      done: `findings where evidence ? 'lost_proration'`,
       all: 3,
     }
   },
@@ -280,6 +331,29 @@ it.each(Object.keys(jobs))('%s: ends after several calls, and is not idle before
 })
 
 describe('a deep run in parts', () => {
+  it('keeps what it has found, and closes nothing, if its time ends during a fetch', async () => {
+    const store = await openStore()
+    const { stripe, hookledger } = store
+    const [reported, unreported] = times(2, () => ({
+      paymentIntent: store.buy('pack').paymentIntent,
+    }))
+    const refunds = [reported, unreported].map((sale) => stripe.refund({ ...sale, amount: 101 }).id)
+    await store.deliver()
+    stripe.failRefund(refunds[0])
+    await store.deliver()
+    await store.reconcile()
+    stripe.failRefund(refunds[1])
+    stripe.closeDispute(stripe.openDispute({ ...reported, amount: 200 }).id, 'lost')
+    await store.deliver()
+    await store.bench.rows(
+      `update reconciliation_runs set started_at = started_at - interval '2 days'`,
+    )
+    slowDown(/^GET \/v1\/disputes\//, 1)
+
+    expect((await hookledger.runOnce({ budgetMs })).idle).toBe(false)
+    expect(await store.findings()).toEqual(['refund_failed', 'refund_failed'])
+  })
+
   it.each(['events', 'objects'])(
     'recovers a new loss in each part, from a list of %s',
     async (holds) => {

@@ -3,7 +3,12 @@
  * facts cannot tell. The answers are kept, because every order is checked again and again.
  */
 import { inSnapshot } from '../../postgres/transactions.ts'
-import type { CheckDeps, CheckResult, CheckWindow } from '../../reconciliation/checks/check.ts'
+import {
+  fetchEach,
+  type CheckDeps,
+  type CheckResult,
+  type CheckWindow,
+} from '../../reconciliation/checks/check.ts'
 import { readPosition, savePosition } from '../../reconciliation/checks/positions.ts'
 import { openFindings } from '../../reconciliation/findings/read.ts'
 import { createProviderClient } from '../../reconciliation/provider/client.ts'
@@ -18,12 +23,13 @@ const attempts = 3
 /** Empties `unasked`, which the check of orders has filled. */
 export async function checkDoubtedReturns(
   deps: CheckDeps,
-  { signal, isRoutine }: CheckWindow,
+  window: CheckWindow,
   unasked: Set<string>,
 ): Promise<CheckResult> {
   const { db, registry } = deps
+  const { signal, isRoutine, progress } = window
   const workflows = [...registry.workflows.values()].filter(isBilling).map(({ name }) => name)
-  const ids = new Set(unasked)
+  const ids = new Set([...(progress?.unfetched('returns') ?? []), ...unasked])
   unasked.clear()
   // A bank can return its part after the verdict, and an earlier fetch can have failed.
   if (isRoutine !== true && workflows.length > 0)
@@ -32,15 +38,23 @@ export async function checkDoubtedReturns(
   if (ids.size === 0) return {}
   const check = (): ReturnType<typeof checkReturns> =>
     inSnapshot(db, (tx) => checkReturns(db.schema, tx, [...ids], workflows))
-  for (const [order, doubts] of (await check()).doubts)
-    for (const doubt of doubts) {
+  const { doubts } = await check()
+  const doubted = [...doubts].flatMap(([order, { length }]) => (length > 0 ? order : []))
+  await fetchEach(window, 'returns', doubted, async (order) => {
+    for (const doubt of doubts.get(order) ?? []) {
       const name = answerName(doubt.id)
       const answer = await fetchExcused(deps, order, doubt, signal)
-      signal.throwIfAborted()
+      if (answer === undefined) signal.throwIfAborted()
       // Without an answer the stored facts count, so that an outage hides no debt.
       await savePosition(db, name, String(answer ?? (await readPosition(db, name)) ?? 0))
     }
-  return { found: (await check()).found }
+  })
+  const { found, unasked: left } = await check()
+  const unjudged: string[] = []
+  if (left.length > 0)
+    for await (const page of openFindings(db, Object.keys(refundKinds)))
+      for (const { id, orderId } of page) if (left.includes(orderId ?? '')) unjudged.push(id)
+  return { found, unjudged }
 }
 
 /** Undefined if no source of the order's provider can fetch it. */

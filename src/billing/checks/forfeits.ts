@@ -5,6 +5,7 @@ import { formatMoney, money } from '../../core/money.ts'
 import { priority } from '../../core/priority.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { tieredCost } from '../../providers/tiers.ts'
+import { fetchEach, type CheckWindow } from '../../reconciliation/checks/check.ts'
 import { finding } from '../rules/finding-kinds.ts'
 import {
   discrepancy,
@@ -19,16 +20,19 @@ import type { BillingCheckDeps } from '../with-billing.ts'
 /** Asks the provider about each suspect. One that it cannot answer for is left to a later run. */
 export async function lostProrations(
   deps: BillingCheckDeps,
-  signal: AbortSignal,
-  suspects: Iterable<Unbilled>,
+  window: CheckWindow,
+  suspects: ReadonlyMap<string, Unbilled>,
 ): Promise<Discrepancy[]> {
   const { sources, billing } = deps
   const found: Discrepancy[] = []
-  for (const suspect of suspects)
+  const { signal } = window
+  let isDown = false
+  await fetchEach(window, 'prorations', [...suspects.keys()], async (order) => {
+    const suspect = suspects.get(order) as Unbilled
     for (const { name, account, source } of sources) {
       const { calls, provider, billing: { actions } = {} } = source
       const isOwn = suspect.of.orderId.startsWith(`${provider}:`)
-      if (!isOwn || !calls || !actions || !billing?.catalogue.byId.has(name)) continue
+      if (isDown || !isOwn || !calls || !actions || !billing?.catalogue.byId.has(name)) continue
       const limited = AbortSignal.any([signal, AbortSignal.timeout(60_000)])
       try {
         const api = calls.client(account, limited, priority.background)
@@ -36,9 +40,10 @@ export async function lostProrations(
         break
       } catch (error) {
         signal.throwIfAborted()
-        if (calls.failureOf(error).kind === 'later') return found
+        isDown = calls.failureOf(error).kind === 'later'
       }
     }
+  })
   return found
 }
 

@@ -37,6 +37,8 @@ interface RowCheck {
 }
 
 export async function checkAppRows(deps: OrdersCheckSetup, run: SourceRun): Promise<void> {
+  // The daily fetches are stored first, because the time may end before them. Every finding's id follows '0'.
+  if (!run.isRoutine) await savePosition(deps.db, 'app-doubts', '0')
   const waiting = new WaitingOrders(deps, run)
   const marked = deps.orders.options.acceptPaidRows ? new MarkedRows(deps.db, run) : undefined
   const check: RowCheck = { deps, run, waiting, marked, visited: new Set() }
@@ -46,7 +48,7 @@ export async function checkAppRows(deps: OrdersCheckSetup, run: SourceRun): Prom
   await visitInRotation(check, start.rotated)
   await waiting.fetchProcessing()
   await waiting.fetchUnsettled()
-  await waiting.fetchDoubted()
+  if (start.doubted !== '') await waiting.fetchDoubted(start.doubted)
   await waiting.settle()
   await closeFindings(check)
   if (start.has_requests) await checkOldRequests(deps, run)
@@ -135,12 +137,17 @@ async function inspectAndTrack(check: RowCheck, ids: readonly string[]): Promise
   return inspected
 }
 
-type Positions = Readonly<{ decided: string; rotated: string; has_requests: boolean }>
+type Positions = Readonly<{
+  decided: string
+  rotated: string
+  doubted: string
+  has_requests: boolean
+}>
 
 /** Where the last run stopped, and whether it left requests unchecked. */
 async function readPositions(db: Database): Promise<Positions> {
   const at = (name: string): string =>
     `coalesce((select after_order from ${db.schema}check_rotations where name = '${name}'), '')`
-  const text = `select ${at('app-orders')} as decided, ${at('app-rows')} as rotated, exists (${uncheckedSql(db.schema)}) as has_requests`
+  const text = `select ${at('app-orders')} as decided, ${at('app-rows')} as rotated, ${at('app-doubts')} as doubted, exists (${uncheckedSql(db.schema)}) as has_requests`
   return (await db.query<Positions>({ text }))[0] as Positions
 }

@@ -22,6 +22,7 @@ import { timesNotLost } from './planned-moves.ts'
 import { UnsettledOrders } from './unsettled-orders.ts'
 import type { OrdersCheckSetup } from '../with-orders.ts'
 import type { InjectedEvent } from '../../inbox/inject.ts'
+import { savePosition } from '../../reconciliation/checks/positions.ts'
 import { openFindings } from '../../reconciliation/findings/read.ts'
 import { refundKinds } from '../../workflow/kinds/refunds.ts'
 import { doubtedReturns } from '../rules/decide/returns.ts'
@@ -124,17 +125,29 @@ export class WaitingOrders {
     }
   }
 
-  /** A bank can return its part after the verdict, and an earlier fetch can have failed. */
-  async fetchDoubted(): Promise<void> {
-    if (this.#run.options.how === 'scheduled') return
+  /**
+   * A bank can return its part after the verdict, and an earlier fetch can have failed. It goes through the findings
+   * whose ids follow `after`, and saves its position, so that a run whose time ends leaves the rest to the next.
+   */
+  async fetchDoubted(after: string): Promise<void> {
     const { db, orders } = this.#deps
     for await (const page of openFindings(db, Object.keys(refundKinds))) {
-      const ids = page.flatMap(({ orderId }) => orderId ?? [])
-      for (const { id: order, facts } of await inspectNow(db, orders.rows, ids)) {
+      const left = page.filter(({ id }) => id > after)
+      const inspected = await inspectNow(
+        db,
+        orders.rows,
+        left.flatMap(({ orderId }) => orderId ?? []),
+      )
+      for (const { id, orderId: order } of left) {
+        const facts = inspected.find((each) => each.id === order)?.facts
+        if (order === null || facts === undefined) continue
         const events = await this.#withDoubted(facts, { order, action: 'review' }, 'doubted')
         if (events.length > 0) await this.#recovered.store(events)
+        await savePosition(db, 'app-doubts', id)
+        this.#run.advanced()
       }
     }
+    await savePosition(db, 'app-doubts', '')
   }
 
   /** The command with each doubted payment, so that its decision opens no false finding. After a failed fetch, the stored facts count. */
@@ -185,10 +198,12 @@ export class WaitingOrders {
   async settle(): Promise<void> {
     await this.#recovered.waitUntilDecided()
     const { hasUndecided, backoffError } = this.#recovered
-    if (hasUndecided)
-      this.#run.steps.problems.push(
-        `some orders are queued to be decided again: ${backoffError ?? 'check that a worker is running (hookledger start)'}`,
-      )
+    if (!hasUndecided) return
+    // If the time has ended, no worker is to blame.
+    this.#run.signal.throwIfAborted()
+    this.#run.steps.problems.push(
+      `some orders are queued to be decided again: ${backoffError ?? 'check that a worker is running (hookledger start)'}`,
+    )
   }
 
   async #fetch(keys: readonly PaymentKey[], wasProcessing: boolean): Promise<RecordsError | null> {

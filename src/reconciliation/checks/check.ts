@@ -29,6 +29,8 @@ export interface CheckWindow {
 export interface CheckResult {
   readonly found?: readonly Discrepancy[]
   readonly resolved?: readonly Resolution[]
+  /** The ids of open findings that must stay open, because there was no time to judge them. */
+  readonly unjudged?: readonly string[]
   /** The number of orders that were checked. */
   readonly compared?: number
 }
@@ -57,6 +59,17 @@ export function coveredWaitsOf(features: readonly FeatureChecks[]): CoveredWaits
     for (const { coveredWaits } of features) keys.push((await coveredWaits?.(schema, tx)) ?? [])
     return keys.flat()
   }
+}
+
+/** For a check that asks the provider about orders. See {@link CheckProgress.fetchEach}. */
+export async function fetchEach(
+  { progress }: CheckWindow,
+  check: string,
+  orders: readonly string[],
+  fetch: (order: string) => Promise<void>,
+): Promise<void> {
+  if (progress) return progress.fetchEach(check, orders, fetch)
+  for (const order of orders) await fetch(order)
 }
 
 /** For a check that sees everything at once: resolves its open findings that are not among `found`. */

@@ -39,7 +39,10 @@ export async function runChecks(
   for (const check of [...checks, ...added]) results.push(await check(deps, window))
   const found = results.flatMap((result) => result.found ?? [])
   // One check can leave an order to a later one, which then confirms its finding.
-  const confirmed = new Set(found.map((each) => findings.idOf(each)))
+  const confirmed = new Set([
+    ...found.map((each) => findings.idOf(each)),
+    ...results.flatMap(({ unjudged = [] }) => unjudged),
+  ])
   const { opened, closed } = await findings.write({
     found,
     resolved: results

@@ -110,6 +110,7 @@ export async function checkMoney(
     for (const batch of inSlices(unchecked(await accountIds(db.schema, tx, ids)), batchSize))
       await check(tx, batch)
   }
+  await checkAgain(unchecked(window.progress?.unfetched('prorations') ?? []))
   await visitDecided(deps, window, 'money', visit)
   await visitInRotation(deps, window, 'money', visit)
   await checkAgain(unchecked(open.flatMap(({ orderId }) => orderId ?? [])))
@@ -124,7 +125,7 @@ export async function checkMoney(
   const listed = [...terms.byId.values()].flatMap((ids) => [...ids.keys()])
   for (const { sale, money, ...account } of await ignoredPayments(db, window.from, listed))
     found.push(...recordDiffers(account, [['no sale', `a payment of ${money}`]], sale))
-  found.push(...(await lostProrations(deps, window.signal, run.unbilled.values())))
+  found.push(...(await lostProrations(deps, window, run.unbilled)))
   // A finding whose subscription waits for its fetch is neither confirmed nor resolved.
   const standing = new Set(
     [...results.values()].flatMap(({ certain, access, unproven }) => [
