@@ -141,7 +141,7 @@ describe('hookledger explain and status', () => {
   it('tells what of each destination is open, and what to do about it', async () => {
     const { stdout } = await hookledger('status')
     expect(stdout).toMatch(/email +1 +0 +2 +1/)
-    for (const step of ['outbox resolve', '(outbox retry|Send again)'])
+    for (const step of ['outbox resolve', 'send a corrected one'])
       expect(stdout).toMatch(RegExp(`\\d emails? .+\\n.+\\n.+${step}.+outbox show`))
   })
 })
