@@ -25,6 +25,13 @@ function limit(pids: readonly number[], what: string): void {
   for (const pid of pids) execFileSync(prlimit, ['--pid', String(pid), what])
 }
 
+/** Node 24 can serve the usual traffic with the memory that it already has. */
+function sendLargeBodies(port) {
+  const request = { method: 'POST', body: Buffer.alloc(900_000), signal: AbortSignal.timeout(5000) }
+  const send = () => fetch(`http://127.0.0.1:${port}/webhooks/stripe`, request)
+  return Promise.allSettled(Array.from({ length: 100 }, send))
+}
+
 describe('receivers', () => {
   it('that have no file descriptors left lose nothing, and go on when they have some', async () => {
     const { cluster, shop } = await open()
@@ -61,6 +68,7 @@ describe('receivers', () => {
       const pids = ready.map(({ pid }) => pid)
       // no more of it than they have: the next piece that is asked for is refused
       limit(pids, '--as=1000000:1000000')
+      await sendLargeBodies(shop.frontPort)
     }
     const result = await life
     await shop.fleet.ready(60_000)
