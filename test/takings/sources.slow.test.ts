@@ -1,7 +1,8 @@
 /** Counts and the owner's answers, where a source is renamed or shares its accounts with another. */
 import { stripe } from 'hookledger'
 import { describe, expect, it } from 'vitest'
-import { confirmSales } from '../../src/operator/takings/confirm.ts'
+import { confirmSales, saleOf } from '../../src/operator/takings/confirm.ts'
+import { listLines } from '../../src/operator/takings/lines.ts'
 import { listSkipped, markGroup } from '../../src/operator/takings/skipped.ts'
 import { takingsHeadline } from '../../src/takings/headline.ts'
 import { club } from '../orders/sales/scene.ts'
@@ -36,10 +37,27 @@ describe.each([
     await shop.deliver().then(() => reconcile(shop))
     expect(await mark(shop, 'stripe:price_ebook', 'handled')).toBe(true)
     await shop.deploy({}, { sources: sourcesOf(shop.access) })
-    await reconcile(shop)
     const offered = [{ sale: id, source: 'cards', account: null }]
     expect(await confirmSales(shop.parts, offered, by)).toMatchObject([{ result: 'not_offered' }])
+    await reconcile(shop)
+    expect(await confirmSales(shop.parts, offered, by)).toMatchObject([{ result: 'not_offered' }])
     expect(await shop.summary()).toBe('')
+  })
+
+  it('offers each declined sale once', async () => {
+    const shop = await openDeclining()
+    const sales = [shop.buy().id, shop.buy().id]
+    await shop.deliver().then(() => reconcile(shop))
+    await shop.deploy(declining, { sources: sourcesOf(shop.access) })
+    await reconcile(shop)
+    await shop.deploy({}, { sources: sourcesOf(shop.access) })
+    const filter = { outcome: 'declined', unbounded: true, limit: 50 }
+    const { items } = await listLines(shop.parts.database(), filter)
+    const results = await confirmSales(shop.parts, items.map(saleOf), by)
+    expect(results.map(({ sale, result }) => `${sale} ${result}`).sort()).toEqual(
+      sales.map((sale) => `${sale} fulfilled`).sort(),
+    )
+    expect(await shop.rows('select from shop.delivered')).toHaveLength(2)
   })
 
   if (how === 'repeated') return
@@ -61,6 +79,21 @@ describe.each([
     ])
     expect(await mark(shop, 'cards:price_ebook', 'unanswered')).toBe(true)
   })
+})
+
+it('goes on after a sale whose source is gone', async () => {
+  const shop = await openDeclining()
+  const offered = ['gone', 'stripe'].map((source) => ({
+    sale: shop.buy().id,
+    source,
+    account: null,
+  }))
+  await shop.deliver().then(() => reconcile(shop))
+  await shop.deploy({})
+  expect(await confirmSales(shop.parts, offered, by)).toMatchObject([
+    { result: 'not_offered', detail: 'orders has no source "gone"' },
+    { result: 'fulfilled' },
+  ])
 })
 
 it.each([

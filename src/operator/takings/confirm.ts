@@ -57,13 +57,20 @@ export async function confirmSales(
     )
   const db = parts.database()
   const results: ConfirmedSale[] = []
+  // A sale of a renamed or repeated source has lines under both names.
+  const { sources } = parts.config.orders
+  const reachable = new Set(sales.flatMap(({ source, sale }) => (sources.has(source) ? sale : [])))
+  const fulfilled = new Set<string>()
   for (const each of new Map(sales.map((one) => [`${one.source} ${one.sale}`, one])).values()) {
+    if (fulfilled.has(each.sale) || (!sources.has(each.source) && reachable.has(each.sale)))
+      continue
     await recordAction(db.schema, db, {
       action: 'takings confirm',
       target: `order:${each.sale}`,
       by,
     })
     const result = { sale: each.sale, ...(await confirmSale(parts, db, each)) }
+    if (result.result === 'fulfilled') fulfilled.add(each.sale)
     results.push(result)
     onResult?.(result)
   }
@@ -79,10 +86,13 @@ async function confirmSale(
   db: Database,
   { sale: id, source, account }: SaleToConfirm,
 ): Promise<Omit<ConfirmedSale, 'sale'>> {
+  if (!parts.config.orders?.sources.has(source))
+    return { result: 'not_offered', detail: `orders has no source "${source}"` }
   const handled = await db.query({
     // The mark can be under the source's former name, or under another source on the same account.
-    text: `select from ${db.schema}skipped_sales k, ${db.schema}takings_sources t
-      where t.source = $1 and (k.source = $1 or k.source_id = any (t.own_ids || t.former_ids))
+    // Those are unknown before the source's first run, so any mark of this id counts then.
+    text: `select from ${db.schema}skipped_sales k left join ${db.schema}takings_sources t on t.source = $1
+      where (t.source is null or k.source = $1 or k.source_id = any (t.own_ids || t.former_ids))
         and k.state = 'handled' and $2 = any (k.objects || k.sale)`,
     values: [source, id],
   })
