@@ -1,7 +1,7 @@
 /** Builds today's benchmark app against a released version, from this repository's history. */
 import { execFileSync } from 'node:child_process'
 import * as fs from 'node:fs'
-import { basename, dirname, join, resolve } from 'node:path'
+import { dirname, join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 
 export const commits: Readonly<Record<string, string>> = {
@@ -12,8 +12,13 @@ export const commits: Readonly<Record<string, string>> = {
   '0.8.0': '9b66de5b',
 }
 
-/** Files that the app imports, and that releases before 0.7.0 have one folder higher. */
-const moved = ['src/postgres/connection/pool.ts', 'src/postgres/schema/migrate.ts']
+/** Files that the app imports, each with the relative path of its exports in a release that lacks it. */
+const moved: Readonly<Record<string, string>> = {
+  'src/postgres/connection/pool.ts': '../pool.ts',
+  'src/postgres/schema/migrate.ts': '../migrate.ts',
+  'src/simulators/sign.ts': '../dev/testing/sign.ts',
+  'src/simulators/stripe/builders/stripe-events.ts': '../../../dev/testing/stripe/stripe-events.ts',
+}
 
 /** Returns the app's entry file. The build is kept between runs. */
 export function releasedApp(version: string): string {
@@ -26,11 +31,12 @@ export function releasedApp(version: string): string {
     const paths = ['src', 'package.json', 'tsconfig.json']
     const input = execFileSync('git', ['archive', commit, ...paths], { maxBuffer: 1 << 28 })
     execFileSync('tar', ['-x', '-C', folder], { input })
-    for (const path of moved.filter((each) => !fs.existsSync(join(folder, each)))) {
-      fs.mkdirSync(join(folder, dirname(path)))
-      fs.writeFileSync(join(folder, path), `export * from '../${basename(path)}'`)
-    }
     fs.symlinkSync(resolve('bench'), join(folder, 'bench'))
+  }
+  for (const [path, former] of Object.entries(moved)) {
+    if (fs.existsSync(join(folder, path))) continue
+    fs.mkdirSync(join(folder, dirname(path)), { recursive: true })
+    fs.writeFileSync(join(folder, path), `export * from '${former}'`)
   }
   const script = `import { compile } from '${pathToFileURL('scripts/compile.mjs').href}'
     await compile(${JSON.stringify(folder)}, ['bench'])`
