@@ -23,8 +23,12 @@ export function createTableSql(table: string): string {
 )`
 }
 
-/** The statement that creates the default table of `createInline`, for your own migrations. */
-export const inlineTableSql: string = createTableSql(defaultTable)
+// `if not exists` looks only in the search path's first schema. For a role named hookledger, `migrate` changes which
+// that is, and a second, empty table there would hide every stored id.
+/** The statement that creates the default table of `createInline`, unless the search path has one. */
+export const inlineTableSql: string = `do $$ begin if to_regclass('${defaultTable}') is null then
+${createTableSql(defaultTable)};
+end if; end $$`
 
 /** @throws HookledgerError HKL_CONFIG_INVALID unless it is a plain name, with or without a schema */
 export function quotedTable(name: string): string {

@@ -1,5 +1,6 @@
 import { drizzle } from 'drizzle-orm/node-postgres'
 import { handle, joinable, notOurs, PermanentError } from 'hookledger'
+import { inlineTableSql } from 'hookledger/inline'
 import { kysely } from 'hookledger/kysely'
 import { describe, expect, it } from 'vitest'
 import { diagnoseInlineTable } from '../../src/maintenance/inline-check.ts'
@@ -143,6 +144,15 @@ describe('moving up', () => {
       expect(await waiting).toEqual(['processed'])
     },
   )
+
+  it("keeps its ids if the table's statement runs again in the new schema", async () => {
+    const delivery = signed({ id: 'once' })
+    await deliver(scene.inline(), delivery)
+    expect(await scene.column('select current_schema')).toEqual(['hookledger'])
+    await scene.pool.query(inlineTableSql)
+    await deliver(scene.inline(), delivery)
+    expect(await scene.credits()).toEqual(['once'])
+  })
 
   it('warns at the start if inlineTable was forgotten', async () => {
     await deliver(scene.inline(), signed())

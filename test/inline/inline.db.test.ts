@@ -300,7 +300,7 @@ it('runs the test and the SQL of docs/guides/inline.md', async () => {
   })
   vi.stubEnv('DATABASE_URL', scene.database.url).stubEnv('HMAC_WEBHOOK_SECRET', 'x')
   const [table, copy] = blocks(guide).filter(({ language }) => language === 'sql')
-  expect(table.text.trim()).toBe(inlineTableSql)
+  expect(inlineTableSql).toContain(`then\n${table.text.trim()};\nend if`)
   await scene.pool.query(`create table accounts (id text, credits integer);
     create table processed_events as select 'old' as event_id; ${copy.text}`)
   const { webhooks } = await project.load('webhooks.ts')

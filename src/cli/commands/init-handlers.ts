@@ -1,5 +1,5 @@
 /** What `init` writes for `--inline` and for `--hmac`. */
-import { inlineTableSql } from '../../inbox/inline-table.ts'
+import { createTableSql, defaultTable } from '../../inbox/inline-table.ts'
 import { handler, secondSecret, variableText } from './init-files.ts'
 import type { VariableNames } from './init-project.ts'
 
@@ -15,7 +15,7 @@ export function handlerFiles(
   header: string | undefined,
 ): { path: string; content: string }[] {
   return [
-    ...(isInline ? [{ path: tableFile, content: `${inlineTableSql};\n` }] : []),
+    ...(isInline ? [{ path: tableFile, content: `${createTableSql(defaultTable)};\n` }] : []),
     ...(header ? [{ path: sampleFile, content: `${JSON.stringify(sample, null, 2)}\n` }] : []),
   ]
 }
