@@ -13,9 +13,12 @@ import {
 } from '../engine/run-once.ts'
 import type { RestoreCheck } from '../maintenance/restore-check.ts'
 import { describeDatabaseError } from '../postgres/sqlstate.ts'
-import { outOfTime } from '../reconciliation/provider/client.ts'
 import type { ReconcileReport } from '../reconciliation/report.ts'
-import { reconcileCondition, type ChecksWithoutApi } from '../reconciliation/schedule/due.ts'
+import {
+  outOfTime,
+  reconcileCondition,
+  type ChecksWithoutApi,
+} from '../reconciliation/schedule/due.ts'
 import type { Reconciler, ReconcilerOptions } from '../reconciliation/reconciler.ts'
 import type { Job } from '../runtime/jobs.ts'
 import { userFunctionsOf } from '../runtime/user-functions.ts'

@@ -3,7 +3,7 @@
  * branches only on its results.
  */
 import { hasPhrase, phrases, startsWithPhrase } from '../core/stored-phrases.ts'
-import { outOfTime } from '../reconciliation/provider/client.ts'
+import { outOfTime } from '../reconciliation/schedule/due.ts'
 import { isBodyGone } from '../workflow/kinds/operation.ts'
 
 const statusPattern = `(?:HTTP|status|${phrases.returnedStatus}|${phrases.answeredStatus}) ([1-5][0-9][0-9])(?![0-9])`

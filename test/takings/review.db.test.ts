@@ -1,7 +1,7 @@
 /** What scheduled runs judge and read again, and when. */
 import { defineWorkflow, fulfill, name, orderId, skip } from 'hookledger'
 import { describe, expect, it } from 'vitest'
-import { outOfTime } from '../../src/reconciliation/provider/client.ts'
+import { outOfTime } from '../../src/reconciliation/schedule/due.ts'
 import { flaws } from '../../src/takings/finding-kinds.ts'
 import { club } from '../orders/sales/scene.ts'
 import { withoutCreates } from '../orders/sales/shop.ts'

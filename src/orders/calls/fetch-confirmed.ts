@@ -1,10 +1,9 @@
 /** Fetches what `orders.confirm` names, and makes the events that decide its order. */
-import { HookledgerError, RetryAfter } from '../../core/errors.ts'
 import { ensureSource, type SourceNamespace } from '../../inbox/source.ts'
 import { storeAnswers } from '../../ledger/creates-answers.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { lazily } from '../../runtime/load.ts'
-import { RecordsError, type MadeEvent } from '../../workflow/records.ts'
+import type { MadeEvent } from '../../workflow/records.ts'
 import { accountToFetch, allowedAccount } from '../rules/route/accounts.ts'
 import { fetchedEvent, paymentJson } from '../rules/route/read-report.ts'
 import { fetchPayment } from '../rules/options/payment-records.ts'
@@ -112,10 +111,4 @@ async function fetchCreated(
   return parts.length > 0
     ? { account, events: saleEvents({ parts, ...(sale && { sale }) }) }
     : 'unknown'
-}
-
-/** After such an error, the webhook still finishes the order. */
-export function isFetchFailure(error: unknown): error is Error {
-  const isOfCreates = error instanceof HookledgerError && error.code === 'HKL_ORDER_CREATES_FAILED'
-  return isOfCreates || error instanceof RecordsError || error instanceof RetryAfter
 }

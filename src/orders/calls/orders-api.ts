@@ -31,7 +31,6 @@ import { keyText } from '../../workflow/checked-text.ts'
 import { RecordsError, type MadeEvent } from '../../workflow/records.ts'
 import { unfinishedAmong } from '../../app/confirm/confirm-reads.ts'
 import type { ConfirmParts } from '../../app/confirm/create-confirm.ts'
-import { fetchConfirmed, isFetchFailure } from './fetch-confirmed.ts'
 import { isAnnounced, unknownIdsOf } from './unknown-ids.ts'
 import { rowOf } from '../rules/sales/row.ts'
 import { load } from '../../runtime/load.ts'
@@ -208,6 +207,7 @@ async function confirm(
     account,
     environment: configured.environment,
   })
+  const { fetchConfirmed } = await load(import('./fetch-confirmed.ts'))
   const fetched = await unknownIdsOf(parts.config).within({
     until,
     isKnown: () => isAnnounced(db, namespaceOf(request.account ?? undefined), request.payment),
@@ -250,6 +250,12 @@ function resultOf(id: string, { lastChange }: OrderFacts): OrderConfirmation {
   return lastChange === undefined
     ? { outcome: 'unknown' }
     : { outcome: 'decided', ...statusOf(id, lastChange) }
+}
+
+/** After such an error, the webhook still finishes the order. */
+function isFetchFailure(error: unknown): error is Error {
+  const isOfCreates = error instanceof HookledgerError && error.code === 'HKL_ORDER_CREATES_FAILED'
+  return isOfCreates || error instanceof RecordsError || error instanceof RetryAfter
 }
 
 function report({ signals }: ConfirmParts, error: unknown): void {

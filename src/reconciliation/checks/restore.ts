@@ -2,7 +2,7 @@
  * Follows the recovery from a restore or failover. Providers can replay only their own events, so the
  * finding never closes by itself: an operator has to repeat the app's lost writes, and dismiss it.
  */
-import { outOfTime } from '../provider/client.ts'
+import { outOfTime } from '../schedule/due.ts'
 import type { CheckDeps } from './check.ts'
 
 /**

@@ -8,6 +8,7 @@ import {
   type RecordQuery,
   type RecordReference,
 } from '../../workflow/records.ts'
+import { outOfTime } from '../schedule/due.ts'
 import type { ApiSource } from './sources.ts'
 
 /** Each method rejects with RecordsError, {@link BudgetSpent} or the reason of the abort signal. */
@@ -34,9 +35,6 @@ export interface ProviderClientOptions {
 
 /** The run has used up its requests or its time. The next run continues. */
 export class BudgetSpent extends Error {}
-
-/** The error of a run that ended only because its time was up. */
-export const outOfTime = 'the time budget ran out: the next run continues from here'
 
 const maxAttempts = 5
 /** One account of a platform must not keep the run waiting. A failure that took `slowMs` is not retried. */

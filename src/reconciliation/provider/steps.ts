@@ -1,6 +1,7 @@
 /** Runs the steps that call a provider. A provider's failure makes the run incomplete, but does not fail it. */
 import { KeyRefused, RecordsError } from '../../workflow/records.ts'
-import { BudgetSpent, outOfTime } from './client.ts'
+import { outOfTime } from '../schedule/due.ts'
+import { BudgetSpent } from './client.ts'
 import type { KeyFindings } from './key-findings.ts'
 
 const interrupted = 'it was interrupted: the next run continues from here'

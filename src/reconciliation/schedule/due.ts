@@ -3,8 +3,14 @@ import { literal } from '../../postgres/literal.ts'
 import type { ConfiguredSource } from '../../providers/known-source.ts'
 import { noRecords } from '../../workflow/records.ts'
 import type { ApiSource } from '../provider/sources.ts'
-import { runDueCondition } from './run-records.ts'
 import type { ReconcileConfig } from '../settings.ts'
+
+/** The error of a run that ended only because its time was up. */
+export const outOfTime = 'the time budget ran out: the next run continues from here'
+
+export const heartbeatMs = 5000
+/** A run without a heartbeat for this long counts as dead. A mistake only costs duplicate requests. */
+export const silentMs: number = 4 * heartbeatMs
 
 export interface ChecksWithoutApi {
   /** Whether a feature's checks must run for this source even if no source has an API. */
@@ -24,6 +30,13 @@ export function reconcileCondition(
     return [runDueCondition(s, name, reconcile.everyMs), ...(resumes ? [isUnfinished] : [])]
   })
   return conditions.join(' or ') || 'false'
+}
+
+/** SQL that is true when `openDueRun` has a run to start or an abandoned run to end. */
+function runDueCondition(schema: string, source: string, everyMs: number): string {
+  const runs = `select from ${schema}reconciliation_runs where source = ${literal(source)}`
+  return `not exists (${runs} and how <> 'range' and started_at > now() - ${everyMs} * interval '1 millisecond')
+    or exists (${runs} and state = 'running' and seen_at < now() - ${silentMs} * interval '1 millisecond')`
 }
 
 /** The app's rows are compared with the ledger even if no source has an API. */

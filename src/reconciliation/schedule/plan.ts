@@ -1,7 +1,7 @@
 /** What a run over one source still has to read and compare, given what its earlier invocations did. */
 import type { RunDeps } from '../run-deps.ts'
 import type { SeenRecords } from '../compare/seen-records.ts'
-import { outOfTime } from '../provider/client.ts'
+import { outOfTime } from './due.ts'
 import type { ApiSource } from '../provider/sources.ts'
 import type { Steps } from '../provider/steps.ts'
 import { retryTransient } from '../retry-transient.ts'

@@ -3,11 +3,7 @@ import { randomUUID } from 'node:crypto'
 import type { Database } from '../../postgres/executor.ts'
 import type { Coverage } from '../scan/coverage.ts'
 import type { RunTrigger, RunReport } from '../report.ts'
-import { literal } from '../../postgres/literal.ts'
-
-export const heartbeatMs = 5000
-/** A run without a heartbeat for this long counts as dead. A mistake only costs duplicate requests. */
-const silentMs = 4 * heartbeatMs
+import { silentMs } from './due.ts'
 
 export interface NewRun {
   readonly source: string
@@ -43,13 +39,6 @@ export async function openDueRun(
   const opened = await insertRun(db, { ...run, how }, everyMs)
   if (opened !== null && how === 'deep') await dropOldRuns(db, run.source)
   return opened
-}
-
-/** SQL that is true when {@link openDueRun} has a run to start or an abandoned run to end. */
-export function runDueCondition(schema: string, source: string, everyMs: number): string {
-  const runs = `select from ${schema}reconciliation_runs where source = ${literal(source)}`
-  return `not exists (${runs} and how <> 'range' and started_at > now() - ${everyMs} * interval '1 millisecond')
-    or exists (${runs} and state = 'running' and seen_at < now() - ${silentMs} * interval '1 millisecond')`
 }
 
 async function insertRun(

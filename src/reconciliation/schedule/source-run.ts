@@ -13,7 +13,8 @@ import { retryTransient } from '../retry-transient.ts'
 import { Coverage } from '../scan/coverage.ts'
 import { MalformedRecords } from '../scan/malformed-records.ts'
 import { RunPlan } from './plan.ts'
-import { closeRun, heartbeatMs, touchRun, type OpenedRun, type RunCounts } from './run-records.ts'
+import { heartbeatMs } from './due.ts'
+import { closeRun, touchRun, type OpenedRun, type RunCounts } from './run-records.ts'
 
 export class SourceRun {
   readonly runId: string
