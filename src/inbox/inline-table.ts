@@ -23,13 +23,6 @@ export function createTableSql(table: string): string {
 )`
 }
 
-// `if not exists` looks only in the search path's first schema. For a role named hookledger, `migrate` changes which
-// that is, and a second, empty table there would hide every stored id.
-/** The statement that creates the default table of `createInline`, unless the search path has one. */
-export const inlineTableSql: string = `do $$ begin if to_regclass('${defaultTable}') is null then
-${createTableSql(defaultTable)};
-end if; end $$`
-
 /** @throws HookledgerError HKL_CONFIG_INVALID unless it is a plain name, with or without a schema */
 export function quotedTable(name: string): string {
   if (typeof name === 'string' && /^(?:[a-z_]\w{0,62}\.)?[a-z_]\w{0,62}$/i.test(name))

@@ -2,7 +2,7 @@
 export { createInline, type Inline } from './inline.ts'
 export type { InlineOptions } from './options.ts'
 export type { InlineResult } from './run-event.ts'
-export { inlineTableSql } from '../inbox/inline-table.ts'
+export { inlineTableSql } from './table-sql.ts'
 export { handle, type HandlerInput } from '../config/handle.ts'
 export { HookledgerError, PermanentError, RetryAfter } from '../core/errors.ts'
 export { notOurs } from '../workflow/resolution.ts'

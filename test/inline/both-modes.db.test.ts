@@ -2,7 +2,7 @@ import { drizzle } from 'drizzle-orm/node-postgres'
 import { handle, joinable, notOurs, PermanentError } from 'hookledger'
 import { inlineTableSql } from 'hookledger/inline'
 import { kysely } from 'hookledger/kysely'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished } from 'vitest'
 import { diagnoseInlineTable } from '../../src/maintenance/inline-check.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import { runUpkeep } from '../../src/maintenance/upkeep.ts'
@@ -107,6 +107,14 @@ describe.each(['inline', 'engine'])('a handler in the mode %s', (mode) => {
     await result(run, end === ignore ? {} : { limits: { watchdogMs: 1000 } })
     await expect(add(kept, 'late')).rejects.toThrow(message)
   })
+})
+
+it('creates one table for a second app, also if its processes start together', async () => {
+  await scene.pool.query('create schema second')
+  onTestFinished(() => scene.pool.query('drop schema second cascade'))
+  const start = `set local search_path = second, public; ${inlineTableSql}; select pg_sleep(0.1)`
+  await Promise.all([1, 2, 3].map(() => scene.pool.query(start)))
+  expect(await scene.column('select event_id from second.hookledger_events')).toEqual([])
 })
 
 describe('moving up', () => {
