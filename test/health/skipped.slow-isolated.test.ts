@@ -91,6 +91,7 @@ it('offers no sale again that was served by hand, unless that is taken back', as
       return (await post('/takings/confirm', { sales, reason: 'checked' })).results[0].result
     })
   expect(await offerAfter('handled', 'other_app', 'unanswered')).toBe('not_offered')
+  expect(await offerAfter('unanswered', 'other_app')).toBe('not_offered')
   expect(await offerAfter('unanswered')).toBe('fulfilled')
 })
 

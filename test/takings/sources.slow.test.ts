@@ -1,7 +1,7 @@
 /** Counts and the owner's answers, where a source is renamed or shares its accounts with another. */
 import { stripe } from 'hookledger'
 import { describe, expect, it } from 'vitest'
-import { confirmSales, saleOf } from '../../src/operator/takings/confirm.ts'
+import { confirmSales, findSale, saleOf } from '../../src/operator/takings/confirm.ts'
 import { listLines } from '../../src/operator/takings/lines.ts'
 import { listSkipped, markGroup } from '../../src/operator/takings/skipped.ts'
 import { takingsHeadline } from '../../src/takings/headline.ts'
@@ -31,11 +31,11 @@ describe.each([
   ['renamed', (access) => ({ cards: stripe(access) })],
   ['repeated', (access) => ({ stripe: stripe(access), cards: stripe(access) })],
 ])('a source that is %s', (how, sourcesOf) => {
-  it('does not offer a sale again that was served by hand', async () => {
+  it.each(['handled', 'other_app'])('does not offer a sale that is marked %s', async (answer) => {
     const shop = await openDeclining()
     const { id } = shop.buy()
     await shop.deliver().then(() => reconcile(shop))
-    expect(await mark(shop, 'stripe:price_ebook', 'handled')).toBe(true)
+    expect(await mark(shop, 'stripe:price_ebook', answer)).toBe(true)
     await shop.deploy({}, { sources: sourcesOf(shop.access) })
     const offered = [{ sale: id, source: 'cards', account: null }]
     expect(await confirmSales(shop.parts, offered, by)).toMatchObject([{ result: 'not_offered' }])
@@ -58,6 +58,17 @@ describe.each([
       sales.map((sale) => `${sale} fulfilled`).sort(),
     )
     expect(await shop.rows('select from shop.delivered')).toHaveLength(2)
+  })
+
+  it('offers a declined sale by its id', async () => {
+    const shop = await openDeclining()
+    const { id } = shop.buy()
+    await shop.deliver().then(() => reconcile(shop))
+    await shop.deploy({}, { sources: sourcesOf(shop.access) })
+    await reconcile(shop)
+    const offered = [await findSale(shop.parts, id)]
+    expect(await confirmSales(shop.parts, offered, by)).toMatchObject([{ result: 'fulfilled' }])
+    expect(await shop.rows('select from shop.delivered')).toHaveLength(1)
   })
 
   if (how === 'repeated') return

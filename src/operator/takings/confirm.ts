@@ -34,7 +34,9 @@ export function saleOf({ sale, payment, id, source, account }: TakingsLine): Sal
 export async function findSale(parts: HookledgerParts, id: string): Promise<SaleToConfirm> {
   const db = parts.database()
   const { items } = await listLines(db, { id, limit: 50 })
-  const line = items.find((each) => each.id === id) ?? items[0]
+  // A renamed source leaves lines under its former name, which cannot be offered.
+  const current = items.filter(({ source }) => parts.config.orders?.sources.has(source))
+  const line = current.find((each) => each.id === id) ?? current[0] ?? items[0]
   if (line !== undefined) return saleOf(line)
   const { sale, source, account = null } = (await findDeclined(db, id)) ?? {}
   if (sale !== undefined && source != null) return { sale, source, account }
@@ -88,15 +90,18 @@ async function confirmSale(
 ): Promise<Omit<ConfirmedSale, 'sale'>> {
   if (!parts.config.orders?.sources.has(source))
     return { result: 'not_offered', detail: `orders has no source "${source}"` }
-  const handled = await db.query({
+  const [mark] = await db.query<{ state: string }>({
     // The mark can be under the source's former name, or under another source on the same account.
     // Those are unknown before the source's first run, so any mark of this id counts then.
-    text: `select from ${db.schema}skipped_sales k left join ${db.schema}takings_sources t on t.source = $1
+    text: `select k.state from ${db.schema}skipped_sales k left join ${db.schema}takings_sources t on t.source = $1
       where (t.source is null or k.source = $1 or k.source_id = any (t.own_ids || t.former_ids))
-        and k.state = 'handled' and $2 = any (k.objects || k.sale)`,
+        and k.state in ('handled', 'other_app') and $2 = any (k.objects || k.sale)`,
     values: [source, id],
   })
-  if (handled.length > 0) return { result: 'not_offered', detail: 'it is marked as served by hand' }
+  if (mark !== undefined) {
+    const answer = mark.state === 'handled' ? 'served by hand' : "another app's"
+    return { result: 'not_offered', detail: `it is marked as ${answer}` }
+  }
   // `confirm` reports a failure as `pending`, and only its signal has the cause.
   let cause = 'it is not paid or not decided yet'
   const stop = parts.signals.on('worker.loop.failed', ({ loop, message }) => {
