@@ -13,7 +13,7 @@ import {
   type ConfigurationVersion,
   type Registered,
 } from '../ledger/register.ts'
-import { registerShadows } from '../ledger/shadow.ts'
+import { registerShadows } from '../ledger/register-shadows.ts'
 import { registerDestinations } from '../outbox/destination-row.ts'
 import { createOutboxPort } from '../outbox/outbox-port.ts'
 import { requireHealthy } from '../postgres/schema/doctor.ts'
