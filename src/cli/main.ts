@@ -22,8 +22,8 @@ for (const stream of [process.stdout, process.stderr]) {
 
 // Node advises "type": "module" when it loads the configuration, which would break a CommonJS app.
 for (const print of process.listeners('warning'))
-  process.off('warning', print).on('warning', (warning: NodeJS.ErrnoException) => {
-    if (warning.code !== 'MODULE_TYPELESS_PACKAGE_JSON') print(warning)
+  process.off('warning', print).on('warning', (warning: Error) => {
+    if (!warning.message.includes('"type": "module"')) print(warning)
   })
 
 const exitCode =

@@ -1,5 +1,5 @@
 /** The packed package under the dependency versions, bundlers and runtimes that applications have. */
-import { rmSync } from 'node:fs'
+import { readFileSync, rmSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { build } from 'esbuild'
 import { bundleBudgetMb, bundleMb } from '../../bench/quiet-day/bundle.ts'
@@ -111,6 +111,22 @@ describe('with the newest pg and stripe', () => {
     for (const node of ['node', node24()])
       expect(await project.run([node, ...status], env)).toContain('mail p')
     rmSync(join(project.dir, folder), { recursive: true })
+  })
+
+  it.each(['commonjs', undefined])('prints no warning in a package of type %s', async (type) => {
+    onTestFinished(() => rmSync(join(project.dir, 'typed'), { recursive: true }))
+    const config = `import { createHookledger, stripe } from 'hookledger'
+      process.emitWarning('from the app')
+      export default createHookledger({ sources: { stripe: stripe({ signingSecrets: ['${secret}'] }) } })`
+    project.write('typed/package.json', { type })
+    const env = { DATABASE_URL: (await openDatabase()).url, NODE_REDIRECT_WARNINGS: 'typed/log' }
+    for (const file of ['typed/config.ts', 'typed/config.js']) {
+      project.write(file, config)
+      for (const node of ['node', node24()])
+        await project.run([node, 'node_modules/.bin/hookledger', 'status', '--config', file], env)
+    }
+    const log = readFileSync(join(project.dir, 'typed/log'), 'utf8')
+    expect(log.match(/Warning: .*/g)).toEqual(Array(4).fill('Warning: from the app'))
   })
 
   it('runs the output of init with .env, and compiles it and the examples on TypeScript 5 and 6', async () => {
