@@ -1,4 +1,5 @@
 /** Where a life of orders is played. Its Hookledger has hooks of its own, and Stripe's books judge what they saw. */
+import { setTimeout as sleep } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
 import type Stripe from 'stripe'
 import { partsOf } from '../../hookledger.ts'
@@ -180,6 +181,8 @@ export class OrderStage extends Stage {
       (outcome === 'reported' && this.findings.length > 0)
     this.#isReconciling = true
     // A run reads only whole seconds that have passed, and Stripe's clock may be ahead.
+    // A life without a payment needs only one run, so even the first must cover it.
+    await sleep(1010 - (Date.now() % 1000))
     await poll(Math.min(30, this.options.eventSeconds + 3), async () => {
       const { runs } = await this.app.reconcile()
       if (runs[0]?.error) throw new Error(`reconciliation failed: ${runs[0].error}`)

@@ -211,6 +211,13 @@ test("lives hold and replay if the account's list omits the charges of a test cl
   expect([troubles(report), troubles(replayed.report), report.ok]).toEqual([[], [], true])
 })
 
+test('a life without a payment is reconciled through its last second', async () => {
+  const shop = await openShop()
+  const { recording } = await play(shop, { only: ['failed-debit'] })
+  const [, end] = /\/v1\/payment_intents\?[^"]*created%5Blt%5D=(\d+)/.exec(recording())
+  expect(Number(end)).toBeGreaterThan(shop.double.all('payment_intent')[0].created)
+})
+
 test('an error of the database quotes no request', async () => {
   const check = vi
     .spyOn(OrderStage.prototype, 'check')
