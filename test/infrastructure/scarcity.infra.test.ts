@@ -25,11 +25,15 @@ function limit(pids: readonly number[], what: string): void {
   for (const pid of pids) execFileSync(prlimit, ['--pid', String(pid), what])
 }
 
-/** Node 24 can serve the usual traffic with the memory that it already has. */
-function sendLargeBodies(port) {
-  const request = { method: 'POST', body: Buffer.alloc(900_000), signal: AbortSignal.timeout(5000) }
-  const send = () => fetch(`http://127.0.0.1:${port}/webhooks/stripe`, request)
-  return Promise.allSettled(Array.from({ length: 100 }, send))
+/** A finished request frees its memory for the next, so these bodies never end. */
+function holdLargeBodies(port) {
+  const head = `POST /webhooks/stripe HTTP/1.1\r\nhost: shop\r\ncontent-length: 1000000\r\n\r\n`
+  const start = Buffer.from(head.padEnd(900_000))
+  for (let count = 0; count < 100; count++) {
+    const socket = connect(port, '127.0.0.1').on('error', () => {})
+    socket.write(start)
+    add(() => socket.destroy())
+  }
 }
 
 describe('receivers', () => {
@@ -68,7 +72,9 @@ describe('receivers', () => {
       const pids = ready.map(({ pid }) => pid)
       // no more of it than they have: the next piece that is asked for is refused
       limit(pids, '--as=1000000:1000000')
-      await sendLargeBodies(shop.frontPort)
+      for (const { name } of ready) holdLargeBodies(shop.fleet.portOf(name))
+      const survivors = () => shop.fleet.pids('receive').filter((pid) => pids.includes(pid))
+      await expect.poll(survivors, { timeout: 30_000 }).toEqual([])
     }
     const result = await life
     await shop.fleet.ready(60_000)
