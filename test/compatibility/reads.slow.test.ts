@@ -36,7 +36,7 @@ function isRounding(line) {
   return Date.parse(before) - Date.parse(after) === 1
 }
 
-it('returns the JSON and CSV of releases 0.2.0 to 0.8.0 from every read command and GET route', async () => {
+it('returns the JSON and CSV of releases 0.2.0 to 0.9.0 from every read command and GET route', async () => {
   const fixture = await createBillingFixture()
   onTestFinished(fixture.close)
   // The shadow comparison skips orders that changed in the last minute.
@@ -54,6 +54,7 @@ it('returns the JSON and CSV of releases 0.2.0 to 0.8.0 from every read command 
   const sixth = await read((await checkOutRelease('0.6.0')).released, '0.6.0')
   const seventh = await read((await checkOutRelease('0.7.0')).released, '0.7.0')
   const eighth = await read((await checkOutRelease('0.8.0')).released, '0.8.0')
+  const ninth = await read((await checkOutRelease('0.9.0')).released, '0.9.0')
   const now = await read(current, 'current')
   const plans = Object.entries(second).filter(([name]) => name.startsWith('repair plan '))
   expect(plans.filter(([, { error }]) => error === undefined)).not.toEqual([])
@@ -63,5 +64,6 @@ it('returns the JSON and CSV of releases 0.2.0 to 0.8.0 from every read command 
   expect.soft(changedReads(fifth, now, reworded)).toEqual([])
   expect.soft(changedReads(sixth, now, reworded)).toEqual([])
   expect.soft(changedReads(seventh, now, reworded)).toEqual([])
+  expect.soft(changedReads(ninth, now, [])).toEqual([])
   expect(changedReads(eighth, now, correctedLast).filter((line) => !isRounding(line))).toEqual([])
 }, 600_000)

@@ -77,7 +77,9 @@ async function finishSales({ stripe, env, pool, column }, held, directory = curr
   expect(await column(open)).toEqual([])
 }
 
-it.each(['0.7.0', '0.8.0'])('migrates %s whole, and finishes each sale once', async (version) => {
+const sellers = ['0.7.0', '0.8.0', '0.9.0']
+
+it.each(sellers)('migrates %s whole, and finishes each sale once', async (version) => {
   const shop = await leaveSales(version)
   const everyRow = await rowReader(shop.pool)
   const before = await everyRow()
@@ -87,9 +89,12 @@ it.each(['0.7.0', '0.8.0'])('migrates %s whole, and finishes each sale once', as
   await finishSales(shop, ['held'])
 })
 
-it('finishes the sales of 0.8.0 once after a rollback to 0.7.0', async () => {
-  const { released } = await checkOutRelease('0.7.0')
-  await finishSales(await leaveSales('0.8.0'), ['held'], released)
+it.each([
+  ['0.8.0', '0.7.0'],
+  ['0.9.0', '0.8.0'],
+])('finishes the sales of %s once after a rollback to %s', async (from, to) => {
+  const { released } = await checkOutRelease(to)
+  await finishSales(await leaveSales(from), ['held'], released)
 })
 
 it.each(['with', 'without'])('loses none in a rollback to 0.6.0 %s orders', async (word) => {

@@ -47,7 +47,9 @@ function playDay(stripe) {
   return plain.payment_intent
 }
 
-it.each(['0.7.0', '0.8.0'])('explains 30 days of sales and declines of %s', async (version) => {
+const sellers = ['0.7.0', '0.8.0', '0.9.0']
+
+it.each(sellers)('explains 30 days of sales and declines of %s', async (version) => {
   const { released } = await checkOutRelease(version)
   const database = await createTestDatabase()
   onTestFinished(database.drop)
@@ -99,10 +101,11 @@ it.each(['0.7.0', '0.8.0'])('explains 30 days of sales and declines of %s', asyn
   const [failing] = payments.map((paymentIntent) => stripe.refund({ paymentIntent, amount: 100 }))
   stripe.cancelRefund(stripe.refund({ paymentIntent: payments[1], status: 'pending' }).id)
   await deliver()
-  // Two smaller refunds make up for one that has failed.
+  // Before 0.9.0, two smaller refunds made up for one that had failed.
+  const amends = ['0.7.0', '0.8.0'].includes(version) ? [40, 60] : [100]
   stripe.failRefund(failing.id)
   agoMs -= 60_000
-  for (const amount of [40, 60]) stripe.refund({ paymentIntent: payments[0], amount })
+  for (const amount of amends) stripe.refund({ paymentIntent: payments[0], amount })
   await deliver('count')
   await pool.query(
     `update workflow_versions set first_registered_at = now() - interval '29.5 days'`,
@@ -128,7 +131,7 @@ it.each(['0.7.0', '0.8.0'])('explains 30 days of sales and declines of %s', asyn
     counts: {
       payment: { served: 15, declined: 9, other_app: 3, waiting: 0, unexplained: 0 },
       sale: { served: 21, declined: 12, other_app: 3, waiting: 0, unexplained: 0 },
-      refund: { recorded: 6 },
+      refund: { recorded: 4 + amends.length },
     },
   })
 })

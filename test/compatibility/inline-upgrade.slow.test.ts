@@ -1,0 +1,27 @@
+/** The table of inline handlers belongs to the app, so no migration can change its columns or its keys. */
+import { expect, it, onTestFinished } from 'vitest'
+import { createTestDatabase } from '../support/test-database.ts'
+import { checkOutRelease, current, runIn, runShopCli } from './released.ts'
+
+it.each(['inline', 'stored'])('runs the events of 0.9.0 once, %s and back', async (mode) => {
+  const { released } = await checkOutRelease('0.9.0')
+  const database = await createTestDatabase()
+  onTestFinished(database.drop)
+  const pool = database.pool()
+  const credited = async () =>
+    (await pool.query('select id from credited order by 1')).rows.map(({ id }) => id)
+  const run = (directory, ...args) =>
+    runIn(directory, ['test/compatibility/inline-app.js', ...args], { DATABASE_URL: database.url })
+
+  expect(await run(released, 'inline', 'evt_done')).toBe('200 ')
+  expect(await run(released, 'throws', 'evt_failed')).toBe('503 ')
+  await expect(run(released, 'dies', 'evt_killed')).rejects.toMatchObject({ signal: 'SIGKILL' })
+  expect(await credited()).toEqual(['evt_done'])
+
+  if (mode === 'stored') await runShopCli(current, database.url, 'migrate')
+  const all = ['evt_done', 'evt_failed', 'evt_killed']
+  expect(await run(current, mode, ...all)).toBe('200 200 200 ')
+  expect(await credited()).toEqual(all)
+  expect(await run(released, 'inline', ...all)).toBe('200 200 200 ')
+  expect(await credited()).toEqual(all)
+})

@@ -1,0 +1,55 @@
+/** The owner's answers about skipped sales in a database of release 0.9.0 still hold. */
+import { createStripeDouble, serveStripeDouble } from 'hookledger/testing'
+import { expect, it, onTestFinished } from 'vitest'
+import { createTestDatabase } from '../support/test-database.ts'
+import { secret } from './app.ts'
+import { pricedTables } from './priced-shop.ts'
+import { checkOutRelease, current, rowReader, runCliIn } from './released.ts'
+import { remoteEnv, startRemoteApp } from './remote-app.ts'
+
+const config = ['--config', 'test/compatibility/remote.config.js']
+const prices = ['price_handled', 'price_open']
+
+it('serves the buyer who still waits, and not the one who was served by hand', async () => {
+  const { released } = await checkOutRelease('0.9.0')
+  const database = await createTestDatabase()
+  onTestFinished(database.drop)
+  const stripe = createStripeDouble({ signingSecret: secret, clock: () => Date.now() - 600_000 })
+  const served = await serveStripeDouble(stripe)
+  onTestFinished(() => served.close())
+  const source = { signingSecrets: [secret], apiKey: 'sk_test_a', apiBase: served.url }
+  const declining = remoteEnv(database.url, { source, prices: [] })
+  const selling = remoteEnv(database.url, { source, prices })
+  const pool = database.pool({ options: '-c search_path=hookledger' })
+  const buy = (price) => {
+    stripe.createPrice({ id: price, unitAmount: 4900 })
+    const { id } = stripe.createSession({ lines: [{ price }] })
+    return stripe.hold(() => stripe.completeSession(id, { email: `${price}@example.com` })).events
+  }
+
+  await pool.query(pricedTables)
+  await runCliIn(released, ['migrate', ...config], declining)
+  await pool.query(`update installation set created_at = now() - interval '1 hour'`)
+  const old = startRemoteApp(released, declining)
+  await old.call('receive', prices.flatMap(buy))
+  await old.call('runOnce')
+  expect(await old.call('reconcile')).toEqual([null])
+  await old.kill()
+  const mark = ['takings', 'mark', 'stripe:price_handled', '--as', 'handled']
+  await runCliIn(released, [...mark, ...config], declining)
+
+  const everyRow = await rowReader(pool)
+  const before = await everyRow()
+  await runCliIn(current, ['migrate', ...config], selling)
+  const after = new Set(await everyRow())
+  expect(before.filter((row) => !after.has(row))).toEqual([])
+
+  const confirming = runCliIn(current, ['takings', 'confirm', '--all', ...config], selling)
+  await expect(confirming).rejects.toMatchObject({
+    code: 1,
+    stdout: expect.stringMatching(/marked as served by hand[^]+1 of 2 sales fulfilled/),
+  })
+  expect(await startRemoteApp(current, selling).call('reconcile')).toEqual([null])
+  const { rows } = await pool.query('select email from public.sold')
+  expect(rows).toEqual([{ email: 'price_open@example.com' }])
+})
