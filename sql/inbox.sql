@@ -246,3 +246,37 @@ begin
     order by started_at desc limit 100 for update skip locked));
   return 'taken';
 end $$;
+
+-- Like `open_batch`, for only the first of the marked events that follows this key and is not locked.
+create or replace function /* schema */open_event(batch uuid, after_key bigint)
+returns table (event_key text, received_on text, attempts text, deadline_ms text, waits_for text, overdue text,
+  source_id text, event_id text, event_type text, via text, received_ms text, occurred_ms text, finished text,
+  decision_id text, body text)
+language plpgsql volatile security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set plan_cache_mode = force_generic_plan rows 1 as $$
+#variable_conflict use_column
+declare
+  keys bigint[];
+  k /* schema */inbox_ready;
+begin
+  delete from /* schema */inbox_batches where batch_id = batch returning event_keys into keys;
+  -- The keys are sorted. One range costs less than a descent of the index for each key.
+  select * into k from /* schema */inbox_ready
+  where event_key between greatest(after_key + 1, keys[1]) and keys[cardinality(keys)] and array_position(keys, event_key) > 0
+  order by event_key limit 1 for update skip locked;
+  if not found then
+    return;
+  end if;
+  return query
+  select k.event_key::text, k.received_on::text, k.attempts::text, floor(extract(epoch from k.deadline_at) * 1000)::text,
+    k.waits_for, k.overdue::text, e.source_id::text, e.event_id, e.event_type, e.via,
+    floor(extract(epoch from e.received_at) * 1000)::bigint::text,
+    floor(extract(epoch from e.occurred_at) * 1000)::bigint::text,
+    e.finished::text, nextval('/* schema */ledger_decisions_decision_id_seq'::regclass)::text,
+    case when not e.finished then (select encode(p.body, 'hex') from /* schema */payloads p
+      where p.event_key = k.event_key and p.received_on = k.received_on and octet_length(p.body) <= 16384) end
+  from (select) one left join (
+    select i.source_id, i.event_id, i.event_type, i.via, i.received_at, i.occurred_at,
+      exists (select from /* schema */ledger_decisions d where d.event_key = k.event_key and d.final) as finished
+    from /* schema */inbox_events i where i.event_key = k.event_key offset 0) e on true;
+end $$;

@@ -204,9 +204,9 @@ async function delaySuspects(db: Database, keys: readonly bigint[]): Promise<voi
 }
 
 function recordingClaims(ctx: WorkContext, claimed: bigint[]): WorkContext {
-  const onClaimed: OnClaimed = (keys, hasMore) => {
+  const onClaimed: OnClaimed = (keys, backlog) => {
     claimed.push(...keys)
-    ctx.onClaimed?.(keys, hasMore)
+    ctx.onClaimed?.(keys, backlog)
   }
   return { ...ctx, onClaimed }
 }

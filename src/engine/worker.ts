@@ -14,6 +14,7 @@ import { hasBilling } from '../workflow/registry.ts'
 import type { RunReport } from './batch-report.ts'
 import type { WorkContext } from './batch.ts'
 import { suspectCondition } from './claim/claim.ts'
+import { SpareMarkers } from './claim/spare-markers.ts'
 import { runSuspect } from './recover-batch.ts'
 import { Scan } from './schedule/scan.ts'
 import { adoptDeadBatches } from './upkeep/crashed-batches.ts'
@@ -92,7 +93,11 @@ export function createWorker(parts: WorkerParts, options: WorkerOptions): Worker
       wakeClaims()
     },
     wake,
-    stop: (timeoutMs) => within(timeoutMs, Promise.all(loops.map((loop) => loop.stop()))),
+    stop: (timeoutMs) =>
+      within(
+        timeoutMs,
+        Promise.all(loops.map((loop) => loop.stop())).then(() => shared.markers.discard()),
+      ),
   }
 }
 
@@ -113,6 +118,7 @@ class SharedWork {
   readonly parts: WorkerParts
   readonly gate: Gate = new Gate()
   readonly scan: Scan
+  readonly markers: SpareMarkers
   /** Whether the last work was announced in this process, and not found by polling. */
   isAnnounced: boolean = false
   /** Whether the periodic jobs have not run since the start, or since an event was processed. */
@@ -127,7 +133,14 @@ class SharedWork {
   ) {
     this.parts = parts
     const work = { ...parts.work, db: withOptions(parts.work.db, { handOver: parts.handOver }) }
-    this.scan = new Scan(work, onFull, hasUserSql(work.registry), options.hasUrgentLoop)
+    this.markers = new SpareMarkers(parts.work)
+    this.scan = new Scan(
+      work,
+      onFull,
+      hasUserSql(work.registry),
+      options.hasUrgentLoop,
+      this.markers,
+    )
     this.#watch = options.watch
   }
 

@@ -8,6 +8,8 @@
  *   marker reserves nothing: another worker may lock its events first, and then runs them instead.
  * - The batch's transaction calls `open_batch` (sql/inbox.sql), which deletes the marker and takes the locks
  *   that count. If the process dies, the marker reappears, and `upkeep/crashed-batches.ts` finds it.
+ *
+ * In a backlog of lone events, `spare-markers.ts` takes the first step for many claims at once.
  */
 import type { Limits } from '../../core/limits.ts'
 import type { Settings, Statement } from '../../postgres/executor.ts'
@@ -56,8 +58,8 @@ function trustedServer({ reading }: ClaimContext, selection: Selection): string 
   return last !== undefined && performance.now() - last.at < trustedMs ? last.server : ''
 }
 
-/** Receives the keys as soon as any are locked, and whether the ready list goes on after them. */
-export type OnClaimed = (keys: readonly bigint[], hasMore: boolean) => void
+/** Receives the keys as soon as any are locked, and how many events at most are ready after them. */
+export type OnClaimed = (keys: readonly bigint[], backlog: number) => void
 
 interface ClaimHooks extends Pick<TransactionOptions, 'beforeCommit' | 'afterCommit'> {
   readonly onClaimed?: OnClaimed | undefined
@@ -79,7 +81,7 @@ async function claimOnce<T>(
   work: (tx: Executor, claimed: ClaimedBatch) => Promise<T>,
 ): Promise<T | null> {
   const { db } = ctx
-  const marker = randomUUID()
+  const marker = (selection.kind === 'next' && selection.marker) || randomUUID()
   const deleteMarker = `delete from ${db.schema}inbox_batches where batch_id =`
   const budget = new BodyBudget(ctx.reading)
   const [trusted, at] = [trustedServer(ctx, selection), performance.now()]
@@ -93,7 +95,7 @@ async function claimOnce<T>(
     const rows = locked.map(({ row }) => row)
     onClaimed?.(
       rows.map(({ key }) => key),
-      locked[0].stored.last_key !== String(rows.at(-1)?.key),
+      Number(locked[0].stored.last_key) - Number(rows.at(-1)?.key),
     )
     const { open, unread } = await readClaimed(db, tx, locked, ctx.reading, budget)
     const unfinished = new Set([...open.map(({ row }) => row.key), ...unread])
@@ -131,24 +133,36 @@ function markAndLock(
     !hasBilling(registry) &&
     [...registry.workflows.values()].some(({ builtIn }) => builtIn?.feature === 'orders')
   const settings = { ...claimSettings(limits), ...(keepsPlans && genericPlans) }
-  const { text, values = [], repeated = false } = claimStatement(schema, selection)
-  const mark = `insert into ${schema}inbox_batches (batch_id, event_keys, alone, worker)
-    select $${values.length + 1}::uuid, array_agg(event_key), ${selection.kind === 'suspect'}, $${values.length + 2}::text
-    from (${text}) c having count(*) > 0`
+  const isMarked = selection.kind === 'next' && selection.marker !== undefined
   const server = `concat_ws(' ', pg_postmaster_start_time(), current_database(), '${schema}installation'::regclass::oid)`
   const lock = `select ${claimedColumns(schema, reading)},
     (select max(event_key)::text from ${schema}inbox_ready) as last_key,
     (select ${server}) as server,
     (select case when ${server} = $4::text then 'true' else ${schema}is_known_database($2::uuid, $3::bigint)::text end) as is_same_database
-    from ${schema}open_batch($1::uuid) b`
+    from ${schema}${isMarked ? 'open_event($1::uuid, $5::bigint)' : 'open_batch($1::uuid)'} b`
   const confirmed = restore.confirmed(installationId)
-  const lockValues = [marker, confirmed.mark, confirmed.beat, trusted]
+  const lockValues = [
+    marker,
+    confirmed.mark,
+    confirmed.beat,
+    trusted,
+    ...(isMarked ? [String(selection.after)] : []),
+  ]
+  const locking = {
+    settings,
+    statement: { text: lock, values: lockValues, repeated: true, isPublic: true },
+  }
+  if (isMarked) return [locking]
+  const { text, values = [], repeated = false } = claimStatement(schema, selection)
+  const mark = `insert into ${schema}inbox_batches (batch_id, event_keys, alone, worker)
+    select $${values.length + 1}::uuid, array_agg(event_key), ${selection.kind === 'suspect'}, $${values.length + 2}::text
+    from (${text}) c having count(*) > 0`
   return [
     {
       settings: { ...settings, ...genericPlans },
       statement: { text: mark, values: [...values, marker, worker], repeated, isPublic: true },
     },
-    { settings, statement: { text: lock, values: lockValues, repeated: true, isPublic: true } },
+    locking,
   ]
 }
 

@@ -11,6 +11,7 @@ import { keyedSettings, setConfig } from '../../postgres/keyed-plans.ts'
 import { hasBilling } from '../../workflow/registry.ts'
 import type { RunReport } from '../batch-report.ts'
 import type { WorkContext } from '../batch.ts'
+import type { SpareMarkers } from '../claim/spare-markers.ts'
 import { runBatch, runCooled } from '../recover-batch.ts'
 import type { Turn } from '../shared/turn.ts'
 import { OrderQueue } from './arrival-order.ts'
@@ -40,6 +41,7 @@ interface Scanned {
 export class Scan {
   readonly #ctx: WorkContext
   readonly #onFull: (() => void) | undefined
+  readonly #markers: SpareMarkers | undefined
   readonly #size: BatchSize
   readonly #urgentLimit: number
   readonly #queue = new OrderQueue()
@@ -50,6 +52,8 @@ export class Scan {
   #owesScan = false
   #rankedTurns = 0
   #after = -1n
+  /** How many events at most followed the last claim. */
+  #backlog = 0
   #wrappedAt = performance.now()
 
   /**
@@ -57,8 +61,15 @@ export class Scan {
    * because there may be work for another loop.
    * `startSmall` claims events one by one until it is known how many have a function.
    * `hasUrgentLoop` means that another loop calls `nextUrgent`.
+   * `markers` needs a process that lives on to delete the unused ones.
    */
-  constructor(ctx: WorkContext, onFull?: () => void, startSmall = false, hasUrgentLoop = false) {
+  constructor(
+    ctx: WorkContext,
+    onFull?: () => void,
+    startSmall = false,
+    hasUrgentLoop = false,
+    markers?: SpareMarkers,
+  ) {
     this.#size = new BatchSize(ctx.limits.workBatch, startSmall)
     // An urgent event with a function must not be postponed behind the backlog.
     this.#urgentLimit = startSmall ? 1 : Math.min(urgentBatch, ctx.limits.workBatch)
@@ -66,6 +77,7 @@ export class Scan {
     this.#rankedFrom = hasBilling(ctx.registry) ? 0 : Infinity
     this.#ctx = ctx
     this.#onFull = onFull
+    this.#markers = markers
   }
 
   /** Whether events are known to be waiting. */
@@ -169,11 +181,14 @@ export class Scan {
         onRows: (rows) => void (isEmpty = rows.length === 0),
       }
     }
-    const selection = { kind: 'next', after, limit, except } as const
+    const isPlain = limit === 1 && except.length === 0 && after !== -1n
+    const marker = isPlain ? await this.#markers?.take(after, this.#backlog) : undefined
+    const selection = { kind: 'next', after, limit, except, marker } as const
     const db = withOptions(ctx.db, { thenRead, withOpening: () => void turn.sent() })
-    const report = await runBatch({ ...ctx, db }, selection, (claimed, hasMore) => {
+    const report = await runBatch({ ...ctx, db }, selection, (claimed, backlog) => {
+      this.#backlog = backlog
       isLone = claimed.length === 1
-      full ||= claimed.length >= limit && hasMore
+      full ||= claimed.length >= limit && backlog > 0
       // other loops of this process go on after what this one has claimed, or start over at the end
       const last = claimed.at(-1) ?? -1n
       if (last > this.#after) this.#after = last
@@ -182,6 +197,12 @@ export class Scan {
       if (full) this.#onFull?.()
     })
     this.#size.claimed(report.claimed.length, report.functions)
+    if (marker !== undefined && report.claimed.length === 0) {
+      // Other workers have taken the marked events, which does not mean that the list has ended.
+      this.#backlog = 0
+      await this.#markers?.discard()
+      return { more: true, report }
+    }
     const hasWrapped = !full && this.#wrap()
     // An idle worker goes on scanning, which finds every class in one claim.
     if (full) this.#owesScan = false

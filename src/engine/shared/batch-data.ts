@@ -144,6 +144,8 @@ export type Selection =
       readonly after: bigint
       readonly limit: number
       readonly except?: readonly bigint[]
+      /** A crash marker that is committed already. The claim takes one of its events. */
+      readonly marker?: string | undefined
     }
   | {
       readonly kind: 'ranked'

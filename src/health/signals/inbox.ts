@@ -26,7 +26,7 @@ export interface InboxSignals {
   /** Unlike `inbox.dead`, this leaves out the events whose finding an operator has dismissed. */
   readonly deadNeedingAction: { readonly count: number; readonly newestAt: number | null }
   readonly decidedAt: number | null
-  /** The batches that have not ended, with the first event of the oldest. */
+  /** The batches that have not ended, with the first unfinished event of the oldest. */
   readonly batch: {
     readonly count: number
     readonly since: number
@@ -89,7 +89,8 @@ export const inboxSignals: SignalSql<InboxSignals> = {
     `(select ${ms('decided_at')} from ${s}ledger_decisions order by decision_id desc limit 1)`,
   batch: (s) =>
     one(`select count(*) over (), ${ms('started_at')} as since, e.id
-      from ${s}inbox_batches b left join ${eventSql(s, 'b.event_keys[1]')} on true order by started_at limit 1`),
+      from ${s}inbox_batches b, lateral (select min(event_key) as key from ${s}inbox_ready where event_key = any (b.event_keys)) r
+      left join ${eventSql(s, 'coalesce(r.key, b.event_keys[1])')} on true order by started_at limit 1`),
   waiting: (s) =>
     one(`select w.count, ${ms('e.received_at')} as since, e.id from (
       select count(*), min(event_key) as key from (

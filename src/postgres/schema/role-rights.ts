@@ -234,7 +234,7 @@ const worker: readonly Right[] = [
   }),
   ...execute('index_customers(integer)', 'resend_operation(uuid, uuid, text, text)'),
   ...execute('watch_ledger(boolean)', 'open_batch(uuid)', 'require_same_row(boolean)'),
-  ...execute('take_handler_key(bigint[])'),
+  ...execute('take_handler_key(bigint[])', 'open_event(uuid, bigint)'),
   ...execute('claimed_events(bigint[])', 'claimed_payloads(bigint[])', 'locked_orders(text[])'),
   ...onTables({
     // events that did not come as a delivery: made from a provider's records, or acts of persons
