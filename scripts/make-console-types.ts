@@ -7,7 +7,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { compile, type JSONSchema } from 'json-schema-to-typescript'
 import { z } from 'zod'
 import { apiRoutes } from '../src/api/routes.ts'
-import { allKinds } from '../src/features/finding-kinds.ts'
+import { allKinds, noteKinds } from '../src/features/finding-kinds.ts'
 
 const file = new URL('../console/src/api.generated.ts', import.meta.url)
 const text = await render()
@@ -38,6 +38,7 @@ async function render(): Promise<string> {
     `export const findingLabels = new Map([\n${Object.entries(allKinds)
       .flatMap(([kind, { label }]) => (label ? `  ${JSON.stringify([kind, label])},\n` : []))
       .join('')}])`,
+    `export const noteKinds: readonly string[] = ${JSON.stringify(noteKinds)}`,
     'export type Api = { [Name in keyof Requests]: Requests[Name] & Responses[Name] }',
     await routeTypes('Requests', ({ params, query, body }) => ({
       params: params ?? typed('Record<string, never>'),

@@ -1,6 +1,7 @@
 /** Everything that billing adds to the generic code, beside its workflows. */
 import type { Feature } from '../app/feature.ts'
 import { accountSource } from '../reconciliation/provider/sources.ts'
+import { noteKindsOf } from '../workflow/kinds/kind.ts'
 import type { AttemptParts } from './calls/action-attempt.ts'
 import { allDestinations } from './calls/action-destinations.ts'
 import { billingChecks } from './checks/checks.ts'
@@ -14,6 +15,7 @@ import { checkListedSubscriptions } from './recovery/listed-subscriptions.ts'
 import { releaseRefunded } from './recovery/refunded-waits.ts'
 import { billingLimits } from './repairs/billing-choices.ts'
 import { lateSaleOf } from './repairs/late-sale.ts'
+import { billingFindingKinds } from './rules/finding-kinds.ts'
 import { registerMeters } from './rules/usage/terms.ts'
 
 /** Its checks also run without a catalogue, because a database keeps the credits and findings of an earlier one. */
@@ -30,6 +32,7 @@ export function billingFeature(parts: AttemptParts & { readonly isDev: boolean }
       run: (setup, check) => each.run({ ...setup, billing }, check),
     })),
     coveredWaits: async (schema, tx) => [...coveredEvents(await readSubjectWaits(schema, tx))],
+    noteKinds: noteKindsOf(billingFindingKinds),
     recover: (setup, run, recovered) => ({
       storable: createCutoverFilter({ ...setup, billing }, run),
       beforeRefresh: () =>

@@ -33,7 +33,7 @@ export function resolveReconcileOptions(
     if (repairableByRule.includes(kind)) continue
     const near = nearest(kind, repairableByRule)
     throw invalid(
-      `autoRepair: a finding of kind "${kind}" needs an operator; these can be repaired automatically: ${repairableByRule.join(', ')}${near === null ? '' : `; did you mean "${near}"?`}`,
+      `autoRepair: a problem of kind "${kind}" needs an operator; these can be repaired automatically: ${repairableByRule.join(', ')}${near === null ? '' : `; did you mean "${near}"?`}`,
     )
   }
   return {

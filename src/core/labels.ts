@@ -19,6 +19,13 @@ export function wordsOf(name: string): string {
   return labels.get(name) ?? name.replaceAll('_', ' ')
 }
 
+/** Stored evidence keeps the words of earlier releases, because a change to it would end a dismissal. */
+export function inPresentWords(stored: string): string {
+  return stored
+    .replace(/\b(dismiss this|its) finding\b/g, '$1 problem')
+    .replace('repair FINDING', 'repair PROBLEM')
+}
+
 /** What the two choices that fulfill an order mean to an owner. */
 export function deliveryLabel(choice: string): string | undefined {
   if (choice === 'accept') return 'Deliver now'

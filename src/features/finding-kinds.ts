@@ -1,12 +1,13 @@
 /** Every kind of finding. A database keeps the findings of an earlier configuration, so no option is needed. */
 import { moneyCheckKinds } from '../billing/checks/money/kinds.ts'
 import { billingFindingKinds } from '../billing/rules/finding-kinds.ts'
-import { wordsOf } from '../core/labels.ts'
+import { inPresentWords, wordsOf } from '../core/labels.ts'
 import { orderFindingKinds } from '../orders/rules/finding-kinds.ts'
 import { takingsFindingKinds } from '../takings/finding-kinds.ts'
 import {
   adviceOf,
   chosenBy,
+  noteKindsOf,
   recordOf,
   type Evidence,
   type KindTable,
@@ -20,6 +21,13 @@ export const allKinds: KindTable = {
 }
 
 export const findingKinds: readonly string[] = Object.keys(allKinds)
+
+export const noteKinds: readonly string[] = noteKindsOf(allKinds)
+
+/** SQL for whether a finding of this kind is more than a note. */
+export function isAlarmSql(kind: string): string {
+  return `${kind} <> all ('{${noteKinds.join()}}')`
+}
 
 interface Found {
   readonly kind: string
@@ -38,7 +46,7 @@ export function causeOf({ kind, evidence }: Found): string | undefined {
     cause &&
     chosenBy(cause, evidence).replace(/\{(\w+)\}/g, (_, key: string) => {
       const value = (Object(evidence) as Evidence)[key]
-      return typeof value === 'string' ? value : 'an unknown amount'
+      return typeof value === 'string' ? inPresentWords(value) : 'an unknown amount'
     })
   )
 }

@@ -18,7 +18,7 @@ export function logReconciliation(log: LogTarget): Listeners {
         step,
       }
       const about = orderId === null ? '' : ` about order ${orderId}`
-      const text = `finding ${kind}${about} of ${owner} was due ${dueAt.toISOString()}; try: hookledger findings show ${findingId}`
+      const text = `problem ${kind}${about} of ${owner} was due ${dueAt.toISOString()}; try: hookledger problems show ${findingId}`
       log.warn(fields, text)
     },
     'database.went_back': ({ findingId, lost }) => {
@@ -28,7 +28,7 @@ export function logReconciliation(log: LogTarget): Listeners {
           : 'the database was promoted or restored: commits may be lost, unless it was a synchronous standby',
         'the next reconciliation runs recover the missing events',
         ...(lost ? ['restart this process to clear your own cached state'] : []),
-        `try: hookledger findings show ${findingId}`,
+        `try: hookledger problems show ${findingId}`,
       ].join(' · ')
       log.error({ finding_id: findingId, lost }, text)
     },
@@ -62,8 +62,8 @@ function textOf(run: ReconcileRunEnd): string {
     `${run.how} reconciliation run for ${run.source} ${run.state}`,
     `${run.records} records in ${run.calls} calls`,
     ...(run.injected === 0 ? [] : [`${run.injected} events injected`]),
-    ...(run.opened === 0 ? [] : [`${run.opened} findings opened; try: hookledger findings list`]),
-    ...(run.closed === 0 ? [] : [`${run.closed} findings closed`]),
+    ...(run.opened === 0 ? [] : [`${run.opened} problems opened; try: hookledger problems list`]),
+    ...(run.closed === 0 ? [] : [`${run.closed} problems closed`]),
     ...(run.repaired === 0 ? [] : [`${run.repaired} repaired automatically`]),
     ...(run.error === null ? [] : [run.error]),
     `${Math.round(run.durationMs)} ms`,

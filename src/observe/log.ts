@@ -203,7 +203,7 @@ function outcomeText(outcome: EventOutcome): string {
     ...(outcome.effects.length === 0 ? [] : [`made ${outcome.effects.join(', ')}`]),
     ...(outcome.granted.length === 0 ? [] : [`granted ${outcome.granted.join(', ')}`]),
     ...(outcome.revoked.length === 0 ? [] : [`revoked ${outcome.revoked.join(', ')}`]),
-    ...(outcome.findings.length === 0 ? [] : [`finding ${outcome.findings.join(', ')}`]),
+    ...(outcome.findings.length === 0 ? [] : [`problem ${outcome.findings.join(', ')}`]),
     ...(outcome.waitsFor === null
       ? [outcome.outcome === 'fulfilled' || outcome.outcome === 'moved' ? '' : outcome.reason]
       : [

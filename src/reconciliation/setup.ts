@@ -28,6 +28,8 @@ export interface ReconcileFeature extends ChecksWithoutApi {
   /** Within a stage, they run in this order, after the generic checks. */
   readonly checks?: readonly Check<ReconcileSetup>[]
   readonly coveredWaits?: CheckDeps['coveredWaits']
+  /** The kinds of finding that are never escalated. */
+  readonly noteKinds?: readonly string[]
   readonly recover?: (
     setup: ReconcileSetup,
     run: SourceRun,
@@ -84,6 +86,7 @@ export function createSetup(parts: ReconcileParts): ReconcileSetup {
     identityRetentionDays: limits.identityRetentionDays,
     dueMs: config.findings.dueMs,
     escalation: config.escalation,
+    noteKinds: features.flatMap(({ noteKinds }) => noteKinds ?? []),
     findings: new FindingsWriter(db, ledger, limits.lockTimeoutMs),
     preview: new Preview({ db, ledger, registry, environment, outbox }),
     addOperation: operationAdder(db.schema, installed.id, destinations),

@@ -29,7 +29,7 @@ export const reworded = [
 const correctedInAll = [
   // A cause has one text, and texts call a finding a problem.
   /\.(causes\[\d+\]|todo\[\d+\]|first)\.(title|text|action): /,
-  /\.(timeline\[\d+\]\.(text|details\[\d+\])|headline|means): ".*finding.* became ".*problem/,
+  /\.(timeline\[\d+\]\.(text|details\[\d+\])|headline|means|says|action|happened|reason|message): ".*finding.* became ".*problem/,
   /\.summary\.action: .*(billing sync|grantCredits)/,
   // A restored dump is now noticed without the file, so this note names only disk snapshots.
   /^doctor \S+: "HOOKLEDGER_FENCE_FILE is not set: .* became "HOOKLEDGER_FENCE_FILE is not set: /,

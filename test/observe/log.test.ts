@@ -174,7 +174,7 @@ describe('logSignals', () => {
     const error = 'the provider answers 503: the next pass goes on'
     signals.emit('reconcile.run.ended', { ...run, state: 'incomplete', error })
     expect(lines).toEqual([
-      'info  scheduled reconciliation run for stripe complete · 340 records in 12 calls · 3 events injected · 1 findings opened; try: hookledger findings list · 2 findings closed · 1 repaired automatically · 812 ms',
+      'info  scheduled reconciliation run for stripe complete · 340 records in 12 calls · 3 events injected · 1 problems opened; try: hookledger problems list · 2 problems closed · 1 repaired automatically · 812 ms',
       `warn  scheduled reconciliation run for stripe incomplete · 340 records in 12 calls · ${error} · 812 ms`,
     ])
   })
@@ -194,7 +194,7 @@ describe('logSignals', () => {
       step: 1,
     })
     expect(lines).toEqual([
-      'warn  finding paid_twice about order 1001 of support was due 2026-01-02T00:00:00.000Z; try: hookledger findings show a1b320ef',
+      'warn  problem paid_twice about order 1001 of support was due 2026-01-02T00:00:00.000Z; try: hookledger problems show a1b320ef',
     ])
   })
 })

@@ -27,9 +27,9 @@ const nouns = {
   replay: 'event',
   retry: 'operation',
   discard: 'operation',
-  assign: 'finding',
-  dismiss: 'finding',
-  repair: 'finding',
+  assign: 'problem',
+  dismiss: 'problem',
+  repair: 'problem',
 }
 
 const columns: readonly Column<Item>[] = [

@@ -14,7 +14,7 @@ import { linkOf, linkTo } from '../links.ts'
 import type { PageProps } from './types.ts'
 import { useGet } from '../use-api.ts'
 import { visibleText } from '../visible-text.ts'
-import { sentence, wordsOf } from '../words.ts'
+import { sentence } from '../words.ts'
 import { FindingActs } from './finding/acts.tsx'
 
 type Record = Answer<'GET /findings/{finding_id}'>
@@ -27,9 +27,9 @@ export function FindingPage({ params }: PageProps): ReactNode {
   return (
     <Page
       title={finding === undefined ? 'Problem' : sentence(finding.kind)}
-      kind={finding === undefined ? 'Problem' : `Finding, ${wordsOf(finding.class)}`}
+      kind="Problem"
       facts={finding !== undefined && <StateBadge state={finding.state} />}
-      lead={<Id of={id} label="finding id" />}
+      lead={<Id of={id} label="problem id" />}
       actions={
         finding !== undefined && (
           <FindingActs finding={finding} allowed={read.data?.allowed ?? []} />

@@ -1,6 +1,7 @@
 /** Findings: where both sides differ, since when, and who answers for it until when. */
 import type { ReactNode } from 'react'
 import { Link } from 'wouter'
+import { noteKinds } from '../api.generated.ts'
 import type { ItemOf } from '../api.ts'
 import { Id } from '../components/copy-button.tsx'
 import type { Column } from '../components/data-table.tsx'
@@ -15,7 +16,6 @@ import { useGet } from '../use-api.ts'
 import { visibleText } from '../visible-text.ts'
 import { wordsOf } from '../words.ts'
 import { Verdict } from './overview/verdict.tsx'
-import { noteKinds } from '../../../src/workflow/kinds/notes.ts'
 
 type Finding = ItemOf<'GET /findings'>
 

@@ -84,7 +84,7 @@ export async function sendingProblems(db: Database): Promise<string[]> {
   if (minutes >= 15) problems.push(`usage has been due for sending for ${minutes} minutes: ${fix}`)
   if (open[0] !== undefined)
     problems.push(
-      `usage was not sent within an hour of its period's end, so it may not be billed (periods: ${open.length}, such as ${open[0].order}): ${fix}, and review the usage_late findings`,
+      `usage was not sent within an hour of its period's end, so it may not be billed (periods: ${open.length}, such as ${open[0].order}): ${fix}, and review the usage_late problems`,
     )
   return problems
 }

@@ -20,7 +20,7 @@ export async function checkSubjects(deps: CheckDeps): Promise<CheckResult> {
   const others = coveredEvents(waits)
   return resolveOthers(deps, found, {
     kinds: ['wait_overdue'],
-    because: 'another finding covers the same missing subject',
+    because: 'another problem covers the same missing subject',
     isOwn: ({ eventKey }) => eventKey !== null && others.has(eventKey),
   })
 }

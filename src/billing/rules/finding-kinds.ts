@@ -123,6 +123,7 @@ export const billingFindingKinds: KindTable<FindingKind> = {
       'Spent credits were taken back, so the balance is negative. It is a note on the customer, and is never announced or overdue.',
     cause: 'Credits were spent and then refunded, so the balance is negative.',
     advice: 'The next credits pay the debt. To forgive it, give credits.',
+    isNote: true,
   },
   entitlement_missing: {
     ...contradiction('high'),
@@ -161,7 +162,7 @@ export const billingFindingKinds: KindTable<FindingKind> = {
       'The first id of a product, which `checkout` sells, is archived or unknown at the provider.',
     cause: 'Nobody can buy {product}: {problem}.',
     advice:
-      'Activate the price or list an active one first in the product’s ids, and run hookledger reconcile. If you no longer sell it, run hookledger findings dismiss with --until 2100-01-01.',
+      'Activate the price or list an active one first in the product’s ids, and run hookledger reconcile. If you no longer sell it, run hookledger problems dismiss with --until 2100-01-01.',
   },
   catalogues_compete: {
     ...contradiction('high'),

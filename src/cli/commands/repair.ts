@@ -21,7 +21,7 @@ import { decoderFor } from '../../import/text-file.ts'
 import { byArgs, requireBy } from '../actor.ts'
 import { ChoiceNeeded } from '../../repair/findings/choices.ts'
 
-const findingArg = positional("The finding's id, or the first six characters or more")
+const findingArg = positional("The problem's id, or the first six characters or more")
 
 const choiceArgs = {
   choice: option(

@@ -131,7 +131,7 @@ function whatWasFound({ now, reconciliation }: SimulationReport, style: Style): 
     'tampered with':
       tampered.length > 0 &&
       `${plural(tampered.length, 'order')} changed by SQL: ${seen === tampered.length ? style.good('all detected') : style.bad(`${seen} found`)}`,
-    contradictions:
+    problems:
       contradictions.length === 0 ? 'none' : `${list(contradictions)}: these need an operator`,
     waiting: waiting.join(', ') || 'nothing',
     dead: now.events.dead === 0 ? 'nothing' : style.bad(`${now.events.dead} events`),

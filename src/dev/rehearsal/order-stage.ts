@@ -200,7 +200,7 @@ export class OrderStage extends Stage {
       )
     for (const line of lines)
       if (!isExplained(line)) this.problems.push(`a ${line.kind} of the takings is ${line.outcome}`)
-    const expected = this.findings.map((kind) => `the finding ${kind} is open`)
+    const expected = this.findings.map((kind) => `the problem ${kind} is open`)
     // The rehearsal has no endpoint, because it fetches its events.
     const faults = (await this.faults()).filter((each) => !each.includes('endpoint_unfit'))
     this.problems.push(...faults.filter((each) => !expected.includes(each)))

@@ -218,7 +218,7 @@ export class Stage {
     })
     const { checks } = await audit(db)
     return [
-      ...open.map(({ kind }) => `the finding ${kind} is open`),
+      ...open.map(({ kind }) => `the problem ${kind} is open`),
       ...checks.filter(({ holds }) => !holds).map(({ check }) => `the audit check ${check} fails`),
     ]
   }

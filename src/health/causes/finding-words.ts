@@ -132,7 +132,7 @@ function endpointWords({ problem }: Evidence): Partial<Words> {
       ],
       unmatched: [
         'The configured webhook endpoint was not found',
-        "The source's option endpoint matches none of the provider's endpoints, which the finding lists.",
+        "The source's option endpoint matches none of the provider's endpoints, which the problem lists.",
         "Set the option to your endpoint's id, or add the endpoint at the provider",
       ],
       disabled: [

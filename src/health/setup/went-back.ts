@@ -15,8 +15,8 @@ export async function wentBackProblems(
       .filter(({ commits }) => (commits === 'lost') === isLost)
       .map(({ id, known_until: until }) =>
         isLost
-          ? `the database lost commits in a restore or failover: commits${until === null ? '' : ` after ${until}`} are lost, and recovery is incomplete: hookledger findings show ${id}`
-          : `the database was promoted or restored, and no commit is known to be lost. A synchronous standby loses nothing, so after its promotion only dismiss the finding: hookledger findings show ${id}`,
+          ? `the database lost commits in a restore or failover: commits${until === null ? '' : ` after ${until}`} are lost, and recovery is incomplete: hookledger problems show ${id}`
+          : `the database was promoted or restored, and no commit is known to be lost. A synchronous standby loses nothing, so after its promotion only dismiss the problem: hookledger problems show ${id}`,
       )
   return { lost: told(true), perhaps: told(false) }
 }

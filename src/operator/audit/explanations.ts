@@ -197,10 +197,10 @@ export const explainedChecks = checksOf('P8', {
           where p.target = 'finding:' || r.finding_id and p.actor = r.actor and p.acted_at = r.applied_at)`,
   },
   repair_closed_unverified: {
-    holds: 'a repaired finding closes only after it is verified',
+    holds: 'a repaired problem closes only after it is verified',
     sql: (
       s,
-    ) => `select r.repair_id::text as key, 'its finding ' || r.finding_id || ' closed at ' || f.closed_at ||
+    ) => `select r.repair_id::text as key, 'its problem ' || r.finding_id || ' closed at ' || f.closed_at ||
         ', but the repair was not verified' as detail
       from ${s}repairs r join ${s}findings f on f.finding_id = r.finding_id
       where r.verified_at is null and f.state = 'closed' and f.closed_at > r.applied_at
@@ -208,7 +208,7 @@ export const explainedChecks = checksOf('P8', {
     values: (limits) => [String(limits.graceMs)],
   },
   dismissal_unexplained: {
-    holds: 'every dismissed finding has an audit entry and an end date',
+    holds: 'every dismissed problem has an audit entry and an end date',
     sql: (
       s,
     ) => `select f.finding_id::text as key, f.kind || ' dismissed without an audit entry' as detail

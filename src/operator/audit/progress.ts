@@ -3,7 +3,7 @@ import { featureSchemas } from '../../features/schemas.ts'
 import { milliseconds } from '../../app/audit-check.ts'
 import { unfinishedSql } from './acceptance.ts'
 import { checksOf } from './checks-of.ts'
-import { isAlarmSql } from '../../workflow/kinds/notes.ts'
+import { isAlarmSql } from '../../features/finding-kinds.ts'
 
 export const progressChecks = checksOf('P5', {
   event_in_no_state: {
@@ -17,7 +17,7 @@ export const progressChecks = checksOf('P5', {
         and not exists (select 1 from ${s}inbox_ignored t where t.event_key = e.event_key)`,
   },
   pending_too_long: {
-    holds: 'every event that has been pending too long has a finding',
+    holds: 'every event that has been pending too long is reported as a problem',
     // one that an operator put back starts its time again
     sql: (
       s,
@@ -50,10 +50,10 @@ export const progressChecks = checksOf('P5', {
     values: (limits) => [String(limits.graceMs)],
   },
   overdue_without_finding: {
-    holds: 'an overdue wait has a finding',
+    holds: 'an overdue wait is reported as a problem',
     sql: (
       s,
-    ) => `select 'event:' || w.event_key as key, 'overdue, waits for ' || w.waits_for || ', no finding' as detail
+    ) => `select 'event:' || w.event_key as key, 'overdue, waits for ' || w.waits_for || ', not reported' as detail
       from ${s}inbox_deferred w
       where w.overdue and w.deadline_at < now() - ${milliseconds('$1')}
         and not exists (select 1 from ${s}findings f where f.event_key = w.event_key)
@@ -61,8 +61,8 @@ export const progressChecks = checksOf('P5', {
     values: (limits) => [String(limits.graceMs)],
   },
   dead_without_finding: {
-    holds: 'a dead event has a finding',
-    sql: (s) => `select 'event:' || x.event_key as key, 'dead, no finding: ' || x.reason as detail
+    holds: 'a dead event is reported as a problem',
+    sql: (s) => `select 'event:' || x.event_key as key, 'dead, not reported: ' || x.reason as detail
       from ${s}inbox_dead x
       where x.died_at < now() - ${milliseconds('$1')}
         and not exists (select 1 from ${s}findings f where f.event_key = x.event_key)`,
@@ -101,7 +101,7 @@ export const progressChecks = checksOf('P5', {
     values: (limits) => [String(limits.graceMs)],
   },
   finding_overdue: {
-    holds: 'every open finding has an owner and is not past its due date',
+    holds: 'every open problem has an owner and is not past its due date',
     sql: (s) => `select f.finding_id::text as key,
         f.kind || case when btrim(f.owner) = '' then ' has no owner' else ' of ' || f.owner || ' was due ' || f.due_at end as detail
       from ${s}findings f
@@ -118,10 +118,10 @@ export const progressChecks = checksOf('P5', {
           and f.object_id = g.object_id and f.wanted >= g.wanted)`,
   },
   request_without_finding: {
-    holds: 'every overdue fetch has a finding',
+    holds: 'every overdue fetch is reported as a problem',
     sql: (
       s,
-    ) => `select concat_ws('/', f.order_id, f.kind, f.object_id) as key, 'open since ' || f.asked_at || ', no finding' as detail
+    ) => `select concat_ws('/', f.order_id, f.kind, f.object_id) as key, 'open since ' || f.asked_at || ', not reported' as detail
       from ${s}fetches f
       where f.asked_at < now() - ${milliseconds('$1')}
         and not exists (select 1 from ${s}findings x
@@ -147,10 +147,10 @@ export const progressChecks = checksOf('P5', {
       from ${s}outbox_operations o where o.state = 'pending' and o.next_attempt_at is null`,
   },
   operation_without_finding: {
-    holds: 'every operation that needs an operator has a finding',
+    holds: 'every operation that needs an operator is reported as a problem',
     sql: (
       s,
-    ) => `select o.operation_id::text as key, o.name || ' to ' || o.destination || ' is ' || o.state || ', no finding' as detail
+    ) => `select o.operation_id::text as key, o.name || ' to ' || o.destination || ' is ' || o.state || ', not reported' as detail
       from ${s}outbox_operations o
       where o.state in ('dead', 'uncertain') and o.next_attempt_at is null
         and not exists (select 1 from ${s}findings f

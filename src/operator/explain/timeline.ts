@@ -3,6 +3,7 @@
  * was found, what a person did. Pure: the same record gives the same story.
  */
 import { wordsOf } from '../../core/labels.ts'
+import { inPresentWords } from '../../core/labels.ts'
 import { formatMoney } from '../../core/money.ts'
 import { isSeenByPasses, type FindingView } from '../findings/findings.ts'
 import type { RunView } from '../findings/reconciliation.ts'
@@ -203,7 +204,7 @@ export function figures(evidence: unknown): string[] {
   )
   return shown.length === 0
     ? []
-    : [shown.map(([key, value]) => `${key} ${String(value)}`).join(', ')]
+    : [shown.map(([key, value]) => `${key} ${inPresentWords(String(value))}`).join(', ')]
 }
 
 /** `license`, or `refund re_1`. */

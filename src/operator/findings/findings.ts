@@ -2,10 +2,9 @@
 import { z } from 'zod'
 import { HookledgerError } from '../../core/errors.ts'
 import type { Database } from '../../postgres/executor.ts'
-import { findingKinds } from '../../features/finding-kinds.ts'
+import { findingKinds, isAlarmSql } from '../../features/finding-kinds.ts'
 import { count, digits, flag, json, queryView, text, time, type View } from '../shared/columns.ts'
 import { queryTexts, textIn } from '../shared/row-values.ts'
-import { isAlarmSql } from '../../workflow/kinds/notes.ts'
 
 export const findingView = z.strictObject({
   finding_id: text,

@@ -91,7 +91,7 @@ async function choose(input: Input): Promise<Chosen> {
   const typed =
     asked.choice ?? (asked.to === undefined ? (isPlain ? choices[0]?.choice : undefined) : 'target')
   if (typed === undefined)
-    throw new ChoiceNeeded(`a finding of kind ${finding.kind} needs your decision`, choices)
+    throw new ChoiceNeeded(`a problem of kind ${finding.kind} needs your decision`, choices)
   if (asked.to !== undefined && (typed !== 'target' || finding.kind !== 'paid_here'))
     throw new ChoiceNeeded(
       "--to cannot be used here, because the order's state follows from its payments",
@@ -122,7 +122,7 @@ async function choose(input: Input): Promise<Chosen> {
     case 'restore':
       if (options.changed === undefined && finding.kind === 'row_differs')
         throw impossible(
-          'orders has no changed hook to run: correct the row yourself, and the next reconciliation closes the finding',
+          'orders has no changed hook to run: correct the row yourself, and the next reconciliation closes the problem',
         )
       return { ...chosen, change: await command(repair, { action: 'restore' }) }
     case 'refund':

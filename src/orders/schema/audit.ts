@@ -51,7 +51,7 @@ export function appOrderChecks(orders: ResolvedOrders | null): AuditCheck[] {
     {
       promise: 'P5',
       name: 'payment_kept_unreported',
-      holds: 'every paid or held order of your table is fulfilled or has a finding',
+      holds: 'every paid or held order of your table is fulfilled or is reported as a problem',
       sql: (
         s,
       ) => `select 'order:' || o.order_id as key, format('it is %s and not fulfilled', o.state) as detail
@@ -61,7 +61,7 @@ export function appOrderChecks(orders: ResolvedOrders | null): AuditCheck[] {
     {
       promise: 'P5',
       name: 'hold_unreported',
-      holds: 'every hold of changed has a finding, and no order was fulfilled against a hold',
+      holds: 'every hold of changed is reported as a problem, and no order was fulfilled against a hold',
       sql: (
         s,
       ) => `select 'order:' || o.order_id as key, 'changed held it: ' || (x.data ->> 'refused') as detail
@@ -79,7 +79,7 @@ export function appOrderChecks(orders: ResolvedOrders | null): AuditCheck[] {
       promise: 'P6',
       name: 'refunds_differ_unreported',
       holds:
-        "every order's refunds are neither less nor more than its requests asked for, or it has a finding",
+        "every order's refunds are neither less nor more than its requests asked for, or that is reported as a problem",
       sql: (
         s,
       ) => `select 'order:' || order_id as key, format('request %s: %s minor units of %s %s', to_json(key), amount, currency,
@@ -91,7 +91,7 @@ export function appOrderChecks(orders: ResolvedOrders | null): AuditCheck[] {
     {
       promise: 'P7',
       name: 'row_differs_unreported',
-      holds: 'every row of your table agrees with the ledger or has a finding',
+      holds: 'every row of your table agrees with the ledger or is reported as a problem',
       sql: (s) => `select 'order:' || r.id::text as key,
           format('the row is %s, but the order is %s', r.state, coalesce(o.state, 'unpaid')) as detail
         from ${orders.rows.from} left join ${s}orders o on o.order_id = r.id::text collate "C"

@@ -126,7 +126,7 @@ async function lockFinding(s: string, tx: Executor, findingId: string): Promise<
   if (row.state === 'closed')
     throw new HookledgerError(
       'HKL_FINDING_NOT_OPEN',
-      `finding ${findingId} is closed: it reopens automatically if the mismatch returns`,
+      `problem ${findingId} is closed: it reopens automatically if it returns`,
     )
   return row
 }
@@ -134,6 +134,6 @@ async function lockFinding(s: string, tx: Executor, findingId: string): Promise<
 export function unknownFinding(findingId: string): HookledgerError {
   return new HookledgerError(
     'HKL_FINDING_UNKNOWN',
-    `there is no finding ${findingId}: see "hookledger findings list --state all"`,
+    `there is no problem ${findingId}: see "hookledger problems list --state all"`,
   )
 }

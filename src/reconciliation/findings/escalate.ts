@@ -6,11 +6,11 @@ import type { Executor } from '../../postgres/executor.ts'
 import type { AppOperation } from '../../workflow/outbox-port.ts'
 import type { RunDeps } from '../run-deps.ts'
 import { withLockTimeout } from '../../postgres/transactions.ts'
-import { isAlarmSql } from '../../workflow/kinds/notes.ts'
 
 export interface EscalationDeps extends RunDeps {
   /** The destination to notify, and the steps in ascending hours past the due date. */
   readonly escalation: { readonly to: string; readonly afterHours: readonly number[] } | null
+  readonly noteKinds: readonly string[]
   readonly addOperation: (tx: Executor, operation: AppOperation) => Promise<'added' | 'existed'>
 }
 
@@ -50,12 +50,12 @@ export async function escalateOverdue(deps: EscalationDeps): Promise<number> {
 }
 
 async function escalateBatch(
-  { db, escalation, addOperation }: EscalationDeps,
+  { db, escalation, noteKinds, addOperation }: EscalationDeps,
   tx: Executor,
 ): Promise<readonly OverdueRow[]> {
   const rows = await tx.query<OverdueRow>({
     text: overdueSql(db.schema),
-    values: [escalation?.afterHours ?? [0], batchSize],
+    values: [escalation?.afterHours ?? [0], batchSize, noteKinds],
   })
   if (escalation === null) return rows
   for (const row of rows)
@@ -78,7 +78,7 @@ function overdueSql(s: string): string {
       select f.finding_id, (select count(*)::integer from unnest($1::double precision[]) as h(hours)
         where f.due_at + h.hours * interval '1 hour' <= now()) as steps, f.escalations
       from ${s}findings f
-      where f.state in ('open', 'repairing') and ${isAlarmSql('f.kind')} and f.due_at <= now() and f.escalations < cardinality($1::double precision[])
+      where f.state in ('open', 'repairing') and f.kind <> all ($3::text[]) and f.due_at <= now() and f.escalations < cardinality($1::double precision[])
       order by f.finding_id for update skip locked),
     late as (select finding_id, steps from due where steps > escalations order by finding_id limit $2)
     update ${s}findings f set escalations = late.steps from late where f.finding_id = late.finding_id

@@ -117,7 +117,7 @@ export async function requireOpen(
   const who = act ? ` (${act.act} by ${act.actor}, ${new Date(act.at).toISOString()})` : ''
   throw new HookledgerError(
     'HKL_FINDING_NOT_OPEN',
-    `finding ${finding.id} is ${finding.state}${finding.closedBecause === null ? '' : `, because ${finding.closedBecause}`}${who}: there is nothing to repair`,
+    `problem ${finding.id} is ${finding.state}${finding.closedBecause === null ? '' : `, because ${finding.closedBecause}`}${who}: there is nothing to repair`,
   )
 }
 

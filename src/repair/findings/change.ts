@@ -78,7 +78,7 @@ function theOrder(finding: FindingRow, folded: Folded): FoldedOrder | null {
   const [only, ...others] = folded.orders
   if (others.length === 0) return only ?? null
   throw impossible(
-    `the provider's records lead to ${folded.orders.length} orders (${folded.orders.map(({ id }) => id).join(', ')}): repair each through its own finding`,
+    `the provider's records lead to ${folded.orders.length} orders (${folded.orders.map(({ id }) => id).join(', ')}): repair each through its own problem`,
   )
 }
 
@@ -163,7 +163,7 @@ export function compensation(
     }),
   })
   if (held.before.effects.some((row) => isSameEffect(row, effect))) {
-    throw impossible(`effect ${type} is already recorded for this finding and cannot be repeated`)
+    throw impossible(`effect ${type} is already recorded for this problem and cannot be repeated`)
   }
   const after = { ...held.before, effects: [...held.before.effects, effect] }
   return { ...held, after, effects: [effect] }

@@ -21,7 +21,7 @@ export function choicesOf(
 ): KindRepairs {
   const record = recordOf(kinds, kind)
   if (record?.repairs !== null) return record?.repairs ?? anyRepair
-  throw impossible(`a finding of kind ${kind} has no repair. ${adviceOf(record, evidence)}`)
+  throw impossible(`a problem of kind ${kind} has no repair. ${adviceOf(record, evidence)}`)
 }
 
 /** What offers are made of. */
@@ -67,7 +67,7 @@ function offerOf(name: ChoiceName, offers: OfferContext): ChoiceOffer | ChoiceOf
   if (name === 'compensate' && workflow !== null)
     return [...workflow.effects.keys()].map((type) => ({
       choice: `compensate:${type}`,
-      does: `records effect ${type} again for this finding, and runs its apply`,
+      does: `records effect ${type} again for this problem, and runs its apply`,
     }))
   if (name === 'target' && workflow !== null && finding.orderId !== null) {
     const states = limits?.states ?? [...workflow.states.keys()]
@@ -104,7 +104,7 @@ function whyNot(name: string, from: OfferContext): string | null {
     return "the provider's records do not determine the order's state"
   if (name !== plain && !others.some((each) => each === name))
     return choiceNames.includes(name)
-      ? `it does not resolve a finding of kind ${finding.kind}`
+      ? `it does not resolve a problem of kind ${finding.kind}`
       : null
   if (limits) return limits.refusal(name) ?? (name === 'refund' ? limits.advice : null)
   switch (name) {
@@ -114,12 +114,12 @@ function whyNot(name: string, from: OfferContext): string | null {
         : "no destination can refund this source's payments: add one with the source's name (stripeCalls() for Stripe)"
     case 'compensate':
       return workflow === null
-        ? 'the finding has no order'
+        ? 'the problem has no order'
         : `workflow ${workflow.name} declares no effect`
     case 'accept':
-      return 'the finding has no provider record'
+      return 'the problem has no provider record'
     case 'target':
-      return 'the finding has no order'
+      return 'the problem has no order'
     default:
       return null
   }

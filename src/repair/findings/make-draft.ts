@@ -83,11 +83,11 @@ function plainName({ finding, repairs, offers, restoring, limits }: Choosing): C
   const { plain, others } = repairs
   if (plain === null && limits !== null && others.includes('refund'))
     throw new ChoiceNeeded(
-      `a finding of kind ${kind} needs your decision: ${limits.advice}`,
+      `a problem of kind ${kind} needs your decision: ${limits.advice}`,
       offers,
     )
   if (plain === null)
-    throw new ChoiceNeeded(`a finding of kind ${kind} has several possible repairs`, offers)
+    throw new ChoiceNeeded(`a problem of kind ${kind} has several possible repairs`, offers)
   if (restoring === null || restoring.doubt === null) return plain
   if (restoring.provided !== null) return 'provider'
   throw new ChoiceNeeded(`${restoring.doubt}, ${restoring.unsaid}`, offers)
@@ -122,7 +122,7 @@ function requireTold(
   // that the row is right is as good an answer as its state by name
   if (kind === 'tampered' && change.workflow.states.has(state)) return
   throw impossible(
-    `order ${id} is ${state}, and its decisions lead to ${decided}: its row was changed outside Hookledger; repair that first (its finding is of kind tampered)${isBilling(change.workflow) ? '' : ', or name the state with --to'}`,
+    `order ${id} is ${state}, and its decisions lead to ${decided}: its row was changed outside Hookledger; repair that first (its problem is of kind tampered)${isBilling(change.workflow) ? '' : ', or name the state with --to'}`,
   )
 }
 
@@ -186,7 +186,7 @@ async function fromProvider(all: Choosing, name: 'provider' | 'accept'): Promise
   if (answers.source?.records == null) {
     throw new ChoiceNeeded(
       finding.source === null
-        ? "the finding's source is unknown"
+        ? "the problem's source is unknown"
         : `source "${finding.source.provider}:${finding.source.account}" has no API access: check that its API key and signing secret are set`,
       offers.filter(({ choice }) => choice !== 'provider' && choice !== 'accept'),
     )
@@ -205,7 +205,7 @@ function requireOrder({ held, finding }: Choosing): OrderChange {
   if (held !== null) return held
   throw impossible(
     finding.orderId === null
-      ? 'this finding has no order'
+      ? 'this problem has no order'
       : `order ${finding.orderId} does not exist`,
   )
 }

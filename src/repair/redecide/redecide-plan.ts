@@ -168,7 +168,7 @@ function unclaimedText(resolved: Exclude<Resolved, Claim> | undefined): string {
 function refuse(target: RedecisionTarget, outcome: Outcome, isRepaired: boolean): void {
   const { supersedes } = target
   if (isRepaired) {
-    throw impossible('a finding about it was repaired: re-evaluating it could repeat the repair')
+    throw impossible('a problem about it was repaired: re-evaluating it could repeat the repair')
   }
   if (outcome.kind === 'deferred')
     throw impossible(`under the current code it ${outcome.reason}: it cannot be decided now`)
@@ -176,7 +176,7 @@ function refuse(target: RedecisionTarget, outcome: Outcome, isRepaired: boolean)
     throw impossible(`what the current code decides is done: ${outcome.reason}`)
   if (outcome.findings.some(({ kind }) => kind === 'paid_twice')) {
     throw impossible(
-      `order ${outcome.orderId ?? ''} was fulfilled for another payment since: this one would be taken for the same a second time; see "hookledger findings list"`,
+      `order ${outcome.orderId ?? ''} was fulfilled for another payment since: this one would be taken for the same a second time; see "hookledger problems list"`,
     )
   }
   if (outcome.kind === supersedes.kind && outcome.reason === supersedes.reason)

@@ -128,7 +128,7 @@ export const comparisonKinds: KindTable<ComparisonKind> = {
   order_unreadable: {
     ...contradiction('high'),
     meaning:
-      "An order's stored data made a check fail. The run skips that order, and its other findings stay as they are.",
+      "An order's stored data made a check fail. The run skips that order, and its other problems stay as they are.",
     cause: 'The order’s stored data is damaged, so it is not checked.',
     advice:
       'Have a developer find out who changed its rows, with hookledger explain, or report a bug. This closes when the order can be read.',

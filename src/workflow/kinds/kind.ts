@@ -1,4 +1,5 @@
 /** Everything that Hookledger knows about one kind of finding. */
+import { inPresentWords } from '../../core/labels.ts'
 import type { Figures } from '../decision.ts'
 import type { FindingDraft } from '../outcome.ts'
 
@@ -56,6 +57,8 @@ export interface KindRecord {
   readonly isUnservedDespiteAccess?: true
   /** Set if it normally closes without a person. The class `lag` does not imply that. */
   readonly resolvesItself?: true
+  /** Set if it follows from ordinary business. It shows on its customer, and is never announced or overdue. */
+  readonly isNote?: true
 }
 
 export type KindTable<Kind extends string = string> = Readonly<Record<Kind, KindRecord>>
@@ -82,6 +85,10 @@ export function recordOf(kinds: KindTable, kind: string): KindRecord | undefined
   return Object.hasOwn(kinds, kind) ? kinds[kind] : undefined
 }
 
+export function noteKindsOf(kinds: KindTable): string[] {
+  return Object.keys(kinds).filter((kind) => kinds[kind]?.isNote)
+}
+
 export function chosenBy<T extends string | null>(value: ByEvidence<T>, evidence: unknown): T {
   return typeof value === 'function' ? value(Object(evidence) as Evidence) : value
 }
@@ -91,7 +98,7 @@ export function adviceOf(record: KindRecord | undefined, evidence: unknown): str
   const { fix } = Object(evidence) as Evidence
   // The stored command only previews. It is completed here, because new evidence would end a dismissal.
   if (typeof fix === 'string')
-    return `${fix.charAt(0).toUpperCase()}${fix.slice(1).replace('billing sync"', 'billing sync --apply"')}.`
+    return `${fix.charAt(0).toUpperCase()}${inPresentWords(fix).slice(1).replace('billing sync"', 'billing sync --apply"')}.`
   return chosenBy(record?.advice ?? 'Read the evidence, and then repair or dismiss this.', evidence)
 }
 

@@ -14,7 +14,7 @@ describe('autoRepair', () => {
     'stops the start for %s, which needs a person',
     (kind) => {
       expect(() => resolveOptions({ sources: {}, autoRepair: [kind] })).toThrow(
-        `autoRepair: a finding of kind "${kind}" needs an operator`,
+        `autoRepair: a problem of kind "${kind}" needs an operator`,
       )
     },
   )
