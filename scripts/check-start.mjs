@@ -61,7 +61,7 @@ try {
     /^ {2}lag +([1-9]\d*) events never delivered: \1 recovered by reconciliation$/m,
     /^ {2}tampered with +6 orders changed by SQL: all detected$/m,
     /^ {2}compared +every other order and every subscription matches .*, and the mail service logged each email once$/m,
-    /^ {2}audit +every guarantee holds; \d+ rows covered by open findings$/m,
+    /^ {2}audit +every guarantee holds; \d+ rows covered by open problems$/m,
   ]
   for (const line of process.argv.includes('--report') ? report : summary) {
     if (!line.test(printed)) throw new Error(`the summary does not say ${line}`)

@@ -38,7 +38,7 @@ select l.source_id, a.source, a.account, l.kind, l.id,
   o.order_id, l.amount, l.currency, l.occurred_at, coalesce(f.finding_id, own.finding_id) as finding_id,
   j.verdict, greatest(l.seen_at, v.accepted_at) > now() - s.grace or z.is_stale as is_young, l.status, l.fetched_at, l.outcome as counted_as,
   -- A line whose status can still change is fetched daily. Some others are fetched once: those that nothing explains,
-  -- sales that billing may have overlooked, invoices whose tag must reach their payments or whose refund no order would show,
+  -- sales that billing may have overlooked, invoices whose tag or finding must reach their payments or whose refund no order would show,
   -- and refunded payments that may belong to an order's invoice. A line that the ledger has overtaken is fetched again.
   coalesce(l.status in ('pending', 'open', 'appealed') or m.is_deposit or j.verdict is null and z.is_stale
     or u.over_at > coalesce(l.summed_at, '-infinity') or l.fetched_at is null and (j.verdict is null
@@ -47,7 +47,8 @@ select l.source_id, a.source, a.account, l.kind, l.id,
       -- A checkout that is captured later has no line of its own.
       or l.kind = 'payment' and k.invoice is null and k.session is not null and not exists (
         select from /* schema */takings_lines x where (x.source_id, x.id) = (l.source_id, k.session) offset 0))
-    or l.payments is null and (c.is_rows or j.verdict in ('other_app', 'declined', 'unclaimed'))), false) as wants_fetch,
+    or l.payments is null and (c.is_rows or j.verdict in ('other_app', 'declined', 'unclaimed')
+      or j.verdict in ('reported', 'dismissed') and not d.is_served)), false) as wants_fetch,
   l.wants_fetch as wanted_fetch,
   -- These two only say why a line has no verdict.
   coalesce(w.flaw, case when j.verdict is not null then null when r.is_known then 'status'

@@ -27,6 +27,7 @@ export const findingLabels = new Map([
   ["access_missing","paid, but no access"],
   ["balance_unbacked","balance without payment"],
 ])
+export const noteKinds: readonly string[] = ["credit_debt"]
 export type Api = { [Name in keyof Requests]: Requests[Name] & Responses[Name] }
 interface Requests {
   'GET /acts': {

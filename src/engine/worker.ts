@@ -263,17 +263,25 @@ function jobLoop({ poller, work }: WorkerParts, job: Job, onSwept: () => void): 
 /** Without a pause, a stream of duplicates would keep the sweep spinning. */
 const sweepPauseMs = 50
 
+/** How often a worker's start waits for a job's `startsAfter`, and how long each time. */
+const startWait = { times: 25, ms: 200 }
+
 /** A busy worker skips the conditions, because retention must keep up with its events. */
 function periodicLoop(shared: SharedWork): Loop {
   const { db, signals } = shared.parts.work
   const jobs = shared.parts.jobs.filter(({ phase }) => phase === 'periodic')
   const conditions = jobs.map(({ condition }) => condition)
+  const awaited = jobs.flatMap(({ startsAfter }) => startsAfter ?? [])
+  let waitsLeft = awaited.length > 0 ? startWait.times : 0
   return createLoop({
     name: 'upkeep',
     minIdleMs: 60_000,
     maxIdleMs: 60_000,
     signals,
     turn: async () => {
+      if (waitsLeft-- > 0 && (await dueConditions(db, awaited).catch(() => null))?.size)
+        return startWait.ms
+      waitsLeft = 0
       const due = shared.wasBusy ? null : await dueConditions(db, conditions).catch(() => null)
       shared.wasBusy = false
       for (const job of jobs)

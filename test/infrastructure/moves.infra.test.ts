@@ -87,7 +87,7 @@ it.each(['Major upgrade in place', 'Move with a dump', 'Move with logical replic
     await expect.poll(() => open('database_went_back'), patiently).toHaveLength(1)
     await after.call('receive', [...retried, ...pay(5)])
     await expect.poll(() => open('payment_held'), patiently).not.toEqual([])
-    await run(`FINDING=${(await open('database_went_back'))[0].finding_id}\n${dismiss}`)
+    await run(`PROBLEM=${(await open('database_went_back'))[0].finding_id}\n${dismiss}`)
     await expect.poll(() => shipped(next), patiently).toBe('1,2,3,4,5')
     expect(await open('%')).toEqual([])
 

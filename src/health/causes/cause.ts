@@ -40,6 +40,8 @@ export interface FoundCause extends Cause {
   readonly todoCode: string
   /** When the last of the things that it counts came about, or 0. A new one is announced even if the count has not grown. */
   readonly newestAt: number
+  /** What must grow for another announcement, if that is not `count`. */
+  readonly cases?: number
 }
 
 /** The kind of reason, which names no buyer, and the step that ends it. */

@@ -83,9 +83,7 @@ export async function notifyChanges(context: NotifyContext, isHost = false): Pro
   if (facts === undefined || facts.server.locks.length > 0)
     throw blocked ?? new Error(found[0]?.text)
   const causes = found.filter(({ code }) => !(isHost && notRunning.includes(code)))
-  // The first scheduled call after a silence is about to reconcile.
-  const isResuming =
-    isHost && !facts.invocations.cron?.result && found.some(({ code }) => code === 'no_cron')
+  const isResuming = isHost && isBackFromSilence(facts, found)
   const read = async (
     on: Pick<Database, 'schema' | 'query'>,
     seen: ProblemFacts,
@@ -114,6 +112,16 @@ export async function notifyChanges(context: NotifyContext, isHost = false): Pro
   )
 }
 
+/** The first scheduled call or worker after a silence is about to reconcile. */
+function isBackFromSilence(facts: Facts, found: readonly FoundCause[]): boolean {
+  const { now, invocations, roles } = facts
+  const { kind, patienceMs } = hostOf(facts)
+  if (kind !== 'worker')
+    return !invocations.cron?.result && found.some(({ code }) => code === 'no_cron')
+  const startedAt = roles['work']?.aliveSince ?? now
+  return startedAt - (invocations.worker?.completedAt ?? now) > patienceMs
+}
+
 /** A problem that keeps growing is repeated at most every 15 minutes. */
 const mayRepeat = `notified_at < now() - interval '15 minutes' as may_repeat`
 
@@ -122,10 +130,10 @@ async function compare(
   present: readonly Problem[],
   describe: (problem: Problem) => string,
 ): Promise<Compared[]> {
-  const sent = await db.query<Problem & { may_repeat: boolean }>({
-    text: `select kind, name, total::float8 as count, ${ms('newest_at')}::float8 as "newestAt", ${mayRepeat} from ${db.schema}notified_problems`,
+  const sent = await db.query<Omit<Problem, 'count'> & { may_repeat: boolean }>({
+    text: `select kind, name, total::float8 as cases, ${ms('newest_at')}::float8 as "newestAt", ${mayRepeat} from ${db.schema}notified_problems`,
   })
-  const keyOf = ({ kind, name }: Problem): string => `${kind} ${name}`
+  const keyOf = ({ kind, name }: Pick<Problem, 'kind' | 'name'>): string => `${kind} ${name}`
   const left = new Map(sent.map((each) => [keyOf(each), each]))
   const lasting = present.map((each) => {
     const known = left.get(keyOf(each))
@@ -133,7 +141,7 @@ async function compare(
     const isNews =
       !known ||
       (known.may_repeat &&
-        (each.count > known.count || Number(each.newestAt) > (known.newestAt ?? Infinity)))
+        (each.cases > known.cases || Number(each.newestAt) > (known.newestAt ?? Infinity)))
     return { ...each, text: describe(each), isOver: false, hasChanged: each.count > 0 && isNews }
   })
   const over = [...left.values()].map((each) => ({
@@ -153,6 +161,7 @@ function merged(group: readonly FoundCause[]): FoundCause {
   return {
     ...(sorted[0] as FoundCause),
     count: total(group, ({ count }) => count),
+    cases: total(group, ({ count, cases = count }) => cases),
     brief: briefs.join(' Also: '),
   }
 }
@@ -249,15 +258,21 @@ function causeChange(
   known: Announced | undefined,
   isProblem: boolean,
 ): Change[] {
-  const { code, count, brief, newestAt } = cause
-  const hasGrown = count > Number(known?.total) || newestAt > Number(known?.notified_ms)
+  const { code, count, cases = count, brief, newestAt } = cause
+  const hasGrown = cases > Number(known?.total) || newestAt > Number(known?.notified_ms)
   // A question is asked once, because another app may sell all day.
   if (known !== undefined && !(known.may_repeat && hasGrown && code !== 'buyers_skipped'))
     return known.is_over === null
       ? []
       : [{ writes: [onRow(`update ${s}announced_causes set gone_at = null`, known)] }]
   const message = causeMessage('firing', code, count, brief ?? '')
-  return [{ writes: [store(s, cause, isProblem)], message, to: isProblem ? 'all' : 'slack' }]
+  return [
+    {
+      writes: [store(s, { ...cause, count: cases }, isProblem)],
+      message,
+      to: isProblem ? 'all' : 'slack',
+    },
+  ]
 }
 
 /** A failing event has no stored error during its retry, so a cause must be gone at two checks. */
@@ -285,11 +300,11 @@ function problemChange(
   announced: readonly Announced[],
   speaksForCause = false,
 ): Change {
-  const { kind, name, count, newestAt, isOver, text } = problem
+  const { kind, name, count, cases, newestAt, isOver, text } = problem
   const mark = { code: explained, name: `${kind} ${name}` }
   const status = isOver ? 'resolved' : 'firing'
-  // A finding that needs a person has a cause, which Slack gets instead.
-  const isForPrograms = cause !== undefined || kind === 'findings'
+  // A finding that needs a person or is overdue has a cause, which Slack gets instead.
+  const isForPrograms = cause !== undefined || kind === 'findings' || kind === 'findings_overdue'
   const wasExplained = announced.find((each) => each.code === explained && each.name === mark.name)
   const writes = [
     {
@@ -299,7 +314,7 @@ function problemChange(
     !isOver && {
       // A signal's time is rounded down, and release 0.8.0 compares microseconds.
       text: `insert into ${s}notified_problems (kind, name, total, newest_at) values ($1, $2, $3::bigint, to_timestamp($4::float8 / 1000) + interval '999 microseconds')`,
-      values: [kind, name, count, newestAt],
+      values: [kind, name, cases, newestAt],
     },
     isForPrograms && !isOver
       ? store(s, { ...mark, count: 0, title: cause?.title ?? '' }, false)

@@ -29,6 +29,8 @@ export interface Problem {
   readonly name: string
   /** Zero only delays the recovery. */
   readonly count: number
+  /** What must grow for another announcement. */
+  readonly cases: number
   readonly newestAt: number | null
 }
 
@@ -39,8 +41,20 @@ export function problemsOf(
   patienceMs: number,
 ): Problem[] {
   const problems: Problem[] = []
-  const add = (kind: ProblemType, name: string, count = 1, times: (number | null)[] = []): void =>
-    void problems.push({ kind, name, count, newestAt: Math.max(0, ...times.map(Number)) || null })
+  const add = (
+    kind: ProblemType,
+    name: string,
+    count = 1,
+    times: (number | null)[] = [],
+    cases = count,
+  ): void =>
+    void problems.push({
+      kind,
+      name,
+      count,
+      cases,
+      newestAt: Math.max(0, ...times.map(Number)) || null,
+    })
   // A failed notification must not cause another one.
   const isChannel = (name: string | null): boolean =>
     Object.hasOwn(notifications.channels, name ?? '')
@@ -61,10 +75,12 @@ export function problemsOf(
       '',
       overdue,
       open.map((each) => each.lastOverdueAt),
+      total(open, (each) => each.overdueCases),
     )
   // A replayed event has not recovered until its finding is closed.
   const dead = facts.deadNeedingAction
-  if (dead.count > 0 || kinds.has('dead_event')) add('dead_events', '', dead.count, [dead.newestAt])
+  if (dead.count > 0 || kinds.has('dead_event'))
+    add('dead_events', '', dead.count, [dead.newestAt], dead.cases)
   for (const { name, closedUntil, pausedAt } of facts.destinations)
     if (closedUntil !== null && !isChannel(name))
       add('circuit_breaker', name, Number(pausedAt === null))

@@ -48,6 +48,15 @@ const hourSeconds = 3600
 const slowMs = 5000
 const unfinished = 'it did not finish: keep budgetMs below the time limit of the platform'
 
+/** Until these have run, their errors are those of the previous process, and a deploy may have fixed them. */
+function dueRetriesSql(s: string): string {
+  return `exists (select from ${s}inbox_delayed where due_at <= now()
+    union all select from ${s}inbox_ready where attempts > 0
+    union all select from ${s}fetches where last_error is not null and (due_at <= now() or leased_until > now())
+    union all select from ${s}outbox_operations where last_error is not null and next_attempt_at <= now()
+    union all select from ${s}outbox_operations where last_error is not null and state = 'sending')`
+}
+
 export class Watch {
   readonly #parts: WatchParts
   /** The scheduled calls and the webhooks that this process is working on. They decide what `jobs` returns. */
@@ -94,6 +103,7 @@ export class Watch {
       this.#hasChannels && {
         ...periodic,
         name: 'notifications',
+        startsAfter: dueRetriesSql(this.#parts.database().schema),
         turn: () => this.#notify(isWorker || isCron),
       },
       isWorker && {

@@ -1,7 +1,7 @@
 /** The open findings, without those that are only a note on their customer. */
 import { errorGroupSql } from '../../repair/replay/replay-lookup.ts'
 import type { Evidence } from '../../workflow/kinds/kind.ts'
-import { first, list, ms, paidSql, sums, type Amount, type SignalSql } from './signal.ts'
+import { caseSql, first, list, ms, paidSql, sums, type Amount, type SignalSql } from './signal.ts'
 import { isAlarmSql } from '../../features/finding-kinds.ts'
 
 interface Counted {
@@ -28,6 +28,7 @@ export interface FindingSignals {
   /** By class, kind and the destination that the evidence names. */
   readonly findingCounts: readonly (Counted & {
     readonly destination: string | null
+    readonly overdueCases: number
     readonly lastOverdueAt: number | null
     /** The restores and failovers that are known to have lost commits. */
     readonly lostCommits: number
@@ -64,8 +65,10 @@ const namedMoney = (s: string): string => `case
 export const findingSignals: SignalSql<FindingSignals> = {
   findingCounts: (s) =>
     list(`select class, evidence ->> 'destination' as destination, ${counted},
-        ${ms(`max(due_at) filter (where ${isOverdue})`)} as "lastOverdueAt", count(*) filter (where ${hasLostCommits}) as "lostCommits"
-      from ${open(s)} group by 1, 2, kind order by class, kind`),
+        count(*) filter (where is_first and ${isOverdue}) as "overdueCases",
+        ${ms(`max(due_at) filter (where is_first and ${isOverdue})`)} as "lastOverdueAt", count(*) filter (where ${hasLostCommits}) as "lostCommits"
+      from (select *, row_number() over (partition by kind, ${caseSql('finding_id')} order by due_at) = 1 as is_first from ${open(s)}) f
+      group by 1, 2, kind order by class, kind`),
   findings: (s) =>
     list(`select kind, count, overdue, since, "newestAt", id, class, severity, "order", evidence, 
         case when f.amounts is null then ${paidSql(s, 'f.orders')} else ${moneySql} end as money,

@@ -2,6 +2,7 @@
 import { errorGroupSql } from '../../repair/replay/replay-lookup.ts'
 import { isWaitSql, lastErrorSql } from '../stored-errors.ts'
 import {
+  caseSql,
   earliest,
   first,
   list,
@@ -24,7 +25,11 @@ export interface InboxSignals {
   /** Ready rows whose event is finished, and that only wait to be dropped. Counting them costs a lookup each. */
   readonly finishedReady: number
   /** Unlike `inbox.dead`, this leaves out the events whose finding an operator has dismissed. */
-  readonly deadNeedingAction: { readonly count: number; readonly newestAt: number | null }
+  readonly deadNeedingAction: {
+    readonly count: number
+    readonly cases: number
+    readonly newestAt: number | null
+  }
   readonly decidedAt: number | null
   /** The batches that have not ended, with the first unfinished event of the oldest. */
   readonly batch: {
@@ -38,6 +43,7 @@ export interface InboxSignals {
     readonly hook: string | null
     readonly dead: number
     readonly orders: number
+    readonly cases: number
     readonly money: readonly Amount[]
     readonly order: string | null
     readonly newestAt: number
@@ -84,7 +90,8 @@ export const inboxSignals: SignalSql<InboxSignals> = {
   finishedReady: (s) => `(select count(*) from ${s}inbox_ready r
     where exists (select from ${s}ledger_decisions d where d.event_key = r.event_key and d.final offset 0))`,
   deadNeedingAction: (s) =>
-    one(`select count(*), ${ms('max(died_at)')} as "newestAt" from ${deadNeedingAction(s)}`),
+    one(`select coalesce(sum(events), 0) as count, count(*) as cases, ${ms('max(died_at)')} as "newestAt"
+      from (select count(*) as events, min(died_at) as died_at from ${deadNeedingAction(s)} group by ${caseSql('event_key')}) c`),
   decidedAt: (s) =>
     `(select ${ms('decided_at')} from ${s}ledger_decisions order by decision_id desc limit 1)`,
   batch: (s) =>
@@ -97,15 +104,17 @@ export const inboxSignals: SignalSql<InboxSignals> = {
         select event_key from ${s}inbox_ready where attempts = 0
         union all select event_key from ${s}inbox_suspects) w) w, ${eventSql(s, 'w.key')}`),
   failingEvents: (s) =>
-    list(`select hook, count, dead, orders, since, "newestAt", error, id, "order", ${paidSql(s, 'g.ids', 'g.amounts', 'g.currencies')} as money
+    list(`select hook, count, dead, orders, cases, since, "newestAt", error, id, "order", ${paidSql(s, 'g.ids', 'g.amounts', 'g.currencies')} as money
       from (select hook, count(*), count(*) filter (where is_dead) as dead, count(distinct order_id) as orders,
-        ${ms('min(e.received_at)')} as since, ${ms('max(e.received_at)')} as "newestAt",
+        ${ms('min(e.received_at)')} as since, count(*) filter (where is_first) as cases,
+        coalesce(${ms('max(e.received_at) filter (where is_first)')}, 0) as "newestAt",
         ${first('error', 'event_key')} as error, ${first('e.id', 'event_key')} as id, ${first('order_id', 'event_key')} as "order",
         array_agg(order_id) as ids, array_agg(amount) as amounts, array_agg(currency) as currencies
-      from (select event_key, hook, order_id, amount, currency, ${lastErrorSql('reason')} as error, attempts, true as is_dead from ${deadNeedingAction(s)}
+      from (select *, row_number() over (partition by ${caseSql('event_key')} order by event_key) = 1 as is_first from (
+        select event_key, hook, order_id, amount, currency, ${lastErrorSql('reason')} as error, attempts, true as is_dead from ${deadNeedingAction(s)}
         union all select event_key, hook, order_id, amount, currency, last_error, attempts, false from ${s}inbox_delayed
           -- A broken rows query uses no attempt. Neither does a short wait for a row, which is no failure.
-          where attempts > 0 or not ${isWaitSql('last_error')}) f,
+          where attempts > 0 or not ${isWaitSql('last_error')}) x) f,
         ${eventSql(s, 'f.event_key')}
       where is_dead or attempts > 1 or e.received_at < now() - interval '5 minutes'
       group by hook, ${errorGroupSql('error')}) g order by count desc, since`),

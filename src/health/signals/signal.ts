@@ -77,3 +77,8 @@ export function ageOf(now: number, time: number | null): number | null {
 export function isoOf(time: number | null): string | null {
   return time === null ? null : new Date(time).toISOString()
 }
+
+/** What is announced as one case: an order, or a row without one. Reconciliation can add a second event for a failed sale. */
+export function caseSql(id: string): string {
+  return `coalesce(order_id, ${id}::text)`
+}

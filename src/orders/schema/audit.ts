@@ -61,7 +61,8 @@ export function appOrderChecks(orders: ResolvedOrders | null): AuditCheck[] {
     {
       promise: 'P5',
       name: 'hold_unreported',
-      holds: 'every hold of changed is reported as a problem, and no order was fulfilled against a hold',
+      holds:
+        'every hold of changed is reported as a problem, and no order was fulfilled against a hold',
       sql: (
         s,
       ) => `select 'order:' || o.order_id as key, 'changed held it: ' || (x.data ->> 'refused') as detail
