@@ -24,26 +24,30 @@ export function removedHandlersJob(context: FindingsContext, config: HandlerConf
   // The events of a type that a feature has taken over would be read in vain for ever.
   const isWatched = `h.absences && ${recently} and h.event_type <> all (${textArray(marks ? [...types] : [])})
     and exists (select from ${s}inbox_ignored i where h.asks_from is not null and i.event_type = h.event_type and i.ignored_at >= h.asks_from offset 0)`
-  const isDue = `h.finding_id is null and ${isWatched} and exists (select ${ignored})`
+  const lost = lostSales(s, config)
+  const hasLost = `upper_inf(h.absences) and exists (select ${lost})`
+  const isDue = `h.finding_id is null and (${isWatched} and exists (select ${ignored}) or ${hasLost})`
   const isDismissed = `exists (select from ${s}findings f where f.finding_id = h.finding_id and f.state = 'dismissed')`
   const isAnswered = `h.finding_id is not null and (${isDismissed} or not upper_inf(h.absences) and not exists (select ${ignored}))`
-  const close = `with answered as (select h.finding_id, ${isDismissed} as is_dismissed from ${s}handler_history h where ${isAnswered} for update),
+  const close = `with answered as (select h.finding_id, ${isDismissed} as is_dismissed, array(select u.finding_id ${lost}) as sales
+      from ${s}handler_history h where ${isAnswered} for update),
     noted as (update ${s}handler_history h set finding_id = null, asked_at = now(),
         asks_from = case when not is_dismissed then asks_from when not upper_inf(absences) then now() end
       from answered a where a.finding_id = h.finding_id)
     update ${s}findings f set state = 'closed', closed_at = now(),
       closed_because = case when is_dismissed then 'it was dismissed' else 'the handler is back, and no event is left to replay' end
-    from answered a where a.finding_id = f.finding_id`
+    from answered a where f.finding_id = any (a.finding_id || case when is_dismissed then sales end)`
   return {
     name: 'removed handlers',
     phase: 'periodic',
-    condition: `exists (select from ${s}handler_history h where h.finding_id is not null or ${isWatched})`,
+    condition: `exists (select from ${s}handler_history h where h.finding_id is not null or ${isWatched} or ${hasLost})`,
     turn: () =>
       db.transaction(async (tx) => {
         await tx.query({ text: close })
         const due = await tx.query<Removed>({
           text: `select provider, account, event_type as type,
-              (select to_char(min(e.received_at) at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"') ${ignored}) as since
+              coalesce((select to_char(min(e.received_at) at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"') ${ignored}),
+                (select min(u.evidence ->> 'at') ${lost})) as since
             from ${s}handler_history h where ${isDue} for update skip locked`,
         })
         for (const each of due) await ask(context, tx, config, each)
@@ -85,15 +89,30 @@ async function ask(
  * they have its reason. A followed event is not lost, because a feature has taken its sale over.
  */
 function ignoredEvents(s: string, config: HandlerConfig): string {
-  const configured = textArray([...config.sources.values()].map(({ account }) => account))
   return `from ${s}inbox_ignored i
     cross join lateral (select * from ${s}inbox_events where event_key = i.event_key offset 0) e
     join ${s}sources n using (source_id)
-    where i.event_type = h.event_type and i.ignored_at >= h.asks_from and n.provider = h.provider
-      and (n.provider_account = h.account or h.account = any (${configured}) and n.provider_account <> all (${configured}))
+    where i.event_type = h.event_type and i.ignored_at >= h.asks_from and ${isOwnSource(config)}
       and (e.via = 'webhook' or e.via = 'reconciliation' and e.occurred_at >= date_trunc('second', h.asks_from))
       and (i.reason = '${phrases.unhandled} ' || i.event_type
         or h.absences @> i.ignored_at and (h.finding_id is not null or not ${isConfigured(config)}))
       and not exists (select from ${s}ledger_decisions d
         where d.event_key = i.event_key and not d.final and d.evidence ? 'followed' offset 0)`
+}
+
+/**
+ * FROM and WHERE for the findings `u` about sales whose webhook was lost in an absence of the handler `h`. They raise
+ * the question too, so that one answer ends them if the webhooks now go elsewhere on purpose.
+ */
+function lostSales(s: string, config: HandlerConfig): string {
+  return `from (select * from ${s}findings where kind = 'sale_unhandled' and state = 'open' offset 0) u join ${s}sources n using (source_id)
+    where h.asks_from is not null and u.evidence ->> 'type' = h.event_type and ${isOwnSource(config)}
+      and h.absences @> (u.evidence ->> 'at')::timestamptz`
+}
+
+/** SQL for whether the source `n` is that of the handler `h`, or one of its connected accounts or merchants. */
+function isOwnSource({ sources }: HandlerConfig): string {
+  const configured = textArray([...sources.values()].map(({ account }) => account))
+  return `n.provider = h.provider
+    and (n.provider_account = h.account or h.account = any (${configured}) and n.provider_account <> all (${configured}))`
 }

@@ -221,6 +221,21 @@ describe.each(Object.keys(providers))('on %s', (name) => {
     expect(await app.reconcile()).toBe(promise === 'recovered' ? '1' : '0')
   })
 
+  it('asks once about a removed handler whose webhooks are all lost', async () => {
+    const app = await open(name)
+    await app.deploy()
+    await app.deploy(none)
+    await pass(10)
+    app.sell(5)
+    expect(await app.reconcile()).toBe(
+      promise === 'recovered' ? '0 handler_removed' : '0 handler_removed sale_unhandled',
+    )
+    await app.dismiss()
+    expect(await app.deliver()).toBe('0')
+    app.sell()
+    expect(await app.reconcile()).toBe('0')
+  })
+
   it('asks about a removed handler, and runs its events only on request', async () => {
     const app = await open(name, { webhookUrl })
     await app.deploy()
@@ -350,6 +365,18 @@ describe.each(['Polar', 'Lemon Squeezy'])('without a list of events, on %s', (na
     await expect
       .poll(async () => (await app.diagnose()).causes.map(({ code }) => code), { timeout: 20_000 })
       .toContain('webhooks_refused')
+  })
+
+  it('keeps reporting a sale from before a removal that the owner confirms', async () => {
+    const app = await open(name)
+    await app.deploy()
+    app.sell(20)
+    await app.deploy(none)
+    await pass(10)
+    await app.deliver(app.sell())
+    expect(await app.reconcile()).toBe('0 handler_removed sale_unhandled')
+    await app.dismiss()
+    expect(await app.reconcile()).toBe('0 sale_unhandled')
   })
 
   it('reports only the sales that no inline handler can have served', async () => {

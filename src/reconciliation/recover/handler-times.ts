@@ -10,6 +10,8 @@ export interface HandlerTime {
   readonly upgradedMs: number
   /** The owner has answered for what was ignored before this time. */
   readonly answeredMs: number
+  /** When the open absence began. Zero without one. */
+  readonly removedMs: number
   /** Those that have ended. During an open one, the worker's own configuration decides. */
   readonly absences: readonly (readonly [from: number, to: number])[]
 }
@@ -31,7 +33,8 @@ export function handlerTimes(
       : 'began_at'
     const [row] = await db.query<{ time: string }>({
       text: `select json_build_object('beganMs', ${ms(began)}, 'upgradedMs', ${ms('upgraded_at')},
-          'answeredMs', ${ms('coalesce(asks_from, now())')}, 'absences',
+          'answeredMs', ${ms('coalesce(asks_from, now())')},
+          'removedMs', ${ms('(select lower(a) from unnest(absences) a where upper_inf(a))')}, 'absences',
           array(select json_build_array(${ms('lower(a)')}, ${ms('upper(a)')}) from unnest(absences) a where not upper_inf(a)))::text as time
         from (values ($1::text, $2::text, $3::text, $4::text)) own(name, provider, account, type)
         left join ${db.schema}handler_history h on (h.provider, h.account, h.event_type) = (own.provider, own.account, own.type)`,

@@ -6,7 +6,7 @@ import { lastInlineMs } from '../../inbox/inline-deliveries.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { describeDatabaseError } from '../../postgres/sqlstate.ts'
 import { finding } from '../../workflow/finding-kinds.ts'
-import type { ProviderRecord } from '../../workflow/records.ts'
+import type { PaidSale, ProviderRecord } from '../../workflow/records.ts'
 import { discrepancy, type Discrepancy } from '../findings/discrepancy.ts'
 import { sourceKey } from '../provider/sources.ts'
 import { retryTransient } from '../retry-transient.ts'
@@ -28,22 +28,18 @@ export function reportingUnhandledSales(
   list: RecordList,
   prepare: PreparePage,
 ): PreparePage {
-  const { db, registry, findings } = deps
-  const { source, options, settledBefore } = run
+  const { db, findings } = deps
+  const { source, settledBefore } = run
   const { paidSaleOf } = source.source.records
   if (paidSaleOf === undefined) return prepare
-  const timeOf = handlerTimes(deps, source)
+  const typeOf = expectedType(deps, run, list)
   const isBeforeWebhooks = beforeFirstWebhook(db, list.sourceId)
   const suspect = async (record: ProviderRecord): Promise<Discrepancy | undefined> => {
     const sale = paidSaleOf(record)
-    const type = sale?.types.find((each) => registry.candidates(source.name, each)?.plain)
     // The webhook of a recent change may be on its way. The next run lists the record again.
-    if (sale === undefined || type === undefined || sale.changedAt >= settledBefore)
-      return undefined
-    const time = await timeOf(type)
-    const fromMs =
-      options.how === 'range' ? 0 : Math.max(time.upgradedMs, Number(list.notBefore ?? 0))
-    if (!(+sale.at >= fromMs) || presenceAt(time, sale.at) === 'elsewhere') return undefined
+    if (sale === undefined || sale.changedAt >= settledBefore) return undefined
+    const type = await typeOf(sale)
+    if (type === undefined) return undefined
     if (list.holds === 'events' && !(await isBeforeWebhooks(record, sale.at))) return undefined
     const figures = { source: source.name, sale: sale.id, type, at: sale.at.toISOString() }
     const links = { source: sourceKey(source, list.account), sourceId: list.sourceId }
@@ -64,6 +60,32 @@ export function reportingUnhandledSales(
       if (!run.steps.problems.includes(problem)) run.steps.problems.push(problem)
     })
     return prepare(records, malformed)
+  }
+}
+
+/**
+ * The type whose handler should have run for a sale. A removed handler counts until the owner confirms its removal,
+ * unless another handler or a workflow takes these sales now.
+ */
+function expectedType(
+  deps: RunDeps,
+  { source, options }: SourceRun,
+  list: RecordList,
+): (sale: PaidSale) => Promise<string | undefined> {
+  const timeOf = handlerTimes(deps, source)
+  const takersOf = (type: string) => deps.registry.candidates(source.name, type)
+  return async ({ types, at }) => {
+    const isTaken = types.some((type) => takersOf(type)?.plain || takersOf(type)?.workflows.length)
+    for (const type of types.filter((each) => !isTaken || takersOf(each)?.plain)) {
+      const time = await timeOf(type)
+      if (!isTaken && time.removedMs === 0) continue
+      const open = isTaken ? [] : [[time.removedMs, Infinity] as const]
+      const presence = presenceAt({ ...time, absences: [...time.absences, ...open] }, at)
+      const fromMs =
+        options.how === 'range' ? 0 : Math.max(time.upgradedMs, Number(list.notBefore ?? 0))
+      if (+at >= fromMs && presence !== 'elsewhere') return type
+    }
+    return undefined
   }
 }
 

@@ -5,9 +5,9 @@ export const handlerKinds: KindTable<'handler_removed' | 'sale_unhandled'> = {
   handler_removed: {
     ...contradiction('high'),
     meaning:
-      'Events were ignored whose type had a handler. See [adding and removing handlers](../guides/handlers.md#adding-and-removing-handlers).',
+      'Events were ignored or lost whose type had a handler. See [adding and removing handlers](../guides/handlers.md#adding-and-removing-handlers).',
     cause:
-      'The handler for {type} of {source} was removed, and events of that type were ignored. Was that intended?',
+      'The handler for {type} of {source} was removed, and events of that type were ignored or lost. Was that intended?',
     advice: ({ type = 'TYPE', provider = 'SOURCE', since = 'TIME' }) =>
       `If these events were served in another way or are not needed, dismiss this, and it does not return. Otherwise have a developer deploy the handler again, and then run hookledger replay --state ignored --source ${String(provider)} --type ${String(type)} --since ${String(since)} to serve them.`,
   },
