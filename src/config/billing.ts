@@ -7,6 +7,7 @@ import type { BillingOptions } from '../billing/rules/options.ts'
 import { workflowName } from '../billing/rules/routing.ts'
 import { saleWorkflow, subscriptionWorkflow } from '../billing/rules/workflows.ts'
 import { fingerprint } from '../core/fingerprint.ts'
+import { quotedTable } from '../inbox/inline-table.ts'
 import type { Combine } from '../ledger/register.ts'
 import type { Destination } from '../outbox/destination.ts'
 import { warnOnce } from '../core/warn-once.ts'
@@ -40,6 +41,7 @@ interface Extended {
   readonly workflows?: readonly Workflow[] | undefined
   readonly shadow?: readonly string[] | undefined
   readonly handlers?: readonly PlainHandler[] | undefined
+  readonly inlineTable?: string | undefined
   readonly destinations?: Readonly<Record<string, Destination>> | undefined
   readonly entitlements?: Readonly<Record<string, Combine>> | undefined
 }
@@ -54,7 +56,14 @@ export function withBilling<Options extends Extended>(
   if (options === undefined) return { options: given, billing: null }
   const catalogue = resolveCatalogue(options, { sources, destinations: Object.keys(destinations) })
   const isBesideSales = Boolean(given.orders?.creates || given.orders?.fetchSale)
-  const common = { catalogue, version: versionOf(catalogue), schema, isBesideSales }
+  const hasPaidHook = [catalogue, ...catalogue.products.values()].some(
+    ({ inTransaction, afterCommit }) => inTransaction?.paid ?? afterCommit?.paid,
+  )
+  const inline =
+    given.inlineTable !== undefined && hasPaidHook
+      ? { table: quotedTable(given.inlineTable), handlers }
+      : undefined
+  const common = { catalogue, version: versionOf(catalogue), schema, isBesideSales, inline }
   const selling = [...sources.values()].filter(({ name }) => catalogue.byId.has(name))
   const adapters = new Map(selling.map(({ source }) => [source.provider, source.billing]))
   const providers = [...adapters].flatMap(([provider, adapter]) => {

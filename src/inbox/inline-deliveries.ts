@@ -18,7 +18,7 @@ function inlineRows(s: string, table: string): string {
  * @param handled - The types for which this configuration has a handler.
  */
 export async function lastInlineMs(
-  db: Database,
+  db: Pick<Database, 'schema' | 'query'>,
   table: string,
   { provider, account, environment }: SourceNamespace,
   handled: readonly string[],

@@ -47,6 +47,8 @@ export interface BillingContext {
   readonly freeNames: readonly Name[]
   /** A person has served this sale, so it grants nothing more. */
   readonly isDeliveredByHand?: boolean
+  /** An inline handler may have done what the `paid` hook does. `inline-served.ts` sets it. */
+  readonly mayBeServedInline?: boolean
   /** Whether another order has recorded the payment. */
   readonly isPaymentTaken: boolean
   /**

@@ -12,6 +12,7 @@ export type FindingKind =
   | GenericKind
   | keyof typeof refundKinds
   | 'unknown_proration'
+  | 'hook_withheld'
   | 'refunded_but_running'
   | 'late_cancellation'
   | 'action_differs'
@@ -37,6 +38,14 @@ export const billingFindingKinds: KindTable<FindingKind> = {
     meaning: "A plan change's share of the period is unknown, so it granted no credits.",
     cause: 'A plan change granted no credits, because its prorated share is unknown.',
     advice: 'Give credits with billing.grantCredits if any are due, and then dismiss this.',
+  },
+  hook_withheld: {
+    ...contradiction('high'),
+    meaning:
+      'A sale got its credits and access, but not its `paid` hook, because [an inline handler may have served it](../guides/inline.md#straight-to-billing).',
+    cause: 'The paid hook did not run, because an inline handler may have served this sale.',
+    advice:
+      'Check whether your old handler served the buyer. If not, do by hand what the hook does. Then dismiss this.',
   },
   refunded_but_running: {
     ...contradiction('medium'),

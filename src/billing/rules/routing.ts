@@ -3,6 +3,7 @@ import { fingerprint } from '../../core/fingerprint.ts'
 import type { SharedNames } from '../../workflow/built-in.ts'
 import { keyText } from '../../workflow/checked-text.ts'
 import type { Name } from '../../workflow/order.ts'
+import type { PlainHandler } from '../../workflow/registry.ts'
 import { name, notOurs, type Resolution } from '../../workflow/resolution.ts'
 import type { AnyEvent } from '../../workflow/workflow.ts'
 import type { BillingAdapter, Route } from './adapter.ts'
@@ -30,6 +31,15 @@ export interface BillingSetup {
   /** A hash of the catalogue. */
   readonly version: string
   readonly schema: string
+  /** Set with the option `inlineTable`, if the catalogue has a `paid` hook. */
+  readonly inline?: InlineSetup | undefined
+}
+
+export interface InlineSetup {
+  /** Quoted. */
+  readonly table: string
+  /** Those that have stayed. */
+  readonly handlers: readonly PlainHandler[]
 }
 
 /** What `billing import` and `billing sync` add to the events that they store. */

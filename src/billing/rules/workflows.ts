@@ -13,6 +13,7 @@ import { creditProjection } from './credits/projection.ts'
 import { trialProjection } from './credits/trial-lots.ts'
 import { interruptedStates } from './event-priority.ts'
 import { hookEffectOptions } from './hooks.ts'
+import { withInlineDoubts } from './inline-served.ts'
 import { billingOrderId, commandOf, orderResolver, workflowName } from './routing.ts'
 import type { BillingSetup, OrderKind } from './routing.ts'
 import { decideSale, type SaleInput } from './sale/decide.ts'
@@ -109,6 +110,26 @@ function saleHandler(setup: BillingSetup, events: SaleEvents): AnyHandler {
       ? { ...decision, kind: 'mirror' }
       : decision
   }
+  const lookup = contextLookup(setup, (event, fetched) => {
+      if (fetched === undefined && !event.synthetic && events.renewal?.matches(event) === true) {
+        const { names, subscription } = events.route(event)
+        const payment = names.find(({ kind }) => kind === 'payment_intent')?.value
+        return { names, items: [], payment, subscription }
+      }
+      const { facts, names } = read(event, fetched)
+      const { sale, payment } = facts
+      return {
+        names,
+        items: sale?.lines ?? [],
+        payment: payment?.id,
+        subscription: sale?.subscription,
+        purchase: sale && {
+          buyer: sale.buyer,
+          at: sale.paidAt,
+          customer: events.route(event).customer,
+        },
+      }
+    })
   return {
     ...unclaimed,
     order: orderResolver(setup, 'sale', events),
@@ -130,26 +151,7 @@ function saleHandler(setup: BillingSetup, events: SaleEvents): AnyHandler {
       // A guest has no customer, so the order's id is linked instead.
       return customer ?? (opens && billingOrderId(setup.provider, 'sale', opens))
     },
-    lookup: contextLookup(setup, (event, fetched) => {
-      if (fetched === undefined && !event.synthetic && events.renewal?.matches(event) === true) {
-        const { names, subscription } = events.route(event)
-        const payment = names.find(({ kind }) => kind === 'payment_intent')?.value
-        return { names, items: [], payment, subscription }
-      }
-      const { facts, names } = read(event, fetched)
-      const { sale, payment } = facts
-      return {
-        names,
-        items: sale?.lines ?? [],
-        payment: payment?.id,
-        subscription: sale?.subscription,
-        purchase: sale && {
-          buyer: sale.buyer,
-          at: sale.paidAt,
-          customer: events.route(event).customer,
-        },
-      }
-    }),
+    lookup: withInlineDoubts(setup, ({ event, fetched }) => read(event, fetched).facts.sale, lookup),
     decide: (input: SubscriptionInput) => decide(input, mirror ? input.current : input.evidence),
   }
 }

@@ -1,6 +1,6 @@
-/** An app replaces its inline handler with `fulfill`, and both kinds of process receive webhooks for a while. */
+/** An app replaces its inline handler with `fulfill` or billing, and both kinds of process receive webhooks for a while. */
 import { createInline, handle } from 'hookledger/inline'
-import { expect, it } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { createTableSql } from '../../../src/inbox/inline-table.ts'
 import { signStripe } from '../../../src/simulators/sign.ts'
 import { club, signingSecret, useSalesShop } from './scene.ts'
@@ -114,4 +114,34 @@ it('costs no request once the move is over', async () => {
   await shop.rows(`update workflow_versions set first_registered_at = now() - interval '2 hours'`)
   await ways.confirm(shop, shop.buy().id)
   expect([await shop.summary(), shop.requests()]).toEqual(['paid delivered', 1])
+})
+
+describe('with billing', () => {
+  const billing = {
+    subject: ({ reference }) => reference,
+    products: { ebook: { ids: { stripe: 'price_ebook' }, credits: { tokens: 500 } } },
+    inTransaction: {
+      paid: ({ db, fact }) => db.query('insert into shop.delivered (id) values ($1)', [fact.id]),
+    },
+  }
+
+  it.each([
+    ['was served inline and is recovered', -10, true, 'reconciliation', '1 hook_withheld'],
+    ['was served before the cutover and is resent', 10, true, 'the same events', '1 hook_withheld'],
+    ['is recovered after the last inline event', -10, false, 'reconciliation', '1'],
+    ['also goes to an old handler that stays on', -10, true, 'the same events', '2'],
+  ])('grants the credits of a sale that %s', async (_, cutoverMinutes, isInline, way, expected) => {
+    const { shop, toInline } = await openBoth(completed, { orders: undefined, billing })
+    await shop.rows(
+      `update workflow_versions set first_registered_at = first_registered_at + interval '${cutoverMinutes} minutes'`,
+    )
+    shop.buy({ clientReferenceId: 'ada' })
+    if (isInline) await toInline()
+    await ways[way](shop)
+    await shop.reconcile()
+    const seen = await shop.column(`select count(*)::text from shop.delivered
+      union all select kind from findings where state = 'open' and kind <> 'event_missing'`)
+    expect(seen.join(' ')).toBe(expected)
+    expect(await shop.hookledger.billing.balance('ada', 'tokens')).toBe(500)
+  })
 })

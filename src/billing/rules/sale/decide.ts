@@ -6,6 +6,7 @@ import {
   effect,
   fulfill,
   skip,
+  type AnyEffectClaim,
   type Decision,
   type EntitlementClaim,
   type Flag,
@@ -16,7 +17,7 @@ import type { DecideInput } from '../../../workflow/workflow.ts'
 import { productOf, unknownIds, unknownPrice, unknownValues, type Catalogue } from '../catalogue.ts'
 import type { BillingContext } from '../context.ts'
 import type { Sale, SaleFacts } from '../facts.ts'
-import { hookEffects } from '../hooks.ts'
+import { hookEffects, type Announcement } from '../hooks.ts'
 import { commandOf, subscriberName, type BillingSetup } from '../routing.ts'
 import { awaitSubject, orBySync, ownershipOf, subjectOf } from '../subject.ts'
 import { recalled } from '../subscription/memo.ts'
@@ -192,12 +193,7 @@ function apply(
   }
   const supplements = grants ? supplementsOf(catalogue, source, record, input) : []
   const items = withSupplements([...record.items, ...supplements])
-  const hooks =
-    subject === undefined || isSilent
-      ? []
-      : changes.announcements.flatMap((each) =>
-          hookEffects(catalogue, { order: order.id, source, subject }, each),
-        )
+  const hooks = hooksOf(catalogue, input, isSilent ? undefined : subject, changes.announcements)
   const to = isForeign ? 'foreign' : standingOfSale(catalogue, record).state
   const decision = fulfill({
     to,
@@ -217,7 +213,7 @@ function apply(
         reference: `${data.line}+${data.sold ? 'months' : command?.run}`,
         data,
       })),
-      ...hooks,
+      ...hooks.effects,
       ...(command?.action === 'sync' ? [{ type: 'sync', reference: command.run }] : []),
       ...takeOverEffects({ replaces }, names, sale.subscription === undefined && !collector),
     ],
@@ -234,12 +230,32 @@ function apply(
   const isResolved = (grants || isOver) && !flags.some(({ kind }) => kind === 'unknown_price')
   return withExtras(decision, {
     learn: binds ? (context?.freeNames ?? names) : [],
-    flags: [...flags, ...unknown],
+    flags: [...flags, ...unknown, ...(isOver ? [] : hooks.flags)],
     settles: [
       ...(isResolved && !isNew ? ['unknown_price'] : []),
       ...(facts.sale !== undefined && unknown.length === 0 ? ['unknown_status'] : []),
     ],
   })
+}
+
+/** A `paid` hook that may repeat an inline handler's work becomes a question instead. */
+function hooksOf(
+  catalogue: Catalogue,
+  { event, order, context }: SaleInput,
+  subject: string | undefined,
+  announcements: readonly Announcement[],
+): { effects: AnyEffectClaim[]; flags: Flag[] } {
+  const effects: AnyEffectClaim[] = []
+  const flags: Flag[] = []
+  if (subject === undefined) return { effects, flags }
+  const about = { order: order.id, source: event.source.name ?? '', subject }
+  for (const each of announcements) {
+    const own = hookEffects(catalogue, about, each)
+    if (own.length > 0 && each.hook === 'paid' && context?.mayBeServedInline)
+      flags.push({ kind: 'hook_withheld', figures: { sale: each.fact.id } })
+    else effects.push(...own)
+  }
+  return { effects, flags }
 }
 
 /** The credits that a command adds to the sale's items. */

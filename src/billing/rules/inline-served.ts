@@ -1,0 +1,56 @@
+/**
+ * Finds the sales that an inline handler may have served while the app moved up. Only their `paid` hook could repeat
+ * its work. Credits and access cannot, because an inline handler writes to the app's own tables.
+ */
+import { lastInlineMs } from '../../inbox/inline-deliveries.ts'
+import type { BuiltInSql, Lookup, LookupInput } from '../../workflow/built-in.ts'
+import type { AnyEvent } from '../../workflow/workflow.ts'
+import { unlessUnreadable, type BillingContext } from './context.ts'
+import type { Sale } from './facts.ts'
+import { commandOf, type BillingSetup, type InlineSetup } from './routing.ts'
+
+/** Inline processes are expected for this long after the cutover. Later sales cost no query. */
+const overlapMs = 86_400_000
+
+/** Adds `mayBeServedInline` to the contexts of `lookup`. */
+export function withInlineDoubts(
+  { inline }: BillingSetup,
+  saleOf: (input: LookupInput<AnyEvent>) => Sale | undefined,
+  lookup: Lookup<AnyEvent>,
+): Lookup<AnyEvent> {
+  if (inline === undefined) return lookup
+  return async (sql, inputs, purpose) => {
+    const contexts = [...(await lookup(sql, inputs, purpose))] as (BillingContext | 'leave')[]
+    for (const [index, input] of inputs.entries()) {
+      const context = contexts[index]
+      if (typeof context !== 'object' || commandOf(input.event) !== undefined) continue
+      const paidMs = Date.parse(unlessUnreadable(() => saleOf(input))?.paidAt ?? '')
+      if (await mayBeServed(sql, inline, input, paidMs, context.cutoverMs))
+        contexts[index] = { ...context, mayBeServedInline: true }
+    }
+    return contexts
+  }
+}
+
+/**
+ * A new sale whose webhook comes here is billing's, because an app that moves in keeps its old handler on purpose.
+ * For the others, the inline table names no sale, so any later delivery to it may have been theirs.
+ */
+async function mayBeServed(
+  sql: BuiltInSql,
+  { table, handlers }: InlineSetup,
+  { event: { source }, key }: LookupInput<AnyEvent>,
+  paidMs: number,
+  cutoverMs: number,
+): Promise<boolean> {
+  if (!(paidMs < cutoverMs + overlapMs)) return false
+  // A missing table would abort the transaction. `doctor` reports it.
+  const doubted = await sql.query({
+    text: `select from ${sql.schema}inbox_events where event_key = $1 and (via = 'reconciliation' or $2)
+      and has_table_privilege(to_regclass($3), 'select')`,
+    values: [String(key), paidMs < cutoverMs, table],
+  })
+  if (doubted.length === 0) return false
+  const handled = handlers.flatMap((each) => (each.source === source.name ? each.types : []))
+  return (await lastInlineMs(sql, table, source, handled)) >= paidMs
+}
