@@ -260,14 +260,14 @@ it('reports an approval that nobody captures for 15 minutes', async () => {
   expect((await shop.hookledger.orders.get(1))?.payments).toMatchObject([{ id: 'c1' }])
 })
 
-const restored = `insert into shop.carts (id) values (1), (2);
-  insert into incarnations (lost, known_until, noticed_at) values (true, now() - interval '30 minutes', now() - interval '3 minutes')`
+const lostPeriod = `insert into incarnations (lost, known_until, noticed_at) values (true, now() - interval '30 minutes', now() - interval '3 minutes')`
+const restored = `insert into shop.carts (id) values (1), (2); ${lostPeriod}`
 
 it('never ships a new order on the payment of one that a restore has lost', async () => {
   const shop = await openShop({ before: restored })
   await shop.deliver({ ...authorized(), id: 'lost' }, { at: ago(10) })
   shop.provider.change({ ...paid(4900, 'old'), paidAt: ago(10) })
-  shop.provider.change({ ...paid(4900, 'older', 2), paidAt: ago(40) })
+  shop.provider.change({ ...paid(4900, 'later', 2), paidAt: ago(2) })
   await shop.reconcile()
   expect(await shop.summary()).toBe('held paid fulfilled payment_held')
   expect(await shop.hookledger.orders.get(1)).toMatchObject({
@@ -282,6 +282,18 @@ it('never ships a new order on the payment of one that a restore has lost', asyn
     await shop.column(`select evidence ->> 'payments' from findings where state = 'open'`),
   ).toEqual(['old'])
   await shop.play(refund(4900, 'succeeded', 'old'))
+  expect(await shop.summary()).toBe('paid paid fulfilled fulfilled')
+})
+
+it('holds the rows that were paid before a backup and are open in it, until nothing counts as lost', async () => {
+  const shop = await openShop({ before: 'insert into shop.carts (id) values (1), (2)' })
+  await shop.play({ ...paid(3900, 'p2', 2), paidAt: ago(40) })
+  await shop.pool.query(`${lostPeriod}; update shop.carts set total = 3900 where id = 2`)
+  await shop.play({ ...paid(), paidAt: ago(40) })
+  await shop.reconcile()
+  expect(await shop.summary()).toBe('held held payment_held payment_held')
+  await shop.rows('update incarnations set lost = false where lost')
+  await shop.reconcile()
   expect(await shop.summary()).toBe('paid paid fulfilled fulfilled')
 })
 

@@ -2,7 +2,7 @@
  * The doubts that a restore casts on an order, and their end. Pure.
  *
  * A restore loses the commits of a period. A payment from that period may be for a lost row whose id a new row has
- * taken. A sale that was paid before the period's end may have been fulfilled in it. Both are held, and both record
+ * taken. An order that was paid before the period's end may have been fulfilled in it. Both are held, and both record
  * a time within the period. If the database was only moved, an operator dismisses its finding, reconciliation
  * records those times as `notLost`, and both holds end.
  */

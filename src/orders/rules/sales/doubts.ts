@@ -25,7 +25,7 @@ export function firstHold({ refusal, doubt, paidMs }: Terms, context: RowContext
 
 /**
  * An order can become due long after its payment, as when a dispute is won or a refund fails. By then an operator
- * may have served it, or a restore may have lost its fulfillment and kept the order.
+ * may have served it. A restore may have lost the fulfillment of any order that was paid before it, and reopened its row.
  */
 export function lateDoubt(facts: OrderFacts, row: AppRow, context: RowContext): Hold {
   const isSale = row.hash === derivedHash
@@ -33,7 +33,11 @@ export function lateDoubt(facts: OrderFacts, row: AppRow, context: RowContext): 
     ({ payment, kept }) => kept > 0n && context.keptPayments.includes(payment),
   )
   if (wasKept || (isSale && context.wasDismissed)) return { reason: servedByHand, rowHash: anyRow }
-  if (!isSale) return undefined
+  // A debit or an authorization keeps the date on which it began, so `facts/record-payment.ts` judges a row's.
+  const wasUnderWay = facts.captures.some((each) =>
+    facts.all('attempt', each).some(({ data }) => data.status === 'processing'),
+  )
+  if (!isSale && wasUnderWay) return undefined
   const paidMs = Math.max(0, ...facts.captures.map((each) => facts.madeMs(each) ?? 0))
   // A free sale is due at once, so `firstHold` has judged it.
   const doubtedTimes = paidMs === 0 ? [] : timesOfSale(context.lostPeriods, paidMs)
