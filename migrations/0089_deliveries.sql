@@ -42,5 +42,26 @@ create trigger skipped_sales_handled after update of state on /* schema */skippe
 -- This copies the existing marks.
 update /* schema */skipped_sales set state = state where state = 'handled';
 
+-- An earlier release does not read `hand_deliveries`, so after a rollback this keeps it from delivering a sale again.
+-- Every release takes this error code for the fault of one event, and goes on with the others.
+create or replace function /* schema */refuse_second_delivery() returns trigger
+language plpgsql security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set jit = off as $$
+declare
+  sale_id constant text := case new.effect_type when 'item' then split_part(new.order_id, ':sale:', 2) else new.order_id end;
+begin
+  if new.data ?| '{byHand,isSupplement}' or (select max(marked_at) from /* schema */hand_deliveries) is null then return null; end if;
+  if exists (select from /* schema */orders o join /* schema */sources n using (source_id)
+    join /* schema */hand_deliveries h on h.scope = n.provider and h.object_id = sale_id
+    where o.order_id = new.order_id and o.workflow in ('app-orders', 'billing-' || n.provider || '-sale'))
+  then
+    raise exception 'sale % was delivered by hand: replay this event on Hookledger 0.10.0 or later', sale_id
+      using errcode = '23514', constraint = 'fulfillment_effects_by_hand';
+  end if;
+  return null;
+end $$;
+revoke all on function /* schema */refuse_second_delivery() from public;
+create trigger fulfillment_effects_by_hand after insert on /* schema */fulfillment_effects
+  for each row when (new.effect_type in ('fulfillment', 'item')) execute function /* schema */refuse_second_delivery();
+
 -- The row's total when a refund was requested, as `orders.rows` gave it, and `return` or `compensation` if the app said so.
 alter table /* schema */order_requests add column row_total text, add column purpose text;

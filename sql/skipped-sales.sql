@@ -1,5 +1,5 @@
 -- Whether a handler has processed an event that names one of these objects. An event about an attempt, or about money
--- that went back, serves nobody. A job fills the index, so the bodies of the newest events beyond it are searched too.
+-- that went back, serves nobody. A job fills the index, so the bodies of the events that it lacks are searched too.
 create or replace function /* schema */was_handled(source integer, objects text[]) returns boolean
 language plpgsql stable security definer set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set enable_bitmapscan = on set jit = off as $$
@@ -9,7 +9,8 @@ declare
 begin
   return exists (
     select from (select event_key, true as is_indexed from /* schema */customer_index where terms && hashes
-      union all (select event_key, false from /* schema */inbox_events where event_key > indexed order by event_key desc limit 500) offset 0) i
+      union all select event_key, false from /* schema */inbox_events n where event_key > indexed
+        and not exists (select from /* schema */customer_index x where x.event_key = n.event_key offset 0) offset 0) i
     join /* schema */inbox_events e using (event_key) join /* schema */ledger_decisions d using (event_key)
     where d.final and case when e.source_id = source and (d.kind = 'handled' or d.evidence -> 'handler' is not null)
       and e.event_type !~* '(intent|invoice)\.created|failed|expired|canceled|refund|dispute'
@@ -29,6 +30,24 @@ begin
     on conflict (scope, object_id, sale) do nothing;
   else
     delete from /* schema */hand_deliveries where scope = own_provider and sale = new.sale;
+  end if;
+  return null;
+end $$;
+
+-- An earlier release does not read `hand_deliveries`, so after a rollback this keeps it from delivering a sale again.
+-- Every release takes this error code for the fault of one event, and goes on with the others.
+create or replace function /* schema */refuse_second_delivery() returns trigger
+language plpgsql security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set jit = off as $$
+declare
+  sale_id constant text := case new.effect_type when 'item' then split_part(new.order_id, ':sale:', 2) else new.order_id end;
+begin
+  if new.data ?| '{byHand,isSupplement}' or (select max(marked_at) from /* schema */hand_deliveries) is null then return null; end if;
+  if exists (select from /* schema */orders o join /* schema */sources n using (source_id)
+    join /* schema */hand_deliveries h on h.scope = n.provider and h.object_id = sale_id
+    where o.order_id = new.order_id and o.workflow in ('app-orders', 'billing-' || n.provider || '-sale'))
+  then
+    raise exception 'sale % was delivered by hand: replay this event on Hookledger 0.10.0 or later', sale_id
+      using errcode = '23514', constraint = 'fulfillment_effects_by_hand';
   end if;
   return null;
 end $$;

@@ -183,6 +183,9 @@ describe('a sale', () => {
     await shop.asOwner(
       'delete from customer_index; update customer_index_progress set event_key = 0',
     )
+    await shop.asOwner(`insert into inbox_events overriding user value
+      select later.* from (select * from inbox_events limit 1) e, generate_series(1, 600) n,
+        jsonb_populate_record(e::inbox_events, jsonb_build_object('event_id', 'evt_later' || n)) later`)
     expect(await reload(shop, id)).toMatchObject({ state: 'held' })
   })
 
