@@ -16,6 +16,16 @@ describe.each([1, 500])('with claims of %i', (workBatch) => {
     expect([await shop.summary(), shop.parcels]).toEqual(['refunded paid fulfilled', ['2']])
   })
 
+  it.each([
+    ['payment', [paid(), refund()], 'refunded fulfilled'],
+    ['refund', [refund(), paid()], 'refunded'],
+  ])('decides recent events in turn if the %s came first', async (_, events, summary) => {
+    const shop = await openShop({ limits })
+    for (const payment of events) await shop.deliver(payment)
+    await shop.send()
+    expect([await shop.summary(), shop.parcels]).toEqual([summary, []])
+  })
+
   it('applies every refund that came before its payment first', async () => {
     const shop = await openShop({ limits })
     await shop.play(refund(1000, 'failed'), refund())
