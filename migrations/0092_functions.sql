@@ -766,7 +766,7 @@ begin
 end $$;
 
 -- Whether a handler has processed an event that names one of these objects. An event about an attempt, or about money
--- that went back, serves nobody. A job fills the index, so the bodies of the newest events beyond it are searched too.
+-- that went back, serves nobody. A job fills the index, so the bodies of the events that it lacks are searched too.
 create or replace function /* schema */was_handled(source integer, objects text[]) returns boolean
 language plpgsql stable security definer set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set enable_bitmapscan = on set jit = off as $$
@@ -776,7 +776,8 @@ declare
 begin
   return exists (
     select from (select event_key, true as is_indexed from /* schema */customer_index where terms && hashes
-      union all (select event_key, false from /* schema */inbox_events where event_key > indexed order by event_key desc limit 500) offset 0) i
+      union all select event_key, false from /* schema */inbox_events n where event_key > indexed
+        and not exists (select from /* schema */customer_index x where x.event_key = n.event_key offset 0) offset 0) i
     join /* schema */inbox_events e using (event_key) join /* schema */ledger_decisions d using (event_key)
     where d.final and case when e.source_id = source and (d.kind = 'handled' or d.evidence -> 'handler' is not null)
       and e.event_type !~* '(intent|invoice)\.created|failed|expired|canceled|refund|dispute'

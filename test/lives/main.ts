@@ -1,11 +1,9 @@
 /** The command behind `npm run lives`. README.md describes it. */
 import { parseArgs } from 'node:util'
-import { startEmbeddedPostgres } from '../../src/dev/postgres/start.ts'
-import { fastestTmpdir, makeTestDir, removeDataDir } from '../support/data-dirs.ts'
 import { known } from './known.ts'
 import { play, shrink } from './play.ts'
 import { generate, isOrdinary, isStripe, type Script } from './script.ts'
-import { openWorld } from './world.ts'
+import { openWorld, startServer } from './world.ts'
 
 const { values: flags, positionals } = parseArgs({
   allowPositionals: true,
@@ -34,26 +32,11 @@ const trace = (what: string, detail: unknown): void =>
 const scripts = (positionals.length > 0 ? positionals : ['1-100'])
   .flatMap(scriptsOf)
   .filter(([, { shop }]) => !flags.stripe || isStripe(shop))
-const dataDir = makeTestDir(fastestTmpdir())
-/** A socket costs less than TCP, and its path must be short. */
-const socketDir = '/tmp'
-const server = await startEmbeddedPostgres({
-  dataDir,
-  settings: {
-    autovacuum: 'off',
-    max_wal_size: '128MB',
-    plan_cache_mode: 'force_generic_plan',
-    unix_socket_directories: socketDir,
-    // No life survives a crash.
-    fsync: 'off',
-    synchronous_commit: 'off',
-    full_page_writes: 'off',
-  },
-})
+const server = await startServer()
 let isInterrupted = false
 for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => (isInterrupted = true))
 try {
-  const world = await openWorld(`${server.url}?host=${socketDir}`)
+  const world = await openWorld(server.url)
   const broken = new Map<string, string[]>()
   let [played, failures, alarms, ordinary, ordinaryAlarms] = [0, 0, 0, 0, 0]
   const progress = (): void =>
@@ -82,6 +65,5 @@ try {
   process.exitCode = Number(broken.size > 0 || isInterrupted)
   await world.close()
 } finally {
-  await server.stop('immediate')
-  removeDataDir(dataDir)
+  await server.stop()
 }

@@ -3,8 +3,10 @@
  * leave retries, reconciliation windows and the age of findings in real time.
  */
 import pg from 'pg'
+import { startEmbeddedPostgres } from '../../src/dev/postgres/start.ts'
 import { migrate } from '../../src/postgres/schema/migrate.ts'
 import { createDatabase } from '../../src/postgres/connection/pool.ts'
+import { fastestTmpdir, makeTestDir, removeDataDir } from '../support/data-dirs.ts'
 import { reusePlans } from '../support/reuse-plans.ts'
 import { shareClock } from '../support/shared-clock.ts'
 
@@ -19,12 +21,44 @@ export interface World {
 /** Every life starts here, so that its months have the same lengths on every run. Some simulators know no leap years. */
 const usualFirstDay = Date.parse('2032-12-20T09:00:00Z')
 
+/** A server for many lives, which keeps its plans. */
+export async function startServer() {
+  const dataDir = makeTestDir(fastestTmpdir())
+  /** A socket costs less than TCP, and its path must be short. */
+  const socketDir = '/tmp'
+  const server = await startEmbeddedPostgres({
+    dataDir,
+    settings: {
+      autovacuum: 'off',
+      max_wal_size: '128MB',
+      plan_cache_mode: 'force_generic_plan',
+      unix_socket_directories: socketDir,
+      // No life survives a crash.
+      fsync: 'off',
+      synchronous_commit: 'off',
+      full_page_writes: 'off',
+    },
+  })
+  return {
+    url: `${server.url}?host=${socketDir}`,
+    stop: () => server.stop('immediate').then(() => removeDataDir(dataDir)),
+  }
+}
+
+/** Each connection plans for itself, so the pool lends the oldest idle one instead of the one that was used last. */
+class WarmPool extends pg.Pool {
+  _pulseQueue() {
+    this._idle.sort((a, b) => this._clients.indexOf(b.client) - this._clients.indexOf(a.client))
+    super._pulseQueue()
+  }
+}
+
 /** It changes `Date`, `pg` and the time functions of this empty database, so use them for nothing else. */
 export async function openWorld(
   url: string,
   { firstDay = usualFirstDay, release = { migrate, createDatabase } } = {},
 ): Promise<World> {
-  const pool = new pg.Pool({ connectionString: url, max: 4, idleTimeoutMillis: 0 })
+  const pool = new WarmPool({ connectionString: url, max: 4, idleTimeoutMillis: 0 })
   reusePlans()
   const setTime = await shareClock(pool)
   await setTime(firstDay - 3_600_000)
@@ -45,6 +79,10 @@ export async function openWorld(
   // A change of the replication role discards a connection's plans, so the restore has its own.
   const restorer = new pg.Client(url)
   await restorer.connect()
+  // Every start checks the schema, which is slow while the catalogs' statistics are those of an empty database.
+  await restorer.query(
+    'analyze pg_class, pg_index, pg_namespace, pg_attribute, pg_constraint, pg_depend',
+  )
   let resets = 0
   return {
     pool,

@@ -111,25 +111,25 @@ function saleHandler(setup: BillingSetup, events: SaleEvents): AnyHandler {
       : decision
   }
   const lookup = contextLookup(setup, (event, fetched) => {
-      if (fetched === undefined && !event.synthetic && events.renewal?.matches(event) === true) {
-        const { names, subscription } = events.route(event)
-        const payment = names.find(({ kind }) => kind === 'payment_intent')?.value
-        return { names, items: [], payment, subscription }
-      }
-      const { facts, names } = read(event, fetched)
-      const { sale, payment } = facts
-      return {
-        names,
-        items: sale?.lines ?? [],
-        payment: payment?.id,
-        subscription: sale?.subscription,
-        purchase: sale && {
-          buyer: sale.buyer,
-          at: sale.paidAt,
-          customer: events.route(event).customer,
-        },
-      }
-    })
+    if (fetched === undefined && !event.synthetic && events.renewal?.matches(event) === true) {
+      const { names, subscription } = events.route(event)
+      const payment = names.find(({ kind }) => kind === 'payment_intent')?.value
+      return { names, items: [], payment, subscription }
+    }
+    const { facts, names } = read(event, fetched)
+    const { sale, payment } = facts
+    return {
+      names,
+      items: sale?.lines ?? [],
+      payment: payment?.id,
+      subscription: sale?.subscription,
+      purchase: sale && {
+        buyer: sale.buyer,
+        at: sale.paidAt,
+        customer: events.route(event).customer,
+      },
+    }
+  })
   return {
     ...unclaimed,
     order: orderResolver(setup, 'sale', events),
@@ -151,7 +151,11 @@ function saleHandler(setup: BillingSetup, events: SaleEvents): AnyHandler {
       // A guest has no customer, so the order's id is linked instead.
       return customer ?? (opens && billingOrderId(setup.provider, 'sale', opens))
     },
-    lookup: withInlineDoubts(setup, ({ event, fetched }) => read(event, fetched).facts.sale, lookup),
+    lookup: withInlineDoubts(
+      setup,
+      ({ event, fetched }) => read(event, fetched).facts.sale,
+      lookup,
+    ),
     decide: (input: SubscriptionInput) => decide(input, mirror ? input.current : input.evidence),
   }
 }

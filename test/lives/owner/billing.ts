@@ -27,7 +27,34 @@ export class BillingShop extends Shop {
   open = () => this.deploy({ listed: ['book', 'course', 'plan'], entitlement: 'exports' })
   subscribe = (step) => this.buy({ ...step, product: 'plan' })
   rename = () => this.deploy({ entitlement: `${this.config.entitlement}_2` })
-  sync = () => this.run('billing sync --apply')
+
+  async sync() {
+    await this.run(`billing sync --apply`)
+    for (const each of this.purchases)
+      each.looksForeign &&= !this.config.listed.includes(each.product)
+  }
+
+  /** Only a webhook of Lemon Squeezy has the tag. Without it, `sharedAccount` says that an unlisted price is another app's. */
+  #loseTag(purchase) {
+    const { provider, sharedAccount } = this.drawn
+    purchase.lacksTag = provider === 'lemon' && sharedAccount
+    this.#noteForeign()
+  }
+
+  #noteForeign() {
+    for (const each of this.purchases)
+      each.looksForeign ||= each.lacksTag && !this.config.listed.includes(each.product)
+  }
+
+  async lostPeriod(step) {
+    await super.lostPeriod(step)
+    for (const purchase of this.purchases.slice(-2)) this.#loseTag(purchase)
+  }
+
+  async rollBack() {
+    await super.rollBack()
+    this.#noteForeign()
+  }
 
   async edit({ product = 'workbook' }) {
     const { listed } = this.config
@@ -36,7 +63,8 @@ export class BillingShop extends Shop {
 
   async buy({ product = 'book', lost }) {
     const subject = `user:${this.purchases.length}`
-    this.record({ product, subject, ...this.till.sell(product, subject) })
+    const purchase = this.record({ product, subject, ...this.till.sell(product, subject) })
+    if (lost) this.#loseTag(purchase)
     await this.deliver({ lost })
   }
 
@@ -95,5 +123,6 @@ export class BillingShop extends Shop {
   async repeatAll() {
     await this.deploy({ listed: ['book', ...entitling, 'workbook'] })
     await this.run('billing sync --grant-credits --apply')
+    for (const each of this.purchases) each.looksForeign = false
   }
 }

@@ -46,8 +46,6 @@ export class HandlersShop extends Shop {
 
   async dropHandler() {
     if (this.config.server !== 'handler') return
-    // On Mollie, only a delivery shows which payments are this app's.
-    if (this.drawn.provider === 'mollie') await this.step({ do: 'buy' })
     await this.deploy({ server: 'nobody' })
     this.expected.add('handler_removed')
   }

@@ -40,6 +40,18 @@ export const known = {
     'edit',
     { do: 'downgrade', command: ['payments', 'confirm', '--all'] },
   ),
+  'a marked buyer reloads on the last release': life('sales', {}, buy('workbook'), byHand, 'edit', {
+    do: 'downgrade',
+    also: 'reload',
+  }),
+  'the last release syncs a marked sale': life(
+    'billing',
+    { sharedAccount: true },
+    buy('workbook'),
+    byHand,
+    { do: 'downgrade', also: 'sync' },
+  ),
+  'a dump lacks a payment from just before it': life('rows', {}, { do: 'restore', early: true }),
   'a watcher stays when the serving handler goes': life(
     'sales',
     { mixed: true },
@@ -123,6 +135,12 @@ export const known = {
     'handlers',
     { provider: 'mollie', from: 'stored' },
     'buy',
+    'dropHandler',
+    lose,
+  ),
+  'Polar loses the webhook of a dropped handler': life(
+    'handlers',
+    { provider: 'polar', from: 'stored' },
     'dropHandler',
     lose,
   ),

@@ -27,7 +27,7 @@ export function checkOnce(purchases) {
 }
 
 export function checkCovered(purchases, problems) {
-  for (const purchase of purchases.filter(isOwed))
+  for (const purchase of purchases.filter((each) => isOwed(each) && !each.looksForeign))
     demand(
       problems.some((problem) => covers(problem, purchase)),
       `no problem covers a buyer who lacks ${purchase.lacks ?? 'the goods'}`,
@@ -50,7 +50,7 @@ export function checkProblems(purchases, problems, expected) {
 
 /** After the owner has followed all advice. */
 export function checkSettled(purchases, problems) {
-  const owed = purchases.filter(isOwed).map(describe)
+  const owed = purchases.filter((each) => isOwed(each) && !each.looksForeign).map(describe)
   demand(owed.length === 0, 'the advice leaves a buyer unserved', { owed, problems })
   demand(problems.length === 0, `the advice does not end ${problems[0]?.kind}`, problems)
 }

@@ -1,9 +1,8 @@
 /** Random lives of shops whose owner acts. ../README.md describes them and their variables. */
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { createTestDatabase } from '../../support/test-database.ts'
 import { day, hour } from '../books.ts'
 import { shrink } from '../play.ts'
-import { openWorld } from '../world.ts'
+import { openWorld, startServer } from '../world.ts'
 import { known } from './known.ts'
 import { loadRelease } from './release.ts'
 import { generate, shops } from './script.ts'
@@ -23,18 +22,20 @@ function scriptsOf(word) {
   return seeds.map((seed) => [`${family}:${seed}`, generate(family, seed)])
 }
 
-let database, world, release, lastRelease
+let server, world, release, lastRelease
 beforeAll(async () => {
   release = await loadRelease(OWNER_RELEASE)
   lastRelease = await loadRelease('0.9.0')
-  database = await createTestDatabase()
+  server = await startServer()
   // The certificate of the PayPal mock is valid for a year from today.
   const firstDay = Math.ceil(Date.now() / day) * day + 9 * hour
-  const options = encodeURIComponent('-c plan_cache_mode=force_generic_plan')
-  world = await openWorld(`${database.url}?options=${options}`, { firstDay, release })
+  world = await openWorld(server.url, { firstDay, release })
   await world.pool.query(`${tables}; set local search_path = public; ${release.inlineTableSql}`)
 })
-afterAll(() => world?.close().finally(database.drop))
+afterAll(async () => {
+  await world?.close()
+  await server?.stop()
+})
 
 async function play(script) {
   await world.reset()
@@ -43,7 +44,7 @@ async function play(script) {
   )
   const story = []
   const shop = new shops[script.kind]({
-    ...{ world, release, lastRelease, url: database.url, drawn: script.shop },
+    ...{ world, release, lastRelease, url: server.url, drawn: script.shop },
     till: await tills[script.shop.provider](),
     trace: (what, detail) =>
       story.push(`  ${new Date().toISOString().slice(5, 16)} ${what} ${JSON.stringify(detail)}`),
@@ -64,7 +65,12 @@ async function play(script) {
   }
 }
 
-it.for(OWNER_LIVES.split(' ').flatMap(scriptsOf))(
+/** A restore discards every plan, and similar shops need the same plans, so those lives run together. */
+const groupOf = ([, { kind, shop, steps }]) =>
+  [steps.some((step) => step.do === 'restore'), kind, shop.provider].join()
+const lives = OWNER_LIVES.split(' ').flatMap(scriptsOf)
+
+it.for(lives.toSorted((a, b) => groupOf(a).localeCompare(groupOf(b))))(
   '%s',
   { timeout: 900_000 },
   async ([, script]) => {

@@ -96,7 +96,17 @@ export class RowsShop extends Shop {
     await super.restore(step)
   }
 
+  /** With `early`, a buyer has paid before the dump, and the webhook comes after it. */
+  async beforeDump({ early }) {
+    if (!early) return
+    const purchase = Object.assign(await this.#order(), { due: 1 })
+    purchase.ids.push(this.till.account.start({ order: purchase.row }))
+    await this.pass(2 * minute)
+    await this.work()
+  }
+
   async lostPeriod(step) {
+    if (step.early) await this.deliver()
     await this.pass(3 * minute)
     if (step.debit) {
       this.till.account.settle(Object.assign(this.openInDump, { due: 1 }).ids[1])

@@ -42,6 +42,7 @@ export function generate(family, seed) {
     who: pick([0, 1, 2]),
     ...maybe('lost', 0.2),
     ...(name === 'restore' && seed % 2 === 0 && { debit: true }),
+    ...(name === 'restore' && seed % 4 < 2 && { early: true }),
     ...(name === 'attend' && maybe('byHand', 0.7)),
     ...(name === 'attend' && maybe('mistake', 0.25)),
     ...(['attend', 'restore'].includes(name) && maybe('meanwhile', 0.4)),

@@ -258,6 +258,7 @@ export class Shop {
     await this.step({ ...step, do: 'buy' })
     await this.step({ do: 'wait', hours: 25 })
     if (step.command) await this.run(step.command.join(' '))
+    if (step.also) await this.step({ do: step.also })
     this.release = release
     await this.deploy()
   }
@@ -265,6 +266,7 @@ export class Shop {
   /** Buyers are served after a dump, which is then restored on the same server while the app is stopped. */
   async restore(step) {
     await this.wait()
+    await this.beforeDump?.(step)
     await this.count()
     const known = this.purchases.filter(({ received }) => received.length > 0)
     const dump = execFileSync('pg_dump', ['-n', 'hookledger', '-n', 'shop', this.url], {

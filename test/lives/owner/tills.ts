@@ -8,6 +8,8 @@ import { simulatedSecret, simulateSeller } from '../../../src/dev/testing/simula
 import { mollieAccount } from '../../providers/payments/mollie-account.ts'
 import { paypalAccount } from '../../providers/payments/paypal-account.ts'
 import { stripeAccount } from '../../providers/payments/stripe-account.ts'
+import { answerFetches } from '../direct-fetch.ts'
+import { replyOf } from '../stripe.ts'
 
 /** The ids are numbers, because Lemon Squeezy has no others. */
 const prices = { book: '2001', workbook: '2002', course: '2003', club: '2004', plan: '2005' }
@@ -22,6 +24,9 @@ const tillOf = (provider, account) => ({
 async function stripe() {
   const account = await stripeAccount()
   const { double } = account
+  const { fetch } = globalThis
+  answerFetches(account.options.apiBase, (call) => replyOf(double, call))
+  onTestFinished(() => void (globalThis.fetch = fetch))
   const priceOf = (product) => `price_${product}`
   for (const product of Object.keys(prices))
     double.createPrice({
