@@ -1,4 +1,4 @@
-/** One server of the benchmark `inline`. It sends its port, and answers any message with its peak memory. */
+/** One server of the benchmark `inline`. It sends its port, and answers any message with its use of resources. */
 import { createHmac, timingSafeEqual } from 'node:crypto'
 import type { AddressInfo } from 'node:net'
 import express, { type RequestHandler } from 'express'
@@ -48,5 +48,5 @@ const handlers =
 const server = express()
   .post('/webhooks/:source', ...handlers)
   .listen(0, '127.0.0.1', () => process.send?.((server.address() as AddressInfo).port))
-process.on('message', () => process.send?.(process.resourceUsage().maxRSS / 1024))
+process.on('message', () => process.send?.(process.resourceUsage()))
 process.on('disconnect', () => process.exit())

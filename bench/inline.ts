@@ -17,7 +17,7 @@ const tables = `create schema bench_inline; ${createTableSql('bench_inline.event
   create table bench_inline.accounts (id integer primary key, credits integer not null default 0);
   insert into bench_inline.accounts select generate_series(0, ${accounts - 1})`
 
-type Pair = Record<'handWritten' | 'inline', { rate: number; peakMb: number }>
+type Pair = Record<'handWritten' | 'inline', { rate: number; cpuUs: number; peakMb: number }>
 
 export async function benchInline(context: BenchContext): Promise<Report> {
   const [local, away] = [await compare(context, 0), await compare(context, 2)]
@@ -76,24 +76,28 @@ async function compare(
         execArgv: [],
       },
     )
-    return { route, child, port: numberFrom(child), rates: [] as number[] }
+    return { route, child, port: messageFrom<number>(child), rates: [] as number[], cpu: [] as number[] }
   })
   try {
     await Promise.all(apps.map(({ port }) => port))
     for (let round = 0; round < warmUps + rounds; round++)
-      for (const { port, rates } of round % 2 ? apps.toReversed() : apps)
+      for (const { child, port, rates, cpu } of round % 2 ? apps.toReversed() : apps) {
+        const before = await usageOf(child)
         rates.push(await turn(await port, events))
+        cpu.push(((await usageOf(child)).cpuUs - before.cpuUs) / events)
+      }
     const sum = 'select sum(credits)::integer as n from bench_inline.accounts'
     const { rows } = await withClient(server.url, (client) => client.query<{ n: number }>(sum))
     if (rows[0]?.n !== apps.length * (warmUps + rounds) * events)
       throw new Error('the credits differ from the events')
-    const results = apps.map(async ({ route, child, rates }) => {
-      child.send('memory')
+    const results = apps.map(async ({ route, child, rates, cpu }) => {
+      const { peakMb } = await usageOf(child)
       return [
         route,
         {
           rate: Math.round(median(rates.slice(warmUps))),
-          peakMb: Math.round(await numberFrom(child)),
+          cpuUs: Math.round(median(cpu.slice(warmUps))),
+peakMb,
         },
       ]
     })
@@ -105,10 +109,16 @@ async function compare(
   }
 }
 
-function numberFrom(child: ChildProcess): Promise<number> {
+async function usageOf(child: ChildProcess): Promise<{ cpuUs: number; peakMb: number }> {
+  child.send('usage')
+  const { userCPUTime, systemCPUTime, maxRSS } = await messageFrom<NodeJS.ResourceUsage>(child)
+  return { cpuUs: userCPUTime + systemCPUTime, peakMb: Math.round(maxRSS / 1024) }
+}
+
+function messageFrom<T>(child: ChildProcess): Promise<T> {
   return new Promise((resolve, reject) => {
     child
-      .once('message', resolve)
+      .removeAllListeners('exit').once('message', (message) => resolve(message as T))
       .once('exit', () => reject(new Error('a server ended: run "npm run build" first')))
   })
 }

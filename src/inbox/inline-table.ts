@@ -41,14 +41,14 @@ export function quotedTable(name: string): string {
 
 /**
  * Returns a row if the event is new. A second transaction waits at the primary key until the first has ended.
- * The advisory lock comes before the row, as in the engine, so that the two modes cannot deadlock over them.
+ * Take a `oneAtATime` key before it, as the engine does, so that the two modes cannot deadlock over them.
  */
-export function claimId(table: string, event: InboxEvent, lockId?: string): Statement {
+export function claimId(table: string, event: InboxEvent): Statement {
   return {
     text: `insert into ${table} (${key}, event_type)
-      select $1::text, $2::text, $3::text, $4::text, $5::text from pg_advisory_xact_lock($6::bigint)
+      values ($1::text, $2::text, $3::text, $4::text, $5::text)
       on conflict (${key}) do nothing returning ${flushedCommit}`,
-    values: [...keyOf(event), event.eventType, lockId ?? null],
+    values: [...keyOf(event), event.eventType],
     repeated: true,
     isPublic: true,
   }

@@ -5,13 +5,15 @@ import { HookledgerError, PermanentError } from '../core/errors.ts'
 import { EventFailure } from '../engine/batch-failure.ts'
 import { alreadyHandled, runOnClient } from '../engine/run/client-handler.ts'
 import { inlineLockId } from '../engine/run/handler-keys.ts'
+import { keyTurn } from '../engine/run/key-turn.ts'
 import { runPlainHandler } from '../engine/run/user-functions.ts'
 import type { Plain } from '../engine/shared/batch-data.ts'
 import { contentOf } from '../engine/shared/stored-events.ts'
 import { claimId, createTableSql, flushEarlier, releaseId } from '../inbox/inline-table.ts'
 import type { IncomingEvent } from '../inbox/intake-statement.ts'
 import { renewAppCode } from '../postgres/app-code.ts'
-import type { Executor } from '../postgres/executor.ts'
+import type { Executor, Row, Settings } from '../postgres/executor.ts'
+import { setConfig } from '../postgres/keyed-plans.ts'
 import { sqlstateOf } from '../postgres/sqlstate.ts'
 import { unknownShape } from '../providers/define-source.ts'
 import { anyEvent } from '../workflow/any-event.ts'
@@ -101,9 +103,16 @@ async function onPool(
   plain: Plain,
   admit: () => void,
 ): Promise<InlineResult> {
-  const claim = claimId(table, plain.event, inlineLockId(plain))
+  const [claim, lockId] = [claimId(table, plain.event), inlineLockId(plain)]
+  const turn = lockId === undefined ? undefined : keyTurn(table, lockId, limits)
   let isNew: boolean | undefined
+  let opened: Row[] = []
   const work = async (tx: Executor): Promise<InlineResult> => {
+    if (turn) {
+      const { locked: _, ...kept } = opened[0] as Settings
+      opened = await tx.query({ ...claim, before: [...turn.restart, setConfig(kept)] })
+    }
+    isNew = opened.length > 0
     if (!isNew) return tx.execute(flushEarlier(table)).then(() => 'duplicate')
     admit()
     const listeners: EndListener[] = []
@@ -123,11 +132,12 @@ async function onPool(
     idle_in_transaction_session_timeout: limits.watchdogMs + 10_000,
   }
   try {
-    // The claim travels with BEGIN. `transaction` rejects if PostgreSQL answers COMMIT with ROLLBACK.
+    // The claim or the wait travels with BEGIN. `transaction` rejects if PostgreSQL answers COMMIT with ROLLBACK.
     return await connected.database.transaction(work, {
-      opening: [{ settings, statement: claim }],
+      opening: [{ settings, statement: turn ? { text: turn.wait } : claim }],
       withOpening: (tx) => renewAppCode(functions, tx),
-      onSetup: (rows) => void (isNew = rows.length > 0),
+      onSetup: (rows) => void (opened = rows),
+...(turn && { afterRollback: turn.cleanUp }),
     })
   } catch (error) {
     if (error instanceof EventFailure) throw error.cause

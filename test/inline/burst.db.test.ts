@@ -1,10 +1,13 @@
 import { handle } from 'hookledger/inline'
 import { expect, it } from 'vitest'
+import { describeTurns } from './key-turns.ts'
 import { deliver, useScene } from './scene.ts'
 import { add, signed } from './sender.ts'
 
 const scene = useScene()
 const burst = (fields = {}) => Array.from({ length: 30 }, () => signed(fields))
+
+describeTurns(scene, () => ({}))
 
 it("leaves a connection for handlers that use the app's pool, also with two instances", async () => {
   const database = scene.database.pool({ max: 3 })

@@ -4,6 +4,7 @@ import { custom } from 'hookledger'
 import { handle, joinable, notOurs, outsideTransaction } from 'hookledger/inline'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { watchOutsideWrites } from '../../src/dev/drill/outside-writes.ts'
+import { describeTurns } from './key-turns.ts'
 import { ownClients } from './own-clients.ts'
 import { deliver } from './scene.ts'
 import { add, signed } from './sender.ts'
@@ -41,6 +42,8 @@ export function describeClient(scene, name, load) {
     failures(scene, own, play)
   })
   oneMode(scene, own)
+  settings(scene, own)
+  describeTurns(scene, () => ({ client: own.client }))
   return own
 }
 
@@ -116,6 +119,12 @@ function failures(scene, own, play) {
       /./,
     ],
     ['commits on the client', caught('commit'), 'transaction control'],
+    ['rolls back after another statement', caught('select 1; rollback'), 'transaction control'],
+    [
+      'assembles the name of a setting',
+      () => own.transaction((tx) => own.rows(tx, `select set_config('app.' || 'a', '1', true)`)).catch(ignore),
+      'whole name',
+    ],
     ['rolls back on db', ({ db }) => db.query('rollback').catch(ignore), 'pair each BEGIN'],
     [
       'asks for another isolation level',
@@ -180,6 +189,42 @@ function failures(scene, own, play) {
     }
     const result = await play(run, { client: undefined, database: scene.pool })
     expect(result).toEqual([['outside'], 0, expect.stringContaining('as the option client')])
+  })
+}
+
+function settings(scene, own) {
+  const look = `select concat_ws(' ', current_user, current_setting('timezone'),
+    current_setting('app.tenant'), nullif(current_setting('app.other', true), '')) as seen`
+  async function expectEnded(change) {
+    const seen = []
+    const note = async (on) => seen.push((await own.rows(on, look))[0].seen)
+    const run = async ({ db }) => {
+      await db.query(`select set_config('app.tenant', 'outer', true)`)
+      await note(own.client)
+      await own.transaction((tx) => change(tx).then(() => note(tx)))
+      await note(own.client)
+    }
+    await scene.inline(run, { client: own.client }).apply(signed())
+    expect(seen[1]).not.toBe(seen[0])
+    expect(seen[2]).toBe(seen[0])
+  }
+
+  it.each([
+    ['set local role pg_read_all_data', []],
+    ['set local session authorization pg_read_all_data', []],
+    [`set local time zone 'Asia/Tokyo'`, []],
+    ['set local "app"."other" = a', []],
+    ['select set_config($1, $2, true)', ['app.tenant', 'inner']],
+  ])('ends "%s" with its transaction', (text, values) => expectEnded((tx) => own.rows(tx, text, values)))
+
+  it('ends the setting of a trigger with its transaction', async () => {
+    await scene.pool.query(`create function public.switch() returns trigger language plpgsql as $$
+        begin perform set_config('app.other', new.id, true); return new; end $$;
+      create trigger switch before insert on credits for each row execute function switch()`)
+    onTestFinished(() => scene.pool.query('drop function switch cascade'))
+    // The list of functions is kept for a second.
+    await sleep(1000)
+    await expectEnded((tx) => own.credit('a', tx))
   })
 }
 

@@ -44,6 +44,27 @@ it('binds and reads on db as pg does, whatever the client renames', async () => 
   expect(rows).toEqual((await scene.pool.query(text, values)).rows)
 })
 
+it('ends settings where postgres.js itself does', async () => {
+  async function program(sql) {
+    const look = async (on) =>
+      (await on`select concat(current_setting('app.a', true), current_setting('app.b', true))`)[0].concat
+    const inside = await sql.begin(async (tx) => {
+      await tx.savepoint((inner) => inner`${sql`set local ${sql('app.a')}`} = 1`)
+      await tx`set app.b = 2`
+      await tx`do $$ begin perform ';commit'; end $$;`
+      return look(tx)
+    })
+    return [inside, await look(sql)]
+  }
+  const [client, seen] = [joinable(open()), [await program(open({ max: 1 }))]]
+  const run = async ({ db }) => {
+    for (const text of ['begin', 'set local app.a = 3', 'commit']) await db.query(text)
+    seen.push(await program(client))
+  }
+  await scene.inline(run, { client }).apply(signed())
+  expect(seen).toEqual([['12', '2'], ['12', '2']])
+})
+
 it('flushes the commit, and keeps the lock timeout of the client', async () => {
   const sql = joinable(open({ connection: { synchronous_commit: 'off', lock_timeout: 7 } }))
   const setting = (name) => sql`current_setting(${name})`

@@ -1,27 +1,41 @@
 import { chmodSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { inlineTableSql } from 'hookledger/inline'
-import { expect, it, onTestFinished } from 'vitest'
+import { inlineTableSql, joinable } from 'hookledger/inline'
+import postgres from 'postgres'
+import { describe, expect, it, onTestFinished } from 'vitest'
 import { startEmbeddedPostgres } from '../../src/dev/postgres/start.ts'
 import { openPooler } from '../infrastructure/support/pooler.ts'
 import { oncePool } from '../support/once-pool.ts'
 import { createTestDatabase } from '../support/test-database.ts'
+import { describeTurns } from './key-turns.ts'
 import { useScene } from './scene.ts'
 import { credit, creditsSql, signed } from './sender.ts'
 
 const scene = useScene(createTestDatabase)
 const limits = { requestTimeoutMs: 60_000, statementTimeoutMs: 60_000 }
 
-it('credits once behind PgBouncer in transaction mode', async () => {
+async function pooledUrl() {
   const url = new URL(scene.database.url)
   const login = `user=${url.username}${url.password && ` password=${url.password}`}`
   const pooler = await openPooler(Number(url.port), 2, login)
   onTestFinished(() => pooler.kill())
   url.port = String(pooler.port)
+  return url.href
+}
+
+describe('pg behind PgBouncer', () => describeTurns(scene, async () => ({ database: await pooledUrl() })))
+describe('postgres.js behind PgBouncer', () =>
+  describeTurns(scene, async () => {
+    const client = joinable(postgres(await pooledUrl(), { prepare: false }))
+    onTestFinished(() => client.end())
+    return { client }
+  }))
+
+it('credits once behind PgBouncer in transaction mode', async () => {
   const run = (input) =>
     credit(input).then(() => input.event.fails && input.db.query('select 1 / 0'))
-  const app = scene.inline(run, { database: url.href, limits })
+  const app = scene.inline(run, { database: await pooledUrl(), limits })
   const ids = [...'abcdefgh']
   const statuses = async (fails) => {
     const all = ids.flatMap((id) => [id, id, id]).map((id) => app.ingest(signed({ id, fails })))

@@ -1,6 +1,7 @@
 /** The option `client` on Prisma 5 and 6, and on the oldest postgres.js and Drizzle. */
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
+import { joinable, outsideTransaction } from 'hookledger/inline'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { describeClient } from '../inline/client-cases.ts'
 import { expectOnceUnderKills } from '../inline/client-kills.ts'
@@ -76,6 +77,46 @@ describe.each(['5.22.0', '6.19.0'])('Prisma %s', (version) => {
     }
     expect(await scene.credits()).toEqual([])
     await own.credit('a', client)
+    expect(await scene.credits()).toEqual(['a'])
+  })
+
+  it("refuses an extension's method that uses the unwrapped client", async () => {
+    const client = own.client.$extends((prisma) =>
+      prisma.$extends({ client: { give: (id) => prisma.credits.create({ data: { id } }) } }),
+    )
+    const run = async () => {
+      await outsideTransaction(() => client.give('outside'))
+      await client.give('a').catch(() => {})
+    }
+    await expect(scene.inline(run, { client }).apply(signed())).rejects.toThrow('unwrapped')
+    expect(await scene.credits()).toEqual(['outside'])
+  })
+
+  it("keeps the event's id from an extension that moves every operation to a transaction", async () => {
+    const client = own.client.$extends((prisma) =>
+      prisma.$extends({
+        query: {
+          $allOperations: async ({ args, query }) => (await prisma.$transaction([query(args)]))[0],
+        },
+      }),
+    )
+    const app = scene.inline(() => own.credit('a', client), { client })
+    await expect(app.apply(signed())).rejects.toThrow('unwrapped')
+    expect([await scene.credits(), await scene.ids()]).toEqual([[], []])
+  })
+
+  it('needs private members only for an extended client, which it otherwise refuses', async () => {
+    const { prisma, end } = installed.load('./open.cjs')(scene.database.url, 3)
+    const members = (client) => ({
+      $on: client.$on,
+      $parent: client.$parent,
+      credits: client.credits,
+      $transaction: (...args) => client.$transaction(...args),
+      $queryRawUnsafe: (...args) => client.$queryRawUnsafe(...args),
+    })
+    expect(() => joinable(members(prisma.$extends({})))).toThrow('extensions on this version')
+    const client = joinable(members(prisma))
+    await scene.inline(() => own.credit('a', client), { client }).apply(signed()).finally(end)
     expect(await scene.credits()).toEqual(['a'])
   })
 

@@ -25,6 +25,14 @@ class TenantPool extends pg.Pool {
   }
 }
 
+class TenantClient extends pg.Client {
+  #prepare = setTenant
+  async query(...args) {
+    await this.#prepare({ query: super.query.bind(this) })
+    return super.query(...args)
+  }
+}
+
 function open(options = {}, Pool = pg.Pool) {
   const pool = new Pool({ ...scene.pool.options, ...options }).on('error', () => {})
   onTestFinished(() => pool.end())
@@ -36,6 +44,13 @@ const atCheckout = (text) =>
 const pools = {
   'an acquire listener': () => open().on('acquire', setTenant),
   'a subclass': () => open({ connectionTimeoutMillis: 30_000 }, TenantPool),
+  'a Client with its own query': () => open({ Client: TenantClient }),
+  'a Client that only logs': () =>
+    open({
+      Client: class extends pg.Client {
+        query = (...args) => pg.Client.prototype.query.apply(this, args)
+      },
+    }),
   'a replaced query that only logs'() {
     const pool = open().on('acquire', setTenant)
     const query = pool.query.bind(pool)

@@ -1,4 +1,5 @@
 /** Clients that cannot run on a connection of pg. Such a client opens the event's transaction itself. */
+import { inspect } from 'node:util'
 import { unsupportedClient } from '../../core/errors.ts'
 import type { Result, Statement } from '../../postgres/executor.ts'
 import { currentScope, type CallScope } from '../../runtime/call-scope.ts'
@@ -11,6 +12,8 @@ export interface OwnClient<Tx = unknown> {
   /** What `joinable` was given. */
   readonly original: object
   readonly poolSize: number
+  /** Statements that start together run in that order, in one round trip. */
+  readonly pipelines?: boolean
   /** Commits if `work` resolves. It may reject before `work` has ended, if the connection is lost. */
   transaction<T>(work: (tx: Tx) => Promise<T>, options: OwnTransactionOptions): Promise<T>
   /** Runs a statement of Hookledger or of `db`, and answers as pg would. */
@@ -31,10 +34,22 @@ export interface OwnStatement extends Statement {
   readonly wantsCount?: () => boolean
 }
 
+/** A statement that the app has written as SQL. */
+export interface RawSql {
+  readonly text: string
+  /** Its values as one text. Few statements need it. */
+  readonly values: () => string
+}
+
+export function rawSqlOf(text: string, values?: unknown): RawSql {
+  const whole = { depth: 6, maxArrayLength: null, maxStringLength: null }
+  return { text, values: () => inspect(values, whole) }
+}
+
 /** The event's transaction, or a savepoint in it, as a library's wrapper uses it. */
 export interface OwnScope<Tx = unknown> {
   /** Runs one operation in its turn. After the commit, `work` gets the original client. */
-  send<T>(work: (tx: Tx) => PromiseLike<T>, rawSql?: string): Promise<T>
+  send<T>(work: (tx: Tx) => PromiseLike<T>, rawSql?: RawSql): Promise<T>
   /** Runs `work` under a savepoint. After the commit, `late` runs in its place. */
   nest<T>(work: (inner: OwnScope<Tx>) => unknown, late: () => Promise<T>, mode?: string): Promise<T>
   /** Fails the event even if the function catches the error, which it returns. */

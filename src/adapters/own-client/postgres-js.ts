@@ -8,7 +8,7 @@ import { resultParsers } from '../../postgres/connection/result-parsers.ts'
 import type { Result, Statement } from '../../postgres/executor.ts'
 import { sqlstateOf } from '../../postgres/sqlstate.ts'
 import type { Method } from '../joinable/pool.ts'
-import { clientKey, ownScope, type OwnClient, type OwnScope } from './own-client.ts'
+import { clientKey, ownScope, rawSqlOf, type OwnClient, type OwnScope } from './own-client.ts'
 import { textOf } from './pg-values.ts'
 
 interface Sql {
@@ -25,6 +25,7 @@ interface Sql {
 interface Query extends Promise<RawRows> {
   handler: (query: Query) => void
   readonly strings: readonly string[]
+  readonly args: readonly unknown[]
   readonly cursorRows?: number
   readonly streaming?: boolean
   reject(error: unknown): void
@@ -53,6 +54,7 @@ export function joinPostgresJs(sql: Sql): Sql {
   const own: OwnClient<Sql> = {
     original: sql,
     poolSize: Number(sql.options.max),
+    pipelines: true,
     transaction: (work, { isReadCommitted }) =>
       transaction(sql, isReadCommitted ? 'isolation level read committed' : '', work),
     execute: (tx, statement) => execute(sql, tx, statement),
@@ -115,12 +117,29 @@ function route(built: unknown, scopeOf: () => OwnScope<Sql> | undefined): unknow
     if (scope === undefined) return handler(query)
     if (query.cursorRows || query.streaming)
       return query.reject(scope.fail(refusal('a cursor or stream')))
-    const sending = scope.send((tx) => sendOn(tx, query), query.strings[0])
+    const values: unknown[] = []
+    const rawSql = rawSqlOf(sqlOf(query, values), values)
+    const sending = scope.send((tx) => sendOn(tx, query), rawSql)
     // The scope knows of a failure, so a query that nobody awaits fails its event, and not the process.
     resultOf(query).catch(() => {})
     sending.catch((error: unknown) => query.reject(error))
   }
   return Object.assign(built, { handler: Object.assign(routing, handler) })
+}
+
+/** The text of a query with its fragments. All else is added to `values`, and `%` stands for it. */
+function sqlOf(part: unknown, values: unknown[]): string {
+  if (Array.isArray(part) && part[0] instanceof Promise)
+    return part.map((each) => sqlOf(each, values)).join(' ')
+  if (!(part instanceof Promise && 'strings' in part)) {
+    // An identifier has quotes around each part of its name.
+    const { value } = Object(part) as { value?: unknown }
+    values.push(typeof value === 'string' ? value.replaceAll('"', '') : part)
+    return '%'
+  }
+  const { strings, args } = part as Query
+  if (strings.length <= 1) values.push(args)
+  return strings.map((text, n) => (n > 0 ? sqlOf(args[n - 1], values) : '') + text).join('')
 }
 
 const refusal = (what: string): Error =>

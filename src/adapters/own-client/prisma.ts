@@ -8,6 +8,8 @@ import { queryPrisma } from '../raw-queries.ts'
 import {
   clientKey,
   ownScope,
+  rawSqlOf,
+  type RawSql,
   type OwnClient,
   type OwnScope,
   type OwnStatement,
@@ -17,6 +19,9 @@ interface Prisma {
   $transaction<T>(work: ((tx: Prisma) => Promise<T>) | unknown[], options?: object): Promise<T>
   $queryRawUnsafe(text: string, ...values: unknown[]): Promise<Row[]>
   $executeRawUnsafe(text: string, ...values: unknown[]): Promise<number>
+  readonly $parent?: Prisma
+  /** An extended client lacks it. */
+  readonly $on?: unknown
   /** It is private, so it gives only hints, and may be missing. */
   readonly _engineConfig?: {
     readonly adapter?: { readonly config?: { readonly max?: number } }
@@ -40,7 +45,7 @@ export function wrapPrisma(client: Prisma): Prisma {
     throw unsupportedClient(
       "Prisma has no interactive transactions over HTTP, so it cannot join: use PrismaPg or PrismaNeon, or the handler's db",
     )
-  guardExtensions(client)
+  guardUnwrapped(client)
   const own: OwnClient<Prisma> = {
     original: client,
     get poolSize() {
@@ -52,32 +57,45 @@ export function wrapPrisma(client: Prisma): Prisma {
         timeout: timeoutMs,
         ...(isReadCommitted && { isolationLevel: 'ReadCommitted' }),
       }),
-    execute,
+    execute: (tx, statement) => execute(withoutExtensions(client, tx), statement),
     sqlstateOf: (error) => /\bcode: [`"]([0-9A-Z]{5})[`"]/i.exec(String(error))?.[1],
   }
   const $extends = (...args: unknown[]): Prisma => wrapPrisma(call(client, '$extends', args))
   return wrap(client, () => ownScope(client), { [clientKey]: own, $extends })
 }
 
+const parentOf = (client: Prisma): Prisma | undefined => (client.$on ? undefined : client.$parent)
+
+/** An extension could move a statement to another transaction, and so commit an event's id without its writes. */
+function withoutExtensions(client: Prisma, tx: Prisma): Prisma {
+  const parent = parentOf(client)
+  return parent ? withoutExtensions(parent, tx.$parent as Prisma) : tx
+}
+
 const guarded = new WeakSet<object>()
 
 /**
  * An extension can hold the unwrapped client, as Prisma's recipe for row-level security does. What it sent there
- * during a handler's query would commit at once, and again on each retry.
+ * during a function would commit at once, and again on each retry. No public method sees those queries.
  */
-function guardExtensions(client: Prisma): void {
-  const base = (Reflect.get(client, '_originalClient') ?? client) as Record<string, Method>
+function guardUnwrapped(client: Prisma): void {
+  const base = Reflect.get(client, '_originalClient') as Record<string, Method> | undefined
+  if (typeof base?.['_request'] !== 'function') {
+    if (parentOf(client) === undefined) return
+    throw unsupportedClient(
+      'joinable does not support extensions on this version of Prisma: update Prisma and hookledger',
+    )
+  }
   if (guarded.has(base)) return
   guarded.add(base)
   for (const name of ['$transaction', '_request']) {
-    const usual = base[name]
-    if (typeof usual !== 'function') continue
+    const usual = base[name] as Method
     base[name] = function (this: unknown, ...args: unknown[]): unknown {
       const scope = currentScope()
-      if (!scope?.isSending || Reflect.get(Object(args[0]), 'transaction'))
+      if (scope === undefined || Reflect.get(Object(args[0]), 'transaction'))
         return usual.apply(this, args)
       const error = unsupportedClient(
-        "an extension or middleware used the unwrapped Prisma client, which is outside the event's transaction: use the one in the option client, db or outsideTransaction",
+        "the unwrapped Prisma client is outside the event's transaction: use the one in the option client (in an extension's method, this), db or outsideTransaction",
       )
       scope.call.fail(error)
       return Promise.reject(error)
@@ -100,7 +118,7 @@ function call<T>(on: unknown, name: string, args: unknown[]): T {
 
 /** The methods of an extension or subclass get the wrapper as `this`, so their queries join too. */
 function wrap(client: Prisma, scopeOf: ScopeOf, members: Record<string | symbol, unknown>): Prisma {
-  const run = (operation: Operation, rawSql?: string): unknown => {
+  const run = (operation: Operation, rawSql?: RawSql): unknown => {
     const scope = scopeOf()
     return scope ? lazy(scope, operation, rawSql) : operation(client)
   }
@@ -123,22 +141,21 @@ function wrap(client: Prisma, scopeOf: ScopeOf, members: Record<string | symbol,
       if (key === '$parent') return wrapPrisma(value as Prisma)
       if (lifecycle.test(key)) return (value as Method).bind(client)
       if (rawOperations.test(key))
-        return (...args: unknown[]) => run((on) => call(on, key, args), sqlOf(args[0]))
+        return (...args: unknown[]) => run((on) => call(on, key, args), sqlOf(args))
       const isModel = typeof Reflect.get(Object(value), 'findMany') === 'function'
       return isModel ? (members[key] = modelOf(key, value)) : value
     },
   })
 }
 
-/** The start of a string, a template or a `Prisma.sql`. */
-function sqlOf(given: unknown): string | undefined {
-  return typeof given === 'string'
-    ? given
-    : ((given as { strings?: string[] }).strings ?? (given as string[]))[0]
+/** Takes a string, a template, a `Prisma.sql` or a typed query. */
+function sqlOf(args: unknown[]): RawSql {
+  const { sql = args[0] } = Object(args[0]) as { sql?: unknown }
+  return rawSqlOf(Array.isArray(sql) ? sql.join('?') : String(sql), args)
 }
 
 /** Like Prisma's own promise, it starts when it is awaited, and any other method follows a relation. */
-function lazy(scope: OwnScope<Prisma>, operation: Operation, rawSql?: string): object {
+function lazy(scope: OwnScope<Prisma>, operation: Operation, rawSql?: RawSql): object {
   let started: Promise<unknown> | undefined
   const start = (on: Pick<OwnScope<Prisma>, 'send'>): Promise<unknown> =>
     (started ??= on.send(operation, rawSql))

@@ -2,7 +2,7 @@
  * One handler's access to a transaction that the app's own client has opened. That is one connection, so its
  * statements and nested transactions take turns.
  */
-import type { OwnClient, OwnScope, OwnStatement } from '../../adapters/own-client/own-client.ts'
+import { rawSqlOf, type OwnClient, type OwnScope, type OwnStatement, type RawSql } from '../../adapters/own-client/own-client.ts'
 import { invalid } from '../../core/config-problem.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import { guardedClient } from '../../postgres/connection/guarded-client.ts'
@@ -14,6 +14,7 @@ import type {
   TransactionClient,
   TransactionOutcome,
 } from '../../workflow/transaction-client.ts'
+import { LocalSettings } from './client-settings.ts'
 import { isUndone, Turn, type Savepoint } from './client-turn.ts'
 import { boundaryOf, refused } from './nested-transactions.ts'
 import { codeOf, withoutLeadingComments } from './user-sql.ts'
@@ -21,7 +22,7 @@ import { codeOf, withoutLeadingComments } from './user-sql.ts'
 const ignore = (): void => {}
 
 /** These would separate the handler's writes from the event's id. */
-const endsTransaction =
+const transactionControl =
   /^(?:begin|start|commit|end|abort|prepare\s+transaction|rollback(?!(?:\s+\w+)?\s+to\b))\b/i
 
 /** A statement timeout, a deadlock and a refused isolation level, which the app might not meet outside a handler. */
@@ -118,7 +119,7 @@ export class ClientCall {
   /** Runs a statement of `db` or of the outbox. Unlike the client's, it cannot follow the commit. */
   execute(statement: OwnStatement): Promise<Result<object>> {
     const work = (tx: unknown): Promise<Result<object>> => this.own.execute(tx, statement)
-    return this.#send(this.#root, () => this.#ofDb, work, statement.text)
+    return this.#send(this.#root, () => this.#ofDb, work, rawSqlOf(statement.text, statement.values))
   }
 
   #scopeOf(home: Turn): OwnScope {
@@ -156,14 +157,16 @@ export class ClientCall {
     home: Turn,
     owner: () => Savepoint | undefined,
     work: (tx: unknown) => PromiseLike<T>,
-    rawSql = '',
+    rawSql: RawSql = rawSqlOf(''),
   ): Promise<T> {
     return this.#turnFor(home).take(async (turn) => {
       this.#enter(turn, owner())
-      if (endsTransaction.test(withoutLeadingComments(rawSql)))
+      if (endsTransaction(rawSql.text))
         throw this.fail(
           refused("remove the transaction control, or use the client's own transactions"),
         )
+      if (turn.savepoint)
+ await turn.savepoint.settings.save(this.#sender(turn), rawSql, (error) => this.fail(error))
       return this.#onConnection(turn, work)
     })
   }
@@ -187,7 +190,11 @@ export class ClientCall {
   }
 
   #control(turn: Turn, text: string): Promise<Result<object>> {
-    return this.#onConnection(turn, (tx) => this.own.execute(tx, { text }))
+    return this.#sender(turn)({ text })
+  }
+
+  #sender(turn: Turn): (statement: Statement) => Promise<Result<object>> {
+    return (statement) => this.#onConnection(turn, (tx) => this.own.execute(tx, statement))
   }
 
   #nest(
@@ -199,11 +206,14 @@ export class ClientCall {
     return this.#turnFor(home).take(async (turn) => {
       this.#enter(turn, owner)
       await this.#control(turn, 'savepoint hookledger')
-      const savepoint: Savepoint = (turn.savepoint = { outer: turn.savepoint })
+      // One that begins on a `tx` is a savepoint elsewhere too, so its settings outlast it.
+      const settings = owner?.settings ?? new LocalSettings(this.own.original)
+      const savepoint: Savepoint = (turn.savepoint = { outer: turn.savepoint, settings })
       try {
         if (mode) await this.#control(turn, `set transaction ${mode.replace(/[^a-z ]/gi, '')}`)
         const result = await work(this.#scopeOf(turn))
         await turn.end()
+        if (owner === undefined) await settings.restore(this.#sender(turn))
         await this.#control(turn, 'release hookledger')
         return result
       } catch (error) {
@@ -234,10 +244,12 @@ export class ClientCall {
         throw this.fail(
           refused('pair each BEGIN on db with one COMMIT or ROLLBACK, outside other transactions'),
         )
-      const result = await (open && /^(?:rollback|abort)/i.test(text)
+      const rollsBack = /^(?:rollback|abort)/i.test(text)
+      if (!rollsBack) await open?.settings.restore(this.#sender(turn))
+      const result = await (open && rollsBack
         ? this.#rollBack(turn, open)
         : this.#control(turn, `${open ? 'release' : 'savepoint'} hookledger`))
-      root.savepoint = this.#ofDb = open ? undefined : { outer: undefined }
+      root.savepoint = this.#ofDb = open ? undefined : { outer: undefined, settings: new LocalSettings(this.own.original) }
       return result
     })
   }
@@ -258,7 +270,15 @@ export class ClientCall {
   }
 }
 
+/** Postgres.js can send several statements in one string. The prefix makes a DO block's body count as a string. */
+function endsTransaction(text: string): boolean {
+  const first = withoutLeadingComments(text)
+  const statements = first.includes(';') ? codeOf(`select;${first}`).split(';') : [first]
+  return statements.some((each) => transactionControl.test(each.trimStart()))
+}
+
 function isWriteWithoutRows(text: string): boolean {
+  if (/^explain\b/i.test(text)) return false
   let code = codeOf(text).replace(/"[^"]*"/g, ' ')
   for (let last; last !== code;) code = (last = code).replace(/\([^()]*\)/g, ' ')
   const [verb = 'select'] = /\b(?:select|insert|update|delete|merge)\b/i.exec(code) ?? []

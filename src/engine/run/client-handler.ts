@@ -13,6 +13,7 @@ import type { Resolution } from '../../workflow/resolution.ts'
 import type { TransactionOutcome } from '../../workflow/transaction-client.ts'
 import type { Plain } from '../shared/batch-data.ts'
 import { ClientCall } from './client-call.ts'
+import { keyTurn, type KeyTurn } from './key-turn.ts'
 
 export interface ClientContext {
   readonly client: OwnClient
@@ -47,6 +48,8 @@ export async function runOnClient(ctx: ClientContext, plain: Plain): Promise<Han
   const work = async (tx: unknown): Promise<Handled> => {
     const finds = async (statement: Statement): Promise<boolean> =>
       (await client.execute(tx, statement)).rows.length > 0
+    // A worker had the key before it began this transaction.
+    if (lockId !== undefined && !ctx.isWorker) await takeTurn(client, tx, keyTurn(table, lockId, limits))
     const claim = claimIdWithLimits(table, event, lockId, limits)
     const isClaimed =
       (await finds(claim)) ||
@@ -91,6 +94,20 @@ export async function runOnClient(ctx: ClientContext, plain: Plain): Promise<Han
     call?.close()
     settle(state)
     functions.notify(event.key, call?.listeners ?? [], state)
+  }
+}
+
+async function takeTurn(client: OwnClient, tx: unknown, turn: KeyTurn): Promise<void> {
+  const send = (text: string): Promise<unknown> => client.execute(tx, { text })
+  try {
+    await send(turn.wait)
+    if (client.pipelines) await Promise.all(turn.restart.map(send))
+    else for (const text of turn.restart) await send(text)
+  } catch (error) {
+    // Any other failure has closed the connection, which frees the lock. The client may have reopened it for another.
+    if (/^(?!08|57P)/.test(client.sqlstateOf(error) ?? '08'))
+      for (const text of ['rollback and chain', turn.cleanUp]) await send(text)
+    throw error
   }
 }
 

@@ -2,11 +2,13 @@
 import type { OwnClient, OwnScope, ScopeWithClient } from '../../adapters/own-client/own-client.ts'
 import { unsupportedClient } from '../../core/errors.ts'
 import { inScope, type CallScope } from '../../runtime/call-scope.ts'
+import type { LocalSettings } from './client-settings.ts'
 
 type Call = CallScope['call'] & { readonly own: OwnClient; readonly shared: OwnScope }
 
 export interface Savepoint {
   readonly outer: Savepoint | undefined
+  readonly settings: LocalSettings
   /** A statement has run under it that did not come from its `tx`. */
   hasOthers?: boolean
   isUndone?: boolean

@@ -110,7 +110,7 @@ function mixed(): Error {
  * Fires the triggers of the tables that this transaction has written, and of those that they write in turn. They
  * are named, so that foreign keys and unique constraints keep their modes. That needs a right to their schemas.
  */
-const fire = `do $$ declare names text; fired text; deferred text; is_named boolean; begin
+export const fire = `do $$ declare names text; fired text; deferred text; is_named boolean; begin
   loop
     select string_agg(distinct name, ','), string_agg(distinct name, ',') filter (where condeferred),
       bool_and(has_schema_privilege(connamespace, 'usage')) into names, deferred, is_named

@@ -3,6 +3,7 @@ import { globalParsers, parsersOver, type Parsers } from '../../postgres/connect
 import type { Statement } from '../../postgres/executor.ts'
 import { outsideTransaction, withoutScope, type Checkout } from '../../runtime/call-scope.ts'
 import type { Pool, TransactionClient } from '../../workflow/transaction-client.ts'
+import { driversQuery, queryThrough } from './joined-client-class.ts'
 import type { JoinedPool } from './joined-pool.ts'
 import { prepareAsNew, unconnectedClient, usesConnectionsOnce } from './new-connection.ts'
 import { settingsIn } from './session-statements.ts'
@@ -12,6 +13,7 @@ import { codeOf, control } from './user-sql.ts'
 /** What a listener may read for its log. */
 const facts = ['host', 'port', 'user', 'database', 'connectionParameters', 'connection'] as const
 const factsOfPools = new WeakMap<Pool, object>()
+const withOwnQuery = new WeakSet<Pool>()
 
 export class JoinedCheckout implements Checkout {
   phase: 'preparing' | 'lent' | 'releasing' | undefined
@@ -32,6 +34,7 @@ export class JoinedCheckout implements Checkout {
     const joined = await this.#check()
     if (!factsOfPools.has(pool)) {
       const real = unconnectedClient(pool)
+      if (real.query !== driversQuery(real)) withOwnQuery.add(pool)
       factsOfPools.set(
         pool,
         Object.fromEntries(facts.map((name) => [name, Reflect.get(real, name)])),
@@ -44,6 +47,7 @@ export class JoinedCheckout implements Checkout {
       setTypeParser: (...args: [number, never, never]) =>
         (this.types ??= parsersOver(inherited)).setTypeParser(...args),
     })
+    if (withOwnQuery.has(pool)) queryThrough(unconnectedClient(pool), client)
     this.phase = 'preparing'
     if (usesConnectionsOnce(pool) || joined?.isPatched)
       await outsideTransaction(() => prepareAsNew(pool, client))

@@ -3,6 +3,7 @@ import type { Client } from '../../postgres/connection/app-parsers.ts'
 import type { Statement } from '../../postgres/executor.ts'
 import { withTimeout } from '../../runtime/timeout.ts'
 import type { Pool, QueryConfig } from '../../workflow/transaction-client.ts'
+import { driversQuery } from './joined-client-class.ts'
 
 interface Hooks {
   readonly onConnect?: (client: object) => unknown
@@ -46,7 +47,8 @@ export async function readNewConnection<Row extends object>(
   ask: (sent: string) => Statement,
 ): Promise<NewConnection<Row>> {
   const client = unconnectedClient(pool).on('error', () => {})
-  const query = client.query.bind(client) as (...args: unknown[]) => Promise<{ rows: Row[] }>
+  // A subclass's `query` could add the tenant of whichever event came first.
+  const query = driversQuery(client).bind(client) as (...args: unknown[]) => Promise<{ rows: Row[] }>
   const sent: unknown[] = []
   const recording = (...args: unknown[]): unknown => {
     const { text = args[0], values = args[1] } = Object(args[0]) as Partial<QueryConfig>

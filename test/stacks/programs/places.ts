@@ -50,9 +50,7 @@ async function inline(pool, run, program) {
   const errors = []
   const apply = (id) =>
     app.apply(delivery('customer.updated', id)).catch(({ message }) => errors.push(message))
-  // As by hand, a request begins its transaction before it waits for a lock, so `now()` does not follow the turns.
-  if (program.readsClock) for (const id of newIds()) await apply(id)
-  else await Promise.all(newIds().map(apply))
+  await Promise.all(newIds().map(apply))
   await app.stop()
   return errors
 }

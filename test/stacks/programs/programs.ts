@@ -50,7 +50,7 @@ const asTenant = (app, n, work) =>
 
 /**
  * With `inTurn`, a program is right only if its events take turns. With `refusal`, Hookledger must refuse it.
- * `keepsSetting` and `abortsAfterFirst` mark the two documented differences of the option `client`.
+ * `abortsAfterFirst` marks a documented refusal of the option `client`.
  */
 const parts = [
   {
@@ -72,7 +72,6 @@ const parts = [
   {
     name: 'continues a running balance',
     inTurn: true,
-    readsClock: true,
     run: ({ app }) =>
       app.query(
         'insert into balances values (100 + coalesce((select amount from balances order by created_at desc limit 1), 0))',
@@ -104,7 +103,6 @@ const parts = [
   },
   {
     name: 'ends a setting with its transaction',
-    keepsSetting: true,
     async run({ app, n }) {
       await asTenant(app, n, (tx) => tx(`insert into notes values (current_setting('app.tenant'))`))
       await app.query(
@@ -176,9 +174,7 @@ function combination(seed) {
   return {
     name: `seed ${seed}: ${chosen.map(({ name }) => name).join(', ')}`,
     inTurn: chosen.some(({ inTurn }) => inTurn),
-    keepsSetting: chosen.some(({ keepsSetting }) => keepsSetting),
     abortsAfterFirst: chosen.some(({ abortsAfterFirst }) => abortsAfterFirst),
-    readsClock: chosen.some(({ readsClock }) => readsClock),
     async run(input) {
       for (const { run } of chosen) await run(input)
     },

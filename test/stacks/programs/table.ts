@@ -3,7 +3,7 @@ import { joinable } from 'hookledger'
 import { inlineTableSql } from 'hookledger/inline'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { createHookledgerDatabase } from '../../support/hookledger-database.ts'
-import { rowsOn, transaction } from './clients.ts'
+import { rowsOn } from './clients.ts'
 import { byHand, places, placesSql } from './places.ts'
 import { compared, programs, resetSql, schemaSql } from './programs.ts'
 
@@ -19,18 +19,6 @@ async function play(place, program, app) {
   const run = async (db, n) => void (await program.run({ db: rowsOn(db), app, outside, n }))
   const errors = [...new Set(await place(pool, run, { ...program, client: app.client }))]
   return { errors, rows: await outside(`select ${contents.join()}`) }
-}
-
-/** A client's own transaction is the hand-written one, with savepoints for the app's. Nothing imitates their commits. */
-async function inOneTransaction(program, numbers) {
-  for (const n of numbers)
-    await transaction(pool, (client) => {
-      const db = rowsOn(client)
-      const undo = (error) => db('rollback to app').then(() => Promise.reject(error))
-      const nested = (work) => db('savepoint app').then(() => work(db).catch(undo))
-      return program.run({ db, app: { query: db, transaction: nested }, outside, n })
-    })
-  return []
 }
 
 export function describePrograms(clients) {
@@ -71,11 +59,10 @@ function describeOn({ open }) {
       let expected = program.refusal ? refusedWith(program.refusal) : right
       if (joined.client && name === 'fulfill') {
         if (usesApp) expected = refusedWith(/in a hook, use db/)
-      } else if (joined.client && (program.keepsSetting || program.abortsAfterFirst)) {
-        expected = await play(() => inOneTransaction(program, done), program, ordinary)
-        if (program.abortsAfterFirst)
+      } else if (joined.client && program.abortsAfterFirst) {
+        expected = await play((on, each) => byHand(on, (db, n) => done.includes(n) && each(db, n)), program, ordinary)
           expected.errors = [expect.stringMatching(/23505|25P02|duplicate|aborted|Failed query/)]
-        expect(done).toHaveLength(program.abortsAfterFirst ? 1 : 6)
+        expect(done).toHaveLength(1)
       }
       expect.soft(actual, name).toEqual(expected)
     }
