@@ -76,7 +76,13 @@ async function compare(
         execArgv: [],
       },
     )
-    return { route, child, port: messageFrom<number>(child), rates: [] as number[], cpu: [] as number[] }
+    return {
+      route,
+      child,
+      port: messageFrom<number>(child),
+      rates: [] as number[],
+      cpu: [] as number[],
+    }
   })
   try {
     await Promise.all(apps.map(({ port }) => port))
@@ -97,7 +103,7 @@ async function compare(
         {
           rate: Math.round(median(rates.slice(warmUps))),
           cpuUs: Math.round(median(cpu.slice(warmUps))),
-peakMb,
+          peakMb,
         },
       ]
     })
@@ -118,7 +124,8 @@ async function usageOf(child: ChildProcess): Promise<{ cpuUs: number; peakMb: nu
 function messageFrom<T>(child: ChildProcess): Promise<T> {
   return new Promise((resolve, reject) => {
     child
-      .removeAllListeners('exit').once('message', (message) => resolve(message as T))
+      .removeAllListeners('exit')
+      .once('message', (message) => resolve(message as T))
       .once('exit', () => reject(new Error('a server ended: run "npm run build" first')))
   })
 }

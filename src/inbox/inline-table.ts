@@ -64,21 +64,16 @@ export function claimIdWithLimits(
   lockId: string | undefined,
   { statementTimeoutMs, watchdogMs }: Pick<Limits, 'statementTimeoutMs' | 'watchdogMs'>,
 ): Statement {
+  // Each step of a plan costs time for every event, so one condition does everything that precedes the insert.
   return {
-    text: `with limits as materialized (
-        select current_setting('lock_timeout') as usual, set_config('lock_timeout', $7::text, true) as a,
-          set_config('statement_timeout', $7::text, true) as b, set_config('idle_in_transaction_session_timeout', $8::text, true) as c),
-      locked as materialized (select pg_advisory_xact_lock(nullif($6::text, '')::bigint) from limits)
-      insert into ${table} (${key}, event_type) select $1::text, $2::text, $3::text, $4::text, $5::text from locked
+    text: `insert into ${table} (${key}, event_type) select $1::text, $2::text, $3::text, $4::text, $5::text
+      where array[set_config('hookledger.lock_timeout', current_setting('lock_timeout'), true),
+        set_config('lock_timeout', set_config('statement_timeout', '${statementTimeoutMs}', true), true),
+        set_config('idle_in_transaction_session_timeout', '${watchdogMs + 10_000}', true),
+        ${lockId === undefined ? '' : 'pg_advisory_xact_lock($6::text::bigint)::text,'} ${flushedCommit}] <> '{}'
       on conflict (${key}) do nothing
-      returning set_config('lock_timeout', (select usual from limits), true) || ${flushedCommit} as settings`,
-    values: [
-      ...keyOf(event),
-      event.eventType,
-      lockId ?? '',
-      String(statementTimeoutMs),
-      String(watchdogMs + 10_000),
-    ],
+      returning set_config('lock_timeout', current_setting('hookledger.lock_timeout'), true) as usual`,
+    values: [...keyOf(event), event.eventType, ...(lockId === undefined ? [] : [lockId])],
     repeated: true,
   }
 }

@@ -68,8 +68,8 @@ export async function runEvent(
   return parts.inTurn(() =>
     withBody((plain) =>
       client
-        ? onClient(parts, client, { ...plain, evidence }, admit)
-        : onPool(parts, { ...plain, evidence }, admit),
+        ? onClient(parts, client, Object.assign(plain, { evidence }), admit)
+        : onPool(parts, Object.assign(plain, { evidence }), admit),
     ),
   )
 }
@@ -137,7 +137,7 @@ async function onPool(
       opening: [{ settings, statement: turn ? { text: turn.wait } : claim }],
       withOpening: (tx) => renewAppCode(functions, tx),
       onSetup: (rows) => void (opened = rows),
-...(turn && { afterRollback: turn.cleanUp }),
+      ...(turn && { afterRollback: turn.cleanUp }),
     })
   } catch (error) {
     if (error instanceof EventFailure) throw error.cause

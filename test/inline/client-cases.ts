@@ -122,7 +122,10 @@ function failures(scene, own, play) {
     ['rolls back after another statement', caught('select 1; rollback'), 'transaction control'],
     [
       'assembles the name of a setting',
-      () => own.transaction((tx) => own.rows(tx, `select set_config('app.' || 'a', '1', true)`)).catch(ignore),
+      () =>
+        own
+          .transaction((tx) => own.rows(tx, `select set_config('app.' || 'a', '1', true)`))
+          .catch(ignore),
       'whole name',
     ],
     ['rolls back on db', ({ db }) => db.query('rollback').catch(ignore), 'pair each BEGIN'],
@@ -215,7 +218,9 @@ function settings(scene, own) {
     [`set local time zone 'Asia/Tokyo'`, []],
     ['set local "app"."other" = a', []],
     ['select set_config($1, $2, true)', ['app.tenant', 'inner']],
-  ])('ends "%s" with its transaction', (text, values) => expectEnded((tx) => own.rows(tx, text, values)))
+  ])('ends "%s" with its transaction', (text, values) =>
+    expectEnded((tx) => own.rows(tx, text, values)),
+  )
 
   it('ends the setting of a trigger with its transaction', async () => {
     await scene.pool.query(`create function public.switch() returns trigger language plpgsql as $$

@@ -47,7 +47,8 @@ it('binds and reads on db as pg does, whatever the client renames', async () => 
 it('ends settings where postgres.js itself does', async () => {
   async function program(sql) {
     const look = async (on) =>
-      (await on`select concat(current_setting('app.a', true), current_setting('app.b', true))`)[0].concat
+      (await on`select concat(current_setting('app.a', true), current_setting('app.b', true))`)[0]
+        .concat
     const inside = await sql.begin(async (tx) => {
       await tx.savepoint((inner) => inner`${sql`set local ${sql('app.a')}`} = 1`)
       await tx`set app.b = 2`
@@ -62,7 +63,10 @@ it('ends settings where postgres.js itself does', async () => {
     seen.push(await program(client))
   }
   await scene.inline(run, { client }).apply(signed())
-  expect(seen).toEqual([['12', '2'], ['12', '2']])
+  expect(seen).toEqual([
+    ['12', '2'],
+    ['12', '2'],
+  ])
 })
 
 it('flushes the commit, and keeps the lock timeout of the client', async () => {

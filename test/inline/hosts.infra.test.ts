@@ -24,7 +24,8 @@ async function pooledUrl() {
   return url.href
 }
 
-describe('pg behind PgBouncer', () => describeTurns(scene, async () => ({ database: await pooledUrl() })))
+describe('pg behind PgBouncer', () =>
+  describeTurns(scene, async () => ({ database: await pooledUrl() })))
 describe('postgres.js behind PgBouncer', () =>
   describeTurns(scene, async () => {
     const client = joinable(postgres(await pooledUrl(), { prepare: false }))

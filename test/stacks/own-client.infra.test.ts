@@ -116,7 +116,10 @@ describe.each(['5.22.0', '6.19.0'])('Prisma %s', (version) => {
     })
     expect(() => joinable(members(prisma.$extends({})))).toThrow('extensions on this version')
     const client = joinable(members(prisma))
-    await scene.inline(() => own.credit('a', client), { client }).apply(signed()).finally(end)
+    await scene
+      .inline(() => own.credit('a', client), { client })
+      .apply(signed())
+      .finally(end)
     expect(await scene.credits()).toEqual(['a'])
   })
 

@@ -24,6 +24,9 @@ interface Sql {
 
 interface Query extends Promise<RawRows> {
   handler: (query: Query) => void
+  executed: boolean
+  catch: Promise<RawRows>['catch']
+  watch: unknown
   readonly strings: readonly string[]
   readonly args: readonly unknown[]
   readonly cursorRows?: number
@@ -151,11 +154,18 @@ const refusal = (what: string): Error =>
 const resultOf = (query: Query): Promise<RawRows> =>
   Promise.prototype.then.call(query) as Promise<RawRows>
 
-/** Through these two methods, `begin` would remember even an error that a savepoint has undone. */
+const handlers = new WeakMap<Sql, Query['handler']>()
+const ignore = (): void => {}
+
+/** Through `catch` or `watch`, `begin` would remember even an error that a savepoint has undone. */
 function sendOn(tx: Sql, query: Query): Promise<RawRows> {
-  void Object.assign(query, { executed: true, catch() {}, watch() {} })
-  tx.unsafe('').handler(query)
-  for (const name of ['watch', 'catch']) Reflect.deleteProperty(query, name)
+  if (!handlers.has(tx)) handlers.set(tx, tx.unsafe('').handler)
+  const { catch: usualCatch, watch } = query
+  query.executed = true
+  query.catch = query.watch = ignore as never
+  handlers.get(tx)?.(query)
+  query.catch = usualCatch
+  query.watch = watch
   return resultOf(query)
 }
 

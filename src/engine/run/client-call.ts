@@ -2,7 +2,13 @@
  * One handler's access to a transaction that the app's own client has opened. That is one connection, so its
  * statements and nested transactions take turns.
  */
-import { rawSqlOf, type OwnClient, type OwnScope, type OwnStatement, type RawSql } from '../../adapters/own-client/own-client.ts'
+import {
+  rawSqlOf,
+  type OwnClient,
+  type OwnScope,
+  type OwnStatement,
+  type RawSql,
+} from '../../adapters/own-client/own-client.ts'
 import { invalid } from '../../core/config-problem.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import { guardedClient } from '../../postgres/connection/guarded-client.ts'
@@ -119,7 +125,12 @@ export class ClientCall {
   /** Runs a statement of `db` or of the outbox. Unlike the client's, it cannot follow the commit. */
   execute(statement: OwnStatement): Promise<Result<object>> {
     const work = (tx: unknown): Promise<Result<object>> => this.own.execute(tx, statement)
-    return this.#send(this.#root, () => this.#ofDb, work, rawSqlOf(statement.text, statement.values))
+    return this.#send(
+      this.#root,
+      () => this.#ofDb,
+      work,
+      rawSqlOf(statement.text, statement.values),
+    )
   }
 
   #scopeOf(home: Turn): OwnScope {
@@ -166,7 +177,7 @@ export class ClientCall {
           refused("remove the transaction control, or use the client's own transactions"),
         )
       if (turn.savepoint)
- await turn.savepoint.settings.save(this.#sender(turn), rawSql, (error) => this.fail(error))
+        await turn.savepoint.settings.save(this.#sender(turn), rawSql, (error) => this.fail(error))
       return this.#onConnection(turn, work)
     })
   }
@@ -249,7 +260,9 @@ export class ClientCall {
       const result = await (open && rollsBack
         ? this.#rollBack(turn, open)
         : this.#control(turn, `${open ? 'release' : 'savepoint'} hookledger`))
-      root.savepoint = this.#ofDb = open ? undefined : { outer: undefined, settings: new LocalSettings(this.own.original) }
+      root.savepoint = this.#ofDb = open
+        ? undefined
+        : { outer: undefined, settings: new LocalSettings(this.own.original) }
       return result
     })
   }

@@ -49,7 +49,8 @@ export async function runOnClient(ctx: ClientContext, plain: Plain): Promise<Han
     const finds = async (statement: Statement): Promise<boolean> =>
       (await client.execute(tx, statement)).rows.length > 0
     // A worker had the key before it began this transaction.
-    if (lockId !== undefined && !ctx.isWorker) await takeTurn(client, tx, keyTurn(table, lockId, limits))
+    if (lockId !== undefined && !ctx.isWorker)
+      await takeTurn(client, tx, keyTurn(table, lockId, limits))
     const claim = claimIdWithLimits(table, event, lockId, limits)
     const isClaimed =
       (await finds(claim)) ||

@@ -43,7 +43,9 @@ export class LocalSettings {
     const given = wanted.includes(undefined) ? customNamesIn(`${text} ${values()}`) : []
     const names = [...wanted, ...given].filter((name) => name?.includes('.'))
     const saved = this.#saved
-    if (saved ? [...wanted, ...given].some((name) => name && !(name in saved)) : wanted.length > 0) {
+    if (
+      saved ? [...wanted, ...given].some((name) => name && !(name in saved)) : wanted.length > 0
+    ) {
       // Earlier writes must not meet this transaction's settings in their triggers.
       if (isFirst && catalog.hasDeferredTriggers) await send({ text: fire })
       const { rows } = await send({ text: read, values: [names.join()], repeated: true })

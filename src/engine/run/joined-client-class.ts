@@ -14,7 +14,9 @@ interface Queued {
 /** The driver's `query`, below any that a subclass or its constructor has added. */
 export function driversQuery(client: object): Method {
   const parent = Reflect.getPrototypeOf(client)
-  return parent && 'query' in parent ? driversQuery(parent) : (Reflect.get(client, 'query') as Method)
+  return parent && 'query' in parent
+    ? driversQuery(parent)
+    : (Reflect.get(client, 'query') as Method)
 }
 
 /** Sends the statements of `joined` through `instance`, which is never connected and passes them back. */

@@ -15,7 +15,11 @@ export interface KeyTurn {
 }
 
 /** `table` is quoted. Both transactions get the time limits. */
-export function keyTurn(table: string, lockId: string, { statementTimeoutMs, watchdogMs }: Pick<Limits, 'statementTimeoutMs' | 'watchdogMs'>): KeyTurn {
+export function keyTurn(
+  table: string,
+  lockId: string,
+  { statementTimeoutMs, watchdogMs }: Pick<Limits, 'statementTimeoutMs' | 'watchdogMs'>,
+): KeyTurn {
   const id = `'${BigInt(lockId)}'::bigint`
   const set = `set_config('statement_timeout', '${statementTimeoutMs}', true)
     || set_config('idle_in_transaction_session_timeout', '${watchdogMs + 10_000}', true)`

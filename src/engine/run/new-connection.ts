@@ -48,7 +48,9 @@ export async function readNewConnection<Row extends object>(
 ): Promise<NewConnection<Row>> {
   const client = unconnectedClient(pool).on('error', () => {})
   // A subclass's `query` could add the tenant of whichever event came first.
-  const query = driversQuery(client).bind(client) as (...args: unknown[]) => Promise<{ rows: Row[] }>
+  const query = driversQuery(client).bind(client) as (
+    ...args: unknown[]
+  ) => Promise<{ rows: Row[] }>
   const sent: unknown[] = []
   const recording = (...args: unknown[]): unknown => {
     const { text = args[0], values = args[1] } = Object(args[0]) as Partial<QueryConfig>

@@ -60,8 +60,12 @@ function describeOn({ open }) {
       if (joined.client && name === 'fulfill') {
         if (usesApp) expected = refusedWith(/in a hook, use db/)
       } else if (joined.client && program.abortsAfterFirst) {
-        expected = await play((on, each) => byHand(on, (db, n) => done.includes(n) && each(db, n)), program, ordinary)
-          expected.errors = [expect.stringMatching(/23505|25P02|duplicate|aborted|Failed query/)]
+        expected = await play(
+          (on, each) => byHand(on, (db, n) => done.includes(n) && each(db, n)),
+          program,
+          ordinary,
+        )
+        expected.errors = [expect.stringMatching(/23505|25P02|duplicate|aborted|Failed query/)]
         expect(done).toHaveLength(1)
       }
       expect.soft(actual, name).toEqual(expected)
