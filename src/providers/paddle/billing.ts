@@ -10,7 +10,7 @@ import {
 } from '../seller/checkout.ts'
 import { paddleEventKind } from '../seller/event-kinds.ts'
 import type { Json } from '../seller/newest-first.ts'
-import { orMissing, path, type RestApi } from '../seller/rest-api.ts'
+import { orMissing, path, RestError, type RestApi } from '../seller/rest-api.ts'
 import { id, metadata, optional, read, time } from '../seller/translate.ts'
 import { itemsOf, paddleActions } from './actions.ts'
 import { sales, subscriptions } from './events.ts'
@@ -27,6 +27,18 @@ const isProduct = (id: string): boolean => id.startsWith('pro_')
 
 async function find(api: RestApi, list: string, id: string): Promise<Json | undefined> {
   return (await orMissing(api.get<{ data: Json }>(path`/${list}/${id}`)))?.data
+}
+
+/** Whether the price or its product is archived. A key that may not read products can still sell. */
+async function isArchived(api: RestApi, id: string): Promise<boolean> {
+  const price = await find(api, 'prices', id)
+  if (price?.['status'] !== 'active') return price?.['status'] === 'archived'
+  const product = await find(api, 'products', String(price['product_id'])).catch(
+    (error: unknown): undefined => {
+      if (!(error instanceof RestError && error.status === 403)) throw error
+    },
+  )
+  return product?.['status'] === 'archived'
 }
 
 async function checkout(api: RestApi, input: CheckoutInput): Promise<{ id: string; url: string }> {
@@ -118,9 +130,9 @@ export const paddleBilling: BillingAdapter<RestApi> = {
     })),
     ...(await remarksOn(ids, async (id) => {
       if (isProduct(id)) return { text: `checkout cannot sell product "${id}": list a price first` }
-      if ((await find(api, 'prices', id))?.['status'] !== 'archived') return undefined
+      if (!(await isArchived(api, id))) return undefined
       return {
-        text: `Paddle price "${id}" is archived, so checkout fails: list an active price first`,
+        text: `Paddle price "${id}" or its product is archived, so checkout fails: list an active price first`,
         isProblem: true,
       }
     })),

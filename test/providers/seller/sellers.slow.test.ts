@@ -108,6 +108,8 @@ it('tells doctor which ids cannot be checked out', async () => {
   lemon.get('variants', '1002').status = 'pending'
   for (const seller of [paddle, polar, lemon])
     expect(await remarks(seller, ['1001', '1002'])).toMatchObject([{ id: '1001', isProblem: true }])
+  paddle.add('products', { id: 'pro_1002', status: 'archived' })
+  expect(await remarks(paddle, ['1002'])).toMatchObject([{ id: '1002', isProblem: true }])
   for (const [seller, id] of [
     [paddle, 'pro_1002'],
     [lemon, 'product:1002'],
