@@ -171,13 +171,18 @@ language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
   request /* schema */erasure_requests;
   progress jsonb;
+  report jsonb;
 begin
   select * into request from /* schema */erasure_requests r where r.subject = asked;
   if not found then return; end if;
   progress := (/* schema */erasure_search(asked, '{}', request.reason, clock_timestamp() + '200 ms')).progress;
   if progress is not null then
     update /* schema */erasure_requests r set search = progress, due_at = r.requested_at where r.subject = asked;
-  elsif /* schema */erase_unsubscribed(asked, request.reason, request.actor) ->> 'problem' = 'unknown' then
+    return;
+  end if;
+  report := /* schema */erase_unsubscribed(asked, request.reason, request.actor);
+  -- An erasure deletes the requests for its subjects, but this one may spell an address in another case.
+  if report ->> 'problem' = 'unknown' or report -> 'applied' = 'true' then
     delete from /* schema */erasure_requests r where r.subject = asked;
   else
     -- A request that is still here waits for unfinished work, which can store more. So its next attempt searches anew.

@@ -102,7 +102,9 @@ declare
   from_event constant bigint := coalesce((known ->> 'last_event')::bigint - 1000, 0);
   from_decision constant bigint := coalesce((known ->> 'last_decision')::bigint - 1000, 0);
   from_operation constant bigint := coalesce((known ->> 'last_operation')::bigint - 1000, 0);
-  from_attempt constant bigint := coalesce((known ->> 'last_attempt')::bigint - 1000, 0);
+  after_attempt constant bigint := coalesce((known ->> 'last_attempt')::bigint - 1000, 0);
+  -- These ids jump by a trillion after a restore or failover, so a step begins at one that exists.
+  from_attempt constant bigint := coalesce((select min(attempt_id) from /* schema */outbox_attempts where attempt_id >= after_attempt), after_attempt);
   from_evidence constant bigint := coalesce((known ->> 'last_evidence')::bigint - 1000, 0);
   from_act constant bigint := coalesce((known ->> 'last_act')::bigint - 1000, 0);
   span constant bigint := coalesce(step, 1e18);

@@ -101,3 +101,30 @@ test.each([
     expect(await store.column('select count(*)::integer from payloads')).toEqual([14_985])
   },
 )
+
+test('the search crosses the gap that a restore leaves in the ids of attempts', async () => {
+  const store = await open()
+  for (const _ of [1, 2]) {
+    store.buy('pack', tag('user:1001'))
+    await store.deliver()
+    await store.parts.fence().declare(new Date(Date.now() - 1000), by)
+  }
+  await store.bench.rows(`begin; set local session_replication_role = replica;
+    update outbox_answers set error = 'user:1001 was refused'; commit`)
+  await store.hookledger.erase({ subject: 'user:1001', ...by, wait: false })
+  for (let steps = 0; steps < 15; steps++) await store.column(`select finish_erasure('user:1001')`)
+  expect(await store.column(`select place from erasure_scan('{user:1001}')`)).toEqual([])
+})
+
+test('a request that spells the address in another case ends with its erasure', async () => {
+  const store = await open()
+  store.buy('pack', tag('email:ada@example.com'))
+  await store.deliver()
+  await store.hookledger.erase({ subject: 'email:Ada@Example.com', ...by, wait: false })
+  const step = async () => {
+    await store.column(`select finish_erasure('email:Ada@Example.com')`)
+    return store.column('select 1 from erasures')
+  }
+  await expect.poll(step, { timeout: 60_000 }).toEqual([1])
+  expect(await store.column('select subject from erasure_requests')).toEqual([])
+})
