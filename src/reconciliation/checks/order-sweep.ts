@@ -95,7 +95,11 @@ export class OrderSweep {
     await this.#check.visit(older ?? rotation, (ids) =>
       this.#judgeOnce(ids, older ? undefined : idsFor),
     )
-    await this.#check.visit(listed(this.#open.keys()), (ids) => this.#judgeOnce(ids))
+    // One deploy can open a finding for every buyer. `older` reaches them all, so they need not exceed the time budget.
+    const reported = listed(this.#open.keys()).map(
+      (batch): Batch => (older ? { ...batch, rest: 'optional' } : batch),
+    )
+    await this.#check.visit(reported, (ids) => this.#judgeOnce(ids))
   }
 
   /** Continues where this period's last visit ended, or at `latestMs` if that is earlier. */
