@@ -3,7 +3,9 @@
 
 -- The findings that need action, and those that an operator has dismissed or kept, under each id that they name.
 create or replace view /* schema */takings_findings as
-select regexp_replace(k.name, '^(stripe:sale|sale|announced):', '') as name, f.finding_id, f.state in ('open', 'repairing') as is_open, f.last_seen_at
+select regexp_replace(k.name, '^(stripe:sale|sale|announced):', '') as name, f.finding_id, f.state in ('open', 'repairing') as is_open,
+  -- Terms that a buyer keeps are found again every day, which must not extend their dismissal to later refunds.
+  case when f.kind in ('entitlement_missing', 'credit_missing') then f.first_seen_at else f.last_seen_at end as last_seen_at
 from (
   select * from /* schema */findings where state in ('open', 'repairing')
   union all select * from /* schema */findings where state = 'dismissed'
@@ -14,7 +16,7 @@ cross join lateral unnest(array[
   f.order_id, f.evidence ->> 'order', f.evidence ->> 'payment', f.evidence ->> 'sale', f.reference ->> 'id',
   (select d.order_id from /* schema */inbox_dead d where d.event_key = f.event_key),
   (select e.event_id from /* schema */inbox_events e where e.event_key = f.event_key)]) k(name)
-where k.name is not null and f.kind not in ('event_missing', 'api_version_differs', 'order_stuck', 'mirror_differs', 'unexplained_money');
+where k.name is not null and f.kind not in ('event_missing', 'api_version_differs', 'order_stuck', 'mirror_differs', 'unexplained_money', 'credit_debt');
 
 -- What the provider's lines say about each payment. PayPal reports a lost dispute's money as a refund too, and keeps
 -- that refund when a later win restores the money.

@@ -6,6 +6,7 @@ import { products, useStore } from '../store.ts'
 import { findCauses } from '../../../src/health/diagnose.ts'
 import { markDelivered } from '../../../src/operator/takings/delivered.ts'
 import { sellersOf } from '../../../src/billing/calls/sellers.ts'
+import { withTakings } from '../../takings/scene.ts'
 
 const openStore = useStore()
 const apply = { reason: 'test', actor: 'test' }
@@ -144,6 +145,32 @@ describe('after a deploy', () => {
       changed({ lifetime: { entitlements: ['plus', 'ai'], credits: { tokens: 5 } } }),
     )
     expect(await store.reported()).toEqual(['entitlement_missing: ada: no ai, no plus'])
+  })
+
+  it('still reports a refund that the ledger lacks for a buyer who keeps their terms', async () => {
+    const store = await open()
+    const { paymentIntent } = store.buy('lifetime')
+    await store.deliver()
+    await store.deploy(changed({ lifetime: { entitlements: ['pro', 'ai'] } }))
+    await store.reported()
+    await keepTerms(store.parts, { apply })
+    await store.asOwner(`update findings set first_seen_at = now() - interval '1 day'`)
+    store.stripe.refund({ paymentIntent })
+    store.take()
+    const shop = withTakings({ ...store.bench, parts: store.parts })
+    await shop.settle()
+    expect(await shop.outcomes()).toContain('refund unexplained')
+  })
+
+  it('does not read every reported buyer again when the time is up', async () => {
+    const store = await open()
+    await store.reported()
+    await store.asOwner(`insert into findings (finding_id, kind, class, severity, owner, order_id, evidence, due_at)
+      select gen_random_uuid(), 'entitlement_missing', 'contradiction', 'high', 'billing', 'stripe:sale:' || n, '{}', 'infinity' from generate_series(1, 1200) n`)
+    const reconciler = await store.parts.reconciler({})
+    const run = (checkUntil) => reconciler.run({ how: 'scheduled', actor: 'test', checkUntil })
+    expect((await run(0)).runs).toMatchObject([{ closed: 500, error: null }])
+    expect((await run(Infinity)).runs).toMatchObject([{ closed: 700, error: null }])
   })
 
   it('reports only what has changed since the upgrade that began these checks', async () => {
