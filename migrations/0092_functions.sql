@@ -53,13 +53,18 @@ language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
   request /* schema */erasure_requests;
   progress jsonb;
+  report jsonb;
 begin
   select * into request from /* schema */erasure_requests r where r.subject = asked;
   if not found then return; end if;
   progress := (/* schema */erasure_search(asked, '{}', request.reason, clock_timestamp() + '200 ms')).progress;
   if progress is not null then
     update /* schema */erasure_requests r set search = progress, due_at = r.requested_at where r.subject = asked;
-  elsif /* schema */erase_unsubscribed(asked, request.reason, request.actor) ->> 'problem' = 'unknown' then
+    return;
+  end if;
+  report := /* schema */erase_unsubscribed(asked, request.reason, request.actor);
+  -- An erasure deletes the requests for its subjects, but this one may spell an address in another case.
+  if report ->> 'problem' = 'unknown' or report -> 'applied' = 'true' then
     delete from /* schema */erasure_requests r where r.subject = asked;
   else
     -- A request that is still here waits for unfinished work, which can store more. So its next attempt searches anew.
@@ -245,7 +250,9 @@ declare
   from_event constant bigint := coalesce((known ->> 'last_event')::bigint - 1000, 0);
   from_decision constant bigint := coalesce((known ->> 'last_decision')::bigint - 1000, 0);
   from_operation constant bigint := coalesce((known ->> 'last_operation')::bigint - 1000, 0);
-  from_attempt constant bigint := coalesce((known ->> 'last_attempt')::bigint - 1000, 0);
+  after_attempt constant bigint := coalesce((known ->> 'last_attempt')::bigint - 1000, 0);
+  -- These ids jump by a trillion after a restore or failover, so a step begins at one that exists.
+  from_attempt constant bigint := coalesce((select min(attempt_id) from /* schema */outbox_attempts where attempt_id >= after_attempt), after_attempt);
   from_evidence constant bigint := coalesce((known ->> 'last_evidence')::bigint - 1000, 0);
   from_act constant bigint := coalesce((known ->> 'last_act')::bigint - 1000, 0);
   span constant bigint := coalesce(step, 1e18);
@@ -783,6 +790,23 @@ begin
       and e.event_type !~* '(intent|invoice)\.created|failed|expired|canceled|refund|dispute'
       then i.is_indexed or /* schema */copy_body(e.event_key)::text like any (array(select '%"' || id || '"%' from unnest(objects) id)) end);
 end $$;
+
+-- The findings that need action, and those that an operator has dismissed or kept, under each id that they name.
+create or replace view /* schema */takings_findings as
+select regexp_replace(k.name, '^(stripe:sale|sale|announced):', '') as name, f.finding_id, f.state in ('open', 'repairing') as is_open,
+  -- Terms that a buyer keeps are found again every day, which must not extend their dismissal to later refunds.
+  case when f.kind in ('entitlement_missing', 'credit_missing') then f.first_seen_at else f.last_seen_at end as last_seen_at
+from (
+  select * from /* schema */findings where state in ('open', 'repairing')
+  union all select * from /* schema */findings where state = 'dismissed'
+  union all select f.* from /* schema */repairs r
+    cross join lateral (select * from /* schema */findings f where f.finding_id = r.finding_id and f.state = 'closed' offset 0) f
+    where r.plan ->> 'choice' = 'keep') f
+cross join lateral unnest(array[
+  f.order_id, f.evidence ->> 'order', f.evidence ->> 'payment', f.evidence ->> 'sale', f.reference ->> 'id',
+  (select d.order_id from /* schema */inbox_dead d where d.event_key = f.event_key),
+  (select e.event_id from /* schema */inbox_events e where e.event_key = f.event_key)]) k(name)
+where k.name is not null and f.kind not in ('event_missing', 'api_version_differs', 'order_stuck', 'mirror_differs', 'unexplained_money', 'credit_debt');
 
 -- `verdict` is the outcome before the grace period, in which an unexplained line is still waiting.
 create or replace view /* schema */takings_verdicts as

@@ -96,8 +96,8 @@ export class OrderSweep {
       this.#judgeOnce(ids, older ? undefined : idsFor),
     )
     // One deploy can open a finding for every buyer. `older` reaches them all, so they need not exceed the time budget.
-    const reported = listed(this.#open.keys()).map(
-      (batch): Batch => (older ? { ...batch, rest: 'optional' } : batch),
+    const reported = listed(this.#open.keys()).map((batch): Batch =>
+      older ? { ...batch, rest: 'optional' } : batch,
     )
     await this.#check.visit(reported, (ids) => this.#judgeOnce(ids))
   }

@@ -14,7 +14,9 @@ test('a pending erasure survives a kill during its search, and another during it
   for (const buyer of [subject, 'user:other', subject]) {
     store.buy('pack', { metadata: { hookledger: `app:${buyer}` } })
     await store.deliver()
-    await bench.rows(`select setval(pg_get_serial_sequence('inbox_events', 'event_key'), max(event_key) + 6000) from inbox_events`)
+    await bench.rows(
+      `select setval(pg_get_serial_sequence('inbox_events', 'event_key'), max(event_key) + 6000) from inbox_events`,
+    )
   }
   // Only the search can find this body, because it belongs to no order.
   store.stripe.createCustomer({ metadata: { referrer: subject } })
@@ -37,7 +39,10 @@ test('a pending erasure survives a kill during its search, and another during it
   }
   const sessions = (where) =>
     expect.poll(
-      () => bench.rows(`select from pg_stat_activity where datname = current_database() and pid <> pg_backend_pid() and ${where}`),
+      () =>
+        bench.rows(
+          `select from pg_stat_activity where datname = current_database() and pid <> pg_backend_pid() and ${where}`,
+        ),
       { timeout: 60_000 },
     )
   const isErasing = `query like '%finish_erasure%'`

@@ -1,7 +1,11 @@
 /** Every check is interrupted at each of its commits, and the next runs must reach the same findings and events. */
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { afterEach, describe, expect, it, vi } from 'vitest'
 import { CheckRun } from '../../../src/reconciliation/checks/runner.ts'
-import { useLossShop } from '../../billing/loss-shop.ts'
+import { products, useLossShop } from '../../billing/loss-shop.ts'
+import { secret } from '../../billing/store.ts'
+import { compiled, localEnv } from '../../support/compiled.ts'
 import { useTakingsShop } from '../../takings/scene.ts'
 
 const [openSales, openLosses] = [useTakingsShop(), useLossShop()]
@@ -31,6 +35,7 @@ const shops = {
     await store.deliver()
     await store.bench.rows(olderOrders)
     return {
+      store,
       parts: store.parts,
       rows: store.bench.rows,
       kinds: ['money_forfeited', 'refund_excess'],
@@ -68,6 +73,18 @@ async function backUp(rows) {
   return () => rows(`begin; set local session_replication_role = replica; ${restore}; commit`)
 }
 
+const run = (reconciler, signal?) =>
+  reconciler.run({ how: 'scheduled', actor: 'test', signal, checkUntil: Infinity })
+
+/** Returns what is stored after two more runs. */
+async function resume(reconciler, rows) {
+  for (const _ of [1, 2]) expect((await run(reconciler)).runs[0].error).toBe(null)
+  return {
+    findings: await rows(`select finding_id, kind, state, evidence from findings order by kind, 1`),
+    events: await rows(`select event_id from inbox_events order by 1`),
+  }
+}
+
 const fail = () => Promise.reject(new Error('planted'))
 
 /** Each happens inside the commit, after its findings and its position are written. */
@@ -88,8 +105,6 @@ describe.each(Object.keys(shops))('a shop with %s', (name) => {
     async (way) => {
       const { parts, rows, kinds } = await shops[name]()
       const reconciler = await parts.reconciler({ decides: true })
-      const run = (how, signal?) =>
-        reconciler.run({ how, actor: 'test', signal, checkUntil: Infinity })
       const restore = await backUp(rows)
       const play = async (at) => {
         const time = new AbortController()
@@ -102,17 +117,11 @@ describe.each(Object.keys(shops))('a shop with %s', (name) => {
             await interruptions[way]({ time, db: parts.database() })
           })
         })
-        await run('scheduled', time.signal).catch((error) =>
+        await run(reconciler, time.signal).catch((error) =>
           expect([way, error.message]).toEqual(['death', 'planted']),
         )
         vi.restoreAllMocks()
-        for (const _ of [1, 2]) expect((await run('scheduled')).runs[0].error).toBe(null)
-        const findings = await rows(
-          `select finding_id, kind, state, evidence from findings order by kind, 1`,
-        )
-        const events = await rows(`select event_id from inbox_events order by 1`)
-        await restore()
-        return { commits, end: { findings, events } }
+        return { commits, end: await resume(reconciler, rows).finally(restore) }
       }
       const { commits, end } = await play(0)
       expect(end.findings.map(({ kind }) => kind)).toEqual(expect.arrayContaining(kinds))
@@ -121,6 +130,41 @@ describe.each(Object.keys(shops))('a shop with %s', (name) => {
         expect((await play(at)).end, `commit ${at}`).toEqual(end)
     },
   )
+})
+
+it('ends the same after SIGKILL in any commit', { timeout: 600_000 }, async () => {
+  const { store, parts, rows, kinds } = await shops.billing()
+  const reconciler = await parts.reconciler({ decides: true })
+  const restore = await backUp(rows)
+  const app = {
+    source: {
+      signingSecrets: [secret],
+      apiKey: 'sk_test_store',
+      apiBase: store.url,
+      connect: ['acct_seller'],
+    },
+    options: {
+      database: store.bench.database.url,
+      billing: { products },
+      reconcile: { callsPerSecond: 10_000 },
+    },
+  }
+  const ends = []
+  for (let isKilled = true; isKilled;) {
+    const input = JSON.stringify({ ...app, nth: ends.length + 1 })
+    const args = [compiled('test/reconciliation/checks/killed-run.ts'), input]
+    const [code, signal] = await once(
+      spawn(process.execPath, args, { stdio: 'inherit', env: localEnv() }),
+      'exit',
+    )
+    isKilled = signal === 'SIGKILL'
+    expect(code).toBe(isKilled ? null : 0)
+    ends.push(await resume(reconciler, rows).finally(restore))
+  }
+  const undisturbed = ends.pop()
+  expect(undisturbed.findings.map(({ kind }) => kind)).toEqual(expect.arrayContaining(kinds))
+  expect(ends.length).toBeGreaterThanOrEqual(5)
+  expect(ends).toEqual(ends.map(() => undisturbed))
 })
 
 it('names a failed check, and writes the findings of the others', async () => {
