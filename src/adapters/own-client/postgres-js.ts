@@ -154,16 +154,14 @@ const refusal = (what: string): Error =>
 const resultOf = (query: Query): Promise<RawRows> =>
   Promise.prototype.then.call(query) as Promise<RawRows>
 
-const handlers = new WeakMap<Sql, Query['handler']>()
 const ignore = (): void => {}
 
 /** Through `catch` or `watch`, `begin` would remember even an error that a savepoint has undone. */
 function sendOn(tx: Sql, query: Query): Promise<RawRows> {
-  if (!handlers.has(tx)) handlers.set(tx, tx.unsafe('').handler)
   const { catch: usualCatch, watch } = query
   query.executed = true
   query.catch = query.watch = ignore as never
-  handlers.get(tx)?.(query)
+  tx.unsafe('').handler(query)
   query.catch = usualCatch
   query.watch = watch
   return resultOf(query)
@@ -174,8 +172,7 @@ function sendOn(tx: Sql, query: Query): Promise<RawRows> {
  * ends, on a connection that may be another's by then, so that callback never ends.
  */
 function transaction<T>(sql: Sql, mode: string, work: (tx: Sql) => Promise<T>): Promise<T> {
-  let hasEnded = false
-  const stayIfEnded = (): unknown => hasEnded && new Promise(() => {})
+  const stayIfEnded = (): unknown => work === never && never()
   const run = (tx: Sql): Promise<T> =>
     work(tx)
       .catch(async (error: unknown) => {
@@ -184,8 +181,11 @@ function transaction<T>(sql: Sql, mode: string, work: (tx: Sql) => Promise<T>): 
         throw error
       })
       .finally(stayIfEnded)
-  return sql.begin(mode, run).finally(() => (hasEnded = true))
+  // The callback stays in memory until a full collection, so it must let go of the event.
+  return sql.begin(mode, run).finally(() => void (work = never))
 }
+
+const never = (): Promise<never> => new Promise(() => {})
 
 /** PostgreSQL infers the type of such a value, and postgres.js does not serialize it again. */
 const unknownOid = 705
