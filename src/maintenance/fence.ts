@@ -1,8 +1,7 @@
 /**
- * Whether the database is still what it was. A process is told a number that grows with each of its commits, and asks for
- * it again: where the number is smaller than one that was confirmed, commits that somebody relied on are gone. The
- * database's identity tells the rest: a standby was promoted, or a backup
- * restored. Either is written down once, as a finding, in one commit.
+ * Detects a restore or a failover. Each process commits a growing counter, so a stored value below the last confirmed one
+ * means that commits were lost. A change of the database's identity means that a standby was promoted or a backup was
+ * restored. Either is recorded once, as a finding, in one commit.
  */
 import { finding } from '../workflow/finding-kinds.ts'
 import { findingId, findingsPart, type FindingPolicy } from '../ledger/findings.ts'

@@ -21,7 +21,7 @@ export function removedHandlersJob(context: FindingsContext, config: HandlerConf
   const s = db.schema
   const ignored = ignoredEvents(s, config)
   const { marks, types = [] } = config.registry.followUps ?? {}
-  // The events of a type that a feature has taken over would be read in vain for ever.
+  // A type that a built-in workflow now takes raises no question, so its events need not be read.
   const isWatched = `h.absences && ${recently} and h.event_type <> all (${textArray(marks ? [...types] : [])})
     and exists (select from ${s}inbox_ignored i where h.asks_from is not null and i.event_type = h.event_type and i.ignored_at >= h.asks_from offset 0)`
   const lost = lostSales(s, config)

@@ -29,7 +29,7 @@ export interface Host {
 
 interface Invocation extends Host {
   enter?: Enter | undefined
-  /** Present in work that serves several requests, or none. */
+  /** The waiting requests, if the work belongs to no single one. A worker's list is empty. */
   readonly deliveries?: Iterable<Delivery>
 }
 
