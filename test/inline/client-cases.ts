@@ -218,6 +218,7 @@ function settings(scene, own) {
     [`set local time zone 'Asia/Tokyo'`, []],
     ['set local "app"."other" = a', []],
     ['select set_config($1, $2, true)', ['app.tenant', 'inner']],
+    [`select set_config('app.other', '', false), set_config('app.other', 'a', true)`, []],
   ])('ends "%s" with its transaction', (text, values) =>
     expectEnded((tx) => own.rows(tx, text, values)),
   )

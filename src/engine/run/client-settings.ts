@@ -52,7 +52,8 @@ export class LocalSettings {
       const current = JSON.parse((rows[0] as { settings: string }).settings) as typeof saved
       this.#saved = { ...current, ...saved }
     }
-    for (const [name, isLocal] of made) if (name && isLocal === false) delete this.#saved?.[name]
+    // Only the last change of a name counts, as in `reset role; set local role tenant`.
+    for (const [name, isLocal] of new Map(made)) if (name && isLocal === false) delete this.#saved?.[name]
   }
 
   /** Call it where the transaction would commit. Its deferred triggers must still see its settings. */
