@@ -24,10 +24,12 @@ export function keyTurn(
   const set = `set_config('statement_timeout', '${statementTimeoutMs}', true)
     || set_config('idle_in_transaction_session_timeout', '${watchdogMs + 10_000}', true)`
   return {
-    wait: `select pg_advisory_lock(${id})::text as locked, current_setting('jit') as jit, current_setting('datestyle') as datestyle,
+    wait: `select pg_advisory_xact_lock(${id})::text as locked, current_setting('jit') as jit, current_setting('datestyle') as datestyle,
         current_setting('standard_conforming_strings') as standard_conforming_strings
       where ${set} || set_config('lock_timeout', '${statementTimeoutMs}', true) <> ''`,
     restart: [
+      // The wait must not take this lock. If the client dies or gives up there, some poolers keep its session.
+      `select pg_advisory_lock(${id})::text`,
       'rollback and chain',
       `select ${set} as settings, pg_advisory_unlock(${id}) from pg_advisory_xact_lock(${id})`,
       // It fails outside a transaction, where a proxy that ignored the chain would leave the handler.
