@@ -53,7 +53,8 @@ export class LocalSettings {
       this.#saved = { ...current, ...saved }
     }
     // Only the last change of a name counts, as in `reset role; set local role tenant`.
-    for (const [name, isLocal] of new Map(made)) if (name && isLocal === false) delete this.#saved?.[name]
+    for (const [name, isLocal] of new Map(made))
+      if (name && isLocal === false) delete this.#saved?.[name]
   }
 
   /** Call it where the transaction would commit. Its deferred triggers must still see its settings. */
