@@ -34,7 +34,7 @@ export class LocalSettings {
   /** Call it before each statement of the transaction. */
   async save(send: Send, { text, values }: RawSql, fail: (error: Error) => unknown): Promise<void> {
     if (/^set transaction [a-z ]*$/i.test(text)) return
-    if (/\bset_config\s*\(\s*(?:concat|format|[^,]*\|\|)/i.test(text))
+    if (/\bset_config\s*\((?:\s*(?:concat|format)|[^,]*\|\|)/i.test(text))
       throw fail(refused('give set_config its whole name as a literal or parameter'))
     const isFirst = this.#catalog === undefined
     const catalog = (this.#catalog ??= await catalogOf(this.#client, send))
