@@ -141,6 +141,17 @@ describe('a sale', () => {
     await shop.expectAudited()
   })
 
+  it('cannot be fulfilled by a release that does not read the mark', async () => {
+    const shop = await open(declining)
+    const { id } = shop.buy()
+    await shop.deliver().then(() => markDelivered(shop.parts, [id], by))
+    await shop.deploy().then(() => reload(shop, id))
+    await expect(
+      shop.rows(`insert into fulfillment_effects (order_id, effect_type, decision_id, data)
+        select order_id, effect_type, decision_id, data - 'byHand' from fulfillment_effects where effect_type = 'fulfillment'`),
+    ).rejects.toThrow(`sale ${id} was delivered by hand`)
+  })
+
   it('does not cover its renewals', async () => {
     const shop = await open(declining)
     const { id, subscription } = shop.buy({ mode: 'subscription', lines: club })

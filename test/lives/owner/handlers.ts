@@ -60,11 +60,29 @@ export class HandlersShop extends Shop {
     await this.attend({})
   }
 
+  /** A webhook that was lost before a removal can be recovered after it. The removal covers it if its replay would. */
+  async problems() {
+    const problems = await super.problems()
+    for (const { kind, about } of problems.filter((each) => each.kind === 'handler_removed')) {
+      const { type, since } = about.at(-1)
+      const ignored = await this.rows(
+        `select hookledger.copy_body(event_key) as body from hookledger.inbox_ignored i
+          join hookledger.inbox_events e using (event_key) where i.event_type = $1 and e.received_at >= $2`,
+        [type, since],
+      )
+      for (const { body } of ignored) this.purchaseOf(this.till.saleIn(body))?.countedBy.add(kind)
+    }
+    return problems
+  }
+
   async answer(problem, { byHand }) {
     const isRemoval = problem.kind === 'handler_removed'
     const owed = this.purchases.filter(
       (each) => each.received.length === 0 && covers(problem, each),
     )
+    // The answer to a removal also ends the problems about its sales.
+    const closed = `select from hookledger.findings where finding_id = $1 and state = 'closed'`
+    if ((await this.rows(closed, [problem.id])).length > 0) return
     if (isRemoval && !byHand && owed.length > 0) {
       await this.addHandler()
       await this.runAdvised(problem, /^replay/)
