@@ -26,7 +26,9 @@ export function recordPurpose(facts: OrderFacts, asked: Asked): Asked['purpose']
   const settled = settledOf(facts, own, total, after)
   const hasFallen = total < settled
   if (!hasFallen && purpose !== 'return') return undefined
-  const left = largest([hasFallen ? total : 0n, settled - BigInt(amount ?? settled)])
+  // A stated amount counts in full, because the total may fall by the rest while no worker looks.
+  const isStated = purpose === 'return' && amount != null
+  const left = largest([hasFallen && !isStated ? total : 0n, settled - BigInt(amount ?? settled)])
   facts.append('lowered', { amount: String(left), after })
   return 'return'
 }
