@@ -1,5 +1,5 @@
 /**
- * Finds the sales that an inline handler may have served while the app moved up. Only their `paid` hook could repeat
+ * Finds the sales that an inline handler may have served while the app moved up. A `paid` hook could repeat
  * its work. Credits and access cannot, because an inline handler writes to the app's own tables.
  */
 import { lastInlineMs } from '../../inbox/inline-deliveries.ts'
@@ -24,7 +24,9 @@ export function withInlineDoubts(
     for (const [index, input] of inputs.entries()) {
       const context = contexts[index]
       if (typeof context !== 'object' || commandOf(input.event) !== undefined) continue
-      const paidMs = Date.parse(unlessUnreadable(() => saleOf(input))?.paidAt ?? '')
+      // A renewal that needs no fetch cannot be read yet, but its event is from the moment of its payment.
+      const paidAt = unlessUnreadable(() => saleOf(input))?.paidAt ?? input.event.occurredAt
+      const paidMs = +new Date(paidAt ?? NaN)
       if (await mayBeServed(sql, inline, input, paidMs, context.cutoverMs))
         contexts[index] = { ...context, mayBeServedInline: true }
     }

@@ -25,7 +25,11 @@ describe.each([true, false])('with a worker after each step: %s', (isWatched) =>
     ['two returns', [4000, { amount: 900 }, 3000, { key: 'b', amount: 1000 }, 5900], 2900],
     ['a return with its postage', [4000, { amount: 1200 }, 5900], 1900],
     ['a stated return before the fall', [{ amount: 900, purpose: 'return' }, 4000, 5900], 1900],
-    ['a stated return between two falls', [4000, { amount: 1200, purpose: 'return' }, 3700, 5900], 2200],
+    [
+      'a stated return between two falls',
+      [4000, { amount: 1200, purpose: 'return' }, 3700, 5900],
+      2200,
+    ],
     ['a compensation and a replaced item', [compensation, 4000, 4900], 0],
     ['a compensation and an exchange', [4000, compensation, { amount: 900 }, 5900], 1900],
   ])('charges the same for %s', async (_, steps, cents) => {

@@ -125,6 +125,27 @@ describe('with billing', () => {
     },
   }
 
+  it('withholds the hook of a renewal from before the cutover that needs no fetch', async () => {
+    const products = { club: { ids: { stripe: 'price_club' }, credits: { tokens: 500 } } }
+    const { shop, toInline } = await openBoth('invoice.paid', {
+      orders: undefined,
+      billing: { ...billing, products },
+    })
+    const { subscription } = shop.buy({
+      clientReferenceId: 'ada',
+      mode: 'subscription',
+      lines: club,
+    })
+    await shop.deliver()
+    await shop.rows(
+      `update workflow_versions set first_registered_at = first_registered_at + interval '40 days'`,
+    )
+    shop.stripe.renewSubscription(subscription)
+    await toInline().then(() => shop.deliver())
+    expect(await shop.rows('select from shop.delivered')).toHaveLength(2)
+    expect(await shop.column('select kind from findings')).toEqual(['hook_withheld'])
+  })
+
   it.each([
     ['was served inline and is recovered', -10, true, 'reconciliation', '1 hook_withheld'],
     ['was served before the cutover and is resent', 10, true, 'the same events', '1 hook_withheld'],
