@@ -111,3 +111,11 @@ export function useNavigation(): ShownEntry[] {
     return { ...entry, tabs, to: tabs[0].to, isCurrent, currentTab }
   })
 }
+
+/** Whether a link has led to a tab that the configuration cannot fill. A first grant can be made in any app. */
+export function useIsUnusedTab(): boolean {
+  const { unused_pages: unused } = useSession()
+  const path = usePath()
+  const page = entries.flatMap(({ tabs }) => tabs).find(({ to }) => to === path)?.page
+  return page !== undefined && page !== 'grant' && unused.includes(page)
+}

@@ -59,6 +59,21 @@ export function toneOf(state: string): Tone {
   return tones[state] ?? 'calm'
 }
 
+/** The app's own orders grant no access, so their color follows from their state. */
+export function orderTone({
+  state,
+  entitles,
+  workflow,
+}: {
+  state: string
+  entitles: boolean | null
+  workflow: string | null
+}): Tone {
+  if (state === 'failing') return 'bad'
+  if (['held', 'disputed', 'past_due'].includes(state)) return 'warn'
+  return (workflow === 'app-orders' ? state === 'paid' : entitles) ? 'good' : 'calm'
+}
+
 export function wordsOf(name: string): string {
   if (name === 'finding' || name === 'findings') return name.replace('finding', 'problem')
   return findingLabels.get(name) ?? plainWords(name)

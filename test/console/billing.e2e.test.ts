@@ -225,7 +225,7 @@ it('lists customers, orders and sales, whose totals equal the exports', async ()
   expect(await page.locator('.verdict').innerText()).toMatch(
     /not everything was checked[^]*never been reconciled/,
   )
-  expect(await page.locator('main').innerText()).toMatch(/Problems\s+not checked/)
+  expect(await page.locator('main').innerText()).toMatch(/Recorded problems\s+not checked/)
   await store.bench
     .rows(`insert into findings (finding_id, class, kind, severity, state, owner, evidence, due_at)
     values (gen_random_uuid(), 'contradiction', 'access_missing', 'high', 'open', 'operations', '{}', now())`)

@@ -80,9 +80,7 @@ it('shows the causes and the figures on the first screen, and leads to each cure
   await expect.poll(() => held.innerText()).toMatch(/@example\.com · Poster\s+35\.00 USD/)
   expect(await page.locator('.verdict').innerText()).not.toMatch(/Next step|cs_|pi_/)
   const figures = page.getByRole('region', { name: 'Sales' })
-  expect(await figures.innerText()).toMatch(
-    /Last 30 days\s+1\s898\.00 USD\s+58 payments, 57\sserved/,
-  )
+  expect(await figures.innerText()).toMatch(/Last 30 days\s+1\s898\.00 USD\s+58 payments\n/)
   const { y, height } = await figures.boundingBox()
   const row = (await held.boundingBox()).height
   // There is room for six causes.
@@ -114,8 +112,21 @@ it('shows the causes and the figures on the first screen, and leads to each cure
     /ada@example\.com\s+Video course\s+49\.00/,
   )
 
-  await become('viewer')
   await page.setViewportSize({ width: 390, height: 800 })
+  for (const [name, sale, result] of [
+    ['Already delivered', /9\.00 USD.+pi_/, '1 sale marked as delivered.'],
+    ['Undo a delivery by hand', /^Marked/, '1 sale taken back.'],
+  ]) {
+    await page.getByRole('button', { name }).click()
+    const dialog = page.getByRole('dialog')
+    await dialog.getByRole('checkbox', { name: sale }).first().check()
+    expect(await dialog.evaluate((box) => box.scrollWidth - box.clientWidth)).toBe(0)
+    await dialog.getByLabel('Reason').fill('checked')
+    await dialog.getByRole('button', { name: 'Confirm' }).click()
+    await page.getByText(result).waitFor()
+  }
+
+  await become('viewer')
   for (const path of ['/', '/payments']) {
     await go(path)
     expect(await page.locator('main').innerText()).not.toMatch(/@example|Video course|Another app/)

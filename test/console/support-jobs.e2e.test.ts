@@ -202,8 +202,10 @@ it('erases a customer in every letter case, and shows what an id still contains'
 })
 
 it('exports a month of more than 10,000 payments, and fails a download that is cut short', async () => {
+  // Each payment looks for an earlier one of its order. With the oldest last, that would read 50 million rows.
   await shop.rows(`insert into ledger_payments (source_id, payment_id, order_id, amount, currency, applied, decision_id, recorded_at)
-    select 1, 'pi_' || n, '4001', 4900, 'USD', true, -n, '2020-01-15' from generate_series(1, 10050) n`)
+    select 1, 'pi_' || n, '4001', 4900, 'USD', true, -n, '2020-01-15' from generate_series(10050, 1, -1) n;
+    analyze ledger_payments`)
   const download = async () => {
     const started = seen.page.waitForEvent('download')
     await seen.page.getByRole('link', { name: 'payments.csv' }).first().click()

@@ -25,7 +25,7 @@ async function openDesk(app, session = {}) {
     await shows(result)
   }
   const entries = await page.locator('.side .navigation a').allTextContents()
-  return { site, page, email, shows, act, entries }
+  return { site, page, go, email, shows, act, entries }
 }
 
 it('a shop looks up a sale, resends it, corrects its address, refunds it and erases its buyer', async () => {
@@ -56,9 +56,10 @@ it('a SaaS looks up a plan, gives credits, takes some back, cancels and refunds'
 
 it('an app of handlers finds an error, reads the event, replays it, and pauses and resumes its mail', async () => {
   const fulfill = () => Promise.reject(new PermanentError('<b>no such user</b>'))
-  const { page, shows, act, entries } = await openDesk({ shop: 'handlers', fulfill })
+  const { page, go, shows, act, entries } = await openDesk({ shop: 'handlers', fulfill })
   expect(entries).toEqual(['Overview', 'Problems', 'Events', 'System'])
   await shows('<b>no such user</b>')
+  expect(await page.locator('main').innerText()).not.toMatch(/Payments|No current access/)
   await page.getByRole('link', { name: 'Details' }).click()
   await act('Reveal body', 'amount_total')
   await page.keyboard.press('Escape')
@@ -67,4 +68,10 @@ it('an app of handlers finds an error, reads the event, replays it, and pauses a
     await page.getByRole('link', { name, exact: true }).click()
   await act('Pause', /^Resume$/)
   await act('Resume', /^Active$/)
+
+  await go('/exports')
+  await shows('Your configuration does not fill this page')
+  await go('/findings/cut-off')
+  await page.getByRole('link', { name: 'go to Problems' }).click()
+  await shows('dead event')
 })

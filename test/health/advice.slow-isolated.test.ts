@@ -236,7 +236,17 @@ it('names events that wait after a rollback, until the newer deploy is retired',
     `select finding_id from findings where kind = 'handler_removed'`,
   )
   expect(
-    (await site.cli('problems', 'dismiss', question.finding_id, '--reason', 'intended')).code,
+    (
+      await site.cli(
+        'problems',
+        'dismiss',
+        question.finding_id,
+        '--until',
+        '1d',
+        '--reason',
+        'intended',
+      )
+    ).code,
   ).toBe(0)
   expect(await site.causes()).toEqual([])
   await site.expectOver()

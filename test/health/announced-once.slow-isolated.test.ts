@@ -35,6 +35,22 @@ it("announces a failed renewal once, and another order's failure again", async (
   expect(slack.slice(1)).toEqual([expect.stringContaining('inTransaction fails for 2 orders')])
 }, 240_000)
 
+it('stays green after a refund of credits that were spent', async () => {
+  const site = await open('cron', { shop: 'billing' })
+  await site.sell(true, { mode: 'subscription', lines: [{ price: 'price_club' }] })
+  await site.invoke(({ billing }) =>
+    billing.spend({ subject: 'user:0', credit: 'tokens', amount: 4, key: 'job' }),
+  )
+  site.stripe.refund({ paymentIntent: site.stripe.all('payment_intent')[0].id })
+  site.stripe.cancelAtPeriodEnd(site.stripe.all('subscription')[0].id)
+  await site.deliver()
+  for (const minutes of [90, 1440]) await site.keepRunning(minutes)
+  expect(await site.rows('select kind from findings')).toEqual([{ kind: 'credit_debt' }])
+  const { summary, takings } = await site.overview()
+  expect(takings.headline).toContain('returned')
+  expect([summary.tone, site.notifications]).toEqual(['good', []])
+})
+
 it('says nothing when a worker returns to work that it can finish at once', async () => {
   const site = await open('worker', { fulfill: () => Promise.reject(new Error('shutting down')) })
   await site.sell()

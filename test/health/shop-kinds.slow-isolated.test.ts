@@ -98,6 +98,7 @@ describe.each([
     }
     const emails = `select from outbox_operations where destination = 'email' and state = 'sent'`
     expect(await site.rows(emails)).toHaveLength(35)
+    expect((await site.overview()).summary.tone).toBe('good')
     expect((await site.cli('status', '--check')).code).toBe(0)
   })
 })

@@ -9,7 +9,7 @@ export function siteOptions(apiBase, broken = {}) {
   const access = { signingSecrets: [broken.secret ?? signingSecret], apiKey, apiBase }
   const config = shopConfig(access, {
     ...(broken.creates && { creates: broken.creates }),
-    ...(broken.shop === 'rows' && withoutCreates),
+    ...(broken.shop === 'rows' && { ...withoutCreates, changed: closeRefunded }),
     resend: ({ outbox, order }) => outbox.add({ to: 'email', key: order.id, body: {} }),
     async fulfill(context) {
       await (broken.fulfill ?? orders.fulfill)(context)
@@ -24,6 +24,11 @@ export function siteOptions(apiBase, broken = {}) {
     ...withoutOrders(broken),
     ...broken.options,
   }
+}
+
+async function closeRefunded({ db, order }) {
+  if (order.state === 'refunded')
+    await db.query(`update shop.carts set state = 'closed' where id = $1`, [order.id])
 }
 
 function withoutOrders({ shop, fulfill = async () => {}, billing }) {

@@ -3,7 +3,9 @@ import { useEffect, useRef } from 'react'
 import type { ReactNode } from 'react'
 import { Link } from 'wouter'
 import { useSession } from '../session.tsx'
-import { useNavigation } from '../navigation.ts'
+import { useIsUnusedTab, useNavigation } from '../navigation.ts'
+import { linkTo } from '../links.ts'
+import { Banner } from './banner.tsx'
 
 /** A page: sets the title of the window, and takes the focus so that a reader knows where they are. */
 export function Page({
@@ -69,8 +71,20 @@ export function Page({
           {leadLine}
         </>
       )}
+      <UnusedTabNote />
       {children}
     </>
+  )
+}
+
+function UnusedTabNote(): ReactNode {
+  return (
+    useIsUnusedTab() && (
+      <Banner tone="calm">
+        Your configuration does not fill this page. Search for a buyer above, or see{' '}
+        <Link to={linkTo('events')}>what was received</Link>.
+      </Banner>
+    )
   )
 }
 

@@ -1,7 +1,9 @@
 /** One finding: what differs, since when, who answers for it until when, and what can be done about it. */
 import type { ReactNode } from 'react'
 import { Link } from 'wouter'
+import { noteKinds } from '../api.generated.ts'
 import type { Answer } from '../api.ts'
+import { Banner } from '../components/banner.tsx'
 import { Id } from '../components/copy-button.tsx'
 import { Icon } from '../components/icons.tsx'
 import { JsonView } from '../components/json-view.tsx'
@@ -28,7 +30,9 @@ export function FindingPage({ params }: PageProps): ReactNode {
     <Page
       title={finding === undefined ? 'Problem' : sentence(finding.kind)}
       kind="Problem"
-      facts={finding !== undefined && <StateBadge state={finding.state} />}
+      facts={
+        finding !== undefined && <StateBadge state={isOpenNote(finding) ? 'note' : finding.state} />
+      }
       lead={<Id of={id} label="problem id" />}
       actions={
         finding !== undefined && (
@@ -39,6 +43,10 @@ export function FindingPage({ params }: PageProps): ReactNode {
       <Read of={read}>{(data) => <FindingBody record={data} />}</Read>
     </Page>
   )
+}
+
+function isOpenNote({ kind, state }: Record['finding']): boolean {
+  return state === 'open' && noteKinds.includes(kind)
 }
 
 function FindingBody({ record }: { record: Record }): ReactNode {
@@ -124,6 +132,13 @@ function Due({ finding, summary }: Record): ReactNode {
     </p>
   )
   const { state, overdue, due_at: due, closed_at: closed, closed_because: because } = finding
+  if (isOpenNote(finding))
+    return (
+      <Banner tone="calm">
+        {happened}
+        {visibleText(summary.action)}
+      </Banner>
+    )
   if (state === 'closed' || state === 'dismissed') {
     return (
       <div className="banner" data-tone="good">

@@ -99,7 +99,7 @@ export function FindingsPage(): ReactNode {
         keyOf={(finding) => finding.finding_id}
         linkOf={(finding) => linkTo('finding', { finding_id: finding.finding_id })}
         empty={
-          <EmptyState title="No problems">
+          <EmptyState title="No recorded problems">
             Reconciliation and rejected events report problems here.
           </EmptyState>
         }

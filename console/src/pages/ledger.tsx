@@ -108,7 +108,7 @@ const decisionKinds = [
 const decisionColumns: readonly Column<Decision>[] = [
   { head: 'Decision', cell: (decision) => decision.decision_id },
   { head: 'Kind', cell: (decision) => <StateBadge quiet state={decision.kind} /> },
-  { head: 'Order', cell: (decision) => <OrderLink of={decision.order_id} /> },
+  { head: 'Order', wide: true, cell: (decision) => <OrderLink of={decision.order_id} /> },
   {
     head: 'From → to',
     cell: ({ from_state: from, to_state: to }) =>
@@ -128,7 +128,11 @@ const decisionColumns: readonly Column<Decision>[] = [
         <Link to={linkTo('event', { source, event_id: id })}>{type}</Link>
       ),
   },
-  { head: 'Reason', wide: true, cell: ({ reason }) => visibleText(reason) },
+  {
+    head: 'Reason',
+    wide: true,
+    cell: ({ reason }) => <span className="wraps">{visibleText(reason)}</span>,
+  },
   { head: 'Processed', align: 'end', cell: (decision) => <Moment at={decision.decided_at} /> },
 ]
 

@@ -12,7 +12,7 @@ import { linkOf, linkTo } from '../links.ts'
 import type { PageProps } from './types.ts'
 import { useGet } from '../use-api.ts'
 import { visibleText } from '../visible-text.ts'
-import { sentence } from '../words.ts'
+import { orderTone, sentence } from '../words.ts'
 import { Operations } from './event/made.tsx'
 import { Answers, OrderActs } from './order/acts.tsx'
 import { OrderSummary } from './order/summary.tsx'
@@ -42,11 +42,7 @@ export function OrderPage({ params }: PageProps): ReactNode {
       heading={sold ? visibleText(sold) : idLine}
       lead={sold ? idLine : undefined}
       actions={record && <OrderActs record={record} />}
-      facts={
-        order !== null && (
-          <StateBadge state={order.state} tone={record && isServed(record) ? 'good' : 'calm'} />
-        )
-      }
+      facts={order !== null && <StateBadge state={order.state} tone={orderTone(order)} />}
     >
       <Read of={read} lines={8}>
         {(record) => <OrderBody id={id} record={record} />}
@@ -83,13 +79,15 @@ function OrderBody({ id, record }: { id: string; record: OrderRecord }): ReactNo
             <Link to={linkTo('subject', { subject: id })}>Open the customer</Link>
           </Banner>
         ))}
-      {own?.problems.map((problem) => (
-        <Banner key={problem} tone="bad">
-          {visibleText(problem)}
+      {own && own.problems.length > 0 && (
+        <Banner tone="bad">
+          {own.problems.map((problem) => (
+            <p key={problem}>{visibleText(problem)}</p>
+          ))}
         </Banner>
-      ))}
+      )}
       <DisputeDeadline record={record} />
-      {!own && !isServed(record) && <Why record={record} />}
+      {needsReason(record) && <Why record={record} />}
       <OrderSummary record={record} />
       {open.length > 0 && <OpenThings open={open} />}
       {own && <OrderRequests of={own} />}
@@ -111,7 +109,7 @@ function Details({ id, record }: { id: string; record: OrderRecord }): ReactNode
   const { order, answers, events, app_order: own } = record
   return (
     <>
-      {order !== null && (own || isServed(record)) && <Why record={record} />}
+      {order !== null && !needsReason(record) && <Why record={record} />}
       {order !== null && (
         <div className="columns">
           <OrderFacts order={order} source={events[0]?.source} />
@@ -126,6 +124,12 @@ function Details({ id, record }: { id: string; record: OrderRecord }): ReactNode
 
 function isServed({ order, app_order: own }: OrderRecord): boolean {
   return own ? order?.state === 'paid' : order?.entitles === true
+}
+
+/** Whether the summary leaves open why the buyer has nothing. */
+function needsReason(record: OrderRecord): boolean {
+  const isRefundedSale = kindOf(record) === 'Payment' && record.order?.state === 'refunded'
+  return !record.app_order && !isServed(record) && !isRefundedSale
 }
 
 /** Why it is in its state, in one sentence. */

@@ -12,7 +12,7 @@ import { Page } from '../components/page.tsx'
 import { StateBadge } from '../components/state-badge.tsx'
 import { linkTo } from '../links.ts'
 import { useUrlQuery } from '../location.ts'
-import { buyerText } from '../words.ts'
+import { buyerText, orderTone } from '../words.ts'
 import { visibleText } from '../visible-text.ts'
 
 type Order = ItemOf<'GET /orders'>
@@ -27,14 +27,6 @@ const filters: readonly Filter[] = [
   { kind: 'time', name: 'to', label: 'Until' },
   { kind: 'flag', name: 'all', label: 'With subscriptions and grants' },
 ]
-
-/** The app's own orders grant no access, so their color follows from their state. */
-function toneOf({ state, entitles, workflow }: Order): 'bad' | 'warn' | 'good' | 'calm' {
-  if (state === 'failing') return 'bad'
-  if (workflow !== 'app-orders') return entitles ? 'good' : 'calm'
-  if (state === 'held' || state === 'disputed') return 'warn'
-  return state === 'paid' ? 'good' : 'calm'
-}
 
 const idOf = (order: Order): ReactNode => <Id of={order.order_id} label="order id" copy={false} />
 
@@ -64,7 +56,10 @@ const columns: readonly Column<Order>[] = [
         <Money amount={order.amount} currency={order.amount_currency} />
       ),
   },
-  { head: 'State', cell: (order) => <StateBadge quiet state={order.state} tone={toneOf(order)} /> },
+  {
+    head: 'State',
+    cell: (order) => <StateBadge quiet state={order.state} tone={orderTone(order)} />,
+  },
   { head: 'Opened', align: 'end', cell: (order) => <Moment at={order.opened_at} /> },
   { head: 'Order', wide: true, spare: true, cell: idOf },
   { head: 'Account', spare: true, cell: (order) => visibleText(order.account ?? '') },

@@ -46,6 +46,7 @@ const tones: Readonly<Record<Line['outcome'], Tone>> = {
 
 /** At a provider, "declined" means that the card failed, whereas this buyer has paid. */
 function outcomeText(outcome: string): string {
+  if (outcome === 'reported') return 'with a problem'
   return outcome === 'declined' ? 'paid, but skipped' : wordsOf(outcome)
 }
 
@@ -168,22 +169,25 @@ export function PaymentsPage(): ReactNode {
       title="Payments at the provider"
       lead="What your provider took, and what became of it. New payments appear within about an hour."
       actions={
-        <Acts
-          of={[
-            mayOffer &&
-              hasDeclined && {
-                name: 'Offer all skipped again',
-                open: (close) => (
-                  <OfferAgain
-                    title="Offer the skipped sales of 30 days again"
-                    sales={declinedSales}
-                    bulk
-                    close={close}
-                  />
-                ),
-              },
-          ]}
-        />
+        <>
+          <UndoDelivered />
+          <Acts
+            of={[
+              mayOffer &&
+                hasDeclined && {
+                  name: 'Offer all skipped again',
+                  open: (close) => (
+                    <OfferAgain
+                      title="Offer the skipped sales of 30 days again"
+                      sales={declinedSales}
+                      bulk
+                      close={close}
+                    />
+                  ),
+                },
+            ]}
+          />
+        </>
       }
     >
       <Read of={read} lines={2}>
@@ -257,7 +261,6 @@ function Standing({ summary }: { summary: Summary }): ReactNode {
         </div>
       </div>
       <SkippedSales />
-      <UndoDelivered />
       {notes.map((note) => (
         <p key={note} className="overview-note">
           Incomplete: {visibleText(note)}.

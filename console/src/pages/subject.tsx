@@ -13,14 +13,15 @@ import { StateBadge } from '../components/state-badge.tsx'
 import { groupedText, quantityText } from '../figures.ts'
 import { linkOf, linkTo } from '../links.ts'
 import type { Customer, PageProps } from './types.ts'
+import { useSession } from '../session.tsx'
 import { useGet } from '../use-api.ts'
 import { visibleText } from '../visible-text.ts'
-import { wordsOf } from '../words.ts'
+import { orderTone, wordsOf } from '../words.ts'
 import { SubjectActs } from './subject/acts.tsx'
 import { Banner, IndexingBanner } from '../components/banner.tsx'
 import { ProviderLink } from '../components/provider-link.tsx'
 import { AccountSummary } from './subject/account.tsx'
-import { Activity, ProviderRecords } from './subject/activity.tsx'
+import { Activity, ProviderRecords, RecentEvents } from './subject/activity.tsx'
 import { Problems } from './subject/problems.tsx'
 import { TopUps } from './subject/top-ups.tsx'
 import { Usage } from './subject/usage.tsx'
@@ -66,6 +67,18 @@ export function SubjectPage({ params }: PageProps): ReactNode {
 
 function SubjectBody({ customer }: { customer: Customer }): ReactNode {
   const { access, subjects, account } = customer
+  // Handlers record no payments or access, so empty lists of those would look like an unserved buyer.
+  if (
+    useSession().unused_pages.includes('orders') &&
+    customer.orders.length + subjects.length === 0
+  )
+    return (
+      <>
+        {customer.indexing && <IndexingBanner />}
+        {customer.problems.length > 0 && <Problems customer={customer} />}
+        <RecentEvents customer={customer} />
+      </>
+    )
   return (
     <>
       {customer.indexing && <IndexingBanner />}
@@ -217,9 +230,7 @@ const orderColumns: readonly Column<Customer['orders'][number]>[] = [
   { head: 'Workflow', cell: ({ workflow }) => visibleText(workflow) },
   {
     head: 'State',
-    cell: ({ state, entitles }) => (
-      <StateBadge quiet state={state} tone={entitles ? 'good' : 'calm'} />
-    ),
+    cell: (order) => <StateBadge quiet state={order.state} tone={orderTone(order)} />,
   },
   { head: 'Opened', align: 'end', cell: ({ opened_at: at }) => <Moment at={at} /> },
 ]

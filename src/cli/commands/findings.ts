@@ -3,7 +3,8 @@
  */
 import type { CommandDef } from 'citty'
 import { suggestion } from '../../core/unknown-options.ts'
-import { adviceFor } from '../../features/finding-kinds.ts'
+import { adviceFor, allKinds } from '../../features/finding-kinds.ts'
+import { recordOf } from '../../workflow/kinds/kind.ts'
 import type { Database } from '../../postgres/executor.ts'
 import {
   knownFindingKinds,
@@ -108,7 +109,8 @@ function endOf(row: FindingView): string[] {
   const why = row.closed_because === null ? '' : `: ${row.closed_because}`
   if (row.closed_at !== null) return [`ended ${moment(row.closed_at)}${why}`]
   const plan = `preview a fix: hookledger repair plan ${row.finding_id.slice(0, 8)}`
-  return [`what to do: ${adviceFor(row)}`, ...(row.class === 'contradiction' ? [plan] : [])]
+  const hasRepair = row.class === 'contradiction' && recordOf(allKinds, row.kind)?.repairs !== null
+  return [`what to do: ${adviceFor(row)}`, ...(hasRepair ? [plan] : [])]
 }
 
 function aboutOf(row: FindingView): string {

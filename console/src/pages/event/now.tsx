@@ -37,8 +37,10 @@ function told(record: EventRecord): Told {
           <>
             <strong>Processing failed.</strong>{' '}
             {visibleText(event.last_error ?? 'No reason was kept.')}
-            {head.rearmed_by === 'redelivery' && ' It is retried if the provider resends it.'} Fix
-            the cause, then replay it.
+            <p>
+              Fix the cause, then replay it.
+              {head.rearmed_by === 'redelivery' && ' It is retried if the provider resends it.'}
+            </p>
           </>
         ),
       }

@@ -23,7 +23,7 @@ function lines<T>(items: readonly T[], line: (item: T) => ReactNode): ReactNode 
 export function OrderSummary({ record }: { record: OrderRecord }): ReactNode {
   const own = record.app_order
   return (
-    <div className="columns">
+    <div className="columns order-summary">
       <Section title="Purchase">
         <Facts of={purchaseFacts(record)} />
       </Section>

@@ -25,6 +25,8 @@ export function CauseRow({ cause, isFirst }: { cause: Cause; isFirst: boolean })
   const [title, to] = [visibleText(cause.title), pageOf(cause)]
   const verb = cause.code === 'buyers_skipped' ? 'Answer' : 'Review'
   const button = `button small cause-button${isFirst ? ' primary' : ''}`
+  // Several failed events can belong to one order, and the title counts the orders.
+  const others = cause.kind === 'event' ? 0 : cause.count - 1
   return (
     <li className="cause" data-tone={cause.severity}>
       <span className="cause-count">{shortCount(cause.count)}</span>
@@ -33,7 +35,7 @@ export function CauseRow({ cause, isFirst }: { cause: Cause; isFirst: boolean })
           {title}
           <Icon name="right" />
         </button>
-        {cause.order_id !== null && <Purchase order={cause.order_id} others={cause.count - 1} />}
+        {cause.order_id !== null && <Purchase order={cause.order_id} others={others} />}
       </div>
       <Amounts of={cause.money} />
       {to === null ? (

@@ -31,6 +31,8 @@ export function ShopFigures({ takings }: Pick<Overview, 'takings'>): ReactNode {
     (a, b) => Number(sum(of(b), 'payments')) - Number(sum(of(a), 'payments')),
   )
   const currency = currencies.includes(chosen) ? chosen : currencies[0]
+  // The provider's count below leaves out refunded payments, so two numbers of served ones would disagree.
+  const textOf = hasPayments ? paymentsText : servedText
   const aside = (
     <>
       {currencies.length > 1 && (
@@ -61,10 +63,16 @@ export function ShopFigures({ takings }: Pick<Overview, 'takings'>): ReactNode {
               <>
                 <Total
                   name="Today"
+                  textOf={textOf}
                   currency={currency}
                   days={of(currency).filter(({ day }) => day === today)}
                 />
-                <Total name="Last 30 days" currency={currency} days={of(currency)} />
+                <Total
+                  name="Last 30 days"
+                  textOf={textOf}
+                  currency={currency}
+                  days={of(currency)}
+                />
                 <Bars
                   currency={currency}
                   {...(parts.some(({ part }) => part > 0) ? byTime(parts) : byDay(today, all))}
@@ -91,18 +99,27 @@ interface Period {
   readonly days: readonly Day[]
 }
 
-function servedText(days: readonly Sums[]): string {
-  return `${countOf(sum(days, 'payments'), 'payment')}, ${groupedText(sum(days, 'served'))}\u00a0served`
+function paymentsText(days: readonly Sums[]): string {
+  return countOf(sum(days, 'payments'), 'payment')
 }
 
-function Total({ name, currency, days }: Period & { name: string }): ReactNode {
+function servedText(days: readonly Sums[]): string {
+  return `${paymentsText(days)}, ${groupedText(sum(days, 'served'))}\u00a0served`
+}
+
+function Total({
+  name,
+  currency,
+  days,
+  textOf,
+}: Period & { name: string; textOf: typeof servedText }): ReactNode {
   return (
     <dl className="shop-total">
       <dt>{name}</dt>
       <dd className="shop-amount">
         <Money amount={sum(days, 'sales')} currency={currency} />
       </dd>
-      <dd>{days.length === 0 ? 'No payments yet' : servedText(days)}</dd>
+      <dd>{days.length === 0 ? 'No payments yet' : textOf(days)}</dd>
     </dl>
   )
 }

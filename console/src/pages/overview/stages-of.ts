@@ -15,7 +15,7 @@ const told: Readonly<
   waiting: { name: 'Waiting', to: linkTo('events', {}, { state: 'deferred' }), dead: 'dead' },
   gathering: { name: 'Provider fetches', to: linkTo('events'), dead: 'failing' },
   outbox: { name: 'Outbox', to: linkTo('outbox', {}, { state: 'unfinished' }), dead: 'dead' },
-  findings: { name: 'Problems', to: linkTo('findings'), dead: 'dead' },
+  findings: { name: 'Recorded problems', to: linkTo('findings'), dead: 'dead' },
   reconciliation: { name: 'Reconciliation', to: linkTo('reconciliation'), dead: 'failed' },
 }
 

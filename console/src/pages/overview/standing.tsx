@@ -61,7 +61,7 @@ const kindColumns: readonly Column<Kind>[] = [
 function Findings({ of }: { of: readonly Kind[] }): ReactNode {
   return (
     <Rows
-      title="Open problems"
+      title="Recorded problems"
       label="Open problems by kind"
       aside={<Link to={linkTo('findings')}>All</Link>}
       none="No open problems."

@@ -2,14 +2,18 @@
 import { useState, type ReactNode } from 'react'
 import { Acts } from '../../components/acts.tsx'
 import { ConfirmDialog } from '../../components/confirm-dialog.tsx'
+import { Moment } from '../../components/moment.tsx'
+import { Money } from '../../components/money.tsx'
+import { ProviderLink } from '../../components/provider-link.tsx'
 import { countOf } from '../../figures.ts'
 import { useMay } from '../../session.tsx'
 import { useAct, useGet } from '../../use-api.ts'
 import { visibleText } from '../../visible-text.ts'
 
 /** The owner ticks each sale, because the list may have grown while they served the buyers. */
-export function DeliveredDialog(props: {
+function DeliveredDialog(props: {
   sales: readonly string[]
+  describe(sale: string): ReactNode
   undo?: boolean
   close(): void
 }): ReactNode {
@@ -45,7 +49,10 @@ export function DeliveredDialog(props: {
                 setSales(target.checked ? [...sales, sale] : sales.filter((each) => each !== sale))
               }
             />
-            <span className="wraps">{visibleText(sale)}</span>
+            <span className="wraps">
+              {props.describe(sale)}
+              <div className="id-text muted">{visibleText(sale)}</div>
+            </span>
           </label>
         ))}
       </fieldset>
@@ -53,12 +60,42 @@ export function DeliveredDialog(props: {
   )
 }
 
+/** A skipped sale has no stored buyer, so its payment's link leads to them at the provider. */
+export function MarkDelivered({
+  outcome,
+  ...props
+}: {
+  sales: readonly string[]
+  outcome: 'declined' | 'unclaimed'
+  close(): void
+}): ReactNode {
+  const { data } = useGet('GET /takings', { query: { kind: 'payment', outcome, limit: 200 } })
+  const describe = (sale: string): ReactNode => {
+    const line = data?.items.find((each) => each.sale === sale || each.payment === sale)
+    return (
+      line && (
+        <>
+          <Money {...line} />, <Moment at={line.occurred_at} show="clock" />{' '}
+          <ProviderLink short source={line.namespace} id={line.payment ?? line.id} />
+        </>
+      )
+    )
+  }
+  return <DeliveredDialog {...props} describe={describe} />
+}
+
 export function UndoDelivered(): ReactNode {
   const { data } = useGet('GET /takings/delivered', {})
   const sales = data?.sales.map(({ sale }) => sale) ?? []
   if (!useMay('operate') || sales.length === 0) return null
+  const describe = (sale: string): ReactNode => (
+    <>
+      Marked{' '}
+      <Moment at={data?.sales.find((each) => each.sale === sale)?.marked_at ?? null} show="both" />
+    </>
+  )
   const open = (close: () => void): ReactNode => (
-    <DeliveredDialog sales={sales} undo close={close} />
+    <DeliveredDialog sales={sales} describe={describe} undo close={close} />
   )
   return <Acts of={[{ name: 'Undo a delivery by hand', open }]} />
 }

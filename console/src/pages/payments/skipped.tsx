@@ -9,7 +9,7 @@ import { countOf, shortCount } from '../../figures.ts'
 import { useMay } from '../../session.tsx'
 import { useAct, useGet } from '../../use-api.ts'
 import { visibleText } from '../../visible-text.ts'
-import { DeliveredDialog } from './delivered.tsx'
+import { MarkDelivered } from './delivered.tsx'
 import { OfferAgain } from './offer-again.tsx'
 
 type Group = Answer<'GET /takings/skipped'>['groups'][number]
@@ -77,7 +77,7 @@ function answersTo(group: Group): (Act | false)[] {
     group.handler_ran && mark('handler'),
     {
       name: 'Already delivered',
-      open: (close) => <DeliveredDialog sales={group.sales} close={close} />,
+      open: (close) => <MarkDelivered sales={group.sales} outcome={group.outcome} close={close} />,
     },
     mark('other_app'),
   ]

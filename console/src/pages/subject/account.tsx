@@ -119,7 +119,7 @@ function PlanSummary({ plan, customer, children }: PlanProps & { children: React
           </p>
         )}
       </div>
-      {children}
+      <div className="plan-actions">{children}</div>
     </div>
   )
 }

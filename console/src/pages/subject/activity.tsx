@@ -278,19 +278,25 @@ export function ProviderRecords({ customer }: { customer: Customer }): ReactNode
         rows={customer.subscriptions}
         keyOf={keyOf}
       />
-      <Rows
-        title="Recent events"
-        columns={[
-          {
-            head: 'Event',
-            wide: true,
-            cell: (row) => visibleText(row.where.replace('event, ', '')),
-          },
-        ]}
-        rows={customer.events}
-        keyOf={keyOf}
-        linkOf={(row) => linkOf('event', row.id)}
-      />
+      <RecentEvents customer={customer} />
     </>
+  )
+}
+
+export function RecentEvents({ customer }: { customer: Customer }): ReactNode {
+  return (
+    <Rows
+      title="Recent events"
+      columns={[
+        {
+          head: 'Event',
+          wide: true,
+          cell: (row) => visibleText(row.where.replace('event, ', '')),
+        },
+      ]}
+      rows={customer.events}
+      keyOf={keyOf}
+      linkOf={(row) => linkOf('event', row.id)}
+    />
   )
 }
