@@ -90,9 +90,10 @@ async function withDeadline(
         )
       : new TooLate(`${phrases.timedOut} after ${callMs} ms`)
   let grace: NodeJS.Timeout | undefined
-  const abandoned = new Promise<never>((_, reject) => {
-    signal.addEventListener('abort', () => (grace = setTimeout(reject, graceMs)))
-  })
+  let abandon: () => void
+  const abandoned = new Promise<never>((_, reject) => (abandon = reject))
+  const onAbort = (): void => void (grace = setTimeout(abandon, graceMs))
+  signal.addEventListener('abort', onAbort)
   const stop = (): void => controller.abort(new Stopped())
   underWay.aborts.add(stop)
   const deadline = setTimeout(() => controller.abort(tooLate()), callMs)
@@ -104,6 +105,8 @@ async function withDeadline(
   } finally {
     clearTimeout(deadline)
     clearTimeout(grace)
+    // A signal lives until a full collection, and its listener would keep the event and the response with it.
+    signal.removeEventListener('abort', onAbort)
     underWay.aborts.delete(stop)
   }
 }
