@@ -253,9 +253,17 @@ describe('the prices on sale', () => {
     await sellersOf(store.parts.config)[0].call((api) =>
       api.products.update(product, { active: false }),
     )
-    stripe.fault({ match: { path: '/v1/prices' }, respond: { status: 403 }, once: true })
+    const refusal = stripe.fault({ match: { path: '/v1/prices' }, respond: { status: 403 } })
     expect(await store.reported()).toEqual([])
+    refusal.remove()
     expect(await store.reported('deep')).toContain('price_unsellable: solo')
+  })
+
+  it('are still checked if the key may not expand their products', async () => {
+    const store = await open()
+    store.stripe.updatePrice('price_solo', { active: false })
+    store.stripe.fault({ match: { path: '/v1/prices' }, respond: { status: 403 }, once: true })
+    expect(await store.reported()).toEqual(['price_unsellable: solo'])
   })
 
   it('cost ten reads a day for 60 products, of which 20 are retired', async () => {

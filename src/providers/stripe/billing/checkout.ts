@@ -239,12 +239,13 @@ export async function checkSetup(api: Stripe, firstIds: readonly string[]): Prom
 
 /** The ids, lookup keys and products of the newest 300 prices that can be bought. */
 export async function activeIds(api: Stripe): Promise<string[]> {
-  const prices = await api.prices
-    .list({ active: true, limit: 100, expand: ['data.product'] })
-    .autoPagingToArray({ limit: 300 })
+  const list = (expand: string[]): Promise<Stripe.Price[]> =>
+    api.prices.list({ active: true, limit: 100, expand }).autoPagingToArray({ limit: 300 })
+  // A key that may not read products still shows which prices are archived.
+  const prices = (await list(['data.product']).catch(unlessForbidden)) ?? (await list([]))
   return prices.flatMap(({ id, lookup_key: key, product }) =>
-    typeof product === 'object' && 'active' in product && product.active
-      ? [id, key ?? id, product.id]
+    typeof product === 'string' || ('active' in product && product.active)
+      ? [id, key ?? id, idOf(product) ?? id]
       : [],
   )
 }
