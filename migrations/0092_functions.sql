@@ -378,12 +378,15 @@ begin
   -- An id has one spelling, so only a name with an @, a space or a backslash needs the scan.
   if mentions is null and array_to_string(sought, '') ~ '[@ \\]' then
     for part in select * from /* schema */erasure_ranges() r, /* schema */spelling_pattern(sought, false) rough, /* schema */spelling_pattern(sought, true) exact
-      where earlier is null or (r.relation, r.last_page) > ((earlier ->> 'relation')::oid, (earlier ->> 'page')::bigint) order by r.relation, r.last_page
+      -- A restore or `vacuum full` moves the rows to another file, so the scan then starts over.
+      where (pg_relation_filenode((earlier ->> 'relation')::oid) = (earlier ->> 'file')::oid) is not true
+        or (r.relation, r.last_page) > ((earlier ->> 'relation')::oid, (earlier ->> 'page')::bigint) order by r.relation, r.last_page
     loop
       stored := array(select unnest(stored)
         union select s.spelling from /* schema */erasure_scan_range(part.relation, part.first_page, part.last_page, part.rough, part.exact) s);
       if clock_timestamp() > deadline then
-        progress := jsonb_build_object('sought', sought, 'stored', stored, 'relation', part.relation, 'page', part.last_page);
+        progress := jsonb_build_object('sought', sought, 'stored', stored, 'relation', part.relation, 'page', part.last_page,
+          'file', pg_relation_filenode(part.relation));
         return;
       end if;
     end loop;

@@ -102,6 +102,21 @@ test.each([
   },
 )
 
+test('the scan for an address starts over after its table was rewritten', async () => {
+  const store = await open()
+  const subject = 'email:ada@example.com'
+  store.buy('pack', tag(subject))
+  await store.deliver()
+  await store.hookledger.erase({ subject, ...by, wait: false })
+  const step = () =>
+    store.column(`update erasure_requests set search = s.progress from erasure_search('${subject}', '{}', 'asked', '-infinity') s
+      returning (s.progress ->> 'relation')::oid::regclass::text`)
+  const [first, second] = [await step(), await step()]
+  expect(second).not.toEqual(first)
+  await store.bench.rows(`vacuum full ${second[0]}`)
+  expect(await step()).toEqual(first)
+})
+
 test('the search crosses the gap that a restore leaves in the ids of attempts', async () => {
   const store = await open()
   for (const _ of [1, 2]) {
