@@ -4,6 +4,7 @@ import { SpareMarkers } from '../../../src/engine/claim/spare-markers.ts'
 import { runBatch } from '../../../src/engine/recover-batch.ts'
 import { adoptDeadBatches } from '../../../src/engine/upkeep/crashed-batches.ts'
 import { partsOf } from '../../../src/hookledger.ts'
+import { eventRecord } from '../../../src/operator/explain/event-record.ts'
 import { createProbe, probe, until } from '../../support/probe.ts'
 
 /** Each run records its transaction, and the most events that one of its committed markers lists. */
@@ -67,4 +68,13 @@ it('makes suspects of the events of an abandoned marker, and then runs none unde
   await expect.poll(() => adoptDeadBatches(sweep)).toBe(1)
   expect(await bench.rows('table inbox_suspects')).toHaveLength(32)
   expect((await runBatch(work, { kind: 'next', after: 0n, limit: 1, marker })).claimed).toEqual([])
+})
+
+it('shows a marked event as in work only once it is locked', async () => {
+  const bench = await backlog(40)
+  const { work, markers } = await eightSpare(bench)
+  await markers.discard()
+  const inWork = async (key) => (await eventRecord(work.db, key, () => false)).head.in_work
+  await bench.rows('select from inbox_ready where event_key = 1 for update')
+  expect([await inWork('1'), await inWork('2')]).toEqual([true, false])
 })
