@@ -132,6 +132,10 @@ async function unlistedSale(db: Database, id: string): Promise<Found | undefined
           from ${s}orders o join ${s}fulfillment_effects e using (order_id)
           where o.workflow = 'billing-' || n.provider || '-sale' and e.effect_type = 'sale' and o.order_id = any (array[$1, n.provider || ':sale:' || $1,
             (select order_id from ${s}ledger_payments where source_id = n.source_id and payment_id = $1)])
+        -- A sale that waits for its subject is not recorded yet.
+        union all select 1, split_part(o.order_id, ':sale:', 2), '{}', null from ${s}orders o
+          where o.workflow = 'billing-' || n.provider || '-sale' and o.state = 'pending' and o.order_id in ($1, n.provider || ':sale:' || $1)
+            and exists (select from ${s}inbox_waits w where w.kind = 'order' and w.source_id = 0 and w.name = o.order_id)
         union all select 2, a.sale, array(select object_id from ${s}creates_answers where source_id = n.source_id and sale = a.sale), null
           from ${s}creates_answers a where a.source_id = n.source_id and a.object_id = $1
         union all select 3, p.payment_id, '{}', null from ${s}ledger_payments p join ${s}orders o using (order_id)

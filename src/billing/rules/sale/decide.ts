@@ -107,7 +107,8 @@ export function decideSale(
         ? []
         : [{ kind: 'name', name: subscriberName(subscription) } as const]
     const wait = awaitSubject(source, input.customer?.id ?? order.id, also, orBySync)
-    return withExtras(wait, { learn: context?.freeNames ?? input.names })
+    const settles = known.length === record.sale.lines.length ? ['unknown_price'] : []
+    return withExtras(wait, { learn: context?.freeNames ?? input.names, settles })
   }
   const isForeign = ownership === 'foreign'
   const binds = bindsAny(isForeign) || isOurs

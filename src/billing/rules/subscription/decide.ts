@@ -76,8 +76,11 @@ export function decideSubscription(setup: BillingSetup, input: SubscriptionInput
   // Paid time that cannot be read must not end early.
   if (unknown.length > 0 && standing !== undefined && standing !== 'current')
     return withExtras(mirrored({ flag: unknownValues({ subscription: id }, unknown) }), { learn })
-  if (subject === undefined && isServed && to !== 'ended')
-    return withExtras(awaitSubject(source, input.customer?.id ?? order.id, [], orBySync), { learn })
+  if (subject === undefined && isServed && to !== 'ended') {
+    const wait = awaitSubject(source, input.customer?.id ?? order.id, [], orBySync)
+    const unlisted = unknownIds(catalogue, source, recalled(subscription.items, context?.memo))
+    return withExtras(wait, { learn, settles: unlisted.length === 0 ? ['unknown_price'] : [] })
+  }
   const at = receivedOnClock(event, context)
   const payer = ownership === 'ours' && to === 'pending' ? input.customer?.id : undefined
   const names = payer === undefined ? learn : [...learn, startingName(payer, id)]
