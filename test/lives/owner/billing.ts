@@ -29,7 +29,8 @@ export class BillingShop extends Shop {
   rename = () => this.deploy({ entitlement: `${this.config.entitlement}_2` })
 
   async sync() {
-    await this.run(`billing sync --apply`)
+    const printed = await this.run('billing sync --apply')
+    this.hasUnfinishedSync ||= printed.includes('Not finished')
     for (const each of this.purchases)
       each.looksForeign &&= !this.config.listed.includes(each.product)
   }
@@ -53,6 +54,8 @@ export class BillingShop extends Shop {
 
   async rollBack() {
     await super.rollBack()
+    // The events of an unfinished sync wait for its catalogue, until the owner retires that.
+    if (this.hasUnfinishedSync) for (const each of this.purchases) each.countedBy.add('rolled_back')
     this.#noteForeign()
   }
 
@@ -93,6 +96,9 @@ export class BillingShop extends Shop {
           !entitlements[this.config.entitlement]
         // A rollback can take a price out of the catalogue after its sale.
         purchase.isInDoubt = !this.config.listed.includes(purchase.product)
+        // A subscriber whose payment was served by hand is still owed the subscription's access.
+        purchase.isInDoubt ||=
+          Boolean(purchase.subscription) && !entitlements[this.config.entitlement]
         purchase.lacks = isLacking ? 'an entitlement' : undefined
       }
     }
@@ -100,6 +106,8 @@ export class BillingShop extends Shop {
 
   async answer(problem, { byHand }) {
     const named = this.namedBy(problem)
+    if (problem.kind === 'rolled_back')
+      return this.runAdvised({ ...problem, action: problem.about }, /^migrate --retire/)
     if (problem.kind === 'entitlement_missing')
       return named.some(({ lacks }) => lacks) && this.runAdvised(problem, /^billing sync --apply/)
     // On Lemon Squeezy, only the lost webhook had the buyer's tag.

@@ -155,5 +155,11 @@ export const known = {
     { provider: 'mollie', from: 'stored' },
     lose,
   ),
+  'a subscriber without a tag gets a listed price': life(
+    'billing',
+    { provider: 'lemon' },
+    { ...lose, product: 'club' },
+    byHand,
+  ),
   'an entitlement is renamed': life('billing', {}, buy('course'), 'rename'),
 }
