@@ -74,7 +74,7 @@ it('shows a marked event as in work only once it is locked', async () => {
   const bench = await backlog(40)
   const { work, markers } = await eightSpare(bench)
   await markers.discard()
-  const inWork = async (key) => (await eventRecord(work.db, key, () => false)).head.in_work
+  const inWork = async (key) => (await eventRecord(work.db, key, new Set())).head.in_work
   await bench.rows('select from inbox_ready where event_key = 1 for update')
   expect([await inWork('1'), await inWork('2')]).toEqual([true, false])
 })
