@@ -32,6 +32,11 @@ export const known = {
     { do: 'edit', product: 'course' },
     'reload',
   ),
+  'a buyer reloads right after the move from a stored handler': life(
+    'sales',
+    { from: 'stored' },
+    'reload',
+  ),
   'the last release offers a marked sale again': life(
     'sales',
     {},

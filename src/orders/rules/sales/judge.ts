@@ -171,7 +171,7 @@ async function isOnSharedAccount(
 
 const begunEarlier = `the sale began before createsFrom, so the previous webhook ${heldPhrases.perhapsFulfilled}`
 const takenInline = `an inline handler received the sale, and ${heldPhrases.perhapsFulfilled}`
-const takenEarlier = `a deployment without creates received the sale, and ${heldPhrases.perhapsFulfilled}`
+export const takenEarlier: string = `a deployment without creates received the sale, and ${heldPhrases.perhapsFulfilled}`
 
 /** Billing sells only on the source's own account. */
 async function isBillings({ catalogueIds }: OrdersSetup, found: FetchedSale): Promise<boolean> {
