@@ -67,7 +67,7 @@ async function play(script) {
 
 /** A restore discards every plan, and similar shops need the same plans, so those lives run together. */
 const groupOf = ([, { kind, shop, steps }]) =>
-  [steps.some((step) => step.do === 'restore'), kind, shop.provider].join()
+  [steps.every((step) => step.do !== 'restore'), kind, shop.provider].join()
 const lives = OWNER_LIVES.split(' ').flatMap(scriptsOf)
 
 it.for(lives.toSorted((a, b) => groupOf(a).localeCompare(groupOf(b))))(
