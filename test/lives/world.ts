@@ -45,9 +45,13 @@ export async function startServer() {
   }
 }
 
+/** The private members of pg's pool that `WarmPool` uses. */
+type OpenPool = pg.Pool & { _idle: { client: object }[]; _clients: object[]; _pulseQueue(): void }
+const Pool = pg.Pool as unknown as new (config: pg.PoolConfig) => OpenPool
+
 /** Each connection plans for itself, so the pool lends the oldest idle one instead of the one that was used last. */
-class WarmPool extends pg.Pool {
-  _pulseQueue() {
+class WarmPool extends Pool {
+  override _pulseQueue(): void {
     this._idle.sort((a, b) => this._clients.indexOf(b.client) - this._clients.indexOf(a.client))
     super._pulseQueue()
   }
