@@ -106,7 +106,9 @@ async function fetchCreated(
       const sql = { schema: db.schema, query: tx.query.bind(tx) }
       // They run in this order, so the first still sees the earlier answer.
       const [doubted] = await Promise.all([
-        isOperator ? judged : heldAfterHandler(sql, judged, { ...answer, sourceId }, saleTypes),
+        isOperator
+          ? judged
+          : heldAfterHandler(sql, judged, { ...answer, sourceId }, saleTypes, found.createdAt),
         storeAnswers(sql, [{ ...answer, sourceId }]),
       ])
       return withoutTakenPayments(setup, sql, sourceId, doubted)
@@ -122,16 +124,19 @@ async function fetchCreated(
 /**
  * After a product or a whole app has moved from a handler to `creates`, an earlier buyer can still reload the success
  * page, even before reconciliation has held the sale. A handler that stays beside `creates` is no reason for a hold,
- * so it counts only if `creates` declined the sale, or a configuration without it decided a sale of the same minute.
+ * so it counts only if `creates` declined the sale, or a configuration without it decided a sale of the same time.
  */
 async function heldAfterHandler(
   sql: BuiltInSql,
   judged: SaleParts,
   { sale, objects, sourceId }: CreatesAnswer & { readonly sourceId: number },
   saleTypes: readonly string[],
+  createdAt: Date,
 ): Promise<SaleParts> {
   const s = sql.schema
-  const paidMs = judged.parts.find(({ terms }) => terms)?.terms?.paidMs ?? null
+  const { paidMs = null, payments } = judged.parts.find(({ terms }) => terms)?.terms ?? {}
+  // A free checkout has only the time of its creation, and can be completed up to a day later.
+  const span = payments === 0 ? '24 hours' : '1 minute'
   const isMarked = (kind: string): string => `exists (select from ${s}ledger_decisions m
     where m.event_key = e.event_key and ${kind} and m.evidence ? 'followed' offset 0)`
   const paid = 'to_timestamp($5::float8 / 1000)'
@@ -143,11 +148,12 @@ async function heldAfterHandler(
         where ${s}was_handled(source_id, $2::text[])
       union all select false where case when exists (select from ${s}inbox_events e
           where e.received_at between ${paid} - interval '1 minute' and ${paid} + interval '3 days'
-            and e.occurred_at between ${paid} - interval '1 minute' and ${paid} + interval '1 minute'
+            and e.occurred_at between greatest(${paid} - interval '1 minute', $6::timestamptz) and ${paid} + interval '${span}'
             and e.source_id + 0 = $3 and e.event_type = any ($4::text[]) and not ${isMarked('m.final')} and not ${isMarked('not m.final')}
-            and exists (select from ${s}ledger_decisions d where d.event_key = e.event_key and d.final and d.kind = 'handled' offset 0))
+            and exists (select from ${s}ledger_decisions d where d.event_key = e.event_key and d.final
+              and (d.kind = 'handled' or d.evidence ? 'handler') offset 0))
         then ${s}was_handled($3, $2::text[]) end`,
-    values: [sale, objects, sourceId, saleTypes, paidMs],
+    values: [sale, objects, sourceId, saleTypes, paidMs, createdAt.toISOString()],
   })
   if (found === undefined) return judged
   const doubt = found.declined

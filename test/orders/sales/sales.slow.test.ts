@@ -343,6 +343,42 @@ describe('after a deployment without creates', () => {
     expect(await shop.summary()).toBe('held payment_held')
   })
 
+  it('holds on the success page only the sales that its handler took', async () => {
+    const handlers = [handle('stripe', 'checkout.session.completed', async () => {})]
+    const shop = await open({}, { orders: undefined, handlers })
+    const confirm = async ({ id }) =>
+      (await shop.hookledger.orders.confirm({ id, source: 'stripe', payment: id })).state
+    shop.agoMs = 1_800_000
+    const free = shop.stripe.createSession({ lines: ebook, coupon: 'FREE' })
+    shop.agoMs = 1_500_000
+    shop.stripe.completeSession(free.id)
+    await shop.deliver()
+
+    const products = { pro: { ids: { stripe: 'pro' }, entitlements: ['pro'] } }
+    const billing = { products, subject: () => 'ada', sharedAccount: true }
+    await shop.deploy({ ...withoutCreates, fetchSale: true }, { handlers, billing })
+    shop.agoMs = 600_000
+    const besideBilling = shop.buy()
+    await shop.deliver()
+
+    await shop.deploy({}, { orders: undefined, handlers })
+    shop.agoMs = 30_000
+    const last = shop.buy()
+    await shop.deliver()
+
+    // The handler stays, and the next buyer reaches the page before the worker has fetched the sale.
+    await shop.deploy({ creates: () => Promise.reject(new Error('not yet')) }, { handlers })
+    shop.agoMs = 2000
+    const next = shop.buy()
+    await shop.deliver()
+    await shop.rows(`update fetches set due_at = now() + interval '1 hour'`)
+    await shop.deploy({}, { handlers, billing })
+    const states = []
+    for (const sale of [free, besideBilling, last, next]) states.push(await confirm(sale))
+    expect.soft(states).toEqual(['held', 'held', 'held', 'paid'])
+    expect(await shop.column('select id from shop.delivered')).toEqual([next.id])
+  })
+
   it('finds an invoice whose event is neither stored nor listed', async () => {
     const shop = await open()
     shop.stripe.payInvoice(shop.invoice())
