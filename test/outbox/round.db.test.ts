@@ -167,6 +167,8 @@ async function fill(many: number): Promise<void> {
 
 /** Everything that happens to operations: leased, settled, again, run out, looked up. */
 async function live(prefix: string): Promise<void> {
+  // Each call leaves a few operations leased, which would use up the destination's concurrency.
+  await bench.clear()
   const add = (n: number): Promise<string> =>
     bench.add('email', `${prefix} ${n}`, n, `${prefix}${n}`)
   const ids = await Promise.all([1, 2, 3, 4, 5].map(add))
