@@ -1,5 +1,5 @@
 /** An app replaces a stored handler with `creates`, and a sale is reached before reconciliation has held it. */
-import { handle } from 'hookledger'
+import { handle, stripe } from 'hookledger'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { club, useSalesShop } from './scene.ts'
 
@@ -125,4 +125,43 @@ describe('a handler that stays beside creates', () => {
     await shop.deliver()
     expect(await shop.summary()).toBe('paid delivered')
   })
+})
+
+describe('a source that gets its account in the same deploy', () => {
+  const earlier = {
+    'creates had declined': () => open({ creates: () => false }, handling(completed)),
+    'preceded creates': () => openWith(completed),
+  }
+
+  it.each([
+    ['creates had declined', 'deliver', 'held payment_held'],
+    ['creates had declined', 'reload', 'held payment_held'],
+    // Reconciliation does not offer what was declined under a former name.
+    ['creates had declined', 'reconcile', ''],
+    ['preceded creates', 'deliver', 'held payment_held'],
+    ['preceded creates', 'reload', 'held payment_held'],
+    ['preceded creates', 'reconcile', 'held payment_held'],
+  ])('does not deliver a sale that %s: %s', async (history, way, summary) => {
+    const shop = await earlier[history]()
+    const { id } = shop.buy()
+    await shop.deliver(shop.events.filter(({ type }) => type === completed))
+    shop.access.account = 'main'
+    await shop.deploy()
+    await (way === 'reload' ? reload(shop, id) : shop[way]())
+    expect(await shop.summary()).toBe(summary)
+  })
+})
+
+it('delivers a sale that creates accepts from only one of two sources on an account', async () => {
+  const shop = await open()
+  const sources = { stripe: stripe(shop.access), second: stripe(shop.access) }
+  await shop.deploy(
+    { creates: ({ source }) => source === 'second' },
+    { sources, ...handling(completed) },
+  )
+  shop.buy()
+  await shop.deliver([...shop.events])
+  expect(await shop.summary()).toBe('')
+  await shop.deliver(undefined, { source: 'second' })
+  expect(await shop.summary()).toBe('paid delivered')
 })

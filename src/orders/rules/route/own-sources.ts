@@ -27,6 +27,15 @@ export function twinsSql({ sources, schema }: Pick<OrdersSetup, 'sources' | 'sch
     where provider in (${uniqueIdProviders.map(literal).join(', ')}) group by provider, environment having count(*) > 1`
 }
 
+/** SQL for the `id` of a stored source, and of those in its group that are no longer configured. */
+export function withFormerNamesSql(setup: OrdersSetup, sourceId: string): string {
+  const configured = [...setup.sources.values()].map(
+    ({ provider, account }) => `(${literal(provider)}, ${literal(account)})`,
+  )
+  return `select ${sourceId}::integer as id union (select unnest(ids) from (${twinsSql(setup)}) t where ${sourceId} = any (ids)
+    except select source_id from ${setup.schema}sources where (provider, provider_account) in (${configured.join(', ')}))`
+}
+
 /** SQL for the ids of the stored sources that may pay the row `r`, as JSON. */
 export function payersSql(sources: Sources, schema: string): string {
   const providers = [...sources.values()].map(({ provider }) => literal(provider))

@@ -7,6 +7,7 @@ import type { BuiltInSql } from '../../../workflow/built-in.ts'
 import { heldPhrases } from '../held-reasons.ts'
 import { ordersWorkflowName } from '../options/options.ts'
 import type { OrdersSetup } from '../options/setup.ts'
+import { withFormerNamesSql } from '../route/own-sources.ts'
 import type { SaleParts } from './events.ts'
 import { takenEarlier } from './judge.ts'
 
@@ -27,7 +28,8 @@ export async function doubtOfConfirmed(
       union all select true from (select source_id from ${s}creates_answers
         where source_id = any (array(select source_id from ${s}sources)) and object_id = $4 and not accepted offset 0) declined
         where ${s}was_handled(source_id, $2::text[])
-      union all select false where ${s}was_handled_without_creates($1, $2::text[], $3::text[])`,
+      union all select false from (${withFormerNamesSql(setup, '$1')} offset 0) own
+        where ${s}was_handled_without_creates(id, $2::text[], $3::text[])`,
     values: [sourceId, answer.objects, saleTypesOf(setup), answer.sale],
   })
   return found && (found.declined ? declinedEarlier : takenEarlier)
@@ -51,13 +53,14 @@ export async function doubtOfAnnounced(
   const s = sql.schema
   const deployedAt = `(select first_registered_at from ${s}workflow_versions where workflow = '${ordersWorkflowName}' and version = $6::text)`
   const [found] = await sql.query<{ declined: boolean }>({
-    text: `select true as declined where case when (select bool_or(not accepted) from (select accepted from ${s}creates_answers
-          where source_id = $1 and object_id = $4 offset 0) answers)
-        then ${s}was_handled($1, $2::text[]) end
-      union all select false where case when exists (select from ${s}workflow_versions
+    text: `with own as (${withFormerNamesSql(setup, '$1')})
+      select true as declined from own where case when (select bool_or(not accepted) from (select accepted from ${s}creates_answers
+          where source_id = own.id and object_id = $4 offset 0) answers)
+        then ${s}was_handled(own.id, $2::text[]) end
+      union all select false from own where case when exists (select from ${s}workflow_versions
           where workflow = '${configurationName}' and '${ordersWorkflowName}@' || $6::text <> all (event_types)
             and greatest(seen_at, last_registered_at, ${deployedAt}) > to_timestamp($5::float8 / 1000) - interval '1 hour')
-        then ${s}was_handled_without_creates($1, $2::text[], $3::text[]) end`,
+        then ${s}was_handled_without_creates(own.id, $2::text[], $3::text[]) end`,
     values: [sourceId, answer.objects, saleTypesOf(setup), answer.sale, createdMs, setup.version],
     repeated: true,
   })
