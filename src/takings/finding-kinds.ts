@@ -34,7 +34,7 @@ export const takingsFindingKinds: KindTable<'unexplained_money'> = {
         : `${provider} has a refund or dispute of {amount} that the ledger lacks.`
     },
     advice:
-      'Run `hookledger explain` with its sale or payment. If `creates` should get the sale, run `hookledger payments confirm SALE`. If the catalogue lacks its price, add that and run `hookledger billing sync --apply`. If you have served the buyer yourself, run `hookledger payments delivered SALE`. Otherwise compare the order with the provider’s record, settle the difference with the buyer, and dismiss this.',
+      'Run `hookledger explain` with its sale or payment. If you have served the buyer yourself, run `hookledger payments delivered SALE`. If not, and `creates` should get the sale, run `hookledger payments confirm SALE`. If the catalogue lacks its price, add that and run `hookledger billing sync`, which previews the changes to all past sales, and then add `--apply`. Otherwise compare the order with the provider’s record, settle the difference with the buyer, and dismiss this.',
     repairs: null,
     unserved: 'the provider has money that the ledger does not explain',
     isUnservedDespiteAccess: true,
