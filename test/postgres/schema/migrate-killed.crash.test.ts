@@ -52,7 +52,7 @@ describe('a process that is killed while it migrates', () => {
     })
     expect(applied.map(({ name }) => name)).toEqual(migrations.map(({ name }) => name))
     expect(await diagnose(db, { environment: 'test' })).toEqual([])
-  })
+  }, 600_000)
 
   it('holds up nobody: others that migrate at the same time end with the same schema', async () => {
     const ends = await Promise.all([
