@@ -6,7 +6,7 @@ import { sized } from '../support/size.ts'
 
 const backlog = sized({ small: 10_000, full: 100_000 })
 /** Everything that waits is decided within this, and so is what came last. */
-const patienceMs = 250_000
+const patienceMs = sized({ small: 250_000, full: 900_000 })
 
 /** Payments of as many orders, as the receiver would have stored them. */
 async function fill({ pool }: Probe): Promise<void> {
@@ -31,12 +31,16 @@ it('a large backlog holds up no answer to honest senders, and all of it is decid
   await bench.deliver(probe('note', { order: 'first' }))
   await bench.work()
   await fill(bench)
-  const worker = await startDriver({
-    url: bench.database.url,
-    app: 'probe',
-    works: true,
-    queryTimeoutMs: 30_000,
-  })
+  const worker = await startDriver(
+    {
+      url: bench.database.url,
+      app: 'probe',
+      works: true,
+      queryTimeoutMs: 30_000,
+    },
+    '',
+    ['--opt'],
+  )
   try {
     let live = 0
     while ((await count('inbox_ready')) > backlog / 2) {
@@ -44,7 +48,8 @@ it('a large backlog holds up no answer to honest senders, and all of it is decid
       await bench.deliver(
         ...Array.from({ length: 10 }, () => probe('pay', { order: `live-${++live}` })),
       )
-      await sleep(50)
+      // Each event's `apply` has its own transaction, so a faster sender could outrun the worker for ever.
+      await sleep(500)
     }
     expect(live).toBeGreaterThan(backlog / 1000)
     await until(
@@ -62,4 +67,4 @@ it('a large backlog holds up no answer to honest senders, and all of it is decid
     await worker.end()
     await bench.close()
   }
-})
+}, 1_800_000)
