@@ -3,8 +3,13 @@ import { expect, it, onTestFinished } from 'vitest'
 import { createTestDatabase } from '../support/test-database.ts'
 import { checkOutRelease, current, runIn, runShopCli } from './released.ts'
 
-it.each(['inline', 'stored'])('runs the events of 0.9.0 once, %s and back', async (mode) => {
-  const { released } = await checkOutRelease('0.9.0')
+it.each([
+  ['0.9.0', 'inline'],
+  ['0.9.0', 'stored'],
+  ['0.10.0', 'inline'],
+  ['0.10.0', 'stored'],
+])('runs the events of %s once, %s and back', async (version, mode) => {
+  const { released } = await checkOutRelease(version)
   const database = await createTestDatabase()
   onTestFinished(database.drop)
   const pool = database.pool()

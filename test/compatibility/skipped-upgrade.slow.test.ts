@@ -1,4 +1,4 @@
-/** The owner's answers about skipped sales in a database of release 0.9.0 still hold. */
+/** The owner's answers about skipped sales in a release's database still hold. */
 import { createStripeDouble, serveStripeDouble } from 'hookledger/testing'
 import { expect, it, onTestFinished } from 'vitest'
 import { createTestDatabase } from '../support/test-database.ts'
@@ -10,8 +10,15 @@ import { remoteEnv, startRemoteApp } from './remote-app.ts'
 const config = ['--config', 'test/compatibility/remote.config.js']
 const prices = ['price_handled', 'price_open']
 
-it('serves the buyer who still waits, and not the one who was served by hand', async () => {
-  const { released } = await checkOutRelease('0.9.0')
+const markGroup = () => ['takings', 'mark', 'stripe:price_handled', '--as', 'handled']
+const markSale = (sale) => ['payments', 'delivered', sale]
+
+it.each([
+  ['0.9.0', 'group', markGroup],
+  ['0.10.0', 'group', markGroup],
+  ['0.10.0', 'sale', markSale],
+])('serves only the buyer who still waits, after %s has marked a %s', async (version, _, mark) => {
+  const { released } = await checkOutRelease(version)
   const database = await createTestDatabase()
   onTestFinished(database.drop)
   const stripe = createStripeDouble({ signingSecret: secret, clock: () => Date.now() - 600_000 })
@@ -35,20 +42,21 @@ it('serves the buyer who still waits, and not the one who was served by hand', a
   await old.call('runOnce')
   expect(await old.call('reconcile')).toEqual([null])
   await old.kill()
-  const mark = ['takings', 'mark', 'stripe:price_handled', '--as', 'handled']
-  await runCliIn(released, [...mark, ...config], declining)
+  const { rows: marked } = await pool.query(
+    `select sale from skipped_sales where price = 'price_handled'`,
+  )
+  await runCliIn(released, [...mark(marked[0].sale), ...config], declining)
 
   const everyRow = await rowReader(pool)
   const before = await everyRow()
   await runCliIn(current, ['migrate', ...config], selling)
   const after = new Set(await everyRow())
 
-  const { rows: marked } = await pool.query(
-    `select sale from skipped_sales where state = 'handled'`,
-  )
-  // Only the two views change, which now show the marked sale and its payment as served.
+  // After 0.9.0, two views change, because they now show the marked sale and its payment as served.
   expect(before.filter((row) => !after.has(row))).toEqual(
-    Array(4).fill(expect.stringMatching(`^takings(_verdicts)?\\(.+${marked[0].sale}`)),
+    Array(version === '0.9.0' ? 4 : 0).fill(
+      expect.stringMatching(`^takings(_verdicts)?\\(.+${marked[0].sale}`),
+    ),
   )
   await runCliIn(current, ['takings', 'confirm', '--all', ...config], selling)
   await expect(

@@ -3,8 +3,10 @@ import { expect, it, onTestFinished } from 'vitest'
 import { createProbe, probe, until } from '../support/probe.ts'
 import { checkOutRelease, current, startIn } from './released.ts'
 
-it('shares events and keys with a worker of 0.9.0, while both are killed', async () => {
-  const folders = { released: (await checkOutRelease('0.9.0')).released, current }
+const versions = ['0.9.0', '0.10.0']
+
+it.each(versions)('shares events and keys with %s, while both are killed', async (release) => {
+  const folders = { released: (await checkOutRelease(release)).released, current }
   const bench = await createProbe({
     workflows: [],
     handlers: [handle('probe', 'paid', async () => {})],
@@ -52,4 +54,4 @@ it('shares events and keys with a worker of 0.9.0, while both are killed', async
       `select from runs where worker like 'current%' group by tx having count(*) > 1`,
     ),
   ).toEqual([])
-}, 240_000)
+})
