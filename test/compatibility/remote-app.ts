@@ -12,8 +12,8 @@ export function remoteEnv(databaseUrl: string, options: object) {
 
 /**
  * Starts it in a compiled folder. `call` takes the name of a method of `billing`, or `start`,
- * `runOnce`, `reconcile`, `dispatch`, `linkCustomer`, `request` or `receive`. The process is killed
- * when the test ends.
+ * `runOnce`, `reconcile`, `dispatch`, `linkCustomer`, `erase`, `request` or `receive`. The process is
+ * killed when the test ends.
  */
 export function startRemoteApp(directory: string, env: object) {
   const child = fork(join(directory, 'test/compatibility/remote-process.js'), {

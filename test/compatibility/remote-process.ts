@@ -11,6 +11,7 @@ const methods = {
   runOnce: () => hookledger.runOnce({ budgetMs: 60_000, checks: false }),
   dispatch: async () => (await partsOf(hookledger).dispatcher()).drain(performance.now() + 60_000),
   linkCustomer: (link) => hookledger.linkCustomer(pool, link),
+  erase: (request) => hookledger.erase(request),
   async request(kind, request) {
     const tx = await pool.connect()
     await tx.query('begin')
