@@ -53,7 +53,8 @@ it.each(sellers)('explains 30 days of sales and declines of %s', async (version)
   const { released } = await checkOutRelease(version)
   const database = await createTestDatabase()
   onTestFinished(database.drop)
-  let agoMs = 0
+  // The prices must precede the sales, because the simulator lists nothing from its future.
+  let agoMs = 30 * 86_400_000
   const answers = { 'subscription-order': 'invoice-first' }
   const stripe = createStripeDouble({
     signingSecret: secret,
