@@ -109,11 +109,13 @@ describe('the race on the inbox key', () => {
 
 describe('a retry storm', () => {
   it('keeps one of each of 100 ids that come 50 times, shuffled, through three receivers, without a deadlock', async () => {
-    const bench = await create()
+    // All requests begin at once, so the default deadlines would test the machine's speed.
+    const options = { limits: { requestTimeoutMs: 120_000 }, pool: { connectionTimeoutMillis: 0 } }
+    const bench = await create(options)
     const receivers = [
       bench.receiver,
-      receiverOver(bench.database.pool()),
-      receiverOver(bench.database.pool()),
+      receiverOver(bench.database.pool(), undefined, options),
+      receiverOver(bench.database.pool(), undefined, options),
     ]
     const ids = shuffled(Array.from({ length: 5000 }, (_, n) => `evt_${n % 100}`))
     const outcomes = await Promise.all(
