@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config'
+import { projectOf, tags, testFiles } from './scripts/test-files.ts'
 import { fastestTmpdir } from './test/support/data-dirs.ts'
 import { fileTimes } from './test/support/file-times.ts'
 
@@ -29,11 +30,13 @@ const after = (groupOrder: number): { sequence: { groupOrder: number } } => ({
   sequence: { groupOrder },
 })
 
+const files = testFiles()
+
 function project(
   name: string,
-  include: string[],
   options: TestProjectInlineConfiguration['test'] = {},
 ): TestProjectInlineConfiguration {
+  const include = files.filter((file) => projectOf(file) === name).map(({ path }) => path)
   return { extends: true, test: { name, include, globalSetup, ...options } }
 }
 
@@ -56,33 +59,22 @@ export default defineConfig({
     testTimeout: 240_000,
     hookTimeout: 240_000,
     expect: { poll: { timeout: 30_000 } },
+    tags: Object.entries(tags).map(([name, description]) => ({ name, description })),
     projects: [
-      project('unit', ['test/**/*.test.ts'], {
-        exclude: [
-          'test/**/*.{db,isolated,slow,slow-isolated,shared,crash,e2e,prom,infra,patroni}.test.ts',
-        ],
-        globalSetup: [],
-      }),
-      project('db', ['test/**/*.db.test.ts']),
-      // These load a configuration, mock a module or register a global, so they cannot share modules.
-      project('isolated', ['test/**/*.isolated.test.ts'], { isolate: true }),
-      project('crash', ['test/**/*.crash.test.ts'], {
-        exclude: ['**/*.long.crash.test.ts'],
-        ...after(1),
-      }),
-      project('slow', ['test/**/*.slow.test.ts']),
-      project('slow-isolated', ['test/**/*.slow-isolated.test.ts'], { isolate: true }),
-      project('shared', ['test/**/*.shared.test.ts']),
-      project('browser', ['test/**/*.e2e.test.ts']),
-      project('alerts', ['test/**/*.prom.test.ts']),
-      project('infrastructure', ['test/**/*.infra.test.ts'], {
-        testTimeout: 240_000,
+      project('unit', { globalSetup: [] }),
+      project('db'),
+      project('isolated', { isolate: true }),
+      project('crash', after(1)),
+      project('slow'),
+      project('slow-isolated', { isolate: true }),
+      project('shared'),
+      project('infrastructure', {
         // These mostly wait for simulated traffic, and have deadlines of minutes.
         maxWorkers: maxWorkers + 1,
         ...after(2),
       }),
-      project('patroni', ['test/**/*.patroni.test.ts'], { testTimeout: 900_000, globalSetup: [] }),
-      project('long', ['test/**/*.long.crash.test.ts'], { testTimeout: 600_000, ...after(1) }),
+      project('patroni', { testTimeout: 900_000, globalSetup: [] }),
+      project('long', { testTimeout: 600_000, ...after(1) }),
     ],
   },
 })

@@ -1,4 +1,4 @@
-/** The wiring of `hookledger/cloudflare`. test/stacks/runtimes.infra.test.ts runs it on workerd. */
+/** The wiring of `hookledger/cloudflare`. test/stacks/runtimes.system.test.ts runs it on workerd. */
 import { createHookledger, stripe } from 'hookledger'
 import { createWorker, perRequest, withHookledger } from 'hookledger/cloudflare'
 import { afterEach, expect, it, vi } from 'vitest'

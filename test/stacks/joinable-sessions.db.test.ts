@@ -1,4 +1,4 @@
-/** Settings, roles, locks and async context in a function. `differential.slow.test.ts` combines them at random. */
+/** Settings, roles, locks and async context in a function. `differential.db.test.ts` combines them at random. */
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { context, createContextKey } from '@opentelemetry/api'
 import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks'

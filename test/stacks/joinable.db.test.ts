@@ -1,4 +1,4 @@
-/** The rules of `joinable`, with pg. `joinable.infra.test.ts` runs each library. */
+/** The rules of `joinable`, with pg. `joinable.system.test.ts` runs each library. */
 import { PrismaPg } from '@prisma/adapter-pg'
 import { drizzle } from 'drizzle-orm/node-postgres'
 import { custom, joinable, outsideTransaction } from 'hookledger'

@@ -1,5 +1,5 @@
 /**
- * The size of the `.long.crash` tests. They are small unless HOOKLEDGER_TEST_SIZE is `full`, so that
+ * The size of the tests with the tag `long`. They are small unless HOOKLEDGER_TEST_SIZE is `full`, so that
  * CI can run them all. HOOKLEDGER_ROUND selects another sample of their cases.
  */
 import fc from 'fast-check'

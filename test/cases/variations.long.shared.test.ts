@@ -1,3 +1,0 @@
-import { playCases } from './stripe-cases.ts'
-
-playCases((variation) => variation !== 'as written')

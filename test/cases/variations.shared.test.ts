@@ -1,0 +1,4 @@
+// @module-tag long
+import { playCases } from './stripe-cases.ts'
+
+playCases((variation) => variation !== 'as written')

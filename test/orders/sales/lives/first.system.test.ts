@@ -1,0 +1,4 @@
+// @module-tag crash
+import { playThird } from './play.ts'
+
+playThird(0)

@@ -1,3 +1,0 @@
-import { playThird } from './play.ts'
-
-playThird(1)

@@ -1,0 +1,166 @@
+// @module-tag infrastructure
+/** The option `client` on Prisma 5 and 6, and on the oldest postgres.js and Drizzle. */
+import { createRequire } from 'node:module'
+import { join } from 'node:path'
+import { joinable, outsideTransaction } from 'hookledger/inline'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { describeClient } from '../inline/client-cases.ts'
+import { expectOnceUnderKills } from '../inline/client-kills.ts'
+import { localClients } from '../inline/own-clients.ts'
+import { useScene } from '../inline/scene.ts'
+import { signed } from '../inline/sender.ts'
+import { createProject, pinned } from '../support/packed.ts'
+import { ownClient } from './programs/clients.ts'
+import { describePrograms } from './programs/table.ts'
+import { versionOf } from './supported-versions.ts'
+
+const scene = useScene()
+
+function useProject(packages) {
+  const installed = { load: (name) => createRequire(installed.from)(name) }
+  beforeAll(async () => {
+    installed.project = createProject('test/stacks/fixtures/own-client')
+    installed.from = join(installed.project.dir, 'package.json')
+    await installed.project.install('--ignore-scripts', ...packages)
+  }, 600_000)
+  afterAll(() => installed.project.remove())
+  return installed
+}
+
+function describeAll(name, installed) {
+  const own = describeClient(scene, name, installed.load)
+  describe('ordinary programs', () => describePrograms([ownClient(name, installed.load)]))
+  it('credits once under kills', () => expectOnceUnderKills(scene, name, installed.from), 600_000)
+  return own
+}
+
+describe('the oldest', () => {
+  const installed = useProject(
+    ['postgres', 'drizzle-orm'].map((name) => `${name}@${versionOf(name, 'oldest')}`),
+  )
+  describe.each(localClients)('%s', (name) => void describeAll(name, installed))
+})
+
+describe.each(['5.22.0', '6.19.0'])('Prisma %s', (version) => {
+  const packages = ['prisma', '@prisma/client', '@prisma/adapter-pg'].map(
+    (name) => `${name}@${version}`,
+  )
+  const installed = useProject([...packages, pinned('pg')])
+  beforeAll(async () => {
+    const { project } = installed
+    project.write('no-engine', '')
+    await project.run(['node_modules/.bin/prisma', 'generate'], {
+      PRISMA_SCHEMA_ENGINE_BINARY: 'no-engine',
+      PRISMA_QUERY_ENGINE_LIBRARY: 'no-engine',
+    })
+    // Prisma expects a bundler to compile this file.
+    project.write(
+      'node_modules/.prisma/client/wasm-worker-loader.mjs',
+      `import { readFileSync } from 'node:fs'
+      export default { default: new WebAssembly.Module(readFileSync(new URL('query_engine_bg.wasm', import.meta.url))) }`,
+    )
+    await scene.column('create table if not exists public.parts (id text)')
+  })
+  const own = describeAll('Prisma', installed)
+
+  it.each([
+    ['a transaction', (prisma, write) => prisma.$transaction([prisma.$executeRaw`select`, write])],
+    ['a query', (prisma) => prisma.$executeRaw`insert into credits values ('a')`],
+  ])('refuses an extension that sends %s on the unwrapped client', async (_, send) => {
+    const client = own.client.$extends((prisma) =>
+      prisma.$extends({
+        query: { credits: { create: ({ args, query }) => send(prisma, query(args)) } },
+      }),
+    )
+    for (const on of [client, client.$parent]) {
+      const app = scene.inline(() => own.credit('a', on).catch(() => {}), { client })
+      await expect(app.apply(signed())).rejects.toMatchObject({ code: 'HKL_CLIENT_UNSUPPORTED' })
+    }
+    expect(await scene.credits()).toEqual([])
+    await own.credit('a', client)
+    expect(await scene.credits()).toEqual(['a'])
+  })
+
+  it("refuses an extension's method that uses the unwrapped client", async () => {
+    const client = own.client.$extends((prisma) =>
+      prisma.$extends({ client: { give: (id) => prisma.credits.create({ data: { id } }) } }),
+    )
+    const run = async () => {
+      await outsideTransaction(() => client.give('outside'))
+      await client.give('a').catch(() => {})
+    }
+    await expect(scene.inline(run, { client }).apply(signed())).rejects.toThrow('unwrapped')
+    expect(await scene.credits()).toEqual(['outside'])
+  })
+
+  it("keeps the event's id from an extension that moves every operation to a transaction", async () => {
+    const client = own.client.$extends((prisma) =>
+      prisma.$extends({
+        query: {
+          $allOperations: async ({ args, query }) => (await prisma.$transaction([query(args)]))[0],
+        },
+      }),
+    )
+    const app = scene.inline(() => own.credit('a', client), { client })
+    await expect(app.apply(signed())).rejects.toThrow('unwrapped')
+    expect([await scene.credits(), await scene.ids()]).toEqual([[], []])
+  })
+
+  it('needs private members only for an extended client, which it otherwise refuses', async () => {
+    const { prisma, end } = installed.load('./open.cjs')(scene.database.url, 3)
+    const members = (client) => ({
+      $on: client.$on,
+      $parent: client.$parent,
+      credits: client.credits,
+      $transaction: (...args) => client.$transaction(...args),
+      $queryRawUnsafe: (...args) => client.$queryRawUnsafe(...args),
+    })
+    expect(() => joinable(members(prisma.$extends({})))).toThrow('extensions on this version')
+    const client = joinable(members(prisma))
+    await scene
+      .inline(() => own.credit('a', client), { client })
+      .apply(signed())
+      .finally(end)
+    expect(await scene.credits()).toEqual(['a'])
+  })
+
+  it.each([
+    ['commits', false, ['a', 'b', 'c', 'removed d']],
+    ['rolls back', true, []],
+  ])('%s extensions, relations and lists of queries with the event', async (_, fails, rows) => {
+    const client = own.client.$extends({
+      model: {
+        credits: {
+          give(id) {
+            return this.create({ data: { id } })
+          },
+        },
+      },
+      query: { credits: { delete: ({ args }) => client.credits.give(`removed ${args.where.id}`) } },
+    })
+    const { credits } = client
+    let seen
+    const run = async () => {
+      await credits.give('a')
+      await credits.delete({ where: { id: 'd' } })
+      const missing = () => credits.update({ where: { id: 'none' }, data: { id: 'other' } })
+      await client.$transaction([credits.give('undone'), missing()]).catch(() => {})
+      seen = [
+        await missing().catch(({ code }) => code),
+        await client.$transaction([
+          credits.give('b'),
+          client.$executeRaw`insert into credits values (${'c'})`,
+        ]),
+        await credits.findUnique({ where: { id: 'a' } }).parts(),
+      ]
+      if (fails) throw new Error('planned')
+    }
+    await scene.inline(run, { client }).ingest(signed())
+    expect([scene.errors, seen]).toEqual([
+      fails ? ['planned'] : [],
+      ['P2025', [{ id: 'b' }, 1], []],
+    ])
+    expect(await scene.credits()).toEqual(rows)
+    expect(await client.$transaction([credits.count()])).toEqual([rows.length])
+  })
+})

@@ -1,4 +1,0 @@
-import { clients } from './clients.ts'
-import { describePrograms } from './table.ts'
-
-describePrograms(clients)

@@ -1,0 +1,6 @@
+// @module-tag slow
+// @module-tag core
+import { clients } from './clients.ts'
+import { describePrograms } from './table.ts'
+
+describePrograms(clients)
