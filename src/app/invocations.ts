@@ -1,5 +1,6 @@
 /** What a host without a long-lived worker does in one invocation: after a webhook, or on a schedule. */
 import { setTimeout as sleep } from 'node:timers/promises'
+import { deadlines } from '../core/deadlines.ts'
 import { invalid } from '../core/config-problem.ts'
 import type { Signals } from '../core/signals.ts'
 import { phrases } from '../core/stored-phrases.ts'
@@ -52,8 +53,6 @@ export interface InvocationParts {
   readonly restoreCheck: RestoreCheck
 }
 
-/** How long processing may continue after a webhook's response, in milliseconds. */
-const afterResponseMs = 10_000
 const busyKeyMs = 250
 /** How long processing waits for the response, which the app's route may be holding back. */
 const responseMs = 1000
@@ -78,7 +77,7 @@ export class Invocations {
   async afterResponse(keys: readonly bigint[]): Promise<void> {
     const delivery = deliveryOf(keys)
     const since = performance.now()
-    const until = since + afterResponseMs
+    const until = since + deadlines.afterResponse
     this.#deliveries.add(delivery)
     if (delivery.invocation?.responded) await within(responseMs, delivery.invocation.responded)
     const isQueued = this.#received.length > 0

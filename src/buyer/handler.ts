@@ -1,5 +1,6 @@
 /** Serves the buyer's routes: who may call them, from where, and how often. */
 import { Buffer } from 'node:buffer'
+import { deadlines } from '../core/deadlines.ts'
 import { requireSameOrigin } from '../api/cross-site.ts'
 import { billingOf, checkedSubject } from '../billing/calls/sellers.ts'
 import { isPlaceholder } from '../billing/rules/subject.ts'
@@ -24,7 +25,7 @@ export interface BuyerHandler {
   readonly node: NodeMount
 }
 
-const limits = { bodyBytes: 4096, requestTimeoutMs: 10_000 }
+const limits = { bodyBytes: 4096, requestTimeoutMs: deadlines.request }
 
 /**
  * Creates the routes that `hookledger/client` and the billing page call.

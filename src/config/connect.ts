@@ -1,4 +1,5 @@
 /** The database of a configuration: the app's own pool, or one of ours that ends with us. */
+import { deadlines } from '../core/deadlines.ts'
 import type { Database } from '../postgres/executor.ts'
 import { createDatabase, createPool, type PoolLike } from '../postgres/connection/pool.ts'
 import { invalid } from '../core/config-problem.ts'
@@ -28,7 +29,7 @@ export function connect(
   if (database !== undefined && typeof database !== 'string') {
     watchSharedPool(database)
     // the app's own pool may wait for ever for a connection that fell silent: a worker may not
-    const options = { answerWithinMs: limits.statementTimeoutMs + 5000 }
+    const options = { answerWithinMs: limits.statementTimeoutMs + deadlines.silentConnection }
     return { database: createDatabase(database, schemaName, options) }
   }
   const url = database ?? otherwise ?? environmentVariable('DATABASE_URL')

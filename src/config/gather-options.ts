@@ -1,4 +1,5 @@
 /** How providers are asked: the option `gather`, checked and resolved once. */
+import { deadlines } from '../core/deadlines.ts'
 import type { GatherSettings } from '../workflow/gathering.ts'
 import type { ConfiguredSource } from '../providers/known-source.ts'
 import { invalid, requireKnownKeys } from '../core/config-problem.ts'
@@ -8,8 +9,8 @@ export const defaultGatherSettings: GatherSettings = Object.freeze({
   callsPerSecond: 20,
   callsPerSecondPerAccount: 10,
   concurrency: 8,
-  callMs: 10_000,
-  leaseMs: 30_000,
+  callMs: deadlines.call,
+  leaseMs: deadlines.lease,
   firstRetryMs: 1000,
   maxRetryMs: 300_000,
   breakerFailures: 5,

@@ -2,6 +2,7 @@
  * The limits of the design, in one place. All of them can be configured; docs/reference/configuration.md
  * lists them, and a test holds the two equal.
  */
+import { deadlines } from './deadlines.ts'
 
 /** Every limit, with its unit in its name. */
 export interface Limits {
@@ -45,7 +46,7 @@ export interface Limits {
 export const defaultLimits: Limits = Object.freeze({
   bodyBytes: 1024 * 1024,
   headerBytes: 16 * 1024,
-  requestTimeoutMs: 10_000,
+  requestTimeoutMs: deadlines.request,
   jsonDepth: 64,
   jsonKeys: 10_000,
   fetchedBytes: 8 * 1024 * 1024,
@@ -55,13 +56,13 @@ export const defaultLimits: Limits = Object.freeze({
   workBatchMs: 200,
   pollMs: 2500,
   dispatchBatch: 200,
-  statementTimeoutMs: 5000,
+  statementTimeoutMs: deadlines.statement,
   lockTimeoutMs: 500,
   maxAttempts: 10,
   firstRetryMs: 1000,
   maxRetryMs: 3_600_000,
   deferralMs: 86_400_000,
-  watchdogMs: 10_000,
+  watchdogMs: deadlines.function,
   evidenceMs: 60_000,
   loneStarts: 3,
   payloadRetentionDays: 30,

@@ -1,4 +1,5 @@
 /** The one table of `createInline`. The app owns it, and an engine with `inlineTable` writes the same rows. */
+import { deadlines } from '../core/deadlines.ts'
 import { invalid } from '../core/config-problem.ts'
 import type { Limits } from '../core/limits.ts'
 import type { Database, Statement } from '../postgres/executor.ts'
@@ -69,7 +70,7 @@ export function claimIdWithLimits(
     text: `insert into ${table} (${key}, event_type) select $1::text, $2::text, $3::text, $4::text, $5::text
       where array[set_config('hookledger.lock_timeout', current_setting('lock_timeout'), true),
         set_config('lock_timeout', set_config('statement_timeout', '${statementTimeoutMs}', true), true),
-        set_config('idle_in_transaction_session_timeout', '${watchdogMs + 10_000}', true),
+        set_config('idle_in_transaction_session_timeout', '${watchdogMs + deadlines.idleAfterFunction}', true),
         ${lockId === undefined ? '' : 'pg_advisory_xact_lock($6::text::bigint)::text,'} ${flushedCommit}] <> '{}'
       on conflict (${key}) do nothing
       returning set_config('lock_timeout', current_setting('hookledger.lock_timeout'), true) as usual`,

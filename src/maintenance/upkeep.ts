@@ -3,6 +3,7 @@
  * over. Every step is a function of the schema, bounded and safe to run by many at once; a receiver
  * runs them too, so that an endpoint stays healthy when no worker is there.
  */
+import { deadlines } from '../core/deadlines.ts'
 import type { Limits } from '../core/limits.ts'
 import type { Signals } from '../core/signals.ts'
 import { fewestDays, pruneIds } from '../inbox/inline-table.ts'
@@ -102,7 +103,7 @@ async function call(db: Database, name: string, values: Value[]): Promise<number
     },
     // its locks stand in the way of every delivery: nobody may keep them who is not at work
     {
-      setup: `set local statement_timeout = ${stepMs}; set local idle_in_transaction_session_timeout = 2000`,
+      setup: `set local statement_timeout = ${stepMs}; set local idle_in_transaction_session_timeout = ${deadlines.idleUpkeep}`,
     },
   )
 }

@@ -2,6 +2,7 @@
  * The row of a destination: locked while its operations are leased or settled, so that concurrency, rate
  * and breaker hold over all dispatchers, and so that they take turns for moments only.
  */
+import { deadlines } from '../core/deadlines.ts'
 import { HookledgerError } from '../core/errors.ts'
 import type { Database, Executor, Value } from '../postgres/executor.ts'
 import { keyedPlans } from '../postgres/keyed-plans.ts'
@@ -9,13 +10,10 @@ import type { DestinationFigures } from './budget.ts'
 import type { Destinations } from './outbox-port.ts'
 import { marginMsOf, promiseOf, windowMsOf } from './promise.ts'
 
-/** A dispatcher that is stopped inside its transaction holds up the others for so long, in milliseconds. */
-const idleMs = 3000
-
 /** Settings of a dispatching transaction, sent together with BEGIN. */
 export function dispatchSetup(lockTimeoutMs: number): string {
   return [
-    `set local idle_in_transaction_session_timeout = ${idleMs}`,
+    `set local idle_in_transaction_session_timeout = ${deadlines.idleDestinationLock}`,
     `set local lock_timeout = ${Math.ceil(lockTimeoutMs)}`,
     keyedPlans,
   ].join('; ')

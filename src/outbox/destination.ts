@@ -2,6 +2,7 @@
  * What a destination is: where operations go, and what it promises about an operation that is sent twice.
  * Every kind of destination is a file of its own under this contract, and one suite of tests holds them to it.
  */
+import { deadlines } from '../core/deadlines.ts'
 
 /** What a destination promises, and how it is to be treated. Times are milliseconds. */
 export interface DestinationContract {
@@ -145,8 +146,8 @@ export const defaultContract: DestinationContract = Object.freeze({
   retentionMs: 24 * 3_600_000,
   marginMs: 3_600_000,
   replaysFailures: false,
-  callMs: 10_000,
-  leaseMs: 30_000,
+  callMs: deadlines.call,
+  leaseMs: deadlines.lease,
   concurrency: 20,
   ratePerSecond: null,
   sequence: 'none',

@@ -1,4 +1,5 @@
 /** What the built-in `payments` share: the meaning of a failed read, and strict readers. */
+import { deadlines } from '../core/deadlines.ts'
 import { isPermanent, PermanentError } from '../core/errors.ts'
 import type { PaymentPage, ProviderPayment } from '../orders/rules/options/payments.ts'
 import type { ProviderApi } from '../workflow/provider-api.ts'
@@ -49,5 +50,5 @@ export async function pageOf(
 
 /** Reconciliation's signal has no deadline, so each read gets its own. */
 export function readDeadline(signal: AbortSignal): AbortSignal {
-  return AbortSignal.any([signal, AbortSignal.timeout(30_000)])
+  return AbortSignal.any([signal, AbortSignal.timeout(deadlines.read)])
 }

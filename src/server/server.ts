@@ -6,6 +6,7 @@ import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import { createServer } from 'node:http'
 import type { AddressInfo, Socket } from 'node:net'
 import { once } from 'node:events'
+import { deadlines } from '../core/deadlines.ts'
 import { HookledgerError, type ErrorCode } from '../core/errors.ts'
 import { reach } from '../core/failpoints.ts'
 import type { Limits } from '../core/limits.ts'
@@ -92,7 +93,7 @@ export class HookledgerServer {
   }
 
   /** Accepts nothing more, finishes what is in hand within `timeoutMs`, then cuts what is left. */
-  stop(timeoutMs = 10_000): Promise<void> {
+  stop(timeoutMs: number = deadlines.stop): Promise<void> {
     this.#stopping ??= this.#stop(timeoutMs)
     return this.#stopping
   }

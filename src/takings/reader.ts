@@ -1,12 +1,12 @@
 /** Requests to a provider for one run of takings. They have a budget of their own, and a failed one is not retried. */
 import * as z from 'zod/mini'
+import { deadlines } from '../core/deadlines.ts'
 import { BudgetSpent, createThrottle } from '../reconciliation/provider/client.ts'
 import type { SourceRun } from '../reconciliation/schedule/source-run.ts'
 import { RecordsError, type TakingsRead } from '../workflow/records.ts'
 
 /** A long first read is spread over several runs, so that it does not delay the recovery of lost webhooks. */
 const mostScheduledCalls = 1000
-const requestMs = 30_000
 export const pageSize = 100
 const pageShape = z.object({
   data: z.array(z.looseObject({ id: z.string().check(z.regex(/^\w{1,255}$/)), created: z.int() })),
@@ -56,7 +56,7 @@ export function createReaders(
 
   const request = (read: Omit<TakingsRead, 'signal'>): Promise<unknown> =>
     send(async () => {
-      const until = AbortSignal.any([signal, AbortSignal.timeout(requestMs)])
+      const until = AbortSignal.any([signal, AbortSignal.timeout(deadlines.read)])
       const found = await source.source.records.readForTakings?.({ ...read, signal: until })
       if (found == null) throw unusable(read.path, `Stripe does not have ${read.id ?? 'this list'}`)
       return found

@@ -2,6 +2,7 @@
  * Confirming, wired: what the app says is checked, the source is found, and pages that ask the same at the
  * same moment share one answer.
  */
+import { deadlines } from '../../core/deadlines.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import type { Signals } from '../../core/signals.ts'
 import { load } from '../../runtime/load.ts'
@@ -45,7 +46,6 @@ export interface ConfirmParts {
 /** The one function of the success page. */
 export type Confirm = (request: ConfirmRequest) => Promise<Confirmation>
 
-const defaultTimeoutMs = 5000
 const longestTimeoutMs = 60_000
 
 /** Creates it. */
@@ -78,7 +78,7 @@ async function run(parts: ConfirmParts, question: ConfirmQuestion): Promise<Conf
 
 /** @throws HookledgerError HKL_CONFIRM_INVALID naming what is wrong, HKL_RECONCILE_NO_RECORDS */
 function questionOf(config: AppConfig, request: ConfirmRequest): ConfirmQuestion {
-  const { source: name, reference, order, subject, timeoutMs = defaultTimeoutMs } = request
+  const { source: name, reference, order, subject, timeoutMs = deadlines.confirm } = request
   const configured = config.sources.get(name)
   if (configured === undefined) {
     const hint = suggestion(String(name), config.sources.keys())

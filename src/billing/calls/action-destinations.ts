@@ -1,4 +1,5 @@
 /** The outbox destinations of actions. Every attempt first fetches what the provider has. */
+import { deadlines } from '../../core/deadlines.ts'
 import type { ResolvedConfig } from '../../config/options.ts'
 import { defaultContract } from '../../outbox/destination.ts'
 import type { Destination, DestinationContract, OutgoingRequest } from '../../outbox/destination.ts'
@@ -17,7 +18,7 @@ const unkeyed: DestinationContract = {
   retentionMs: 0,
   marginMs: 0,
   sequence: 'order',
-  callMs: 20_000,
+  callMs: deadlines.billingCall,
   maxAttempts: 200,
   firstRetryMs: 500,
   maxRetryMs: 60_000,

@@ -1,5 +1,6 @@
 /** The steps that all actions share: look up the key, record an operation, dispatch it and report. */
 import { setTimeout as sleep } from 'node:timers/promises'
+import { deadlines } from '../../core/deadlines.ts'
 import type { BillingActions, Loss, Plan, RecordName } from '../rules/actions.ts'
 import type { Ending, RefusalCode } from '../rules/action-endings.ts'
 import { lossesField, lossesIn } from '../rules/commands/losses.ts'
@@ -80,7 +81,6 @@ interface Identity extends Pick<Intent, 'subject'> {
   readonly digest: string | null
 }
 
-const dispatchMs = 10_000
 const turnMs = 120_000
 /** For each configuration, the latest call of each subject that is not recorded yet. */
 const turns = new WeakMap<object, Map<string, Promise<unknown>>>()
@@ -272,7 +272,7 @@ export async function dispatch<R extends Pick<Recorded, 'destination' | 'state' 
   find: () => Promise<R | undefined>,
 ): Promise<R> {
   const { config, signals, tracing } = parts
-  const until = performance.now() + dispatchMs
+  const until = performance.now() + deadlines.action
   const dispatcher = createDispatcher({
     db: parts.database(),
     installationId: (await parts.installation()).id,
@@ -326,7 +326,7 @@ async function statusOf(
     // The URL lets its holder read the invoice, so it is fetched each time and never stored.
     const payment = await seller.call(
       async (api) => actionsOf(seller).payment?.(api, receipt.invoice),
-      dispatchMs,
+      deadlines.action,
     )
     if (typeof payment === 'object')
       return { operation, status: 'needs_payment', url: payment.url, ...ends, ...losses }

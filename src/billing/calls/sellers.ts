@@ -1,4 +1,5 @@
 /** The sources that sell the catalogue, and calls to their APIs. */
+import { deadlines } from '../../core/deadlines.ts'
 import type { BillingAdapter } from '../rules/adapter.ts'
 import { checkedName } from '../rules/credits/input.ts'
 import type { ResolvedBilling } from '../../config/billing.ts'
@@ -61,7 +62,7 @@ function sellerOf(configured: ConfiguredSource): Seller {
     provider,
     adapter,
     records,
-    async call(run, timeoutMs = 30_000) {
+    async call(run, timeoutMs = deadlines.read) {
       const signal = AbortSignal.timeout(timeoutMs)
       try {
         return await run(calls.client(account, signal), signal)

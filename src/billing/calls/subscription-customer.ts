@@ -1,4 +1,5 @@
 /** The provider's customer that a subscription bills. */
+import { deadlines } from '../../core/deadlines.ts'
 import { findOpening } from '../rules/openings.ts'
 import { billingOrderId } from '../rules/routing.ts'
 import { HookledgerError } from '../../core/errors.ts'
@@ -10,7 +11,7 @@ export async function customerOf(seller: Seller, order: string): Promise<string 
   const { adapter, records, provider, account } = seller
   const id = order.slice(billingOrderId(provider, 'subscription', '').length)
   const record = await records
-    .fetch({ kind: adapter.records.subscription, id, account }, AbortSignal.timeout(30_000))
+    .fetch({ kind: adapter.records.subscription, id, account }, AbortSignal.timeout(deadlines.read))
     .catch((cause: unknown) => {
       if (!(cause instanceof RecordsError)) throw cause
       const code = cause.trouble === 'refused' ? 'HKL_BILLING_REFUSED' : 'HKL_BILLING_UNAVAILABLE'

@@ -1,5 +1,6 @@
 /** Turns reported usage into batches, and sends each once through the outbox. */
 import { setTimeout as sleep } from 'node:timers/promises'
+import { deadlines } from '../../core/deadlines.ts'
 import type { Command } from '../rules/actions.ts'
 import { finding } from '../rules/finding-kinds.ts'
 import type { BillingUsage, UsageBatch } from '../rules/usage/adapter.ts'
@@ -20,8 +21,6 @@ type BatchRequest = Omit<UsageBatch, 'id'> & Record<'meter' | 'price', string>
 
 /** One statement seals this many periods, in about a tenth of a second. */
 const periodsAtOnce = 500
-/** How long one attempt of a command works on its batches. */
-const flushMs = 5000
 
 /** By source name. Each configuration has one set, so that all dispatchers share its cached meters. */
 const made = new WeakMap<ResolvedConfig, ReadonlyMap<string, Destination>>()
@@ -65,7 +64,7 @@ function destinationOf(
       sequence: 'order',
       concurrency: 50,
       ratePerSecond: usage.ratePerSecond,
-      callMs: 20_000,
+      callMs: deadlines.billingCall,
       // The pauses stay short, because an invoice may be an hour away. The attempts last three days.
       maxAttempts: 1000,
       maxRetryMs: 300_000,
@@ -159,7 +158,10 @@ export async function awaitUsage(
     const { findings: policy, limits } = config
     const { id: installationId } = await parts.installation()
     const outbox = { db, installationId, destinations, policy, limits, signals }
-    await within(flushMs, createDispatcher(outbox).drain(performance.now() + flushMs))
+    await within(
+      deadlines.usageFlush,
+      createDispatcher(outbox).drain(performance.now() + deadlines.usageFlush),
+    )
     waiting = await read()
   }
   if (waiting.awaited > 0 && !(command.kind === 'cancel' && waiting.isOverdue))

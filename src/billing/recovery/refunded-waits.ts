@@ -1,4 +1,5 @@
 /** Ends the wait of sales that have no subject and were refunded in full, because nothing is owed for them. */
+import { deadlines } from '../../core/deadlines.ts'
 import type { SaleFacts } from '../rules/facts.ts'
 import { findOpening, identityOf } from '../rules/openings.ts'
 import { priority } from '../../core/priority.ts'
@@ -76,7 +77,7 @@ async function fetchFacts({ source, client, signal }: SourceRun, id: string): Pr
       const opening = findOpening(billing?.sales ?? [], identityOf(source), made)
       if (opening?.id !== id) continue
       const { event, events } = opening
-      const limit = AbortSignal.any([signal, AbortSignal.timeout(30_000)])
+      const limit = AbortSignal.any([signal, AbortSignal.timeout(deadlines.read)])
       const api = calls?.client(account, limit, priority.background)
       const search = { needsBuyer: false, needsEmail: () => false, withHistory: true }
       const input = { ...search, event, api, account, source: name, signal: limit }

@@ -3,6 +3,7 @@
  * database lacks is said, and is `hookledger migrate`'s to do.
  */
 import type { CommandDef } from 'citty'
+import { deadlines } from '../../core/deadlines.ts'
 import { saysWhoMayEnter } from '../../config/console-options.ts'
 import { createLog } from '../../observe/create-log.ts'
 import { option } from '../args.ts'
@@ -15,8 +16,6 @@ import { listenForShutdown } from '../shutdown.ts'
 const knownRoles = ['receive', 'work', 'gather', 'dispatch', 'reconcile', 'console'] as const
 const defaultPort = 4000
 const defaultHost = '127.0.0.1'
-/** Milliseconds for what is in hand at the end. */
-const stopMs = 10_000
 
 /** The command. */
 export const startCommand: CommandDef = command(
@@ -61,7 +60,7 @@ export const startCommand: CommandDef = command(
         host,
         port,
         pretty: false,
-        stopMs,
+        stopMs: deadlines.stop,
       })
       serving.ready()
       const sources = [...parts.config.sources.keys()].map((name) => `/webhooks/${name}`)

@@ -1,4 +1,5 @@
 /** Gives each merchant of a `perAccount(stripe)` source an account in the simulated Stripe of `dev`. */
+import { deadlines } from '../../core/deadlines.ts'
 import type { ResolvedConfig } from '../../config/options.ts'
 import type { ConfiguredSource } from '../../providers/known-source.ts'
 import type { StripeDouble } from '../../simulators/stripe/stripe-double.ts'
@@ -50,7 +51,7 @@ export class SimulatedMerchants {
     if (key === '' || this.#owners.has(key)) return
     const ids = this.#double.accounts().flatMap((account) => merchantOf(account) ?? [])
     for (const { source, account } of this.sources) {
-      const listing = source.records?.accounts(account, AbortSignal.timeout(30_000))
+      const listing = source.records?.accounts(account, AbortSignal.timeout(deadlines.read))
       ids.push(...((await listing?.catch(() => [])) ?? []))
     }
     for (const id of new Set(ids)) await this.open(id).catch(() => {})

@@ -3,6 +3,7 @@
  * turn to turn. A first transaction waits for the key, and a session lock carries it into a second. The two are
  * chained, so the connection is never idle, and a transaction pooler cannot lend it with that lock.
  */
+import { deadlines } from '../../core/deadlines.ts'
 import type { Limits } from '../../core/limits.ts'
 
 /** The statements of one turn. They have no parameters, so a driver need not describe them first. */
@@ -22,7 +23,7 @@ export function keyTurn(
 ): KeyTurn {
   const id = `'${BigInt(lockId)}'::bigint`
   const set = `set_config('statement_timeout', '${statementTimeoutMs}', true)
-    || set_config('idle_in_transaction_session_timeout', '${watchdogMs + 10_000}', true)`
+    || set_config('idle_in_transaction_session_timeout', '${watchdogMs + deadlines.idleAfterFunction}', true)`
   return {
     wait: `select pg_advisory_xact_lock(${id})::text as locked, current_setting('jit') as jit, current_setting('datestyle') as datestyle,
         current_setting('standard_conforming_strings') as standard_conforming_strings

@@ -1,5 +1,6 @@
 /** How the owner hears of a problem when the worker, the cron route or the outbox is what has failed. */
 import { randomUUID } from 'node:crypto'
+import { deadlines } from '../../core/deadlines.ts'
 import { resolveNotifications, type Notification } from '../../config/notification-options.ts'
 import type { Destination } from '../../outbox/destination.ts'
 import { registerDestinations } from '../../outbox/destination-row.ts'
@@ -12,8 +13,6 @@ import { readSnapshot } from '../snapshot.ts'
 import { notifyChanges, type NotifyContext } from './changes.ts'
 import type { OutboxParts } from '../../outbox/outbox.ts'
 import type { HookledgerOptions } from '../../config/options.ts'
-
-const callMs = 10_000
 
 /** Checks the causes, and dispatches notifications but no other operation. */
 export async function checkAndSend(
@@ -30,7 +29,7 @@ export async function checkAndSend(
   // A worker that never started has not registered them.
   await registerDestinations(db, destinations)
   await createDispatcher({ ...(await parts.outboxParts()), destinations }).drain(
-    performance.now() + callMs,
+    performance.now() + deadlines.notification,
   )
 }
 
@@ -145,7 +144,7 @@ export async function requestHeartbeat(parts: NotifyContext): Promise<void> {
   // The URL is a secret, because a request to it silences the monitor. So no error may quote it.
   const response = await fetch(heartbeatUrl, {
     redirect: 'manual',
-    signal: AbortSignal.timeout(callMs),
+    signal: AbortSignal.timeout(deadlines.notification),
   }).catch(() => null)
   await response?.body?.cancel()
   if (response?.ok !== true)

@@ -1,4 +1,5 @@
 /** Whether the database itself can do the work. This reads no table of the schema, so no lock can make it wait. */
+import { deadlines } from '../../core/deadlines.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { describeDatabaseError } from '../../postgres/sqlstate.ts'
@@ -19,7 +20,6 @@ export interface Server {
   readonly locks: readonly TableLock[]
 }
 
-const responseMs = 15_000
 /** Migrations and retention also lock tables, but for less than this. */
 const blockedMs = 3000
 const pollMs = 250
@@ -57,12 +57,12 @@ async function readOnce(db: Database): Promise<Server> {
   const reading = db.query<{ server: string }>({
     text: serverSql,
     values: [db.schemaName],
-    withinMs: responseMs,
+    withinMs: deadlines.serverState,
   })
   try {
     // The app's own pool may wait for a connection without a limit.
-    const [row] = await withTimeout(responseMs, reading, () => {
-      throw new Error(`no response within ${responseMs / 1000} seconds`)
+    const [row] = await withTimeout(deadlines.serverState, reading, () => {
+      throw new Error(`no response within ${deadlines.serverState / 1000} seconds`)
     })
     return JSON.parse(String(row?.server)) as Server
   } catch (error) {

@@ -1,5 +1,6 @@
 /** The requests of one of the app's orders, and an operator's refund. */
 import { z } from 'zod'
+import { deadlines } from '../../core/deadlines.ts'
 import { withLockTimeout } from '../../postgres/transactions.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import { formatMoney } from '../../core/money.ts'
@@ -75,7 +76,7 @@ export const orderRequestRoutes: readonly ApiRoute[] = [
       const { key, payment, amount, retries } = body
       if (orders === null)
         throw new HookledgerError('HKL_ORDER_UNKNOWN', 'the configuration has no orders option')
-      const outcome = await withLockTimeout(db, 5000, async (tx) => {
+      const outcome = await withLockTimeout(db, deadlines.lockedOrder, async (tx) => {
         const asked = { id: params.order_id, key, payment, amount, retries }
         const stored = await storeRequest(orders, tx, { kind: 'refund', origin: 'operator' }, asked)
         if (stored === 'existed') return stored

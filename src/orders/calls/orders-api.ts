@@ -1,5 +1,6 @@
 /** `hookledger.orders`: the tag for a new payment, the confirmation on the success page, and an order's details. */
 import { setTimeout as sleep } from 'node:timers/promises'
+import { deadlines } from '../../core/deadlines.ts'
 import { inSnapshot } from '../../postgres/transactions.ts'
 import { appExecutor, type AppTransaction } from '../../adapters/app-transaction.ts'
 import { invalid } from '../../core/config-problem.ts'
@@ -277,7 +278,7 @@ function report({ signals }: ConfirmParts, error: unknown): void {
 
 function checked(
   { sources }: ResolvedOrders,
-  { id, source, payment, account, timeoutMs = 5000 }: OrderConfirmRequest,
+  { id, source, payment, account, timeoutMs = deadlines.confirm }: OrderConfirmRequest,
 ): Checked {
   if (!sources.has(source))
     throw new Error(`source must be one of ${[...sources.keys()].join(', ')}`)

@@ -1,4 +1,5 @@
 /** Looks at the providers for a refund that another try of a request has already made. */
+import { deadlines } from '../../core/deadlines.ts'
 import type { ResolvedOrders } from '../../config/orders.ts'
 import { PermanentError } from '../../core/errors.ts'
 import { formatMoney } from '../../core/money.ts'
@@ -20,7 +21,6 @@ import type {
 import { failure, fetchPayment } from '../rules/options/payment-records.ts'
 import { firstKeyOf, requestsOf, type Request } from '../rules/requests/facts.ts'
 import {
-  checkMs,
   refundIdsOf,
   requestDestination,
   requestOperationId,
@@ -168,7 +168,7 @@ export function fetchBeforeCall(
   payments: Payments,
   { id, account, signal }: PaymentRequest,
 ): Promise<ProviderPayment | null> {
-  const limited = AbortSignal.any([signal, AbortSignal.timeout(checkMs)])
+  const limited = AbortSignal.any([signal, AbortSignal.timeout(deadlines.promptRead)])
   return fetchPayment(payments, id, limited, account).catch((error: RecordsError) => {
     if (error.trouble === 'refused' && !(error instanceof KeyRefused && account === undefined))
       throw new PermanentError(error.message)

@@ -2,6 +2,7 @@
  * Has an order decided when one of its requests is new, or its operations have ended. This only inserts events.
  * A worker plans or ends the request under the row's lock.
  */
+import { deadlines } from '../../core/deadlines.ts'
 import type { ResolvedConfig } from '../../config/options.ts'
 import type { ResolvedOrders } from '../../config/orders.ts'
 import { priority } from '../../core/priority.ts'
@@ -33,8 +34,6 @@ type Due = OpenRequest & {
 }
 
 const atOnce = 50
-/** A slow merchant delays the others' next step by this much at most. */
-const fetchMs = 5000
 
 export function requestsJob(follower: Follower): Job {
   const s = follower.db.schema
@@ -111,10 +110,14 @@ async function follow(
       const from = stored.get(source)
       const asked = (kind === 'capture' && operations[index]?.receipt) || id
       const fetching =
-        from && fetchStored(orders, from, asked, AbortSignal.timeout(fetchMs), account)
+        from &&
+        fetchStored(orders, from, asked, AbortSignal.timeout(deadlines.blockingRead), account)
       // After a failure, the webhook or the next look brings the payment.
       const payment =
-        fetching && (await withTimeout(fetchMs, fetching, () => undefined).catch(() => undefined))
+        fetching &&
+        (await withTimeout(deadlines.blockingRead, fetching, () => undefined).catch(
+          () => undefined,
+        ))
       if (fetching && payment === undefined) isUnread = true
       return payment ? { sourceId: source, event: commandEvent(command, occasion, payment) } : []
     }),

@@ -3,6 +3,7 @@
  * Standard Webhooks where a secret is given; sent once an attempt to an address that was checked, and
  * judged by what the answer proves.
  */
+import { deadlines } from '../../core/deadlines.ts'
 import { HookledgerError, isPermanent, PermanentError } from '../../core/errors.ts'
 import { isRecord } from '../../core/json-values.ts'
 import { phrases } from '../../core/stored-phrases.ts'
@@ -52,7 +53,7 @@ export function http<Body = unknown>(
       origin: target.url.origin,
       connections: contract.concurrency,
       isListed: target.isListed,
-      timeoutMs: Math.min(contract.callMs, 5000),
+      timeoutMs: Math.min(contract.callMs, deadlines.connectDestination),
       ca,
       resolve,
     })

@@ -6,6 +6,7 @@ import {
   type StreamConfig,
 } from '@nats-io/jetstream'
 import { connect, type NatsConnection, type NodeConnectionOptions } from '@nats-io/transport-node'
+import { deadlines } from '../../core/deadlines.ts'
 import { PermanentError } from '../../core/errors.ts'
 import { warnUnknown } from '../../core/unknown-options.ts'
 import type { Destination } from '../destination.ts'
@@ -43,7 +44,11 @@ export function nats<Body = unknown>(options: NatsOptions<Body>): Destination<Bo
   const connected = (): Promise<NatsConnection> => {
     if (opening) return opening
     // The outbox retries. A client that reconnects could send a buffered message after the window.
-    opening = connect({ timeout: 5000, ...options.connection, reconnect: false })
+    opening = connect({
+      timeout: deadlines.connectDestination,
+      ...options.connection,
+      reconnect: false,
+    })
     opening.then((connection) => connection.closed()).then(forget, forget)
     return opening
   }

@@ -1,4 +1,5 @@
 /** Reads each merchant's records with that merchant's key. */
+import { deadlines } from '../../core/deadlines.ts'
 import type { Environment } from '../../workflow/event.ts'
 import {
   KeyRefused,
@@ -8,8 +9,6 @@ import {
 } from '../../workflow/records.ts'
 import type { Source } from '../provider.ts'
 import { callApp, isMerchantId, LookupFailed, type Merchants } from './merchants.ts'
-
-const listMs = 30_000
 
 /**
  * The merchant's source, for a read from its provider.
@@ -67,7 +66,7 @@ export function merchantRecords(
     paidSaleOf: template?.paidSaleOf,
     needs: template?.needs,
     upgradeEvent: template?.upgradeEvent,
-    accounts: () => callApp('list', listMs, list, checkedIds).catch(unavailable),
+    accounts: () => callApp('list', deadlines.listMerchants, list, checkedIds).catch(unavailable),
     async list(query) {
       const { records, own, adopt } = await open(query.account, query.signal)
       if (!records.kinds.some(({ kind }) => kind === query.kind)) return { records: [], next: null }

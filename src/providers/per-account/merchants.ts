@@ -1,5 +1,6 @@
 /** Finds the source of a merchant. Anyone can make up an id, so everything that an id causes is bounded. */
 import { hash } from 'node:crypto'
+import { deadlines } from '../../core/deadlines.ts'
 import { withTimeout } from '../../runtime/timeout.ts'
 import type { Source } from '../provider.ts'
 
@@ -21,7 +22,6 @@ interface Known {
 const mostKnown = 10_000
 const mostUnknown = 1000
 const mostLookups = 1000
-const lookupMs = 4000
 /** How soon a new merchant, or a new secret after a wrong signature, is looked up again. */
 const recheckMs = 2000
 
@@ -67,7 +67,7 @@ export class Merchants {
   #lookUp(id: string, foundAt: number): Promise<Source | null> {
     return callApp(
       'find',
-      lookupMs,
+      deadlines.findMerchant,
       () => this.#find(id),
       (options) => {
         const before = this.#known.get(id)

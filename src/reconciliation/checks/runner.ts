@@ -2,6 +2,7 @@
  * Runs the checks, and keeps their time, requests and failures. A batch's findings commit with its position, so an
  * interrupted check loses nothing. A check that fails is reported, and stops no other.
  */
+import { deadlines } from '../../core/deadlines.ts'
 import { BudgetSpent } from '../provider/client.ts'
 import type { RunDeps } from '../run-deps.ts'
 import type { SourceRun } from '../schedule/source-run.ts'
@@ -22,8 +23,6 @@ export interface Check<Deps> {
   /** A check that sees everything at once returns its result. The others use `visit` and `fetchEach`. */
   run(deps: Deps, check: CheckRun): Promise<CheckResult | void>
 }
-
-const requestMs = 20_000
 
 export async function runChecks<Deps extends RunDeps>(
   deps: Deps & { readonly checks: readonly Check<Deps>[] },
@@ -94,7 +93,7 @@ export class CheckRun {
   }
 
   /** Call this before each fetch, and do not catch its error. It waits for the rate limit, and returns the fetch's signal. */
-  async request(timeoutMs: number = requestMs): Promise<AbortSignal> {
+  async request(timeoutMs: number = deadlines.checkRead): Promise<AbortSignal> {
     const { signal, client } = this.run
     signal.throwIfAborted()
     await client.reserve()

@@ -1,5 +1,6 @@
 /** Calls a provider's API within a rate limit and a request budget, and retries while it is unavailable. */
 import { setTimeout as sleep } from 'node:timers/promises'
+import { deadlines } from '../../core/deadlines.ts'
 import { backoffMs } from '../../core/backoff.ts'
 import {
   RecordsError,
@@ -40,7 +41,7 @@ export class BudgetSpent extends Error {}
 
 const maxAttempts = 5
 /** One account of a platform must not keep the run waiting. A failure that took `slowMs` is not retried. */
-const otherAccount = { maxAttempts: 3, slowMs: 5000, timeoutMs: 10_000 }
+const otherAccount = { maxAttempts: 3, slowMs: 5000 }
 /** The rest of the budget is kept for fetching the records that the lists show to differ. */
 const listShare = 0.8
 /** Each run can add a slice to the window, so it must read more than one page to ever finish. */
@@ -73,7 +74,7 @@ export function createProviderClient(
         calls++
         await throttle()
         return await call(
-          isTimed ? AbortSignal.any([signal, AbortSignal.timeout(otherAccount.timeoutMs)]) : signal,
+          isTimed ? AbortSignal.any([signal, AbortSignal.timeout(deadlines.accountRead)]) : signal,
         )
       } catch (error) {
         signal.throwIfAborted()

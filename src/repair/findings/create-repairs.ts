@@ -1,4 +1,5 @@
 /** Wires repairs to the ledger, the inbox, the outbox and the sources that can be asked. */
+import { deadlines } from '../../core/deadlines.ts'
 import type { Signals } from '../../core/signals.ts'
 import { createOutboxPort } from '../../outbox/outbox-port.ts'
 import type { Database } from '../../postgres/executor.ts'
@@ -32,9 +33,6 @@ export interface RepairParts {
   })[]
 }
 
-/** How long one call to a provider may take, in milliseconds. */
-const callMs = 20_000
-
 /** The repairs of one configuration. */
 export async function repairsOf(parts: RepairParts): Promise<Repairs> {
   const { db, config, signals, features } = parts
@@ -45,11 +43,15 @@ export async function repairsOf(parts: RepairParts): Promise<Repairs> {
   const workflows = [...registry.workflows.values()]
   const outbox = createOutboxPort(installed.id, config.destinations)
   const fetch: FetchRecord = (reference, { name, account, source: { provider, records } }) =>
-    fetchRecord({ callMs }, { name, account, provider, records: records ?? null }, reference)
+    fetchRecord(
+      { callMs: deadlines.checkRead },
+      { name, account, provider, records: records ?? null },
+      reference,
+    )
   const context: RepairContext = {
     db,
     source: sourceOf(config),
-    callMs,
+    callMs: deadlines.checkRead,
     kinds: parts.kinds,
     checkRestore: parts.checkRestore,
     installationId: installed.id,

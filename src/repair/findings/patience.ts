@@ -1,12 +1,10 @@
 /** Runs a transaction again while it cannot be: the order is in other hands, or the database was not there. */
+import { deadlines } from '../../core/deadlines.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import { OrderHeld } from '../../ledger/lock-orders.ts'
 import { classify, sqlstateOf } from '../../postgres/sqlstate.ts'
 import { retry } from '../../runtime/retry.ts'
 import { MalformedRecord, RecordsError } from '../../workflow/records.ts'
-
-/** Milliseconds after which it gives up. */
-const patienceMs = 5000
 
 /**
  * Runs until it has ended otherwise than by something that passes.
@@ -15,7 +13,7 @@ const patienceMs = 5000
  */
 export async function patiently<T>(run: () => Promise<T>): Promise<T> {
   try {
-    return await retry(run, { when: isPassing, forMs: patienceMs, maxPauseMs: 200 })
+    return await retry(run, { when: isPassing, forMs: deadlines.lockedOrder, maxPauseMs: 200 })
   } catch (error) {
     if (!(error instanceof OrderHeld)) throw error
     throw new HookledgerError(

@@ -3,6 +3,7 @@
  * is numbered from now on, which the gatherer's own code makes at once. What it waited by goes when it was decided
  * or given up, so that nothing of it is left on any list.
  */
+import { deadlines } from '../../core/deadlines.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import type { Executor } from '../../postgres/executor.ts'
 import { gatheredEvent } from '../../workflow/gathering.ts'
@@ -15,9 +16,6 @@ import { withLockTimeout } from '../../postgres/transactions.ts'
 
 /** Asks at once for what these events wait for; resolves whether none of them waits any more. */
 export type GatherNow = (keys: readonly bigint[], budgetMs: number) => Promise<boolean>
-
-/** How long an answer is waited for, in milliseconds. */
-const answerWithinMs = 15_000
 
 /** The provider's response cannot be used: the order changed, or another command asked about the same event. */
 export class OutdatedResponse extends HookledgerError {
@@ -74,7 +72,7 @@ export async function askAnew(ctx: WorkContext, tx: Executor, claim: Claim): Pro
 
 /** @throws HookledgerError HKL_RECONCILE_UNAVAILABLE where the provider does not answer in time */
 export async function answered(gatherNow: GatherNow | undefined, event: InboxEvent): Promise<void> {
-  if (gatherNow !== undefined && (await gatherNow([event.key], answerWithinMs))) return
+  if (gatherNow !== undefined && (await gatherNow([event.key], deadlines.refetch))) return
   throw new HookledgerError(
     'HKL_RECONCILE_UNAVAILABLE',
     `${event.eventType} ${event.eventId} needs data from its provider, which did not respond: nothing was decided, try again`,

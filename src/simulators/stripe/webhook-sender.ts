@@ -5,6 +5,7 @@
 import http from 'node:http'
 import https from 'node:https'
 import type Stripe from 'stripe'
+import { deadlines } from '../../core/deadlines.ts'
 import { isSuccess, type ProviderLog } from './state/provider-log.ts'
 import { createRandom, type Random } from './state/random.ts'
 import type { StripeDouble } from './stripe-double.ts'
@@ -128,7 +129,7 @@ export class HttpWebhookSender implements WebhookSender {
       clock: Date.now,
       concurrency: 16,
       attempts: 12,
-      timeoutMs: 10_000,
+      timeoutMs: deadlines.simulatedDelivery,
       firstRetryMs: 500,
       maximumRetryMs: 60_000,
       keepAlive: true,

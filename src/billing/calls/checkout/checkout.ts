@@ -1,4 +1,5 @@
 /** The calls around a provider's hosted pages: checkout, its success page and the customer portal. */
+import { deadlines } from '../../../core/deadlines.ts'
 import { unlinkedPayer } from '../unlinked-payer.ts'
 import type { CheckoutInput, CheckoutResult, EmbeddedCheckout } from '../../rules/adapter.ts'
 import { planOf, type CatalogueProduct } from '../../rules/catalogue.ts'
@@ -73,7 +74,6 @@ export interface PortalRequest {
   readonly source?: string | undefined
 }
 
-const confirmMs = 5000
 const portalFields = [
   'subject',
   'returnUrl',
@@ -285,7 +285,7 @@ export async function confirmCheckout(
   let outcome: 'unknown' | 'pending' = 'unknown'
   for (const seller of sellersOf(parts.config, request.source)) {
     const found = await seller
-      .call((api) => seller.adapter.findCheckout(api, id), confirmMs)
+      .call((api) => seller.adapter.findCheckout(api, id), deadlines.confirm)
       .catch(({ message }: Error) => {
         parts.signals.emit('worker.loop.failed', { loop: 'confirm', message })
         outcome = 'pending'

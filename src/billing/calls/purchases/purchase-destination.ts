@@ -1,4 +1,5 @@
 /** The outbox destination of purchases. The SQL of top-up also queues a stopped rule's hook there. */
+import { deadlines } from '../../../core/deadlines.ts'
 import { hookDestinationName } from '../../rules/hooks.ts'
 import type { TopUpStopped } from '../../rules/top-ups.ts'
 import { isPseudonym } from '../../../core/recorded-text.ts'
@@ -16,7 +17,7 @@ type Stopped = Pick<TopUpStopped, 'credit' | 'reason'> & { readonly account: str
 const contract: DestinationContract = {
   ...defaultContract,
   retentionMs: 60 * 86_400_000,
-  callMs: 20_000,
+  callMs: deadlines.billingCall,
   concurrency: 5,
   maxAttempts: 6000,
   firstRetryMs: 500,

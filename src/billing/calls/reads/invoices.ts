@@ -1,4 +1,5 @@
 /** `billing.invoices` and `billing.upcoming`. Buyers can edit tags, so the provider is asked only about a linked customer. */
+import { deadlines } from '../../../core/deadlines.ts'
 import { phrases } from '../../../core/stored-phrases.ts'
 import type { Invoice, InvoicePage, UpcomingInvoice } from '../../rules/account/statements.ts'
 import { isOver } from '../../rules/commands/conditions.ts'
@@ -23,7 +24,6 @@ export interface InvoicesRequest {
 }
 
 const size = 20
-const timeoutMs = 10_000
 
 /** A page of the provider's invoices, or of the stored sales if it lists none. */
 export async function invoices(
@@ -43,7 +43,7 @@ export async function invoices(
     if (customer === undefined) continue
     if (statements === undefined) break
     const asked = { customer, cursor, size }
-    const page = await seller.call((api) => statements.invoices(api, asked), timeoutMs)
+    const page = await seller.call((api) => statements.invoices(api, asked), deadlines.promptRead)
     if (page === null) unknownCursor()
     const orderOf = ({ id }: Invoice): string => billingOrderId(seller.provider, 'sale', id)
     return { ...page, invoices: await withReturns(parts, page.invoices, orderOf) }
@@ -126,5 +126,5 @@ export async function upcoming(
   const found = await findSubscription(parts, { subject, subscription: plan.order })
   if (isOver(found.current)) return null
   await requireChargeable(parts, subject, found)
-  return found.seller.call((api) => statements.upcoming(api, found.current), timeoutMs)
+  return found.seller.call((api) => statements.upcoming(api, found.current), deadlines.promptRead)
 }

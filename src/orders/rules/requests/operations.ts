@@ -1,4 +1,5 @@
 /** The names, contracts and bodies of the operations that requests are sent as. */
+import { deadlines } from '../../../core/deadlines.ts'
 import type { DestinationContract } from '../../../outbox/destination.ts'
 import { declaredContract } from '../../../outbox/destinations/declared-contract.ts'
 import { appOperationId } from '../../../postgres/permanent-id.ts'
@@ -13,9 +14,6 @@ export interface RequestBody extends Omit<Target, 'source'> {
   /** The payment's source, if several configured ones may have taken over from it. */
   readonly former?: StoredSource
 }
-
-/** How long the check before a call may take. */
-export const checkMs = 10_000
 
 /** The app's own destinations have no colon, so it cannot add operations to these. */
 export function requestDestination(source: string, kind: RequestKind): string {
@@ -84,8 +82,8 @@ export function requestContract(
   const own = declaredContract(`payments.${kind}`, contract, { maxAttempts: 30, maxRetryMs })
   return {
     ...own,
-    callMs: own.callMs + checkMs,
-    leaseMs: own.leaseMs + 2 * checkMs,
+    callMs: own.callMs + deadlines.promptRead,
+    leaseMs: own.leaseMs + 2 * deadlines.promptRead,
     // The check before a refund must see the order's earlier ones. A cancellation can have several operations,
     // and none may wait behind one that was refused.
     sequence: kind === 'refund' ? 'order' : 'none',

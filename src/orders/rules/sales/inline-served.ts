@@ -3,6 +3,7 @@
  * ids, and each event of a sale can reach either process. So the provider is asked for the sale's events, and their
  * ids are reserved before the fulfillment.
  */
+import { deadlines } from '../../../core/deadlines.ts'
 import { RetryAfter } from '../../../core/errors.ts'
 import { lastInlineMs, reserveEvents } from '../../../inbox/inline-deliveries.ts'
 import type { SourceNamespace } from '../../../inbox/source.ts'
@@ -78,7 +79,7 @@ async function eventsOfSale(
 ): Promise<MadeEvent[] | undefined> {
   const kind = records.kinds.find(({ holds }) => holds === 'events')?.kind
   if (kind === undefined) return undefined
-  const signal = AbortSignal.timeout(spanMs)
+  const signal = AbortSignal.timeout(deadlines.read)
   const listed: MadeEvent[] = []
   try {
     for (const [fromMs, toMs] of periods) {

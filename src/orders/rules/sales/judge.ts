@@ -1,4 +1,5 @@
 /** Decides whose a fetched sale is. It may call the provider and `creates`, so no lock is held. */
+import { deadlines } from '../../../core/deadlines.ts'
 import { formatMoney } from '../../../core/money.ts'
 import { answerOf } from '../../../ledger/creates-answers.ts'
 import { sum } from '../facts/amounts.ts'
@@ -163,7 +164,11 @@ async function isOnSharedAccount(
 ): Promise<boolean> {
   const { id, source } = sale
   if (!account || account === sale.account || !setup.sources.get(source)?.hasMerchants) return false
-  return fetchSale(setup, { source, account, id }, AbortSignal.timeout(5000)).then(
+  return fetchSale(
+    setup,
+    { source, account, id },
+    AbortSignal.timeout(deadlines.blockingRead),
+  ).then(
     (found) => found !== null,
     () => false,
   )

@@ -2,6 +2,7 @@
  * Operations as calls of Stripe's official SDK, each with parameters that are fixed when it is recorded
  * and under the operation's key. What a call made is found again by the operation's id in its metadata.
  */
+import { deadlines } from '../../../core/deadlines.ts'
 import { HookledgerError } from '../../../core/errors.ts'
 import { phrases } from '../../../core/stored-phrases.ts'
 import { warnUnknown } from '../../../core/unknown-options.ts'
@@ -75,7 +76,7 @@ function resolve(options: StripeCallsOptions): ClientOptions & Pick<Destination,
     connections: contract.concurrency,
     // Workers cannot check addresses, and Stripe's host is as fixed as a listed one.
     isListed: isListed || isWorkerd(),
-    timeoutMs: Math.min(contract.callMs, 5000),
+    timeoutMs: Math.min(contract.callMs, deadlines.connectDestination),
     ca: undefined,
   })
   return { apiKey, base: url, transport, callMs: contract.callMs, contract }

@@ -1,4 +1,5 @@
 /** Finds the charge, session and invoice of a refund or dispute. It links only to the first, so the others are listed. */
+import { deadlines } from '../../../core/deadlines.ts'
 import { idIn, recordsIn, type Json } from './json-fields.ts'
 import { readStripe, versionOf, type StripeQuery, type StripeRead } from './stripe-api.ts'
 import { kindsIn } from './stripe-kinds.ts'
@@ -13,7 +14,7 @@ export async function paymentAliases(
 ): Promise<string[]> {
   const intent = idIn(loss, 'payment_intent')
   const ids = [idIn(loss, 'charge')]
-  const read = { account, signal: AbortSignal.timeout(30_000) }
+  const read = { account, signal: AbortSignal.timeout(deadlines.read) }
   const handles = (prefix: string): boolean => handled.some((type) => type.startsWith(prefix))
   const get = async (path: string, of: Pick<StripeRead, 'id' | 'query'>): Promise<Json> =>
     (await readStripe(api, { ...read, path, ...of })) ?? {}

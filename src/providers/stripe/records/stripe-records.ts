@@ -2,6 +2,7 @@
  * Stripe's own records: events of thirty days for what was never delivered, objects as they are now for
  * what events cannot tell. Nothing here writes to Stripe, and an answer that cannot be true never passes.
  */
+import { deadlines } from '../../../core/deadlines.ts'
 import { priority } from '../../../core/priority.ts'
 import type { Environment } from '../../../workflow/event.ts'
 import type { ProviderRecord, RecordReference, Records } from '../../../workflow/records.ts'
@@ -28,14 +29,12 @@ export interface StripeRecordsOptions extends StripeCallsApiOptions {
   readonly endpoint?: string | undefined
 }
 
-/** How long one request may take, in milliseconds. */
-const callMs = 30_000
 const basil = '2025-03-31.basil'
 
 /** Stripe's records through the API. */
 export function stripeRecords(options: StripeRecordsOptions): Records {
   const { key, environment } = options
-  const api = { ...options, callMs, priority: priority.background }
+  const api = { ...options, callMs: deadlines.read, priority: priority.background }
   const keyMode = /^(?:[rs]k|rkcs)_(?:org_)?(live|test)_/.exec(key)?.[1]
   const keyAccount = new KeyAccount(api, options.account)
   const header = (account: string): string | null => headerAccount(options, account)
