@@ -38,6 +38,15 @@ export interface HandlerInput<Body, Evidence = unknown> {
   readonly outbox: HandlerOutbox
   readonly onCommit: OnCommit
   readonly evidence: Evidence
+  // Every handler gets the next three. As optional `any` they can be read without a check, and left out by a test.
+  /* oxlint-disable typescript/no-explicit-any */
+  /** The text by which the event is deduplicated. */
+  readonly id?: any
+  /** The event's type, also if the sender puts it in a header. */
+  readonly type?: any
+  /** The parsed body, without the four fields that `event` adds. */
+  readonly body?: any
+  /* oxlint-enable typescript/no-explicit-any */
 }
 
 /**
@@ -62,6 +71,14 @@ export function handle<
     readonly outbox: HandlerOutbox
     readonly onCommit: OnCommit
     readonly evidence: Evidence
+    /** The text by which the event is deduplicated. */
+    readonly id: string
+    /** The event's type, also if the sender puts it in a header. */
+    readonly type: Type
+    /** The parsed body, without the four fields that `event` adds. */
+    readonly body: SourceName extends 'stripe'
+      ? Events<SourceName>[Type]
+      : Body & Readonly<Record<string, unknown>>
   }) => Promise<Resolution | void>,
   options: {
     /** Reads from the provider before the transaction. It may run several times, and must return JSON data. */

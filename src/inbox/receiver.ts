@@ -116,7 +116,8 @@ export class Receiver {
     detail?: string,
   ): R {
     const known = this.hasSource(source) ? source : unknownSource
-    this.#options.setupLog?.refused(known, reason, refusal.status, detail)
+    const { setupLog, sources } = this.#options
+    setupLog?.refused(known, reason, refusal.status, detail, sources.get(known)?.provider)
     this.#rejections.count(known, reason, refusal.status, detail)
     this.#emitVerdict(known, 'refused')
     return refusal

@@ -3,9 +3,23 @@
 /** The property of a Hookledger's `ingest` through which a mount counts a request that it refuses itself. */
 export const countRefusal: symbol = Symbol.for('hookledger.countRefusal')
 
-export function rejectionReasons(reason: string): { means: string; next: string } {
-  return reasons[reason] ?? { means: reason.replaceAll('_', ' '), next: '' }
+export function rejectionReasons(reason: string, provider = ''): { means: string; next: string } {
+  const { means, next } = reasons[reason] ?? { means: reason.replaceAll('_', ' '), next: '' }
+  const first = reason === 'mismatch' ? signedSettings.get(provider) : undefined
+  return { means, next: first === undefined ? next : `${first} ${next}` }
 }
+
+/** These providers sign a setting together with the body, so a mistake in it fails every signature. */
+const signedSettings = new Map([
+  [
+    'square',
+    "Square also signs the notification URL, so the source's option url must be exactly the one entered at Square.",
+  ],
+  [
+    'paypal',
+    "PayPal also signs the webhook's id, so signingSecrets must have the id of this webhook.",
+  ],
+])
 
 const reasons: Readonly<Record<string, { means: string; next: string }>> = {
   mismatch: {

@@ -33,9 +33,15 @@ export class SetupLog {
   }
 
   /** `detail` replaces the reason's usual explanation. */
-  refused(source: string, reason: string, status: number, detail?: string): void {
+  refused(
+    source: string,
+    reason: string,
+    status: number,
+    detail?: string,
+    provider?: string,
+  ): void {
     if (ordinary.has(reason)) return
-    const { means, next } = rejectionReasons(reason)
+    const { means, next } = rejectionReasons(reason, provider)
     const message = `a webhook for ${source} got ${status} (${reason}): ${detail ?? `${means} ${next}`.trim()}`
     this.#log({ level: status >= 500 ? 'error' : 'warn', source, reason, message })
   }

@@ -39,7 +39,7 @@ export function reporterOf({ log, sources }: InlineOptions): Reporter {
     },
     refuse(source, reason, refusal, detail) {
       const known = Object.hasOwn(sources, source) ? source : unknownSource
-      setupLog.refused(known, reason, refusal.status, detail)
+      setupLog.refused(known, reason, refusal.status, detail, sources[known]?.provider)
       log?.info({ source, reason: detail ?? reason }, 'refused a request')
       return refusal
     },

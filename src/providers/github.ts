@@ -1,11 +1,13 @@
+import { Buffer } from 'node:buffer'
 import { defineSource } from './define-source.ts'
 import { hmacSigning } from './hmac.ts'
 import type { Source } from './provider.ts'
+import { isForm } from './stored-body.ts'
 import { unsignedId, withEventHeaders, type UnsignedIdOptions } from './unsigned-id.ts'
 import { warnUnknown } from '../core/unknown-options.ts'
 import { signedOptions } from './source-options.ts'
 
-/** GitHub webhooks with the content type `application/json`. The type is `X-GitHub-Event`, such as `push`. */
+/** GitHub webhooks, as JSON or as a form. The type is `X-GitHub-Event`, such as `push`. */
 export function github(options: UnsignedIdOptions): Source<'github'> {
   warnUnknown('github()', options, [...signedOptions, 'identity'])
   return defineSource('github', options, (settings) => {
@@ -16,10 +18,18 @@ export function github(options: UnsignedIdOptions): Source<'github'> {
     return {
       verify,
       sign: withEventHeaders(sign, 'x-github-event', 'x-github-delivery'),
+      unpack: ({ rawBody }) => payloadOf(rawBody),
       describe({ headers, rawBody }) {
         const type = headers('x-github-event')
         return { type, id: unsignedId(options, type, headers('x-github-delivery'), rawBody) }
       },
     }
   })
+}
+
+/** GitHub's default content type is a form, whose field `payload` has the JSON. The signature covers the form. */
+function payloadOf(rawBody: Uint8Array): Uint8Array[] {
+  if (!isForm(rawBody)) return []
+  const payload = new URLSearchParams(Buffer.from(rawBody).toString()).get('payload')
+  return payload ? [Buffer.from(payload)] : []
 }

@@ -14,7 +14,13 @@ export interface StoredBodyLimits {
 }
 
 /** Why a body cannot be read. */
-export type BodyProblem = 'not_utf8' | 'not_json' | 'too_deep' | 'too_many_keys' | 'not_object'
+export type BodyProblem =
+  | 'not_utf8'
+  | 'not_json'
+  | 'form'
+  | 'too_deep'
+  | 'too_many_keys'
+  | 'not_object'
 
 /** The frozen object in the bytes, or why there is none. */
 export type StoredBody =
@@ -34,12 +40,17 @@ export function readStoredBody(bytes: Uint8Array, limits: StoredBodyLimits): Sto
   const exceeded = text.length > smallBytes ? exceededLimit(text, limits) : null
   if (exceeded !== null) return { ok: false, reason: exceeded }
   const value = parseJsonText(text.toString('utf8'))
-  if (value === undefined) return { ok: false, reason: 'not_json' }
+  if (value === undefined) return { ok: false, reason: isForm(bytes) ? 'form' : 'not_json' }
   if (!isRecord(value)) return { ok: false, reason: 'not_object' }
   const keys = freeze(value, limits.depth)
   if (keys === Infinity) return { ok: false, reason: 'too_deep' }
   if (keys > limits.keys) return { ok: false, reason: 'too_many_keys' }
   return { ok: true, value }
+}
+
+/** Whether the bytes start like a URL-encoded form. The header would not do: it is unsigned, and curl sends it with JSON. */
+export function isForm(bytes: Uint8Array): boolean {
+  return /^[\w%.+-][\w%.+[\]-]*=/.test(Buffer.from(bytes.subarray(0, 256)).toString('latin1'))
 }
 
 const quote = 0x22

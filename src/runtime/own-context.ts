@@ -16,6 +16,8 @@ const root = processWide('root-context', (): Enter | undefined => {
   for (const key of Object.getOwnPropertySymbols(resource))
     if (/^(?:kResourceStore|context_frame)$/.test(key.description ?? ''))
       Reflect.set(resource, key, undefined)
+  // It lives as long as the process, so Jest would report it as an open handle. It can still be entered.
+  resource.emitDestroy()
   return (work) => resource.runInAsyncScope(work)
 })
 

@@ -23,8 +23,11 @@ export interface PlainHandler {
     readonly event: AnyEvent
     readonly db: TransactionClient
     readonly outbox: HandlerOutbox
-    /** The engine always passes it. It is optional for tests that call `run` themselves. */
+    /** The engine always passes these four. They are optional for tests that call `run` themselves. */
     readonly onCommit?: OnCommit
+    readonly id?: string
+    readonly type?: string
+    readonly body?: Readonly<Record<string, unknown>>
     readonly evidence?: unknown
   }) => Promise<Resolution | void>
   /** Runs before the transaction, and `run` receives its result as `evidence`. */

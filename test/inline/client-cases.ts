@@ -66,6 +66,16 @@ function commits(scene, own, open, play) {
     ])
   })
 
+  it('gives the handler the id, the type and the body', async () => {
+    const [seen, request] = [[], signed({ source: 'pos' })]
+    await deliver(
+      open(async ({ id, type, body }) => void seen.push({ id, type, body })),
+      request,
+    )
+    const body = JSON.parse(request.body)
+    expect(seen).toEqual([{ id: body.id, type: 'paid', body }])
+  })
+
   it('undoes only the nested transaction that fails, and its callbacks', async () => {
     const run = async ({ db, onCommit }) => {
       const failing = async (tx) => {

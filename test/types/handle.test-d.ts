@@ -23,3 +23,20 @@ handle('stripe', 'invoice.paid', onPaid)
 handle<'stripe', 'invoice.paid'>('stripe', 'invoice.paid', async ({ event, db }) => {
   await db.query('select $1', [event.data.object.amount_paid])
 })
+
+handle('stripe', ['invoice.paid', 'invoice.voided'], async ({ id, type, body, db }) => {
+  const handled: 'invoice.paid' | 'invoice.voided' = type
+  await db.query('select $1', [id.trim(), handled, body.data.object.amount_paid])
+  // @ts-expect-error Only `event` has Hookledger's fields.
+  await db.query('select $1', [body.receivedAt])
+})
+
+handle('github', 'issues', async ({ body, db }) => void (await db.query('', [body['action']])))
+
+handle('payments', 'paid', async ({ id, type, body, db }: HandlerInput<Paid>) => {
+  await db.query('select $1', [id.trim(), type.trim(), body.data.account])
+})
+
+// A test that calls its handler may leave out `id`, `type` and `body`.
+declare const input: Pick<HandlerInput<Paid>, 'event' | 'db' | 'outbox' | 'onCommit' | 'evidence'>
+await onPaid(input)

@@ -8,6 +8,7 @@ import { withoutScope } from '../../runtime/call-scope.ts'
 import { inOwnContext } from '../../runtime/own-context.ts'
 import { withTimeout } from '../../runtime/timeout.ts'
 import type { UserFunctions } from '../../runtime/user-functions.ts'
+import { handlerEvent } from '../../workflow/handler-event.ts'
 import type { HandlerOutbox } from '../../workflow/outbox-port.ts'
 import type { Resolution } from '../../workflow/resolution.ts'
 import type { TransactionOutcome } from '../../workflow/transaction-client.ts'
@@ -115,8 +116,9 @@ async function takeTurn(client: OwnClient, tx: unknown, turn: KeyTurn): Promise<
 async function callHandler(
   { limits: { watchdogMs }, addOperation }: ClientContext,
   call: ClientCall,
-  { event, body, handler, evidence }: Plain,
+  plain: Plain,
 ): Promise<Resolution | void> {
+  const { event, handler } = plain
   const outbox = Object.freeze<HandlerOutbox>({
     add(operation) {
       const adding = addOperation(
@@ -127,13 +129,7 @@ async function callHandler(
       return adding
     },
   })
-  const input = {
-    event: body,
-    db: call.client,
-    outbox,
-    onCommit: call.onCommit,
-    ...(handler.gather && { evidence }),
-  }
+  const input = { db: call.client, outbox, onCommit: call.onCommit, ...handlerEvent(plain) }
   try {
     const running = inOwnContext(() => call.run(() => handler.run(input)), event.key)
     return await withTimeout(watchdogMs, running, () => {

@@ -13,6 +13,7 @@ import { inSlot } from '../../runtime/slots.ts'
 import { withTimeout } from '../../runtime/timeout.ts'
 import type { UserFunctions } from '../../runtime/user-functions.ts'
 import { printable } from '../../workflow/checked-text.ts'
+import { handlerEvent } from '../../workflow/handler-event.ts'
 import type { HandlerOutbox } from '../../workflow/outbox-port.ts'
 import type { Registry } from '../../workflow/registry.ts'
 import type { EndListener } from '../../workflow/transaction-client.ts'
@@ -132,11 +133,8 @@ export async function runPlainHandler(
   return printable(result.reason)
 }
 
-function runOnDb(
-  scope: FunctionScope<CallContext>,
-  name: string,
-  { event, body, handler, evidence }: Plain,
-): Promise<Handled> {
+function runOnDb(scope: FunctionScope<CallContext>, name: string, plain: Plain): Promise<Handled> {
+  const { event, handler } = plain
   const { inlineTable } = scope.ctx
   return callFunction(scope, event.key, name, async (db) => {
     if (inlineTable !== undefined) {
@@ -148,12 +146,6 @@ function runOnDb(
     const outbox = Object.freeze<HandlerOutbox>({
       add: (operation) => db.guarded((tx) => scope.ctx.addOperation(tx, operation)),
     })
-    return handler.run({
-      event: body,
-      db: db.client,
-      outbox,
-      onCommit: db.onCommit,
-      ...(handler.gather && { evidence }),
-    })
+    return handler.run({ db: db.client, outbox, onCommit: db.onCommit, ...handlerEvent(plain) })
   })
 }

@@ -8,6 +8,7 @@ import type { EventContent, InboxEvent } from '../../workflow/event.ts'
 const unreadable = {
   not_utf8: 'unreadable: the body is not UTF-8',
   not_json: 'unreadable: the body is not JSON',
+  form: "unreadable: the body is a form (application/x-www-form-urlencoded) without a JSON payload that this source reads: set the sender's content type to application/json",
   not_object: 'unreadable: the body is not a JSON object',
   too_deep: 'unreadable: the body is nested too deep',
   too_many_keys: 'unreadable: the body has too many keys',

@@ -25,7 +25,12 @@ export function causesOf(facts: Facts): FoundCause[] {
   const restore = facts.findings.find(({ kind }) => kind === 'database_went_back')
   // After a restore, every event since the backup is recovered, although no webhook was lost.
   const webhooks = (restore ? [] : facts.webhooks).flatMap(
-    (each) => webhookCause(each, recoversWebhooks(facts, each)) ?? [],
+    (each) =>
+      webhookCause(
+        each,
+        recoversWebhooks(facts, each),
+        facts.config.sources.get(each.name)?.source.provider,
+      ) ?? [],
   )
   const explained = [...failing, ...destinations, ...webhooks].flatMap(({ explains }) => explains)
   const findings = facts.findings.filter(

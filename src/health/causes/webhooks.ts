@@ -40,6 +40,7 @@ export function recoversWebhooks(
 export function webhookCause(
   { name, missed: { recovered, since, rejections } }: SourceWebhooks,
   isReconciled: boolean,
+  provider: string | undefined,
 ): FoundCause | undefined {
   const refusal = rejections.find(({ reason, times, burst }) => {
     if (reason === 'method') return false
@@ -59,7 +60,7 @@ export function webhookCause(
             means: 'Their URL names a source that is not configured, as after a rename.',
             next: `Make the endpoint’s URL at the provider name the source ${name}.`,
           }
-        : rejectionReasons(refusal.reason)
+        : rejectionReasons(refusal.reason, provider)
     return cause({
       ...about,
       code: 'webhooks_refused',

@@ -23,7 +23,7 @@ export const rejectionList = defineList({
   summary: 'List rejected requests, counted per minute.',
   filters: { source: textFilter, reason: textFilter, ...period },
   item: listedRejection,
-  page: (db, filter) =>
+  page: (db, filter, { config }) =>
     readPage(db, listedRejection, filter, {
       table: `${db.schema}rejections`,
       keys: { rejection_id: 'bigint' },
@@ -34,6 +34,7 @@ export const rejectionList = defineList({
         't.last_at >= ?::timestamptz': filter.from,
         't.first_at < ?::timestamptz': filter.to,
       },
-      computed: ({ reason }) => rejectionReasons(String(reason)),
+      computed: ({ source, reason }) =>
+        rejectionReasons(String(reason), config.sources.get(String(source))?.source.provider),
     }),
 })
