@@ -29,7 +29,7 @@ describe('pg behind PgBouncer', () =>
   describeTurns(scene, async () => ({ database: await pooledUrl() })))
 describe('postgres.js behind PgBouncer', () =>
   describeTurns(scene, async () => {
-    const client = joinable(postgres(await pooledUrl(), { prepare: false }))
+    const client = joinable(postgres(await pooledUrl()))
     onTestFinished(() => client.end())
     return { client }
   }))

@@ -14,7 +14,7 @@ export interface OwnClient<Tx = unknown> {
   readonly poolSize: number
   /** Statements that start together run in that order, in one round trip. */
   readonly pipelines?: boolean
-  /** Commits if `work` resolves. It may reject before `work` has ended, if the connection is lost. */
+  /** Resolves only once `work` has committed. It may reject before `work` has ended, if the connection is lost. */
   transaction<T>(work: (tx: Tx) => Promise<T>, options: OwnTransactionOptions): Promise<T>
   /** Runs a statement of Hookledger or of `db`, and answers as pg would. */
   execute(tx: Tx, statement: OwnStatement): Promise<Result<object>>

@@ -171,18 +171,39 @@ function sendOn(tx: Sql, query: Query): Promise<RawRows> {
  * When its connection is lost, version 3 rejects at once. It would still send COMMIT or ROLLBACK when the callback
  * ends, on a connection that may be another's by then, so that callback never ends.
  */
-function transaction<T>(sql: Sql, mode: string, work: (tx: Sql) => Promise<T>): Promise<T> {
+async function transaction<T>(sql: Sql, mode: string, work: (tx: Sql) => Promise<T>): Promise<T> {
+  let committing: Promise<T> | undefined
   const stayIfEnded = (): unknown => work === never && never()
-  const run = (tx: Sql): Promise<T> =>
-    work(tx)
+  const run = async (tx: Sql): Promise<void> => {
+    const result = await work(tx)
       .catch(async (error: unknown) => {
         // A query can fail a moment before its socket closes.
         await new Promise((resolve) => setTimeout(resolve, 1))
         throw error
       })
       .finally(stayIfEnded)
-  // The callback stays in memory until a full collection, so it must let go of the event.
-  return sql.begin(mode, run).finally(() => void (work = never))
+    // Waiting here would let version 3 lend the connection after a failed commit, and then send ROLLBACK on it.
+    committing = commit(sql, tx).then(() => result)
+    committing.catch(ignore)
+  }
+  try {
+    await sql.begin(mode, run)
+  } catch (error) {
+    if (committing === undefined) throw error
+  } finally {
+    // The callback stays in memory until a full collection, so it must let go of the event.
+    work = never
+  }
+  return committing as Promise<T>
+}
+
+/**
+ * Version 3 prepares its COMMIT, and repeats it if a pooler's connection lacks that statement. The first attempt has
+ * aborted the transaction by then, but `begin` resolves. So this commits first, and leaves it an empty transaction.
+ */
+async function commit(sql: Sql, tx: Sql): Promise<void> {
+  const { command } = await sendOn(tx, sql.unsafe('commit and chain', [], { prepare: false }))
+  if (command !== 'COMMIT') throw new Error('PostgreSQL rolled the transaction back at its commit')
 }
 
 const never = (): Promise<never> => new Promise(() => {})
@@ -192,9 +213,10 @@ const unknownOid = 705
 
 /** Bypasses the client's serializers, parsers and renaming, which Drizzle and apps replace. */
 async function execute(sql: Sql, tx: Sql, statement: Statement): Promise<Result<object>> {
-  const { text, values = [], extended, repeated = false, rowMode } = statement
+  const { text, values = [], extended, rowMode } = statement
   const bound = values.map((value) => sql.typed(textOf(value), unknownOid))
-  const query = sql.unsafe(text, bound, { prepare: repeated, simple: false }).raw()
+  // Behind a transaction pooler, a prepared statement may be missing, which would abort the transaction.
+  const query = sql.unsafe(text, bound, { prepare: false, simple: false }).raw()
   const restore = query.transform?.(false) ? undefined : sql.options.transform.column.to
   const result = await sendOn(tx, query)
   const types = (statement.types ?? (extended ? globalParsers : resultParsers)) as {
