@@ -1,7 +1,7 @@
 // The import rule of ARCHITECTURE.md: a folder may import only those listed before it.
 const layers = [
   // Base
-  ['core', 'workflow', 'runtime', 'postgres', 'adapters', 'observe'],
+  ['core', 'workflow', 'runtime', 'postgres', 'adapters', 'transaction', 'observe'],
   // Storage
   ['inbox', 'ledger', 'outbox'],
   // Processing
@@ -29,7 +29,7 @@ const rules = layers.map((layer, index) => ({
 // It has types only, and extends those of pg.
 const clientType = '^src/workflow/transaction-client\\.ts$'
 const generic =
-  '^src/(core|workflow|runtime|postgres|adapters|observe|inbox|ledger|outbox|engine|maintenance|reconciliation|repair)/'
+  '^src/(core|workflow|runtime|postgres|adapters|transaction|observe|inbox|ledger|outbox|engine|maintenance|reconciliation|repair)/'
 const stages = ['claim', 'decide', 'run', 'write', 'fetch']
 const anyStage = `^src/engine/(${stages.join('|')})/`
 module.exports = {

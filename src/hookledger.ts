@@ -16,7 +16,7 @@ import type {
   Products,
 } from './billing/rules/options.ts'
 import { createOrders, type Orders } from './orders/calls/orders-api.ts'
-import { enableJoining } from './engine/run/joined-connection.ts'
+import { enableJoining } from './transaction/joined/joined-connection.ts'
 import { onEntitlementsChanged } from './engine/upkeep/entitlement-changes.ts'
 import type { EntitlementListener } from './config/entitlement-changes-option.ts'
 import type { EraseRequest } from './app/erase.ts'

@@ -1,5 +1,5 @@
 /** What the generic code needs of a configuration. `config` adds the features' options to it. */
-import type { OwnClient } from '../adapters/own-client/own-client.ts'
+import type { OwnClient } from '../transaction/own-client/own-client.ts'
 import type { StartConfig } from '../maintenance/start-config.ts'
 import type { ReconcileConfig } from '../reconciliation/settings.ts'
 import type { ShadowConfig } from '../repair/shadow/shadow-config.ts'

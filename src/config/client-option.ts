@@ -1,5 +1,5 @@
 /** The option `client` of both modes. */
-import { clientKey, type OwnClient } from '../adapters/own-client/own-client.ts'
+import { clientKey, type OwnClient } from '../transaction/own-client/own-client.ts'
 import { invalid } from '../core/config-problem.ts'
 import { unsupportedClient } from '../core/errors.ts'
 import type { PoolLike } from '../postgres/connection/pool.ts'

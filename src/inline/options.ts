@@ -1,6 +1,6 @@
 /** The options of `createInline`, and the parts that are made from them. */
-import { realPool } from '../adapters/joinable/pool.ts'
-import type { OwnClient } from '../adapters/own-client/own-client.ts'
+import { realPool } from '../transaction/joined/libraries/pool.ts'
+import type { OwnClient } from '../transaction/own-client/own-client.ts'
 import { resolveClient } from '../config/client-option.ts'
 import { connect, type Connected } from '../config/connect.ts'
 import type { HookledgerOptions } from '../config/options.ts'

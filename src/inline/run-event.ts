@@ -1,5 +1,5 @@
 /** Runs one event once: a single transaction inserts its id and runs its handler. */
-import type { OwnClient } from '../adapters/own-client/own-client.ts'
+import type { OwnClient } from '../transaction/own-client/own-client.ts'
 import { invalid } from '../core/config-problem.ts'
 import { HookledgerError, PermanentError } from '../core/errors.ts'
 import { EventFailure } from '../engine/batch-failure.ts'

@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { joinable } from 'hookledger'
 import { beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
-import { follow, reachOf } from '../../src/engine/run/reach.ts'
+import { follow, reachOf } from '../../src/transaction/db/reach.ts'
 import { anyFunction, AppCode } from '../../src/postgres/app-code.ts'
 import { probe, until, workOff } from '../support/probe.ts'
 import { applyOnce, processed, useScene } from './conformance.ts'

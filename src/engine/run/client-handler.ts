@@ -1,5 +1,5 @@
 /** Runs a handler once, in a transaction that the app's own client opens and in which the event's id is inserted. */
-import type { OwnClient } from '../../adapters/own-client/own-client.ts'
+import type { OwnClient } from '../../transaction/own-client/own-client.ts'
 import type { Limits } from '../../core/limits.ts'
 import { claimIdWithLimits, endReservation, flushEarlier } from '../../inbox/inline-table.ts'
 import type { AddOperation } from '../../outbox/add.ts'
@@ -13,7 +13,7 @@ import type { HandlerOutbox } from '../../workflow/outbox-port.ts'
 import type { Resolution } from '../../workflow/resolution.ts'
 import type { TransactionOutcome } from '../../workflow/transaction-client.ts'
 import type { Plain } from '../shared/batch-data.ts'
-import { ClientCall } from './client-call.ts'
+import { ClientCall } from '../../transaction/own-client/client-call.ts'
 import { keyTurn, type KeyTurn } from './key-turn.ts'
 
 export interface ClientContext {

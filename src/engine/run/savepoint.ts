@@ -5,7 +5,7 @@
 import { executorFrom, type Executor, type Statement } from '../../postgres/executor.ts'
 import type { Result, Settings } from '../../postgres/executor.ts'
 import { keyedNodes, setConfig } from '../../postgres/keyed-plans.ts'
-import { runUncaught } from './caught-timeouts.ts'
+import { runUncaught } from '../../transaction/db/caught-timeouts.ts'
 
 const savepoint = 'savepoint hookledger_event'
 

@@ -1,5 +1,5 @@
 /** Calls one user function inside the engine's transaction. Every handler and hook goes through `callFunction`. */
-import type { OwnClient } from '../../adapters/own-client/own-client.ts'
+import type { OwnClient } from '../../transaction/own-client/own-client.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import { claimId, endReservation, releaseId } from '../../inbox/inline-table.ts'
 import type { Ledger } from '../../ledger/ledger.ts'
@@ -21,8 +21,8 @@ import { EventFailure } from '../batch-failure.ts'
 import type { Plain } from '../shared/batch-data.ts'
 import { alreadyHandled, runOnClient, type ClientContext, type Handled } from './client-handler.ts'
 import { inlineLockId } from './handler-keys.ts'
-import { Level } from './level.ts'
-import { UserSession, type Earlier } from './user-executor.ts'
+import { Level } from '../../transaction/joined/level.ts'
+import { UserSession, type Earlier } from '../../transaction/db/user-executor.ts'
 
 /** What calling a user function needs. */
 export interface CallContext {

@@ -4,7 +4,7 @@
  */
 import { withLockTimeout } from '../../postgres/transactions.ts'
 import { HookledgerError } from '../../core/errors.ts'
-import { UserSession } from '../../engine/run/user-executor.ts'
+import { UserSession } from '../../transaction/db/user-executor.ts'
 import {
   closeShadow,
   endShadowBatch,

@@ -6,9 +6,9 @@ import type { Pool, TransactionClient } from '../../workflow/transaction-client.
 import { driversQuery, queryThrough } from './joined-client-class.ts'
 import type { JoinedPool } from './joined-pool.ts'
 import { prepareAsNew, unconnectedClient, usesConnectionsOnce } from './new-connection.ts'
-import { settingsIn } from './session-statements.ts'
-import type { Values } from './sessions.ts'
-import { codeOf, control } from './user-sql.ts'
+import { settingsIn } from '../db/session-statements.ts'
+import type { Values } from '../db/sessions.ts'
+import { codeOf, control } from '../db/user-sql.ts'
 
 /** What a listener may read for its log. */
 const facts = ['host', 'port', 'user', 'database', 'connectionParameters', 'connection'] as const

@@ -1,5 +1,5 @@
 /** Runs the `query` of a pool's own `Client` class. That needs pg's private queue, so a class without it is refused. */
-import type { Method } from '../../adapters/joinable/pool.ts'
+import type { Method } from './libraries/pool.ts'
 import { unsupportedClient } from '../../core/errors.ts'
 import type { TransactionClient } from '../../workflow/transaction-client.ts'
 

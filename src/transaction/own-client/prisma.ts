@@ -3,8 +3,8 @@ import { availableParallelism } from 'node:os'
 import { unsupportedClient } from '../../core/errors.ts'
 import type { Result, Row } from '../../postgres/executor.ts'
 import { currentScope } from '../../runtime/call-scope.ts'
-import type { Method } from '../joinable/pool.ts'
-import { queryPrisma } from '../raw-queries.ts'
+import type { Method } from '../joined/libraries/pool.ts'
+import { queryPrisma } from '../../adapters/raw-queries.ts'
 import {
   clientKey,
   ownScope,

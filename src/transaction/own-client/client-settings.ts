@@ -3,11 +3,11 @@
  * They are read before a statement can change them, and put back at the end. PostgreSQL lists no custom settings,
  * so their names come from the statements and the app's functions. A wrong name is harmless.
  */
-import type { RawSql } from '../../adapters/own-client/own-client.ts'
+import type { RawSql } from './own-client.ts'
 import type { Result, Statement } from '../../postgres/executor.ts'
-import { fire } from './deferred-triggers.ts'
-import { refused } from './nested-transactions.ts'
-import { customNamesIn, settingsIn } from './session-statements.ts'
+import { fire } from '../db/deferred-triggers.ts'
+import { refused } from '../db/nested-transactions.ts'
+import { customNamesIn, settingsIn } from '../db/session-statements.ts'
 
 type Send = (statement: Statement) => Promise<Result<object>>
 

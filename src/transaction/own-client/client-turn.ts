@@ -1,5 +1,5 @@
 /** The scope of a handler whose transaction the app's own client has opened. */
-import type { OwnClient, OwnScope, ScopeWithClient } from '../../adapters/own-client/own-client.ts'
+import type { OwnClient, OwnScope, ScopeWithClient } from './own-client.ts'
 import { unsupportedClient } from '../../core/errors.ts'
 import { inScope, type CallScope } from '../../runtime/call-scope.ts'
 import type { LocalSettings } from './client-settings.ts'

@@ -7,7 +7,7 @@ import { globalParsers } from '../../postgres/connection/app-parsers.ts'
 import { resultParsers } from '../../postgres/connection/result-parsers.ts'
 import type { Result, Statement } from '../../postgres/executor.ts'
 import { sqlstateOf } from '../../postgres/sqlstate.ts'
-import type { Method } from '../joinable/pool.ts'
+import type { Method } from '../joined/libraries/pool.ts'
 import { clientKey, ownScope, rawSqlOf, type OwnClient, type OwnScope } from './own-client.ts'
 import { textOf } from './pg-values.ts'
 

@@ -2,10 +2,10 @@
  * Changes a client of Prisma 6 or 7 in place, so that its extensions follow. This needs private members, so a
  * client that lacks one is refused.
  */
-import { unsupportedClient } from '../../core/errors.ts'
-import { currentScope, inScope } from '../../runtime/call-scope.ts'
-import type { Pool } from '../../workflow/transaction-client.ts'
-import { clientKey } from '../own-client/own-client.ts'
+import { unsupportedClient } from '../../../core/errors.ts'
+import { currentScope, inScope } from '../../../runtime/call-scope.ts'
+import type { Pool } from '../../../workflow/transaction-client.ts'
+import { clientKey } from '../../own-client/own-client.ts'
 import { isPool, joinPool, laterPool, originalKey, realPool, wrapCallback } from './pool.ts'
 
 interface PrismaClient {

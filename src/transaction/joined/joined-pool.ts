@@ -5,8 +5,8 @@ import type { Statement } from '../../postgres/executor.ts'
 import { withoutScope } from '../../runtime/call-scope.ts'
 import type { Pool } from '../../workflow/transaction-client.ts'
 import { readNewConnection, type NewConnection } from './new-connection.ts'
-import { asksForRole, type Reach } from './reach.ts'
-import { customNamesIn } from './session-statements.ts'
+import { asksForRole, type Reach } from '../db/reach.ts'
+import { customNamesIn } from '../db/session-statements.ts'
 
 interface Description {
   readonly place: string

@@ -17,9 +17,9 @@ import { OpenWrites } from './beside.ts'
 import { JoinedCheckout, keptAfter, placeOfSettings } from './joined-checkout.ts'
 import { JoinedPool } from './joined-pool.ts'
 import { joining, type Level, type Turn } from './level.ts'
-import { boundaryOf, overlap, refused } from './nested-transactions.ts'
-import { setStatement, type Session } from './sessions.ts'
-import type { UserSession } from './user-executor.ts'
+import { boundaryOf, overlap, refused } from '../db/nested-transactions.ts'
+import { setStatement, type Session } from '../db/sessions.ts'
+import type { UserSession } from '../db/user-executor.ts'
 
 /** How long a statement waits for a transaction that is open beside it, in milliseconds. */
 const besideMs = 1000

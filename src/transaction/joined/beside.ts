@@ -3,8 +3,8 @@
  * share their locks, so a write that may need one of them waits for that transaction's end instead.
  */
 import type { Statement } from '../../postgres/executor.ts'
-import { besideRefusal, overlap, type Owner } from './nested-transactions.ts'
-import type { Reach } from './reach.ts'
+import { besideRefusal, overlap, type Owner } from '../db/nested-transactions.ts'
+import type { Reach } from '../db/reach.ts'
 import { rowKeyOf } from './row-key.ts'
 
 interface Sent {

@@ -7,7 +7,7 @@ import { sqlstateOf } from '../../postgres/sqlstate.ts'
 import { withoutScope } from '../../runtime/call-scope.ts'
 import type { EndListener, OnCommit } from '../../workflow/transaction-client.ts'
 import type { TransactionClient, TransactionOutcome } from '../../workflow/transaction-client.ts'
-import type { OpenWrites } from './beside.ts'
+import type { OpenWrites } from '../joined/beside.ts'
 import { DeferredTriggers } from './deferred-triggers.ts'
 import { FunctionFailure } from './function-failure.ts'
 import {

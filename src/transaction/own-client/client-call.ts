@@ -8,7 +8,7 @@ import {
   type OwnScope,
   type OwnStatement,
   type RawSql,
-} from '../../adapters/own-client/own-client.ts'
+} from './own-client.ts'
 import { invalid } from '../../core/config-problem.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import { guardedClient } from '../../postgres/connection/guarded-client.ts'
@@ -22,8 +22,8 @@ import type {
 } from '../../workflow/transaction-client.ts'
 import { LocalSettings } from './client-settings.ts'
 import { isUndone, Turn, type Savepoint } from './client-turn.ts'
-import { boundaryOf, refused } from './nested-transactions.ts'
-import { codeOf, withoutLeadingComments } from './user-sql.ts'
+import { boundaryOf, refused } from '../db/nested-transactions.ts'
+import { codeOf, withoutLeadingComments } from '../db/user-sql.ts'
 
 const ignore = (): void => {}
 

@@ -3,14 +3,14 @@
  * joined connection. That needs private members of pg-pool, so a pool that lacks them is refused.
  */
 import { AsyncLocalStorage } from 'node:async_hooks'
-import { unsupportedClient } from '../../core/errors.ts'
+import { unsupportedClient } from '../../../core/errors.ts'
 import {
   checkoutKey,
   currentScope,
   type CallScope,
   type Checkout,
-} from '../../runtime/call-scope.ts'
-import type { Pool, TransactionClient } from '../../workflow/transaction-client.ts'
+} from '../../../runtime/call-scope.ts'
+import type { Pool, TransactionClient } from '../../../workflow/transaction-client.ts'
 
 interface Request {
   callback(error: unknown, client?: TransactionClient, release?: (error?: Error) => void): void

@@ -1,12 +1,12 @@
 /** Recognizes the app's client by its shape, so that no library is imported. */
-import { unsupportedClient } from '../../core/errors.ts'
-import { isPool, joinPool, originalKey } from '../../adapters/joinable/pool.ts'
-import { joinPrisma, runsOnPg } from '../../adapters/joinable/prisma.ts'
-import { joinTypeorm } from '../../adapters/joinable/typeorm.ts'
-import { clientKey } from '../../adapters/own-client/own-client.ts'
-import { isPostgresJs, joinPostgresJs } from '../../adapters/own-client/postgres-js.ts'
-import { wrapPrisma } from '../../adapters/own-client/prisma.ts'
-import { enableJoining } from './joined-connection.ts'
+import { unsupportedClient } from '../core/errors.ts'
+import { isPool, joinPool, originalKey } from './joined/libraries/pool.ts'
+import { joinPrisma, runsOnPg } from './joined/libraries/prisma.ts'
+import { joinTypeorm } from './joined/libraries/typeorm.ts'
+import { clientKey } from './own-client/own-client.ts'
+import { isPostgresJs, joinPostgresJs } from './own-client/postgres-js.ts'
+import { wrapPrisma } from './own-client/prisma.ts'
+import { enableJoining } from './joined/joined-connection.ts'
 
 /**
  * Makes your app's own client use the event's transaction inside handlers and hooks. Elsewhere it works as

@@ -1,6 +1,6 @@
 /** Tells apart the rows of two statements in the one case that is certain: `where id = 1` and `where id = 2`. */
 import type { Statement } from '../../postgres/executor.ts'
-import { codeOf, wordsOf } from './user-sql.ts'
+import { codeOf, wordsOf } from '../db/user-sql.ts'
 
 export interface RowKey {
   readonly column: string

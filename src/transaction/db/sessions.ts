@@ -8,7 +8,7 @@ import { anySetting } from '../../postgres/app-code.ts'
 import { isMarkedAsBusy } from '../../postgres/busy-lock.ts'
 import type { Result, Row, Statement } from '../../postgres/executor.ts'
 import { sqlstateOf } from '../../postgres/sqlstate.ts'
-import type { JoinedPool } from './joined-pool.ts'
+import type { JoinedPool } from '../joined/joined-pool.ts'
 import { refused } from './nested-transactions.ts'
 import type { Reach } from './reach.ts'
 import {
