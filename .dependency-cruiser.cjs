@@ -8,7 +8,7 @@ const layers = [
   ['billing/rules', 'orders/rules', 'providers', 'maintenance', 'engine'],
   // Library
   ['reconciliation', 'repair', 'app', 'import', 'config', 'inline', 'billing', 'orders', 'takings'],
-  ['features', 'health', 'parts.ts', 'hookledger.ts'],
+  ['feature-registry', 'health', 'parts.ts', 'hookledger.ts'],
   // Interfaces
   ['operator', 'http', 'api', 'buyer', 'server', 'simulators', 'dev', 'cli'],
 ].flat()
@@ -123,7 +123,7 @@ module.exports = {
     },
     {
       name: 'generic-without-features',
-      comment: 'billing and orders plug in through their feature.ts and src/features',
+      comment: 'billing and orders plug in through their feature.ts and src/feature-registry',
       severity: 'error',
       from: { path: [generic, '^src/operator/(audit/|status/gauges)'] },
       to: { path: '^src/(billing|orders)/' },

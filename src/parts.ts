@@ -40,7 +40,7 @@ import { Poller } from './postgres/poller.ts'
 import { Invocations } from './app/invocations.ts'
 import type { Feature } from './app/feature.ts'
 import { Watch } from './health/notify/watch.ts'
-import { schemaGuards } from './features/guards.ts'
+import { schemaGuards } from './feature-registry/guards.ts'
 import { coveredWaitsOf } from './reconciliation/checks/check.ts'
 import type { Job } from './runtime/jobs.ts'
 import type { Destinations } from './outbox/outbox-port.ts'
@@ -342,7 +342,7 @@ export class HookledgerParts {
     const { config, signals } = this
     const checkRestore = (): Promise<void> => this.restoreCheck.require()
     const { repairsOf } = await load(import('./repair/findings/create-repairs.ts'))
-    const { allKinds: kinds } = await load(import('./features/finding-kinds.ts'))
+    const { allKinds: kinds } = await load(import('./feature-registry/finding-kinds.ts'))
     return repairsOf({ db, config, signals, kinds, checkRestore, features: await this.features() })
   }
 

@@ -1,4 +1,4 @@
-/** The kinds of finding that the generic code opens. `src/features/finding-kinds.ts` adds those of the features. */
+/** The kinds of finding that the generic code opens. `src/feature-registry/finding-kinds.ts` adds those of the features. */
 import type { Figures } from './decision.ts'
 import { comparisonKinds } from './kinds/comparisons.ts'
 import { decisionKinds } from './kinds/decisions.ts'

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { findingKinds } from '../../src/features/finding-kinds.ts'
+import { findingKinds } from '../../src/feature-registry/finding-kinds.ts'
 import { wordsFor } from '../../src/health/causes/finding-words.ts'
 
 it('has plain words for every kind of finding, which quote none of its evidence', () => {

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import { partsOf } from '../../src/hookledger.ts'
 import { summaryOf } from '../../src/operator/findings/summary.ts'
 import { unusedPages } from '../../src/operator/status/unused-pages.ts'
-import { findingKinds } from '../../src/features/finding-kinds.ts'
+import { findingKinds } from '../../src/feature-registry/finding-kinds.ts'
 import { paid, useOwnShop } from '../orders/own-scene.ts'
 
 const openShop = useOwnShop()

@@ -3,7 +3,7 @@
  */
 import type { CommandDef } from 'citty'
 import { suggestion } from '../../core/unknown-options.ts'
-import { adviceFor, allKinds } from '../../features/finding-kinds.ts'
+import { adviceFor, allKinds } from '../../feature-registry/finding-kinds.ts'
 import { recordOf } from '../../workflow/kinds/kind.ts'
 import type { Database } from '../../postgres/executor.ts'
 import {

@@ -1,7 +1,7 @@
 /** `hookledger status`: counts and ages, and what deserves a look first. */
 import type { CommandDef } from 'citty'
 import { runningOf } from '../../maintenance/registration.ts'
-import { allKinds } from '../../features/finding-kinds.ts'
+import { allKinds } from '../../feature-registry/finding-kinds.ts'
 import { describeRollback } from '../../maintenance/rollbacks.ts'
 import { installation } from '../../postgres/schema/migrate.ts'
 import { status, statusSignals, type StatusReport } from '../../operator/status/status.ts'

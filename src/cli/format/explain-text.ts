@@ -1,6 +1,6 @@
 /** An explanation as a person reads it: what it is now, then the story, then what is still open. */
 import { unlimited } from '../../billing/rules/catalogue.ts'
-import { adviceFor } from '../../features/finding-kinds.ts'
+import { adviceFor } from '../../feature-registry/finding-kinds.ts'
 import type { SubjectActView } from '../../operator/customers/acts-about-subjects.ts'
 import type { CustomerProblem } from '../../operator/customers/problems.ts'
 import {

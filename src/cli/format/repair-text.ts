@@ -6,7 +6,7 @@ import type { FindingView } from '../../operator/findings/findings.ts'
 import type { Style } from './output.ts'
 import { joinLines, moment } from './table.ts'
 import { planAnswer, reportAnswer } from '../../operator/findings/repair-views.ts'
-import { adviceFor } from '../../features/finding-kinds.ts'
+import { adviceFor } from '../../feature-registry/finding-kinds.ts'
 
 /** A plan with the keys that `--json` prints. */
 export function planJson(plan: RepairPlan): object {

@@ -1,5 +1,5 @@
 /** What may be said about a finding anywhere, also in a notification. Its evidence chooses the words, but is not quoted. */
-import { allKinds, labelOf } from '../../features/finding-kinds.ts'
+import { allKinds, labelOf } from '../../feature-registry/finding-kinds.ts'
 import { heldReasonOf } from '../../orders/rules/held-reasons.ts'
 import { adviceOf, chosenBy, recordOf, type Evidence } from '../../workflow/kinds/kind.ts'
 import { unlinkedCustomer } from '../../workflow/kinds/operation.ts'

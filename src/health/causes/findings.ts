@@ -1,7 +1,7 @@
 /** The open findings that need a person. */
 import { moneyFindingKinds } from '../../billing/checks/money/kinds.ts'
 import { groupBy } from '../../core/group-by.ts'
-import { adviceFor, allKinds, causeOf } from '../../features/finding-kinds.ts'
+import { adviceFor, allKinds, causeOf } from '../../feature-registry/finding-kinds.ts'
 import { recordOf } from '../../workflow/kinds/kind.ts'
 import type { FindingGroup } from '../signals/findings.ts'
 import { byCurrency, total } from '../signals/signal.ts'

@@ -1,5 +1,5 @@
 /** The app's own code fails. */
-import { adviceFor } from '../../features/finding-kinds.ts'
+import { adviceFor } from '../../feature-registry/finding-kinds.ts'
 import { originOf } from '../../workflow/kinds/operation.ts'
 import { total } from '../signals/signal.ts'
 import { eventFailureOf, hookNameOf, optionIn, type EventFailure } from '../stored-errors.ts'

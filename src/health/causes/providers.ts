@@ -1,5 +1,5 @@
 /** A provider that does not respond, or that refuses the API key. */
-import { adviceFor } from '../../features/finding-kinds.ts'
+import { adviceFor } from '../../feature-registry/finding-kinds.ts'
 import { originOf } from '../../workflow/kinds/operation.ts'
 import type { SourceRuns } from '../signals/reconciliation.ts'
 import { callFailureOf, runFailureOf, type CallFailure } from '../stored-errors.ts'

@@ -1,7 +1,7 @@
 /** The checks of `doctor`. Unlike a signal, a check may call a provider, read a file or run the app's SQL. */
 import { setupNotes, type Feature, type SetupNote } from '../../app/feature.ts'
 import type { ResolvedConfig } from '../../config/options.ts'
-import { schemaGuards } from '../../features/guards.ts'
+import { schemaGuards } from '../../feature-registry/guards.ts'
 import { fenceFileProblem } from '../../maintenance/fence-file.ts'
 import { runningOf } from '../../maintenance/registration.ts'
 import { describeRollback } from '../../maintenance/rollbacks.ts'

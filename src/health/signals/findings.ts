@@ -2,7 +2,7 @@
 import { errorGroupSql } from '../../repair/replay/replay-lookup.ts'
 import type { Evidence } from '../../workflow/kinds/kind.ts'
 import { caseSql, first, list, ms, paidSql, sums, type Amount, type SignalSql } from './signal.ts'
-import { isAlarmSql } from '../../features/finding-kinds.ts'
+import { isAlarmSql } from '../../feature-registry/finding-kinds.ts'
 
 interface Counted {
   readonly class: string

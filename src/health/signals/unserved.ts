@@ -1,5 +1,5 @@
 /** Who may have paid without being served. Unfinished work counts, because a webhook's 200 only means that it was stored. */
-import { allKinds, findingKinds } from '../../features/finding-kinds.ts'
+import { allKinds, findingKinds } from '../../feature-registry/finding-kinds.ts'
 import { literal } from '../../postgres/literal.ts'
 import { eventSql, pendingQueues } from './inbox.ts'
 import { isLateSql } from './outbox.ts'

@@ -4,7 +4,7 @@
  */
 import { z } from 'zod'
 import type { ResolvedConfig } from '../../config/options.ts'
-import { featureSchemas } from '../../features/schemas.ts'
+import { featureSchemas } from '../../feature-registry/schemas.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { describeDatabaseError, sqlstateOf } from '../../postgres/sqlstate.ts'
 import { count, flag, text, type View } from '../shared/columns.ts'

@@ -1,6 +1,6 @@
 /** A customer's open problems, each with its cause in one sentence and the action that fixes it. */
 import { z } from 'zod'
-import { allKinds, causeOf } from '../../features/finding-kinds.ts'
+import { allKinds, causeOf } from '../../feature-registry/finding-kinds.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { describeMissing } from '../../workflow/describe-missing.ts'
 import { chosenBy, recordOf } from '../../workflow/kinds/kind.ts'

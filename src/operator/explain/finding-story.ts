@@ -10,7 +10,7 @@ import { actsAbout } from './order-record.ts'
 import { timelineEntry } from './timeline-entry.ts'
 import { timelineOf } from './timeline.ts'
 import { findingSummary, summaryOf } from '../findings/summary.ts'
-import { allKinds } from '../../features/finding-kinds.ts'
+import { allKinds } from '../../feature-registry/finding-kinds.ts'
 import { recordOf } from '../../workflow/kinds/kind.ts'
 
 export const findingDetail = z.strictObject({

@@ -3,7 +3,7 @@
  * gives the same answers.
  */
 import { z } from 'zod'
-import { labelOf, noteKinds } from '../../features/finding-kinds.ts'
+import { labelOf, noteKinds } from '../../feature-registry/finding-kinds.ts'
 import type { FindingView } from '../findings/findings.ts'
 import type { DecisionView, EventView } from '../ledger/views.ts'
 import { openStates } from '../outbox/operations.ts'

@@ -3,7 +3,7 @@ import { z } from 'zod'
 import { HookledgerError } from '../../core/errors.ts'
 import { finalDismissalKinds } from '../../core/labels.ts'
 import type { Database } from '../../postgres/executor.ts'
-import { findingKinds, isAlarmSql } from '../../features/finding-kinds.ts'
+import { findingKinds, isAlarmSql } from '../../feature-registry/finding-kinds.ts'
 import { count, digits, flag, json, queryView, text, time, type View } from '../shared/columns.ts'
 import { queryTexts, textIn } from '../shared/row-values.ts'
 

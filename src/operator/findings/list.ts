@@ -12,7 +12,7 @@ import {
   type FindingView,
 } from './findings.ts'
 import { runColumns, runView } from './reconciliation.ts'
-import { isAlarmSql } from '../../features/finding-kinds.ts'
+import { isAlarmSql } from '../../feature-registry/finding-kinds.ts'
 
 export const findingList = defineList({
   name: 'findings',

@@ -5,7 +5,7 @@
 import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
 import { assignFinding, dismissFinding } from '../../reconciliation/findings/actions.ts'
-import { allKinds } from '../../features/finding-kinds.ts'
+import { allKinds } from '../../feature-registry/finding-kinds.ts'
 import { applyPlanned, planRepair } from '../../repair/findings/repair-plans.ts'
 import { text, time, type View } from '../shared/columns.ts'
 import {

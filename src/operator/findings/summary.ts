@@ -1,7 +1,7 @@
 /** The sentences that open a finding's page: what happened, to whom, for how much, and what to do. */
 import { z } from 'zod'
 import { formatMoney } from '../../core/money.ts'
-import { adviceFor, causeOf } from '../../features/finding-kinds.ts'
+import { adviceFor, causeOf } from '../../feature-registry/finding-kinds.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { text, type View } from '../shared/columns.ts'
 import { textIn } from '../shared/row-values.ts'

@@ -4,7 +4,7 @@
  */
 import type { Gauge } from '../../app/feature.ts'
 import { groupBy } from '../../core/group-by.ts'
-import { featureSchemas } from '../../features/schemas.ts'
+import { featureSchemas } from '../../feature-registry/schemas.ts'
 import { unprocessedAt } from '../../health/signals/inbox.ts'
 import { ageOf, earliest, total } from '../../health/signals/signal.ts'
 import { readSnapshot, type Snapshot } from '../../health/snapshot.ts'

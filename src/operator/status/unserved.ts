@@ -1,6 +1,6 @@
 /** The overview's list of who may not be served. */
 import { z } from 'zod'
-import { allKinds } from '../../features/finding-kinds.ts'
+import { allKinds } from '../../feature-registry/finding-kinds.ts'
 import { mostUnserved, type UnservedSignals, type Waiting } from '../../health/signals/unserved.ts'
 import { unlinkedCustomer } from '../../workflow/kinds/operation.ts'
 import { count, text, time, type View } from '../shared/columns.ts'

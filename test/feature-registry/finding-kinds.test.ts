@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { adviceFor, allKinds, causeOf } from '../../src/features/finding-kinds.ts'
+import { adviceFor, allKinds, causeOf } from '../../src/feature-registry/finding-kinds.ts'
 import { choicesOf } from '../../src/repair/findings/choices.ts'
 
 const advice = (kind: string, evidence: object) => adviceFor({ kind, evidence })
