@@ -11,7 +11,7 @@ import { BatchTracer } from './batch-traces.ts'
 import { withClaimed, type ClaimContext, type OnClaimed } from './claim/claim.ts'
 import { decideBatch, type BatchMode, type DecideBatchContext } from './decide/decide.ts'
 import { runAndWrite, type RunContext } from './run/run.ts'
-import type { Turn } from './shared/turn.ts'
+import type { ClaimTurn } from './shared/turn.ts'
 import type { Selection, Settled } from './shared/batch-data.ts'
 import { batchWriter, type WriteContext } from './write/write.ts'
 
@@ -19,7 +19,7 @@ import { batchWriter, type WriteContext } from './write/write.ts'
 export interface WorkContext extends ClaimContext, DecideBatchContext, RunContext, WriteContext {
   readonly signals: Signals
   readonly tracing?: Tracing | null
-  readonly turn?: Pick<Turn, 'admit' | 'postpone'>
+  readonly turn?: Pick<ClaimTurn, 'admit' | 'postpone'>
   readonly onClaimed?: OnClaimed
   readonly onDecided?: (settled: readonly Settled[]) => void
   readonly onLookupFailed?: (message: string) => void

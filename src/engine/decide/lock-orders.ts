@@ -7,7 +7,7 @@ import type { OrderLedger } from '../../workflow/order.ts'
 import { settleAll } from '../../workflow/plan-batch.ts'
 import { looks, type Claim, type Resolved } from '../../workflow/resolve-event.ts'
 import { BatchOutdated } from '../batch-failure.ts'
-import type { Turn } from '../shared/turn.ts'
+import type { ClaimTurn } from '../shared/turn.ts'
 import type { UnopenedEvent } from '../shared/batch-data.ts'
 import type { BodyBudget } from '../shared/body-budget.ts'
 import type { FetchState } from '../shared/fetch-targets.ts'
@@ -22,7 +22,7 @@ export interface LoadContext extends DecideContext {
   readonly limits: Limits
   readonly reading: EventReading
   /** Holds back events that are behind an earlier event of their order in another batch. */
-  readonly turn?: Pick<Turn, 'admit'>
+  readonly turn?: Pick<ClaimTurn, 'admit'>
 }
 
 /** The claims of a batch whose orders it holds. */

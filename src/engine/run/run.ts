@@ -17,14 +17,14 @@ import { emptyOutcome, type Outcome } from '../../workflow/outcome.ts'
 import type { EndListener } from '../../workflow/transaction-client.ts'
 import { EventFailure, remedyOf } from '../batch-failure.ts'
 import type { BatchTracer } from '../batch-traces.ts'
-import type { Turn } from '../shared/turn.ts'
+import type { ClaimTurn } from '../shared/turn.ts'
 import type { ClaimedEvent, DecidedBatch, Plain, Postponed, Settled } from '../shared/batch-data.ts'
 import type { Write } from '../write/write.ts'
 import { applyEffects, runClosers, type Closer } from './effects.ts'
 import { failedEvent } from './failed-event.ts'
 import { handlerKeyOf, lockHandlerKey, type HandlerKey } from './handler-keys.ts'
 import { postpone } from './postpone.ts'
-import { Savepoint } from './savepoint.ts'
+import { EventSavepoint } from './savepoint.ts'
 import { runPlainHandler, type FunctionContext } from './user-functions.ts'
 
 /** What running functions needs. */
@@ -32,7 +32,7 @@ export interface RunContext extends FunctionContext {
   readonly db: Database
   readonly limits: Limits
   readonly signals: Signals
-  readonly turn?: Pick<Turn, 'admit'>
+  readonly turn?: Pick<ClaimTurn, 'admit'>
 }
 
 /** What a transaction has written, and the events that it leaves for a later one. */
@@ -116,7 +116,7 @@ async function runAlone(
   { batch, call, write, tracer }: LoneEvent,
 ): Promise<Pick<WrittenBatch, 'written' | 'postponed'>> {
   const { key, claimed, handler, outcome, keyFailure } = call
-  const savepoint = new Savepoint(tx, ctx.limits.lockTimeoutMs)
+  const savepoint = new EventSavepoint(tx, ctx.limits.lockTimeoutMs)
   const listeners: EndListener[] = []
   const closing: Closer[] = []
   let ignored: string | null = null

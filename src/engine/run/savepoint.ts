@@ -13,7 +13,7 @@ const savepoint = 'savepoint hookledger_event'
 const enginePlanner = { ...keyedNodes, plan_cache_mode: 'force_generic_plan' }
 const userPlanner = Object.fromEntries(Object.keys(enginePlanner).map((name) => [name, null]))
 
-export class Savepoint {
+export class EventSavepoint {
   /** For the engine's SQL, both during and after `run`. */
   readonly engine: Executor = executorFrom((statement) => this.#send(statement, enginePlanner))
   readonly #tx: Executor

@@ -3,7 +3,7 @@
  * one process. This is scheduling only: queued events stay on the ready list, and locks decide who runs them.
  */
 import type { Postponed } from '../shared/batch-data.ts'
-import type { Turn } from '../shared/turn.ts'
+import type { ClaimTurn } from '../shared/turn.ts'
 
 class Batch {
   /** The orders and keys that it has reserved. */
@@ -67,7 +67,7 @@ export class OrderQueue {
   }
 
   /** Starts a turn once the previous one has claimed or passed. */
-  async begin(): Promise<Turn> {
+  async begin(): Promise<ClaimTurn> {
     const previous = this.#last
     const batch = (this.#last = new Batch())
     await previous?.passed.wait()

@@ -13,7 +13,7 @@ import type { RunReport } from '../batch-report.ts'
 import type { WorkContext } from '../batch.ts'
 import type { SpareMarkers } from '../claim/spare-markers.ts'
 import { runBatch, runCooled } from '../recover-batch.ts'
-import type { Turn } from '../shared/turn.ts'
+import type { ClaimTurn } from '../shared/turn.ts'
 import { OrderQueue } from './arrival-order.ts'
 import { BatchSize } from './batch-size.ts'
 
@@ -125,7 +125,7 @@ export class Scan {
   }
 
   async #runRanked(
-    turn: Turn,
+    turn: ClaimTurn,
     range: { readonly from: Priority; readonly to: Priority; readonly limit: number },
   ): Promise<RunReport> {
     const except = [...this.#cooling.keys(), ...this.#queue.keys()]
@@ -137,7 +137,7 @@ export class Scan {
   }
 
   /** The scan gets the next turn once the classes run dry, and a fixed share for events without a class. */
-  async #runByPriority(turn: Turn, limit: number): Promise<Scanned> {
+  async #runByPriority(turn: ClaimTurn, limit: number): Promise<Scanned> {
     const first = firstPriority(this.#rankedTurns++)
     const from = first > this.#highest ? first : this.#highest
     const report = await this.#runRanked(turn, { from, to: priority.background, limit })
@@ -152,7 +152,7 @@ export class Scan {
   }
 
   /** Runs queued events if any can run, otherwise the next ones on the list. */
-  async #run(turn: Turn): Promise<Scanned & { isEmpty?: boolean }> {
+  async #run(turn: ClaimTurn): Promise<Scanned & { isEmpty?: boolean }> {
     const ctx = { ...this.#ctx, turn }
     const limit = this.#size.next
     if (performance.now() - this.#wrappedAt > wrapMs) this.#wrap()

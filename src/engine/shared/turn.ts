@@ -1,7 +1,7 @@
 import type { Postponed } from './batch-data.ts'
 
 /** One claim's place in the queue that keeps events in arrival order. */
-export interface Turn {
+export interface ClaimTurn {
   /** Takes queued events that can run now: one that must run alone, or at most `limit` others. */
   take(limit: number): bigint[]
   /** Lets the next turn claim without waiting for this one. */

@@ -27,7 +27,7 @@ export interface BulkItem extends BulkTarget {
 }
 
 /** A target in hand. */
-export interface Turn {
+export interface ItemTurn {
   readonly parts: AdminContext
   readonly db: Database
   readonly bulk: RunningBulk
@@ -48,7 +48,7 @@ export class Overtaken extends Error {}
  *
  * @throws Overtaken; Unchanged where it is in another state by now; whatever the act itself throws
  */
-export async function doItem(turn: Turn): Promise<void> {
+export async function doItem(turn: ItemTurn): Promise<void> {
   let isAnswered = false
   await actOn(turn, async (tx) => {
     await answerItem(tx, turn, done)
@@ -67,14 +67,14 @@ export interface ItemAnswer {
 }
 
 /** Records an answer in a commit of its own. @throws Overtaken */
-export function answerAlone(turn: Turn, answer: ItemAnswer): Promise<void> {
+export function answerAlone(turn: ItemTurn, answer: ItemAnswer): Promise<void> {
   return turn.db.transaction((tx) => answerItem(tx, turn, answer))
 }
 
 /** The bulk act's row is held until the commit: a cancel waits for it, and nothing is done after a cancel. */
 async function answerItem(
   tx: Executor,
-  { db, bulk, item }: Turn,
+  { db, bulk, item }: ItemTurn,
   answer: ItemAnswer,
 ): Promise<void> {
   await holdRunning(db.schema, tx, bulk.bulk_id)
@@ -99,13 +99,13 @@ async function holdRunning(s: string, tx: Executor, bulkId: string): Promise<voi
  *
  * @throws Overtaken where it is answered
  */
-async function holdItem(tx: Executor, { db, bulk, item }: Turn): Promise<void> {
+async function holdItem(tx: Executor, { db, bulk, item }: ItemTurn): Promise<void> {
   await holdRunning(db.schema, tx, bulk.bulk_id)
   const sql = `select 1 from ${db.schema}bulk_items where bulk_id = $1::uuid and number = $2 and state = 'pending' for update`
   if (!(await hasRows(tx, sql, [bulk.bulk_id, item.number]))) throw new Overtaken()
 }
 
-function actOn(turn: Turn, answer: Answer): Promise<void> {
+function actOn(turn: ItemTurn, answer: Answer): Promise<void> {
   const { work } = turn.bulk
   if (work.act === 'replay') return replay(turn, answer)
   if (work.act === 'repair') return repair(turn, answer, work.details.choice)
@@ -113,7 +113,7 @@ function actOn(turn: Turn, answer: Answer): Promise<void> {
   return onFinding(turn, answer, work)
 }
 
-async function replay(turn: Turn, answer: Answer): Promise<void> {
+async function replay(turn: ItemTurn, answer: Answer): Promise<void> {
   const { bulk, item } = turn
   const { target, was } = item
   const after = async (tx: Executor, result: unknown): Promise<void> => {
@@ -130,7 +130,11 @@ async function replay(turn: Turn, answer: Answer): Promise<void> {
     throw new Unchanged(`it is no longer ${was}, or a worker is processing it`)
 }
 
-async function onOperation(turn: Turn, answer: Answer, act: 'retry' | 'discard'): Promise<void> {
+async function onOperation(
+  turn: ItemTurn,
+  answer: Answer,
+  act: 'retry' | 'discard',
+): Promise<void> {
   const { parts, db, bulk, item } = turn
   const id = idOf(item.target)
   // Locks in the same order as the action itself: the destination, then the operation.
@@ -152,7 +156,7 @@ async function onOperation(turn: Turn, answer: Answer, act: 'retry' | 'discard')
 }
 
 async function onFinding(
-  { db, bulk, item: { target } }: Turn,
+  { db, bulk, item: { target } }: ItemTurn,
   answer: Answer,
   work: Extract<BulkWork, { readonly act: 'assign' | 'dismiss' }>,
 ): Promise<void> {
@@ -172,7 +176,7 @@ async function onFinding(
 }
 
 /** Each plan is made as its turn comes: what it changes is what both sides say then. */
-async function repair(turn: Turn, answer: Answer, choice: string | null): Promise<void> {
+async function repair(turn: ItemTurn, answer: Answer, choice: string | null): Promise<void> {
   let isDone = false
   const after = async (tx: Executor, result: unknown): Promise<void> => {
     const { kind } = (result ?? {}) as { readonly kind?: unknown }

@@ -19,7 +19,7 @@ import {
   type BulkItem,
   type ItemAnswer,
   type RunningBulk,
-  type Turn,
+  type ItemTurn,
 } from './item.ts'
 import { countedItems } from './views.ts'
 import { hasRows } from '../shared/row-values.ts'
@@ -111,7 +111,7 @@ async function runChunk(parts: AdminContext, bulk: RunningBulk): Promise<boolean
 }
 
 /** Where the database is away this throws, and the target is left for the next turn. @throws Overtaken */
-async function runItem(turn: Turn): Promise<void> {
+async function runItem(turn: ItemTurn): Promise<void> {
   for (let tries = 1; ; tries++) {
     try {
       return await doItem(turn)

@@ -12,7 +12,7 @@ export interface Translation {
   readonly command: 'BEGIN' | 'COMMIT' | 'ROLLBACK' | 'SAVEPOINT' | 'RELEASE' | 'SET'
   readonly statements: readonly string[]
   /** The savepoints that are open once the statements have succeeded. */
-  readonly open: Savepoints
+  readonly open: OpenSavepoints
   /** For a rollback: what was done under more savepoints than this is undone. */
   readonly undoesAbove?: number
 }
@@ -20,7 +20,7 @@ export interface Translation {
 /** Who sends a statement: the function's `db`, or a connection of a joinable client. */
 export type Owner = 'db' | object
 
-interface Savepoint {
+interface OpenSavepoint {
   /** The owner's name for it. Null stands for BEGIN. */
   readonly name: string | null
   readonly owner: Owner
@@ -29,7 +29,7 @@ interface Savepoint {
 }
 
 /** The open savepoints, outermost first. */
-export type Savepoints = readonly Savepoint[]
+export type OpenSavepoints = readonly OpenSavepoint[]
 
 const begin =
   /^(?:begin(?: work| transaction)?|start transaction)(?:,? isolation level read committed|,? read write)*$/i
@@ -41,7 +41,11 @@ const named =
  * @param statement transaction control, without leading comments
  * @throws HookledgerError HKL_TRANSACTION_CONTROL if it would affect the engine's transaction
  */
-export function translateControl(statement: string, open: Savepoints, owner: Owner): Translation {
+export function translateControl(
+  statement: string,
+  open: OpenSavepoints,
+  owner: Owner,
+): Translation {
   const text = normalized(statement)
   if (owner !== 'db' && /^set transaction isolation level read committed$/i.test(text))
     return { command: 'SET', statements: [], open }
@@ -88,12 +92,12 @@ function normalized(statement: string): string {
   return statement.replace(/[\s;]+/g, ' ').trim()
 }
 
-export function isInTransaction(open: Savepoints, owner: Owner): boolean {
+export function isInTransaction(open: OpenSavepoints, owner: Owner): boolean {
   return open.some((each) => each.name === null && each.owner === owner)
 }
 
 /** Marks others' transactions and their savepoints. One without a BEGIN is set to undo whatever follows it. */
-export function noteWrite(open: Savepoints, writer: Owner): void {
+export function noteWrite(open: OpenSavepoints, writer: Owner): void {
   for (const each of open)
     each.hasOtherWrite ||= each.owner !== writer && isInTransaction(open, each.owner)
 }

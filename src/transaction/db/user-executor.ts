@@ -18,7 +18,7 @@ import {
   refused,
   translateControl,
 } from './nested-transactions.ts'
-import type { Owner, Savepoints } from './nested-transactions.ts'
+import type { Owner, OpenSavepoints } from './nested-transactions.ts'
 import { follow, knownReach, reachOf, type Reach } from './reach.ts'
 import { sessionChangesOf } from './session-statements.ts'
 import { Sessions, type Session, type Values } from './sessions.ts'
@@ -60,7 +60,7 @@ export class UserSession {
   /** For each listener, how many of the function's own savepoints enclose it. */
   readonly #marks: { depth: number; isUndone: boolean }[] = []
   #timeout: string | undefined
-  #savepoints: Savepoints = []
+  #savepoints: OpenSavepoints = []
   #queue: Promise<unknown> = Promise.resolve()
   /** The work of joinable clients, which may not have reached the queue. */
   readonly #pending: Promise<unknown>[] = []

@@ -16,7 +16,7 @@ import type {
 import { OpenWrites } from './beside.ts'
 import { JoinedCheckout, keptAfter, placeOfSettings } from './joined-checkout.ts'
 import { JoinedPool } from './joined-pool.ts'
-import { joining, type Level, type Turn } from './level.ts'
+import { joining, type Level, type LevelTurn } from './level.ts'
 import { boundaryOf, overlap, refused } from '../db/nested-transactions.ts'
 import { setStatement, type Session } from '../db/sessions.ts'
 import type { UserSession } from '../db/user-executor.ts'
@@ -91,7 +91,7 @@ class JoinedConnection {
   readonly #onError: (error: Error) => void
   #queue: Promise<unknown> = Promise.resolve()
   /** Held from BEGIN to COMMIT or ROLLBACK, and for one statement of a client that waits. */
-  #turn: Turn | undefined
+  #turn: LevelTurn | undefined
   /** As the client sees it. `db` may have ended that transaction's savepoint. */
   #hasBegun = false
   /** Its open transaction has the pool's default level, which is above READ COMMITTED. */

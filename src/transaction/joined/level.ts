@@ -43,7 +43,7 @@ export class Level implements CallScope {
   }
 
   /** Waits until no transaction is open in this level. The function does not end before the turn has. */
-  async takeTurn(): Promise<Turn> {
+  async takeTurn(): Promise<LevelTurn> {
     const level = this.#current()
     const previous = level.#lastTurn
     let pass = (): void => {}
@@ -70,7 +70,7 @@ export class Level implements CallScope {
   }
 }
 
-export interface Turn {
+export interface LevelTurn {
   readonly inner: Level
   end(): void
 }

@@ -21,7 +21,7 @@ import type {
   TransactionOutcome,
 } from '../../workflow/transaction-client.ts'
 import { LocalSettings } from './client-settings.ts'
-import { isUndone, Turn, type Savepoint } from './client-turn.ts'
+import { isUndone, ClientTurn, type ClientSavepoint } from './client-turn.ts'
 import { boundaryOf, refused } from '../db/nested-transactions.ts'
 import { codeOf, withoutLeadingComments } from '../db/user-sql.ts'
 
@@ -43,7 +43,7 @@ export class ClientCall {
     (listener) => this.#onEnd(listener),
   )
   readonly listeners: EndListener[] = []
-  readonly #root: Turn = new Turn(this)
+  readonly #root: ClientTurn = new ClientTurn(this)
   /** For the app's client itself, as opposed to the `tx` of one of its transactions. */
   readonly shared: OwnScope = this.#scopeOf(this.#root)
   isOpen = true
@@ -57,7 +57,7 @@ export class ClientCall {
   #suspect: { readonly error: unknown } | undefined
   #lostStatement = false
   /** The savepoint that stands for a BEGIN on `db`. */
-  #ofDb: Savepoint | undefined
+  #ofDb: ClientSavepoint | undefined
 
   constructor(name: string, own: OwnClient, tx: unknown, outcome: Promise<TransactionOutcome>) {
     this.name = name
@@ -133,7 +133,7 @@ export class ClientCall {
     )
   }
 
-  #scopeOf(home: Turn): OwnScope {
+  #scopeOf(home: ClientTurn): OwnScope {
     const { savepoint } = home
     return {
       send: (work, rawSql) =>
@@ -149,13 +149,13 @@ export class ClientCall {
   }
 
   /** The caller's turn, unless a `tx` is used from outside its callback. */
-  #turnFor(home: Turn): Turn {
+  #turnFor(home: ClientTurn): ClientTurn {
     const scope = currentScope()
-    return (scope instanceof Turn && scope.isWithin(home) ? scope : home).live
+    return (scope instanceof ClientTurn && scope.isWithin(home) ? scope : home).live
   }
 
   /** `owner` is the savepoint whose `tx` the caller uses. */
-  #enter(turn: Turn, owner: Savepoint | undefined): void {
+  #enter(turn: ClientTurn, owner: ClientSavepoint | undefined): void {
     this.#requireOpen()
     if (isUndone(owner))
       throw refused('this tx has rolled back, so await its queries inside its callback')
@@ -165,8 +165,8 @@ export class ClientCall {
   }
 
   #send<T>(
-    home: Turn,
-    owner: () => Savepoint | undefined,
+    home: ClientTurn,
+    owner: () => ClientSavepoint | undefined,
     work: (tx: unknown) => PromiseLike<T>,
     rawSql: RawSql = rawSqlOf(''),
   ): Promise<T> {
@@ -182,7 +182,7 @@ export class ClientCall {
     })
   }
 
-  async #onConnection<T>(turn: Turn, work: (tx: unknown) => PromiseLike<T>): Promise<T> {
+  async #onConnection<T>(turn: ClientTurn, work: (tx: unknown) => PromiseLike<T>): Promise<T> {
     this.#requireOpen()
     turn.isSending = true
     const running = Promise.resolve(work(this.#tx))
@@ -200,17 +200,17 @@ export class ClientCall {
     }
   }
 
-  #control(turn: Turn, text: string): Promise<Result<object>> {
+  #control(turn: ClientTurn, text: string): Promise<Result<object>> {
     return this.#sender(turn)({ text })
   }
 
-  #sender(turn: Turn): (statement: Statement) => Promise<Result<object>> {
+  #sender(turn: ClientTurn): (statement: Statement) => Promise<Result<object>> {
     return (statement) => this.#onConnection(turn, (tx) => this.own.execute(tx, statement))
   }
 
   #nest(
-    home: Turn,
-    owner: Savepoint | undefined,
+    home: ClientTurn,
+    owner: ClientSavepoint | undefined,
     work: (inner: OwnScope) => unknown,
     mode?: string,
   ): Promise<unknown> {
@@ -219,7 +219,7 @@ export class ClientCall {
       await this.#control(turn, 'savepoint hookledger')
       // One that begins on a `tx` is a savepoint elsewhere too, so its settings outlast it.
       const settings = owner?.settings ?? new LocalSettings(this.own.original)
-      const savepoint: Savepoint = (turn.savepoint = { outer: turn.savepoint, settings })
+      const savepoint: ClientSavepoint = (turn.savepoint = { outer: turn.savepoint, settings })
       try {
         if (mode) await this.#control(turn, `set transaction ${mode.replace(/[^a-z ]/gi, '')}`)
         const result = await work(this.#scopeOf(turn))
@@ -235,7 +235,7 @@ export class ClientCall {
     })
   }
 
-  async #rollBack(turn: Turn, savepoint: Savepoint): Promise<Result<object>> {
+  async #rollBack(turn: ClientTurn, savepoint: ClientSavepoint): Promise<Result<object>> {
     savepoint.isUndone = true
     this.#lostStatement ||= savepoint.hasOthers === true
     await this.#control(turn, 'rollback to hookledger')

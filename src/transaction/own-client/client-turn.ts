@@ -6,43 +6,43 @@ import type { LocalSettings } from './client-settings.ts'
 
 type Call = CallScope['call'] & { readonly own: OwnClient; readonly shared: OwnScope }
 
-export interface Savepoint {
-  readonly outer: Savepoint | undefined
+export interface ClientSavepoint {
+  readonly outer: ClientSavepoint | undefined
   readonly settings: LocalSettings
   /** A statement has run under it that did not come from its `tx`. */
   hasOthers?: boolean
   isUndone?: boolean
 }
 
-export const isUndone = (savepoint?: Savepoint): boolean =>
+export const isUndone = (savepoint?: ClientSavepoint): boolean =>
   savepoint !== undefined && (savepoint.isUndone ?? isUndone(savepoint.outer))
 
 /** A queue of work. Each piece has a queue of its own for what it starts, which would otherwise wait for it. */
-export class Turn implements ScopeWithClient {
+export class ClientTurn implements ScopeWithClient {
   readonly version = 1
   readonly call: Call
-  readonly parent: Turn | undefined
-  savepoint: Savepoint | undefined
+  readonly parent: ClientTurn | undefined
+  savepoint: ClientSavepoint | undefined
   isSending = false
   #hasEnded = false
   #queue: Promise<unknown> | undefined
 
-  constructor(call: Call, parent?: Turn) {
+  constructor(call: Call, parent?: ClientTurn) {
     this.call = call
     this.parent = parent
   }
 
   /** Work that outlives its turn continues in the one around it. */
-  get live(): Turn {
+  get live(): ClientTurn {
     return this.#hasEnded && this.parent ? this.parent.live : this
   }
 
-  isWithin(other: Turn): boolean {
+  isWithin(other: ClientTurn): boolean {
     return this === other || this.parent?.isWithin(other) === true
   }
 
-  take<T>(work: (turn: Turn) => Promise<T>): Promise<T> {
-    const turn = new Turn(this.call, this)
+  take<T>(work: (turn: ClientTurn) => Promise<T>): Promise<T> {
+    const turn = new ClientTurn(this.call, this)
     const result = Promise.resolve(this.#queue).then(() => {
       turn.savepoint = this.savepoint
       return inScope(turn, () => work(turn))
