@@ -1,3 +1,4 @@
+// @module-tag infrastructure
 /** The manual's postgres.js client, with its default options, behind a pooler that tracks no prepared statements. */
 import { sql } from 'drizzle-orm'
 import { drizzle } from 'drizzle-orm/postgres-js'
