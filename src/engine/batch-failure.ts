@@ -95,6 +95,27 @@ export function judgeEventFailure(
   }
 }
 
+/** The longest pause after a lock timeout. An event that is old when it first meets a lock waits no longer either. */
+const maxLockPauseMs = 30_000
+
+/**
+ * A function that has waited too long for a lock has done nothing wrong, so it uses no attempt. The pause grows with
+ * the event's age instead. Returns undefined for any other error.
+ */
+export function judgeLockWait(
+  thrown: unknown,
+  ageMs: number,
+  { firstRetryMs, maxRetryMs }: Pick<Limits, 'firstRetryMs' | 'maxRetryMs'>,
+): { readonly delayMs: number; readonly error: string } | undefined {
+  const { error, message } = readable(thrown)
+  // NOWAIT and RAISE use the same code.
+  const hasWaited =
+    sqlstateOf(error) === '55P03' && Reflect.get(error as object, 'routine') === 'ProcessInterrupts'
+  if (!hasWaited) return undefined
+  const firstMs = Math.max(firstRetryMs, Math.min(ageMs / 4, maxLockPauseMs))
+  return { delayMs: backoffMs(1, Math.random(), { firstMs, maxMs: maxRetryMs }), error: message }
+}
+
 /** Even reading a thrown value can throw, and that must not fail the batch. */
 function readable(thrown: unknown): { readonly error: unknown; readonly message: string } {
   try {

@@ -7,7 +7,7 @@ import { linkedOutcome } from '../../workflow/caused-by.ts'
 import { deadOutcome } from '../../workflow/orderless-outcome.ts'
 import type { Outcome } from '../../workflow/outcome.ts'
 import type { Registry } from '../../workflow/registry.ts'
-import { judgeEventFailure, type EventFailure } from '../batch-failure.ts'
+import { judgeEventFailure, judgeLockWait, type EventFailure } from '../batch-failure.ts'
 import type { ClaimedEvent, DecidedBatch } from '../shared/batch-data.ts'
 import { addNote } from '../shared/event-notes.ts'
 
@@ -33,6 +33,8 @@ export function failedEvent(
   const verdict = judgeEventFailure(error, row.attempts, limits)
   if (hook !== undefined && (verdict.dead || !verdict.isWait))
     signals.emit('function.failed', { hook, error })
+  const wait = judgeLockWait(error, Date.now() - event.receivedAt.getTime(), limits)
+  if (wait !== undefined) return { retried: [{ row, ...wait, isLocked: true, undone, hook }] }
   if (!verdict.dead)
     return { retried: [{ row, delayMs: verdict.delayMs, error: verdict.error, undone, hook }] }
   // A dead letter names its order and the payment that it could not record, so that later requests can find it.

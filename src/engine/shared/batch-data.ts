@@ -60,6 +60,8 @@ export interface Retried extends FunctionFailure {
   readonly error: string
   /** Nothing failed, so no attempt is counted. */
   readonly isWait?: true
+  /** Its function has timed out on a lock. That is reported like a failure, but no attempt is counted. */
+  readonly isLocked?: true
 }
 
 /** An event that leaves the batch until a fetch from its provider has finished. */

@@ -138,7 +138,7 @@ function delayedPart(s: string, retried: readonly Retried[]): WritePart | null {
     values: [
       retried.map((each) => each.row.key.toString()),
       retried.map((each) => each.row.receivedOn),
-      retried.map((each) => each.row.attempts + (each.isWait ? 0 : 1)),
+      retried.map((each) => each.row.attempts + (each.isWait || each.isLocked ? 0 : 1)),
       retried.map((each) => Math.round(each.delayMs)),
       retried.map((each) => each.error),
       retried.map((each) => each.row.deadlineAt?.toISOString() ?? null),
