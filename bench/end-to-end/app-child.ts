@@ -1,9 +1,9 @@
-/** The Express app in a process of its own. It reports its state at start and on every message. */
+/** The Express app in a process of its own. It reports its state at start and on every message, and the message `end` ends its turn. */
 import type { AddressInfo } from 'node:net'
 import express from 'express'
 import type pg from 'pg'
 import { createBenchPool } from '../server.ts'
-import { counters, routes } from './routes.ts'
+import { counters, routes, turn } from './routes.ts'
 
 const [setting = '', url = '', schema = ''] = process.argv.slice(2)
 const [name = '', concurrency = '10'] = setting.split(':')
@@ -13,20 +13,26 @@ if (route === undefined)
 const pool = createBenchPool(url, 10)
 // Connections stay warm while the other sides take their turns.
 pool.options.idleTimeoutMillis = 0
-let roundTrips = 0
+let [roundTrips, statements] = [0, 0]
 pool.on('connect', (client) => {
-  ;(client as unknown as pg.Client).connection.on('readyForQuery', () => roundTrips++)
+  const { connection } = client as unknown as pg.Client
+  connection.on('readyForQuery', () => roundTrips++).on('commandComplete', () => statements++)
 })
 const handlers = await route(pool, schema, Number(concurrency))
 const server = express()
   .post('/webhooks/stripe', ...handlers)
   .listen(0, '127.0.0.1', report)
-process.on('message', report).on('disconnect', () => process.exit(0))
+process.on('disconnect', () => process.exit(0))
+process.on('message', (message) => {
+  turn.isOver = message === 'end'
+  report()
+})
 
 function report(): void {
   const { port } = server.address() as AddressInfo
   const { maxRSS, userCPUTime, systemCPUTime } = process.resourceUsage()
   const cpuMs = (userCPUTime + systemCPUTime) / 1000
-  process.send?.({ port, runs: counters.runs, roundTrips, cpuMs, memoryMb: maxRSS / 1024 })
-  counters.runs = roundTrips = 0
+  const memoryMb = maxRSS / 1024
+  process.send?.({ port, runs: counters.runs, roundTrips, statements, cpuMs, memoryMb })
+  counters.runs = roundTrips = statements = 0
 }

@@ -8,6 +8,7 @@ import { expectAll } from '../contestants/contestant.ts'
 import { median } from '../figures.ts'
 import { exchange, open, sendAll } from '../raw-client.ts'
 import { createBenchPool, dropSchemas } from '../server.ts'
+import { meterDatabase } from './database-cpu.ts'
 import { startDelayProxy } from './delay-proxy.ts'
 import { delivery } from './deliveries.ts'
 
@@ -28,10 +29,14 @@ export interface Measured {
   readonly runsPerEvent: number
   /** Per event: the mean of a burst, or the median of lone events, which leaves out the polls. */
   readonly roundTrips: number
+  /** Counted in the same way. BEGIN, COMMIT and savepoints are statements too. */
+  readonly statements: number
   /** The longest update of a shared row by another connection. */
   readonly longestWaitMs: number
   /** The app's CPU time per event of a burst. */
   readonly cpuMs: number
+  /** The same for the app's backends in PostgreSQL. */
+  readonly databaseCpuMs: number
   /** The search indexer's time per event, which the rate includes. */
   readonly indexMs: number
   readonly memoryMb: number
@@ -50,6 +55,7 @@ interface AppState {
   readonly port: number
   readonly runs: number
   readonly roundTrips: number
+  readonly statements: number
   readonly cpuMs: number
   readonly memoryMb: number
 }
@@ -73,7 +79,9 @@ export async function deploy(
 ): Promise<Deployed> {
   const schema = `bench_${randomBytes(4).toString('hex')}`
   const pool = createBenchPool(url, 2)
-  const proxy = await startDelayProxy(url, delayMs)
+  const named = new URL(url)
+  named.searchParams.set('application_name', schema)
+  const proxy = await startDelayProxy(named.href, delayMs)
   const apps: ChildProcess[] = []
   const close = async (): Promise<void> => {
     for (const app of apps) if (app.kill()) await once(app, 'exit')
@@ -117,7 +125,11 @@ export async function deploy(
       // An order is fulfilled only once, so each load needs new accounts.
       const site = { pool, schema, route, apps, first: used }
       used += load.events + (load.sharedRows ?? 0) + 1
-      return load.isLone === true ? measureLone(site, load) : measure(site, load)
+      const measuring = load.isLone === true ? measureLone(site, load) : measure(site, load)
+      return measuring.then(async (measured) => {
+        await statesOf(apps, 'end')
+        return measured
+      })
     },
     storedBytes: () => storedBytes(pool, schema),
     close,
@@ -166,9 +178,11 @@ async function measureLone(site: Site, { events }: Load): Promise<Measured> {
     rate: 1000 / median(times),
     runsPerEvent: states.reduce((sum, { runs }) => sum + runs, 0) / events,
     roundTrips: median(states.map(({ roundTrips }) => roundTrips)),
+    statements: median(states.map(({ statements }) => statements)),
     longestWaitMs: 0,
     memoryMb,
     cpuMs: 0,
+    databaseCpuMs: 0,
     indexMs: 0,
   }
 }
@@ -186,6 +200,7 @@ async function measure({ pool, schema, route, apps, first }: Site, load: Load): 
     ),
   )
   const expected = events - Math.floor(events / throwsEvery)
+  const databaseCpuMs = await meterDatabase(pool, schema)
   const before = await statesOf(apps)
   const ports = before.map(({ port }) => port)
   let running = true
@@ -227,8 +242,10 @@ async function measure({ pool, schema, route, apps, first }: Site, load: Load): 
     rate,
     runsPerEvent,
     roundTrips: states.reduce((sum, { roundTrips }) => sum + roundTrips, 0) / events,
+    statements: states.reduce((sum, { statements }) => sum + statements, 0) / events,
     longestWaitMs,
     indexMs,
+    databaseCpuMs: (await databaseCpuMs()) / events,
     cpuMs:
       states.reduce((sum, { cpuMs }, at) => sum + cpuMs - (before[at]?.cpuMs ?? 0), 0) / events,
     memoryMb: Math.max(...states.map((each) => each.memoryMb)),
@@ -263,8 +280,8 @@ async function numberOf(pool: pg.Pool, selection: string): Promise<number> {
   return Number(rows[0]?.n)
 }
 
-function statesOf(apps: readonly ChildProcess[]): Promise<AppState[]> {
-  for (const app of apps) app.send('report')
+function statesOf(apps: readonly ChildProcess[], message = 'report'): Promise<AppState[]> {
+  for (const app of apps) app.send(message)
   return Promise.all(apps.map((app) => nextState(app)))
 }
 

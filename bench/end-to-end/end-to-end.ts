@@ -5,7 +5,7 @@ import type { BenchContext, Report } from '../report.ts'
 import { deploy, type Deployed, type Deployment, type Load, type Measured } from './deployment.ts'
 import { releasedApp } from './releases.ts'
 
-const queues = ['graphile_worker', 'pg_boss']
+const queues = ['graphile_worker', 'pg_boss', 'orders_pg_boss']
 const isQueue = (route: string): boolean => queues.includes(route.split(':')[0] ?? '')
 
 /** `share` is the part of `--events` that a turn sends. A cold turn has a new process. */
@@ -24,12 +24,16 @@ const cases: Readonly<Record<string, Case>> = {
 
 /** These sides are also compared with other routes, turn by turn, and with a job queue's faster setting. */
 const rivals: Readonly<Record<string, readonly string[]>> = {
-  handler: queues,
+  handler: ['graphile_worker', 'pg_boss'],
+  orders: ['orders_pg_boss'],
   one_at_a_time: ['handler', 'pg_boss'],
 }
 
 const thresholds: Readonly<Record<string, number>> = {
-  'handler local vs pg_boss': 0.8,
+  'handler local vs pg_boss': 1,
+  'orders local': 0.25,
+  'handler local 4.4_vs_round_trips': 1,
+  'orders local 4.6_vs_round_trips': 1,
   'handler local 300MB_vs_memory': 1,
   'orders local 300MB_vs_memory': 1,
   'one_statement local_lone 4_vs_round_trips': 1,
@@ -72,10 +76,12 @@ export async function benchEndToEnd(context: BenchContext): Promise<Report> {
     const shares = sharesOf(turns, runs.get(`${baselineOf(side)} ${scenario}`))
     ratios[name] = rounded(median(shares))
     const { memoryMb, roundTrips } = summaryOf(turns)
-    const budgets = { '300MB_vs_memory': 300 / memoryMb, '4_vs_round_trips': 4 / roundTrips }
-    for (const [budget, ratio] of Object.entries(budgets))
+    const budgets = [4, 4.4, 4.6].map(
+      (most) => [`${most}_vs_round_trips`, most / roundTrips] as const,
+    )
+    for (const [budget, ratio] of [['300MB_vs_memory', 300 / memoryMb] as const, ...budgets])
       if (`${name} ${budget}` in thresholds) ratios[`${name} ${budget}`] = rounded(ratio)
-    for (const rival of rivals[side] ?? []) {
+    for (const rival of rivals[side.split('@')[0] ?? ''] ?? []) {
       const against = [...runs]
         .filter(([key]) => key.split(/[ :]/)[0] === rival && key.endsWith(` ${scenario}`))
         .map(([, theirs]) => median(sharesOf(turns, theirs)))
@@ -202,11 +208,15 @@ export async function benchWorkers({ server, options, log }: BenchContext): Prom
 function summaryOf(rounds: readonly Measured[]): Measured {
   const worst = (field: keyof Measured): number =>
     rounded(Math.max(...rounds.map((each) => each[field])))
+  const usual = (field: keyof Measured): number =>
+    rounded(median(rounds.map((each) => each[field])))
   return {
     rate: Math.round(median(rounds.map(({ rate }) => rate))),
-    cpuMs: rounded(median(rounds.map(({ cpuMs }) => cpuMs))),
-    indexMs: rounded(median(rounds.map(({ indexMs }) => indexMs))),
-    roundTrips: rounded(median(rounds.map(({ roundTrips }) => roundTrips))),
+    cpuMs: usual('cpuMs'),
+    databaseCpuMs: usual('databaseCpuMs'),
+    indexMs: usual('indexMs'),
+    roundTrips: usual('roundTrips'),
+    statements: usual('statements'),
     runsPerEvent: worst('runsPerEvent'),
     longestWaitMs: worst('longestWaitMs'),
     memoryMb: worst('memoryMb'),

@@ -18,6 +18,9 @@ type Paid = Stripe.InvoicePaidEvent
 /** How often the app's function has started. */
 export const counters: { runs: number } = { runs: 0 }
 
+/** Between its turns, pg-boss does not poll, which would take CPU time from the side that is being measured. */
+export const turn: { isOver: boolean } = { isOver: true }
+
 /** The app's function. An invoice id is `in_<account>_<ok|throws>_<unique>`. */
 async function credit(db: Queryable, schema: string, invoice: string): Promise<void> {
   const [, account, behavior] = invoice.split('_')
@@ -76,6 +79,10 @@ async function creditOnce(
   }
 }
 
+function payOnce(pool: pg.Pool, schema: string, event: Paid): Promise<void> {
+  return creditOnce(pool, schema, event, (client) => payOrder(client, schema, event))
+}
+
 function verified(take: (event: Paid) => Promise<unknown>): RequestHandler[] {
   return [
     express.raw({ type: () => true }),
@@ -85,6 +92,27 @@ function verified(take: (event: Paid) => Promise<unknown>): RequestHandler[] {
       take(event as Paid).then(() => response.json({ received: true }), next)
     },
   ]
+}
+
+/** Stores each event with pg-boss, and runs `work` on it. */
+async function queued(
+  pool: pg.Pool,
+  schema: string,
+  concurrency: number,
+  work: (event: Paid) => Promise<void>,
+): Promise<RequestHandler[]> {
+  const boss = await startBoss(pool, schema, 'credit')
+  // An idle work() waits at least 500 ms for its next fetch.
+  const loop = async (): Promise<void> => {
+    for (;;) {
+      const jobs = turn.isOver ? [] : await boss.fetch<Paid>('credit', { batchSize: 100 })
+      await inParallel(jobs, concurrency / 2, ({ data }) => work(data))
+      const ids = jobs.map(({ id }) => id)
+      await (ids.length === 0 ? sleep(20) : boss.complete('credit', ids))
+    }
+  }
+  void Promise.all([loop(), loop()])
+  return verified((event) => boss.send('credit', event))
 }
 
 async function mounted(...input: Parameters<typeof migrateInbox>): Promise<RequestHandler[]> {
@@ -99,11 +127,7 @@ export const routes: Readonly<Record<string, Route>> = {
   baseline: (pool, schema) => Promise.resolve(verified((event) => creditOnce(pool, schema, event))),
 
   orders_baseline: (pool, schema) =>
-    Promise.resolve(
-      verified((event) =>
-        creditOnce(pool, schema, event, (client) => payOrder(client, schema, event)),
-      ),
-    ),
+    Promise.resolve(verified((event) => payOnce(pool, schema, event))),
 
   // The source has no API key, so a sale cannot make a request.
   orders: (pool, schema) =>
@@ -189,22 +213,9 @@ export const routes: Readonly<Record<string, Route>> = {
     return verified((event) => runner.addJob('credit', event))
   },
 
-  async pg_boss(pool, schema, concurrency) {
-    const boss = await startBoss(pool, schema, 'credit')
-    // An idle work() waits at least 500 ms for its next fetch.
-    const loop = async (): Promise<void> => {
-      for (;;) {
-        const jobs = await boss.fetch<Paid>('credit', { batchSize: 100 })
-        await inParallel(jobs, concurrency / 2, ({ data }) => creditOnce(pool, schema, data))
-        await (jobs.length === 0
-          ? sleep(20)
-          : boss.complete(
-              'credit',
-              jobs.map(({ id }) => id),
-            ))
-      }
-    }
-    void Promise.all([loop(), loop()])
-    return verified((event) => boss.send('credit', event))
-  },
+  pg_boss: (pool, schema, concurrency) =>
+    queued(pool, schema, concurrency, (event) => creditOnce(pool, schema, event)),
+
+  orders_pg_boss: (pool, schema, concurrency) =>
+    queued(pool, schema, concurrency, (event) => payOnce(pool, schema, event)),
 }

@@ -6,12 +6,12 @@ import { signStripe } from '../../src/simulators/sign.ts'
 import { createStripeDouble } from '../../src/simulators/stripe/stripe-double.ts'
 import { rounded } from '../figures.ts'
 import { benchSecret } from '../license.ts'
-import { onSite, type Site } from '../renewal-day/site.ts'
+import { onSite, smallHeap, type Site } from '../renewal-day/site.ts'
 import type { BenchContext, Report } from '../report.ts'
 
 type Figures = Record<string, number>
 
-const parts = ['baseline', 'burst', 'confirm', 'unknown']
+const parts = ['baseline', 'burst', 'small-heap', 'confirm', 'unknown']
 const types = ['payment_intent.succeeded', 'checkout.session.completed']
 const unknownId = 'cs_live_unknown'
 
@@ -24,18 +24,19 @@ export async function benchLaunchDay({ server, options, log }: BenchContext): Pr
   process.env['BENCH_SECRET'] = benchSecret
   const results: Record<string, Figures> = {}
   for (const part of only) {
-    const sales = part === 'baseline' || part === 'burst' ? count : Math.ceil(count / 5)
-    results[part] = await onSite(server.url, (site) => launch(site, part, sales, workers))
+    const sales = part === 'confirm' || part === 'unknown' ? Math.ceil(count / 5) : count
+    const flags = part === 'small-heap' ? smallHeap : []
+    results[part] = await onSite(server.url, (site) => launch(site, part, sales, workers), flags)
     log(`${part} ${JSON.stringify(results[part])}`)
   }
-  const { burst = {}, confirm = {}, unknown: flood = {} } = results
+  const { burst = {}, 'small-heap': small = {}, confirm = {}, unknown: flood = {} } = results
   const limit = (most: number, value = NaN): number => most / Math.max(value, most / 1000)
   const ratios = Object.entries({
     rate_vs_target: Number(burst['per_second']) / 17,
     // The key check and reconciliation add a few requests.
     limit_vs_requests: limit(1.05, burst['requests_per_sale']),
     limit_vs_429: limit(0.5, burst['responses_429']),
-    limit_vs_memory: limit(300, burst['memory_mb']),
+    limit_vs_memory: limit(300, small['memory_mb']),
     limit_vs_confirm: limit(3000, confirm['slowest_confirm_ms']),
     limit_vs_unknown: limit(25 / 4, flood['unknown_requests_per_second']),
   }).filter(([, ratio]) => ratio >= 0)

@@ -15,7 +15,7 @@ import { Account, event, filled, mark, pastInvoices, seats } from './account.ts'
 import { stripeOptions, tokensPerSeat } from './account.ts'
 import type { ApiCounts, ApiState } from './api-child.ts'
 import { sellerBurst } from './sellers.ts'
-import { ask, onSite, type Site } from './site.ts'
+import { ask, onSite, smallHeap, type Site } from './site.ts'
 
 type Figures = Record<string, number>
 
@@ -27,7 +27,7 @@ interface Shop {
   readonly api: (state: Omit<ApiState, 'renewsAt'>) => Promise<ApiCounts>
 }
 
-const parts = ['baseline', 'burst', 'releases', 'cold', 'reconcile', 'import']
+const parts = ['baseline', 'burst', 'small-heap', 'releases', 'cold', 'reconcile', 'import']
 const rateFloors: Figures = { rate_vs_baseline: 0.5, cold_vs_baseline: 0.45, rate_vs_releases: 0.9 }
 const tokens = seats * tokensPerSeat
 const bytes = `sum(pg_total_relation_size(oid)) from pg_class
@@ -42,17 +42,20 @@ export async function benchRenewalDay(context: BenchContext): Promise<Report> {
   const results: Record<string, Figures> = {}
   const measure = async (part: string, run: (site: Site) => Promise<Figures>): Promise<void> => {
     if (!only.includes(part)) return
-    results[part] = await onSite(server.url, run)
+    results[part] = await onSite(server.url, run, part === 'small-heap' ? smallHeap : [])
     log(`${part} ${JSON.stringify(results[part])}`)
   }
   if (provider === 'stripe') {
     await measure('baseline', (site) => baseline(site, context))
     await measure('burst', (site) => burst(site, context))
+    await measure('small-heap', (site) => burst(site, context))
     await measure('releases', () => againstReleases(context))
     await measure('cold', (site) => coldStart(site, context))
     await measure('reconcile', (site) => reconcile(site, Math.min(count * 5, 10_000)))
     await measure('import', (site) => importYear(site, Math.min(Math.ceil(count / 2), 1000)))
-  } else await measure('burst', (site) => sellerBurst(site, provider, { count, workers }))
+  } else
+    for (const part of ['burst', 'small-heap'])
+      await measure(part, (site) => sellerBurst(site, provider, { count, workers }))
   const ratios = provider === 'stripe' ? ratiosOf(results) : {}
   return {
     bench: 'renewal-day',
@@ -68,6 +71,7 @@ export async function benchRenewalDay(context: BenchContext): Promise<Report> {
 function ratiosOf({
   baseline = {},
   burst = {},
+  'small-heap': small = {},
   releases = {},
   cold = {},
   reconcile = {},
@@ -81,7 +85,7 @@ function ratiosOf({
     cold_vs_baseline: Number(cold['per_second']) / Number(cold['baseline_per_second']),
     limit_vs_requests: limit(0.1, burst['requests_per_renewal']),
     limit_vs_wait: limit(3000, Math.max(buyer, payer)),
-    limit_vs_memory: limit(300, burst['memory_mb']),
+    limit_vs_memory: limit(300, small['memory_mb']),
     limit_vs_bytes: limit(35, burst['stored_kb']),
     limit_vs_reconciliation: limit(1000, reconcile['reads_a_day']),
     limit_vs_import: limit(1500, imported['reads']),

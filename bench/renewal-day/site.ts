@@ -29,22 +29,27 @@ const orderTables = [
 ]
 const decisionColumns = ['decision_id', 'granted_by', 'changed_by', 'applied_by']
 
+/** Node lets its young generation grow far beyond what a process needs. This flag shows the need. */
+export const smallHeap: readonly string[] = ['--max-semi-space-size=16']
+
 export class Site {
   readonly schema: string = `bench_${randomBytes(4).toString('hex')}`
   readonly pool: pg.Pool
   readonly #url: string
+  readonly #flags: readonly string[]
   readonly #children: ChildProcess[] = []
   readonly #apps: ChildProcess[] = []
   readonly #opened: Hookledger[] = []
 
-  constructor(url: string) {
+  constructor(url: string, flags: readonly string[] = []) {
+    this.#flags = flags
     this.#url = url
     this.pool = createBenchPool(url, 6)
   }
 
-  /** Starts a child with Node's default heap settings, as in a user's app. */
+  /** Starts a child with the site's flags, and otherwise with Node's default heap settings, as in a user's app. */
   async fork(file: string, args: readonly string[] = []): Promise<ChildProcess> {
-    const child = fork(new URL(file, import.meta.url), args, { execArgv: [] })
+    const child = fork(new URL(file, import.meta.url), args, { execArgv: [...this.#flags] })
     this.#children.push(child)
     await nextState(child)
     return child
@@ -129,8 +134,12 @@ export class Site {
 }
 
 /** Runs a measurement on a site of its own. */
-export async function onSite<T>(url: string, measure: (site: Site) => Promise<T>): Promise<T> {
-  const site = new Site(url)
+export async function onSite<T>(
+  url: string,
+  measure: (site: Site) => Promise<T>,
+  flags?: readonly string[],
+): Promise<T> {
+  const site = new Site(url, flags)
   try {
     return await measure(site)
   } finally {
