@@ -195,6 +195,8 @@ begin
   select copy, destination, order_id, name || ' (resent)', sha256(bytes), length(bytes), while_states, promise, window_ms
   from /* schema */outbox_operations where operation_id = original;
   insert into /* schema */outbox_requests (operation_id, request) values (copy, bytes);
+  insert into /* schema */operation_events (operation_id, event_key)
+  select copy, event_key from /* schema */operation_events where operation_id = original;
   insert into /* schema */operator_acts (act, target, reason, actor, details)
   values ('outbox resend', 'operation:' || original, reason, actor, jsonb_build_object('operation', copy));
   return 'done';

@@ -234,6 +234,8 @@ begin
     delete from /* schema */inbox_waits w using old where w.event_key = old.event_key
   ), rearmed as (
     delete from /* schema */inbox_rearmed r using old where r.event_key = old.event_key
+  ), queued as (
+    delete from /* schema */operation_events q using old where q.event_key = old.event_key
   ), held as (
     delete from /* schema */payloads_held h using old where h.event_key = old.event_key
   )

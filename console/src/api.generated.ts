@@ -1672,6 +1672,11 @@ interface Responses {
           state: string
           asks: boolean
         } | null
+        queued_by: {
+          source: string
+          event_id: string
+          event_type: string
+        } | null
         tries: {
           number: number
           kind: string
@@ -2089,6 +2094,11 @@ interface Responses {
           state: string
           asks: boolean
         } | null
+        queued_by: {
+          source: string
+          event_id: string
+          event_type: string
+        } | null
         tries: {
           number: number
           kind: string
@@ -2310,6 +2320,11 @@ interface Responses {
           effect_reference: string | null
           state: string
           asks: boolean
+        } | null
+        queued_by: {
+          source: string
+          event_id: string
+          event_type: string
         } | null
         tries: {
           number: number

@@ -9,7 +9,7 @@ import { warnUnknown, suggestion } from '../core/unknown-options.ts'
 import type { Executor } from '../postgres/executor.ts'
 import { appOperationId } from '../postgres/permanent-id.ts'
 import type { AppOperation } from '../workflow/outbox-port.ts'
-import { addOperation } from './operations-part.ts'
+import { addOperation, type AppDraft } from './operations-part.ts'
 import type { Destinations } from './outbox-port.ts'
 import { promiseOf, windowMsOf } from './promise.ts'
 
@@ -24,7 +24,7 @@ import { promiseOf, windowMsOf } from './promise.ts'
 export type AddOperation = (
   tx: Executor,
   operation: AppOperation,
-  whileStates?: readonly string[],
+  more?: Pick<AppDraft, 'whileStates' | 'eventKey'>,
 ) => Promise<'added' | 'existed'>
 
 /** Creates the {@link AddOperation} of an installation. `tracing` is null where traces are off. */
@@ -34,7 +34,7 @@ export function operationAdder(
   destinations: Destinations,
   tracing: Tracing | null = null,
 ): AddOperation {
-  return async (tx, operation, whileStates) => {
+  return async (tx, operation, more) => {
     if (typeof operation !== 'object' || operation === null)
       throw invalid('outbox.add: pass { to, key, body }')
     warnUnknown('outbox.add()', operation, ['to', 'key', 'body', 'order'])
@@ -62,7 +62,7 @@ export function operationAdder(
       destination: to,
       name: key,
       orderId: order,
-      whileStates,
+      ...more,
       request: destination.encode({ operationId, orderId: order, body }),
       promise: promiseOf(destination),
       windowMs: windowMsOf(destination.contract),

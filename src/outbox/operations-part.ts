@@ -91,6 +91,8 @@ export interface AppDraft {
   readonly windowMs: number
   /** Of what is active where the app asks for it; null where traces are off. */
   readonly trace: TraceContext | null
+  /** The event whose handler or hook asks for it. */
+  readonly eventKey?: bigint | undefined
 }
 
 /**
@@ -108,11 +110,16 @@ export async function addOperation(
     trace: draft.trace,
     while_states: draft.whileStates ?? null,
   }).filter(([, value]) => value !== null)
+  const event = draft.eventKey === undefined ? [] : [String(draft.eventKey)]
+  const link = `linked as (
+        insert into ${schema}operation_events (operation_id, event_key)
+        select operation_id, $${10 + optional.length}::bigint from added),`
   const [row] = await tx.query<{ added: boolean }>({
     text: `with added as (
         insert into ${schema}outbox_operations (operation_id, destination, name, order_id, request_sha256, request_bytes, promise, window_ms${optional.map(([column]) => `, ${column}`).join('')})
         values ($1::uuid, $2, $3, $4, decode($5, 'hex'), $6::integer, $7, $8::bigint${optional.map((_, index) => `, $${10 + index}`).join('')})
         on conflict (operation_id) do nothing returning operation_id),
+      ${event.length > 0 ? link : ''}
       requests as (
         insert into ${schema}outbox_requests (operation_id, request)
         select operation_id, decode($9, 'hex') from added)
@@ -128,6 +135,7 @@ export async function addOperation(
       String(draft.windowMs),
       Buffer.from(draft.request).toString('hex'),
       ...optional.map(([, value]) => value),
+      ...event,
     ],
   })
   if (row?.added === true) return 'added'

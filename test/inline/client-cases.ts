@@ -277,5 +277,8 @@ function oneMode(scene, own) {
     const pending = `select 1 from hookledger.webhook_inbox where state = 'pending'`
     await expect.poll(() => deliver(app).then(() => scene.column(pending))).toEqual([])
     expect([await scene.credits(), sent]).toEqual([['works'], ['works']])
+    const unlinked = `select 1 from hookledger.outbox_operations where operation_id not in (
+      select operation_id from hookledger.operation_events join hookledger.inbox_events using (event_key))`
+    expect(await scene.column(unlinked)).toEqual([])
   })
 }

@@ -43,12 +43,10 @@ function EventBody({ record }: { record: EventRecord }): ReactNode {
   return (
     <>
       <EventNow record={record} />
+      <Operations operations={operations} />
       <EventFacts record={record} />
       {decisions.length > 0 && <Decisions decisions={decisions} />}
-      <div className="columns">
-        <Effects effects={effects} none="Nothing was fulfilled because of this event." />
-        <Operations operations={operations} none="Nothing was sent because of this event." />
-      </div>
+      {effects.length > 0 && <Effects effects={effects} none="" />}
       <Section title="Timeline">
         <Story
           label="Timeline of this event"

@@ -54,6 +54,7 @@ function OperationBody({ record }: { record: Record }): ReactNode {
   return (
     <>
       <Next operation={operation} />
+      {operation.queued_by !== null && <QueuedBy event={operation.queued_by} />}
       <OperationFacts operation={operation} />
       <Rows
         title="Attempts"
@@ -127,6 +128,16 @@ function Next({ operation }: { operation: Operation }): ReactNode {
         )}
       </div>
     </div>
+  )
+}
+
+function QueuedBy({ event }: { event: NonNullable<Operation['queued_by']> }): ReactNode {
+  const { source, event_id, event_type: type } = event
+  return (
+    <p className="wraps">
+      Queued by the event{' '}
+      <Link to={linkTo('event', { source, event_id })}>{visibleText(type)}</Link>.
+    </p>
   )
 }
 

@@ -91,7 +91,7 @@ function OrderBody({ id, record }: { id: string; record: OrderRecord }): ReactNo
       <OrderSummary record={record} />
       {open.length > 0 && <OpenThings open={open} />}
       {own && <OrderRequests of={own} />}
-      {record.operations.length > 0 && <Operations operations={record.operations} none="" />}
+      <Operations operations={record.operations} />
       <OrderTimeline record={record} />
       {refused.length > 0 && <Refused refused={refused} />}
       <details

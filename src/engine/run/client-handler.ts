@@ -124,6 +124,7 @@ async function callHandler(
       const adding = addOperation(
         executorFrom(call.execute.bind(call) as Executor['execute']),
         operation,
+        { eventKey: event.key },
       )
       call.waitFor(adding.catch(() => {}))
       return adding

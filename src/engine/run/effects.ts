@@ -41,7 +41,9 @@ export async function applyEffects(
         effect: viewOf(effect, ledger),
         state,
         send: (operation, whileStates) =>
-          db.guarded((on) => addOperation(on, operation, whileStates)),
+          db.guarded((on) =>
+            addOperation(on, operation, { whileStates, eventKey: about.eventKey }),
+          ),
       })
     })
   }

@@ -144,7 +144,8 @@ function runOnDb(scope: FunctionScope<CallContext>, name: string, plain: Plain):
     }
     // A handler's operations commit or roll back with its other writes.
     const outbox = Object.freeze<HandlerOutbox>({
-      add: (operation) => db.guarded((tx) => scope.ctx.addOperation(tx, operation)),
+      add: (operation) =>
+        db.guarded((tx) => scope.ctx.addOperation(tx, operation, { eventKey: event.key })),
     })
     return handler.run({ db: db.client, outbox, onCommit: db.onCommit, ...handlerEvent(plain) })
   })

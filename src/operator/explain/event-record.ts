@@ -81,7 +81,7 @@ export async function eventRecord(
     readEffectsOf(db, own.decisions),
     queryTexts(db, askedSql, [decisions]),
   ])
-  const operations = await operationsAbout(db, { orderId: null, ids }, sequenced)
+  const operations = await operationsAbout(db, { orderId: null, ids, eventKeys: [key] }, sequenced)
   const [cause] = own.decisions
     .filter(({ kind }) => kind !== 'canceled')
     .flatMap(({ evidence }) => textIn(evidence, 'operation') ?? [])

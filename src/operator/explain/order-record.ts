@@ -20,7 +20,7 @@ import {
   type OrderView,
 } from '../ledger/views.ts'
 import { operationsAbout, type Sequenced } from '../outbox/operations.ts'
-import { attemptView, operationView } from '../outbox/views.ts'
+import { operationRecord } from '../outbox/views.ts'
 import { count, json, queryView, type View } from '../shared/columns.ts'
 import { counted, queryTexts, type Count } from '../shared/row-values.ts'
 
@@ -35,7 +35,7 @@ export const recordView = z.strictObject({
   payments: z.array(paymentView),
   effects: z.array(effectView),
   entitlements: z.array(entitlementView),
-  operations: z.array(operationView.extend({ tries: z.array(attemptView) })),
+  operations: z.array(operationRecord),
   findings: z.array(findingView),
   acts: z.array(recordedAct),
   /** The provider's objects that the order follows, and the responses about them. */
@@ -65,8 +65,13 @@ export async function readRecord(
   if (orderId !== null)
     for (const eventsOf of [waitingEvents, gatheringEvents, failedEvents])
       waiting = waiting.concat(await eventsOf(db, orderId))
-  const operations = await operationsAbout(db, { orderId, ids: operationIds }, sequenced)
-  const findings = await findingsAbout(db, { orderId, eventKeys, operationIds })
+  const operations = await operationsAbout(db, { orderId, ids: operationIds, eventKeys }, sequenced)
+  const others = operations.filter((each) => orderId === null || each.order_id !== orderId)
+  const findings = await findingsAbout(db, {
+    orderId,
+    eventKeys,
+    operationIds: [...operationIds, ...others.map((each) => each.operation_id)],
+  })
   const concerned = [...decisions, ...findings].flatMap((row) => row.event_key ?? [])
   const keys = [...new Set([...eventKeys, ...waiting, ...concerned])]
   const repairs = await repairsAbout(db, {

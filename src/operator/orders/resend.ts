@@ -82,7 +82,9 @@ async function resend(
     await callFunction({ ctx, tx, listeners }, 0n, 'orders.resend', async (db) => {
       const add: OrderResendContext['outbox']['add'] = async (operation) => {
         const again = { ...operation, key: `${prefix}:${added.push(operation)}`, order: id }
-        const answer = await db.guarded((own) => ctx.addOperation(own, again, ['paid']))
+        const answer = await db.guarded((own) =>
+          ctx.addOperation(own, again, { whileStates: ['paid'] }),
+        )
         answers.push(answer)
         return answer
       }

@@ -6,6 +6,7 @@ import { fromRow, queryView, text, type View } from '../shared/columns.ts'
 import {
   attemptView,
   operationView,
+  queuedOperation,
   type AttemptView,
   type BlockingOperation,
   type OperationRecord,
@@ -63,25 +64,44 @@ function idBounds(id: string): [string, string] | null {
   return [digits.padEnd(32, '0'), digits.padEnd(32, 'f')]
 }
 
-/** The operations of an order, and further ones by their ids, in the order in which they were recorded. */
+/** The operations of an order, those that these events queued, and further ones by their ids, oldest first. */
 export async function operationsAbout(
   db: Database,
-  about: { readonly orderId: string | null; readonly ids: readonly string[] },
+  about: {
+    readonly orderId: string | null
+    readonly ids: readonly string[]
+    readonly eventKeys?: readonly string[]
+  },
   sequenced: Sequenced,
 ): Promise<OperationRecord[]> {
-  if (about.orderId === null && about.ids.length === 0) return []
-  const rows = await queryView(db, operationView, {
-    text: `select * from (
-        (${selectOperations(db.schema)} where t.order_id = $1 order by t.sequence desc limit ${shownOperations})
+  const { orderId, ids, eventKeys = [] } = about
+  if (orderId === null && ids.length + eventKeys.length === 0) return []
+  const s = db.schema
+  const rows = await queryView(db, queuedOperation, {
+    text: `select c.*, ${queuedBySql(s)} as queued_by from (
+        (${selectOperations(s)} where t.order_id = $1 order by t.sequence desc limit ${shownOperations})
         union all
-        (${selectOperations(db.schema)} where t.operation_id = any ($2::uuid[])
+        (${selectOperations(s)} where t.operation_id = any ($2::uuid[] || array(${queuedSql(s, '$3')} limit ${shownOperations}))
           and ($1::text is null or t.order_id is distinct from $1))
       ) c order by c.sequence`,
-    values: [about.orderId, about.ids],
+    values: [orderId, ids, eventKeys],
   })
   const tries = await readAttempts(db, rows)
   const views = await markBlocked(db, rows, sequenced)
   return views.map((view) => ({ ...view, tries: tries.get(view.operation_id) ?? [] }))
+}
+
+/** Selects the ids of the operations that the handlers and hooks of these events queued, the newest event's first. */
+export function queuedSql(s: string, eventKeys: string): string {
+  return `select operation_id from ${s}operation_events where event_key = any (${eventKeys}::bigint[]) order by event_key desc`
+}
+
+function queuedBySql(s: string): string {
+  return `(select json_build_object('source', concat_ws(':', n.provider, n.provider_account, n.environment),
+      'event_id', e.event_id, 'event_type', e.event_type)
+    from ${s}inbox_events e join ${s}sources n using (source_id) where e.event_key = coalesce(
+      (select event_key from ${s}ledger_decisions where decision_id = c.decision_id),
+      (select event_key from ${s}operation_events where operation_id = c.operation_id)))`
 }
 
 async function readAttempts(
@@ -128,11 +148,11 @@ export type Sequenced = ReadonlySet<string>
 export const noneInSequence: Sequenced = new Set()
 
 /** Sets `blocked_by` to the first unfinished operation of the same order and destination. */
-export async function markBlocked(
+export async function markBlocked<Operation extends OperationView>(
   db: Database,
-  operations: readonly OperationView[],
+  operations: readonly Operation[],
   sequenced: Sequenced,
-): Promise<OperationView[]> {
+): Promise<Operation[]> {
   // An operation that is being sent, or that needs an operator, does not wait for another.
   const waiting = operations.filter(
     (each) =>

@@ -36,7 +36,9 @@ export function operationEntries(operation: OperationRecord): TimelineEntry[] {
     }
   })
   if (operation.decision_id !== null) return called
-  return [entry('recorded', at, `operation ${name} was recorded`, [id]), ...called]
+  const by = operation.queued_by
+  const cause = by === null ? [] : [`by ${by.event_type} ${by.event_id}`]
+  return [entry('recorded', at, `operation ${name} was recorded`, [id, ...cause]), ...called]
 }
 
 /** The operation of a billing action is also `sent` if the action was not carried out. Then this says why. */

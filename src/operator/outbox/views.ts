@@ -68,7 +68,13 @@ export const operationView = z.strictObject({
 })
 export type OperationView = View<typeof operationView>
 
-export type OperationRecord = OperationView & { readonly tries: readonly AttemptView[] }
+export const queuedOperation = operationView.extend({
+  /** The event that queued it. Null if none is known, as before release 0.11.0 or after the event has expired. */
+  queued_by: z.strictObject({ source: text, event_id: text, event_type: text }).nullable(),
+})
+
+export const operationRecord = queuedOperation.extend({ tries: z.array(attemptView) })
+export type OperationRecord = View<typeof operationRecord>
 
 export const nextStepView = z.strictObject({
   /** Null if nothing happens automatically. */
@@ -79,8 +85,7 @@ export const nextStepView = z.strictObject({
 })
 export type NextStep = View<typeof nextStepView>
 
-export const operationDetail = operationView.extend({
-  tries: z.array(attemptView),
+export const operationDetail = operationRecord.extend({
   next: nextStepView,
   promise_text: text,
 })

@@ -67,6 +67,7 @@ const records = select(...recordTables)
 /** Operations without their requests, attempts without what was answered. */
 const operations: readonly Right[] = [
   ...select('outbox_operations', 'outbox_attempts', 'outbox_destinations', 'outbox_wakes'),
+  ...select('operation_events'),
   ...onTables({
     outbox_answers: 'select (attempt_id, outcome, status, error, receipt, late, answered_at)',
     outbox:
@@ -223,6 +224,7 @@ const worker: readonly Right[] = [
     outbox_operations:
       'update (state, key_generation, attempts, calls, lookups, flagged, next_attempt_at, first_attempt_at, uncertain_since, lease, leased_until, leased_by, receipt, last_error, finished_at)',
     outbox_requests: 'insert (operation_id, request)',
+    operation_events: 'insert',
     outbox_attempts: 'insert (operation_id, number, kind, key_generation, lease, dispatcher)',
     outbox_answers: 'insert (attempt_id, outcome, status, error, answer, late, receipt)',
     outbox_destinations:
@@ -273,7 +275,7 @@ const consoleRights: readonly Right[] = [
 /** Finds an event or an operation and reads its body, which is recorded. */
 const privacy: readonly Right[] = [
   ...select('migrations', 'sources', 'inbox_events', 'webhook_inbox', 'payload_reads'),
-  ...select('outbox_operations', 'outbox_attempts', 'operation_reads'),
+  ...select('outbox_operations', 'outbox_attempts', 'operation_events', 'operation_reads'),
   ...onTables({ installation: 'select (one_row, installation_id, environment, created_at)' }),
   ...execute('read_payload(bigint, text, text)', 'payload_state()'),
   ...onTables({

@@ -60,18 +60,12 @@ const operationColumns: readonly Column<Operation>[] = [
   { head: 'Added', align: 'end', cell: ({ created_at: at }) => <Moment at={at} /> },
 ]
 
-/** The calls that they asked for. */
-export function Operations({
-  operations,
-  none,
-}: {
-  operations: readonly Operation[]
-  none: string
-}): ReactNode {
+/** Without any it shows nothing, because earlier releases did not record which event queued an operation. */
+export function Operations({ operations }: { operations: readonly Operation[] }): ReactNode {
+  if (operations.length === 0) return null
   return (
     <Rows
       title="Operations"
-      none={none}
       columns={operationColumns}
       rows={operations}
       keyOf={({ operation_id: id }) => id}

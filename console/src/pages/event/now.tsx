@@ -28,6 +28,18 @@ interface Told {
 function told(record: EventRecord): Told {
   const { event, head, decisions } = record
   const final = decisions.find((decision) => decision.final)
+  const failed = record.operations.filter(({ next }) => next.asks).length
+  if (failed > 0 && final?.kind !== 'contradicted' && event.state === 'processed')
+    return {
+      tone: 'warn',
+      icon: 'alert',
+      text: (
+        <strong>
+          It was processed, but {failed} of its operations {failed === 1 ? 'needs' : 'need'}{' '}
+          attention.
+        </strong>
+      ),
+    }
   switch (event.state) {
     case 'dead':
       return {

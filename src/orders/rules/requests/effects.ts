@@ -26,13 +26,15 @@ interface Added<Type extends keyof RequestFacts> {
   readonly order: string
   readonly data: RequestFacts[Type]
   readonly ledger: OrderLedger | undefined
+  readonly eventKey: bigint
 }
 
 export function requestEffects(setup: OrdersSetup): Record<keyof RequestFacts, EffectOptions> {
   const effect = (write: (setup: OrdersSetup, added: never) => Promise<void>): EffectOptions => ({
     apply(input) {
-      const { db, order, effect: fact, ledger } = input as BuiltInApplyInput
+      const { db, order, effect: fact, ledger, event } = input as BuiltInApplyInput
       return write(setup, {
+        eventKey: event.key,
         tx: appExecutor(db),
         order: order.id,
         data: fact.data,
@@ -70,7 +72,7 @@ async function send(setup: OrdersSetup, added: Added<'requestPlan'>): Promise<vo
 /** Returns the operation's id, or null if the payment's source cannot make the request. */
 async function sendTo(
   { schema: s, sources, nameOf }: OrdersSetup,
-  { tx, order, data: { name: key, kind, rowHash }, ledger }: Added<'requestPlan'>,
+  { tx, order, data: { name: key, kind, rowHash }, ledger, eventKey }: Added<'requestPlan'>,
   { source, ...target }: Target,
 ): Promise<string | null> {
   const [found] = await tx.query<StoredSource & { installation: string }>({
@@ -109,6 +111,7 @@ async function sendTo(
     promise: 'once',
     windowMs,
     trace: null,
+    eventKey,
   })
   return operationId
 }
