@@ -4,7 +4,7 @@ import type { StartConfig } from './start-config.ts'
 
 /** The fence of one configuration. */
 export function fenceOf(
-  { sources, destinations, findings, reconcile, fenceFile }: StartConfig,
+  { sources, destinations, findings, reconcile, fenceFile, environment }: StartConfig,
   parts: Pick<FenceParts, 'db' | 'signals' | 'installationId'>,
 ): Fence {
   return new Fence({
@@ -18,5 +18,6 @@ export function fenceOf(
       knowsForMs: contract.idempotency === 'none' ? 0 : contract.retentionMs,
     })),
     file: fenceFile,
+    isTest: environment === 'test',
   })
 }

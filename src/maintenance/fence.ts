@@ -11,6 +11,7 @@ import { recordAction } from '../ledger/operator-actions.ts'
 import {
   identityColumns,
   identityOf,
+  isCopyOf,
   type DatabaseIdentity,
 } from '../postgres/database-identity.ts'
 import type { Database, Executor, Statement } from '../postgres/executor.ts'
@@ -37,6 +38,8 @@ export interface FenceParts {
   readonly destinations: readonly { readonly name: string; readonly knowsForMs: number }[]
   /** Where what was confirmed is kept outside of the database; null: only in this process. */
   readonly file: string | null
+  /** In the test environment, a copy of a template is a new start and no restore. */
+  readonly isTest?: boolean
 }
 
 /** Something that a look found. */
@@ -199,7 +202,10 @@ export class Fence {
     const changed = identityParts.filter(
       (part) => here[part] !== null && here[part] !== newest[part],
     )
-    if (changed.some((part) => newest[part] !== null)) return this.#record(at, newest)
+    // A test suite copies its seeded database for each test, and no real money is at stake there.
+    const isTestCopy = this.#parts.isTest === true && !lost && isCopyOf(newest, here)
+    if (!isTestCopy && changed.some((part) => newest[part] !== null))
+      return this.#record(at, newest)
     // A part that was unknown when the incarnation was recorded is compared from now on.
     if (changed.length > 0) await this.#name(newest, here)
     // one that this process has not seen yet was written down after its last look, by whoever noticed first
@@ -214,7 +220,7 @@ export class Fence {
     const { db } = this.#parts
     await db.query({
       text: `update ${db.schema}incarnations set system_identifier = coalesce(system_identifier, $2),
-        timeline = coalesce(timeline, $3::bigint), storage = coalesce(storage, $4) where incarnation_id = $1::uuid`,
+        timeline = coalesce(timeline, $3::bigint), storage = coalesce($4, storage) where incarnation_id = $1::uuid`,
       values: [id, here.systemIdentifier, here.timeline, here.storage],
     })
   }

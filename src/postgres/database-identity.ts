@@ -19,3 +19,13 @@ export async function identityOf(
   })
   return identity as DatabaseIdentity
 }
+
+/**
+ * Whether `here` was created with the other database as its template. That changes only the database's id, which is
+ * the first part of `storage`. A restored dump also has new tables.
+ */
+export function isCopyOf(template: DatabaseIdentity, here: DatabaseIdentity): boolean {
+  const withoutDatabase = ({ systemIdentifier, timeline, storage }: DatabaseIdentity): string =>
+    [systemIdentifier, timeline, storage?.replace(/^\d+/, '')].join()
+  return withoutDatabase(template) === withoutDatabase(here)
+}
