@@ -157,7 +157,7 @@ export class HookledgerParts {
       features.push((await load(import('./billing/feature.ts'))).billingFeature(this))
     if (orders !== null)
       features.push((await load(import('./orders/feature.ts'))).ordersFeature(orders, this))
-    if (which === 'all' && (billing ?? orders) !== null)
+    if (which === 'all')
       features.push((await load(import('./takings/feature.ts'))).takingsFeature(this.config))
     return features
   }

@@ -26,6 +26,7 @@ export const findingLabels = new Map([
   ["access_unpaid","access without payment"],
   ["access_missing","paid, but no access"],
   ["balance_unbacked","balance without payment"],
+  ["delivery_unmatched","delivery by hand without its sale"],
 ])
 export const noteKinds: readonly string[] = ["credit_debt"]
 export type Api = { [Name in keyof Requests]: Requests[Name] & Responses[Name] }
@@ -1221,6 +1222,7 @@ interface Requests {
        */
       sales: string[]
       undo?: boolean
+      unknown?: boolean
       reason: string
     }
   }
@@ -4187,6 +4189,7 @@ interface Responses {
   'POST /takings/delivered': {
     answer: {
       sales: string[]
+      notes: string[]
     }
   }
   'POST /takings/mark': {

@@ -1,4 +1,4 @@
-/** The kind of finding that takings open. */
+/** The kinds of finding that takings open. */
 import { findingMaker, type FindingMaker, type KindTable } from '../workflow/kinds/kind.ts'
 
 /** What each check of the view `takings_verdicts` says in a finding. */
@@ -19,7 +19,9 @@ function kindOf({ lines }: Readonly<Record<string, unknown>>): string {
   return /\bpayment /.test(String(lines)) ? 'payment' : (/^\w+/.exec(String(lines))?.[0] ?? 'sum')
 }
 
-export const takingsFindingKinds: KindTable<'unexplained_money'> = {
+type TakingsKind = 'unexplained_money' | 'delivery_unmatched'
+
+export const takingsFindingKinds: KindTable<TakingsKind> = {
   unexplained_money: {
     class: 'contradiction',
     severity: 'high',
@@ -39,6 +41,30 @@ export const takingsFindingKinds: KindTable<'unexplained_money'> = {
     unserved: 'the provider has money that the ledger does not explain',
     isUnservedDespiteAccess: true,
   },
+  delivery_unmatched: {
+    class: 'contradiction',
+    severity: 'high',
+    repairs: null,
+    label: 'delivery by hand without its sale',
+    meaning:
+      'A day after an id was [marked as delivered by hand](takings.md#deliver-a-sale-by-hand), no payment has matched it. It opens at once if the sale was paid after that answer, or was delivered despite it.',
+    cause: ({ found }) => `{sale} was marked as delivered by hand, but ${mismatchOf(found)}.`,
+    advice({ found }) {
+      const command = 'hookledger payments delivered SALE'
+      if (found === 'delivered')
+        return 'Take back from the buyer what they have twice, and then dismiss this.'
+      if (found === 'later')
+        return `If you have served this buyer, run ${command} again. If you meant another sale, name that one first, and then run ${command} --undo. An order is then fulfilled, and a sale of billing shows in the preview of hookledger billing sync.`
+      return `Look up the buyer’s payment at the provider. If it has another id, mark that one as delivered first. Then, or if there is none, run ${command} --undo.`
+    },
+  },
 }
 
-export const finding: FindingMaker<'unexplained_money'> = findingMaker(takingsFindingKinds)
+function mismatchOf(found: unknown): string {
+  if (found === 'delivered') return 'Hookledger has delivered it too'
+  return found === 'later'
+    ? 'it was paid only afterwards, and its buyer has received nothing from Hookledger'
+    : 'no payment has matched it'
+}
+
+export const finding: FindingMaker<TakingsKind> = findingMaker(takingsFindingKinds)

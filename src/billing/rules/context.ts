@@ -78,6 +78,9 @@ function cutoverSql(s: string, workflow: string): string {
     from ${s}workflow_versions where workflow = ${workflow})`
 }
 
+/** An owner may name a checkout by the invoice that is its receipt, or an invoice by any of its payments. */
+const saleNames = `array(select n ->> 'value' from jsonb_array_elements(k.names) n where n ->> 'kind' in ('invoice', 'payment_intent'))`
+
 const isRunning = 'other.retired_at is null'
 /**
  * An app that runs no worker falls silent like a version that was rolled back, although it still spends
@@ -131,7 +134,7 @@ function contextSql(s: string, shared: BillingSetup['sharedNames']): string {
           and b.name = n ->> 'value' and b.order_id is not null offset 0)) as "freeNames",
       exists (select from ${s}ledger_payments p
         where p.source_id = paid.source and p.payment_id = k.payment and p.order_id <> k.own offset 0) as "isPaymentTaken",
-      ${isDeliveredSql(s, `split_part(k.own, ':', 1)`, `array[split_part(k.own, ':sale:', 2), k.payment]`)} as "isDeliveredByHand",
+      ${isDeliveredSql(s, `split_part(k.own, ':', 1)`, `array[split_part(k.own, ':sale:', 2), k.payment] || ${saleNames}`)} as "isDeliveredByHand",
       (select p.order_id from ${s}ledger_payments p where p.source_id = paid.source and p.payment_id = k.payment and p.order_id <> k.own
         and (select bool_and(e.effect_type = 'sale' and e.data ->> 'record' = 'checkout.session') filter (where e.effect_type in ('sale', 'item'))
             or bool_and(e.effect_type = 'sale' and e.data @> '{"isAdHoc": true}') from ${s}fulfillment_effects e

@@ -8,6 +8,7 @@ import {
   type SaleToConfirm,
 } from '../../operator/takings/confirm.ts'
 import { listDelivered, markDelivered, undoDelivered } from '../../operator/takings/delivered.ts'
+import { handlerNotes } from '../../operator/takings/still-handled.ts'
 import { findDeclined, listLines, type TakingsLine } from '../../operator/takings/lines.ts'
 import { moneyText } from '../../health/causes/cause.ts'
 import { printable, printableData } from '../../observe/printable.ts'
@@ -177,9 +178,10 @@ const deliveredCommand: CommandDef = databaseCommand(
   'Record that you have served buyers by hand, so that nothing delivers to them again',
   {
     sale: optionalPositional(
-      'Ids of sales, payments or orders, separated by commas (default: list the recorded ones)',
+      'Ids of checkouts, payments, invoices or rows, separated by commas (default: list the recorded ones)',
     ),
     undo: flag('Take the answer back'),
+    unknown: flag('Accept an id that nothing knows yet, as when its webhook was lost'),
     limit: limitArg,
     reason: option('Reason for the audit log (default: the command)'),
     actor: byArgs.actor,
@@ -194,8 +196,15 @@ const deliveredCommand: CommandDef = databaseCommand(
       )
     const ids = idsIn(args.sale)
     if (ids.length === 0) throw usageError('give the id of at least one sale')
-    const sales = await (undo ? undoDelivered : markDelivered)(parts, ids, { reason, actor })
-    out.result({ sales }, () => (sales.length > 0 ? deliveredText(sales, undo) : 'nothing changed'))
+    const by = { reason, actor }
+    const sales = await (undo
+      ? undoDelivered(parts, ids, by)
+      : markDelivered(parts, ids, by, args.unknown))
+    const notes = undo ? [] : await handlerNotes(parts, [...ids, ...sales])
+    out.result({ sales, notes }, () =>
+      sales.length > 0 ? deliveredText(sales, undo) : 'nothing changed',
+    )
+    for (const note of notes) out.note(printable(note))
   },
 )
 

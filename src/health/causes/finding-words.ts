@@ -55,6 +55,7 @@ const plainReasons: Readonly<Record<string, string>> = {
   renewal_declined:
     'creates declined a paid renewal, because it lacks the metadata of its checkout.',
   fulfilled_without_items: 'A payment was fulfilled before its checkout or invoice appeared.',
+  delivery_unmatched: 'An id that was marked as delivered by hand does not fit what was paid.',
   usage_mismatch:
     'The provider has other usage than the app reported, or nothing collects its invoice.',
   usage_late: 'Usage had not reached the provider an hour after its period.',

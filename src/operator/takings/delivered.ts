@@ -4,35 +4,70 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { z } from 'zod'
 import { HookledgerError } from '../../core/errors.ts'
 import type { ActReason } from '../../core/recorded-text.ts'
-import { injectEvents } from '../../inbox/inject.ts'
+import { groupBy } from '../../core/group-by.ts'
+import { injectEvents, type NewEvent } from '../../inbox/inject.ts'
 import { storeDeliveries, type HandDelivery } from '../../ledger/hand-deliveries.ts'
 import { insertActions } from '../../ledger/operator-actions.ts'
 import { commandEvent } from '../../orders/rules/route/read-report.ts'
 import type { HookledgerParts } from '../../parts.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
+import { databaseNow } from '../../reconciliation/provider/sources.ts'
+import {
+  coveredUntilMs,
+  ordersOf,
+  wasAlsoDelivered,
+  type NamedOrder,
+} from '../../takings/by-hand/ledger.ts'
+import { notFound } from '../shared/errors.ts'
 import { flag, text, time, type View } from '../shared/columns.ts'
 import { idText, reasonText } from '../shared/inputs.ts'
 import { actionRoute, readRoute, type ApiRoute } from '../shared/route.ts'
 import { recount } from './confirm.ts'
-import { findDelivery, ordersOf } from './find-delivery.ts'
+import { findDelivery } from './find-delivery.ts'
+import { handlerNotes } from './still-handled.ts'
 
-/** Returns the sales that changed. One wrong id changes none. @throws HookledgerError HKL_NOT_FOUND or HKL_TAKINGS_INVALID */
+/**
+ * Returns the sales that changed. One wrong id changes none.
+ *
+ * @param acceptsUnknown whether an id may be one that nothing knows yet
+ * @throws HookledgerError HKL_NOT_FOUND or HKL_TAKINGS_INVALID
+ */
 export async function markDelivered(
   parts: HookledgerParts,
   ids: readonly string[],
   by: ActReason,
+  acceptsUnknown: boolean = false,
 ): Promise<string[]> {
+  const db = parts.database()
   const deliveries: HandDelivery[] = []
   for (const id of ids) {
-    const { refusal, ...found } = await findDelivery(parts.database(), id)
+    const { refusal, isUnknown, ...found } = await findDelivery(parts.config, db, id)
     if (refusal)
       throw new HookledgerError(
         'HKL_TAKINGS_INVALID',
         `${id} cannot be marked as delivered, because ${refusal}: nothing was changed`,
       )
-    deliveries.push(found)
+    if (isUnknown && !acceptsUnknown)
+      throw notFound(
+        `${noSuchSale(id)}: check the id, and if its webhook has not arrived, repeat this with --unknown`,
+      )
+    deliveries.push(...found.deliveries)
   }
-  return setDelivered(parts, deliveries, true, by)
+  const sales = await setDelivered(parts, deliveries, true, by)
+  for (const each of deliveries.filter(({ sale }) => sales.includes(sale)))
+    if (await wasAlsoDelivered(db.schema, db, [each]))
+      throw new HookledgerError(
+        'HKL_TAKINGS_INVALID',
+        `your answer is stored, but Hookledger delivered ${each.sale} while you gave it: its buyer has been served twice`,
+      )
+  // A payment that is made after this returns must be later than the answer's limit.
+  const limitMs = Math.max(0, ...deliveries.map(({ untilMs }) => untilMs ?? 0))
+  if (limitMs > 0) await sleep(Math.min(1000, Math.max(0, limitMs - Number(await databaseNow(db)))))
+  return sales
+}
+
+function noSuchSale(id: string): string {
+  return `there is no sale or order ${JSON.stringify(id.slice(0, 100))}, so nothing was changed`
 }
 
 /** Afterwards each sale is treated as if it had never been marked. @throws HookledgerError HKL_NOT_FOUND */
@@ -42,7 +77,12 @@ export async function undoDelivered(
   by: ActReason,
 ): Promise<string[]> {
   const deliveries: HandDelivery[] = []
-  for (const id of ids) deliveries.push(await findDelivery(parts.database(), id))
+  for (const id of ids) {
+    const found = await findDelivery(parts.config, parts.database(), id, true)
+    if (found.isUnknown)
+      throw notFound(`${noSuchSale(id)}: "hookledger payments delivered" lists the answers`)
+    deliveries.push(...found.deliveries)
+  }
   return setDelivered(parts, deliveries, false, by)
 }
 
@@ -55,11 +95,23 @@ export async function setDelivered(
 ): Promise<string[]> {
   const db = parts.database()
   const s = db.schema
-  const outdated = async (on: Pick<Executor, 'query'>): ReturnType<typeof ordersOf> =>
-    (await ordersOf(s, on, deliveries)).filter(
-      ({ byHand }) => byHand === (isDelivered ? null : true),
-    )
-  const { sales, events } = await db.transaction(async (tx) => {
+  const told = new Set<string>()
+  const events: NewEvent[] = []
+  /** Returns the orders that do not show the answer yet, and gives each an event once. */
+  const tell = async (on: Pick<Executor, 'query'>): Promise<NamedOrder[]> => {
+    const orders = await outdatedOrders(s, on, deliveries, isDelivered, told)
+    const action = isDelivered ? 'review' : 'undelivered'
+    const commands = orders
+      .filter(({ id }) => !told.has(id))
+      .map(({ id: order, sourceId }) => ({
+        sourceId,
+        event: commandEvent({ order, action }, randomUUID()),
+      }))
+    events.push(...(await injectEvents(on, s, commands, 'confirm')))
+    for (const { id } of orders) told.add(id)
+    return orders
+  }
+  const sales = await db.transaction(async (tx) => {
     // A run of takings must not derive its questions from the earlier answer.
     await tx.query({ text: `select from ${s}takings_sources order by source for update` })
     const sales = await (isDelivered ? store : remove)(s, tx, deliveries)
@@ -67,16 +119,13 @@ export async function setDelivered(
       text: `${insertActions(s)} select 'takings delivered', 'order:' || sale, $2, $3, jsonb_build_object('undo', $4::boolean) from unnest($1::text[]) sale`,
       values: [sales, by.reason, by.actor, !isDelivered],
     })
-    const action = isDelivered ? 'review' : 'undelivered'
-    const commands = (await outdated(tx)).map(({ id: order, sourceId }) => ({
-      sourceId,
-      event: commandEvent({ order, action }, randomUUID()),
-    }))
-    return { sales, events: await injectEvents(tx, s, commands, 'confirm') }
+    await tell(tx)
+    return sales
   })
+  if (isDelivered && deliveries.length > 0) await awaitEarlierDecisions(db).then(() => tell(db))
   for (const until = performance.now() + decisionMs; events.length > 0; await sleep(100)) {
     await parts.workOff(events.map(({ eventKey }) => eventKey))
-    const [order] = await outdated(db)
+    const [order] = await tell(db)
     if (order === undefined) break
     if (performance.now() > until)
       throw new HookledgerError(
@@ -90,6 +139,55 @@ export async function setDelivered(
 
 /** How long to wait for an order that a worker or the app has locked. */
 const decisionMs = 10_000
+
+async function outdatedOrders(
+  s: string,
+  on: Pick<Executor, 'query'>,
+  deliveries: readonly HandDelivery[],
+  isDelivered: boolean,
+  told: ReadonlySet<string>,
+): Promise<NamedOrder[]> {
+  // An order that loses its hold may get another, so it is told but not waited for.
+  if (!isDelivered)
+    return (await ordersOf(s, on, deliveries)).filter(
+      ({ id, byHand, wasPaidLater }) => byHand === true || (wasPaidLater && !told.has(id)),
+    )
+  const outdated: NamedOrder[] = []
+  for (const [untilMs, alike] of groupBy(deliveries, (each) => String(coveredUntilMs([each]))))
+    for (const order of await ordersOf(s, on, alike))
+      if (
+        order.isPaid &&
+        order.byHand === null &&
+        (order.madeMs ?? Number.MAX_VALUE) < Number(untilMs)
+      )
+        outdated.push(order)
+  return outdated
+}
+
+/**
+ * Waits for the transactions that may have looked for the answer before it was stored. Each holds a lock on its table
+ * until it ends. One without an id has written nothing, such as a backup's.
+ */
+async function awaitEarlierDecisions(db: Database): Promise<void> {
+  const running = async (): Promise<string[]> => {
+    const rows = await db.query<{ id: string }>({
+      text: `select virtualtransaction as id from pg_locks group by 1 having bool_or(locktype = 'transactionid')
+        and bool_or(relation = $1::regclass and database = (select oid from pg_database where datname = current_database()))`,
+      values: [`${db.schema}hand_deliveries`],
+    })
+    return rows.map(({ id }) => id)
+  }
+  const until = performance.now() + decisionMs
+  for (let earlier = await running(); earlier.length > 0;) {
+    if (performance.now() > until)
+      throw new HookledgerError(
+        'HKL_TAKINGS_INVALID',
+        'your answer is stored, but a worker that began before it has not finished: answer again to learn whether it delivered the sale',
+      )
+    await sleep(50)
+    earlier = (await running()).filter((id) => earlier.includes(id))
+  }
+}
 
 async function store(
   s: string,
@@ -137,7 +235,8 @@ export async function listDelivered(
   limit: number,
 ): Promise<View<typeof deliveredSale>[]> {
   const rows = await db.query<{ sale: string; at: string }>({
-    text: `select sale, to_json(marked_at) #>> '{}' as at from ${db.schema}hand_deliveries where object_id = sale order by marked_at desc, sale limit $1`,
+    text: `select sale, to_json(min(marked_at)) #>> '{}' as at from ${db.schema}hand_deliveries where object_id = sale
+      group by sale order by min(marked_at) desc, sale limit $1`,
     values: [limit],
   })
   return rows.map(({ sale, at }) => ({ sale, marked_at: new Date(at).toISOString() }))
@@ -157,13 +256,17 @@ export const deliveredRoutes: readonly ApiRoute[] = [
       body: z.strictObject({
         sales: z.array(idText).min(1).max(100),
         undo: flag.optional(),
+        /** Accepts an id that nothing knows yet. */
+        unknown: flag.optional(),
         reason: reasonText,
       }),
-      /** Those that changed. */
-      answer: z.strictObject({ sales: z.array(text) }),
+      /** `sales` are those that changed, and `notes` name the handlers that still run for them. */
+      answer: z.strictObject({ sales: z.array(text), notes: z.array(text) }),
     },
-    handle: async ({ parts }, { body: { sales, undo }, by }) => ({
-      sales: await (undo ? undoDelivered : markDelivered)(parts, sales, by),
-    }),
+    handle: async ({ parts }, { body: { sales, undo, unknown }, by }) => {
+      if (undo) return { sales: await undoDelivered(parts, sales, by), notes: [] }
+      const changed = await markDelivered(parts, sales, by, unknown)
+      return { sales: changed, notes: await handlerNotes(parts, [...sales, ...changed]) }
+    },
   }),
 ]

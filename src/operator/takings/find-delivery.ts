@@ -3,54 +3,15 @@ import { HookledgerError } from '../../core/errors.ts'
 import { orderScope, scopeSql, type HandDelivery } from '../../ledger/hand-deliveries.ts'
 import { ordersWorkflowName } from '../../orders/rules/options/options.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
+import { databaseNow } from '../../reconciliation/provider/sources.ts'
+import { expectedIds, hasRandomIds, scopesOf } from '../../takings/by-hand/id-forms.ts'
+import { ordersOf, recordedDeliveries, type NamedOrder } from '../../takings/by-hand/ledger.ts'
+import { eventsNaming, fetchIds, linkedIds } from '../../takings/by-hand/trace.ts'
+import type { TakingsConfig } from '../../takings/coverage.ts'
 import { notFound } from '../shared/errors.ts'
 import { listLines } from './lines.ts'
 
 type Sql = Pick<Executor, 'query'>
-
-export interface NamedOrder {
-  readonly id: string
-  readonly sourceId: number
-  readonly state: string
-  /** Null unless it is fulfilled. */
-  readonly byHand: boolean | null
-}
-
-/** The app's orders of these deliveries. */
-export function ordersOf(
-  s: string,
-  tx: Sql,
-  deliveries: readonly HandDelivery[],
-): Promise<NamedOrder[]> {
-  const named = deliveries.flatMap(({ scope, sale, objects }) =>
-    [sale, ...objects].map((id) => ({ scope, id })),
-  )
-  return tx.query<NamedOrder>({
-    text: `with named as (select * from jsonb_to_recordset($1::text::jsonb) k(scope text, id text))
-      select o.order_id as id, o.state, o.source_id as "sourceId",
-        (select e.data ? 'byHand' from ${s}fulfillment_effects e where e.order_id = o.order_id and e.effect_type = 'fulfillment'
-          and not exists (select from ${s}fulfillment_effects x
-            where (x.order_id, x.effect_type, x.effect_reference) = (e.order_id, 'fulfillment:reversed', e.effect_reference))) as "byHand"
-      from ${s}orders o where o.workflow = '${ordersWorkflowName}' and o.order_id = any (array(
-        select id from named union select p.order_id from named k join ${s}sources n on n.provider = k.scope
-        cross join lateral (select order_id from ${s}ledger_payments where source_id = n.source_id and payment_id = k.id offset 0) p))
-      order by 1`,
-    values: [JSON.stringify(named)],
-  })
-}
-
-/** The recorded deliveries whose rows, taken together, meet this SQL condition. */
-export function recordedDeliveries(
-  s: string,
-  tx: Sql,
-  having: string,
-  values: (string | string[])[],
-): Promise<HandDelivery[]> {
-  return tx.query<HandDelivery>({
-    text: `select scope, sale, array_agg(object_id) as objects from ${s}hand_deliveries group by 1, 2 having ${having} order by 1, 2`,
-    values,
-  })
-}
 
 /** The skipped sales `k` that meet this SQL condition. */
 export function skippedDeliveries(
@@ -74,36 +35,132 @@ interface Found extends HandDelivery {
 const served = 'Hookledger has delivered it'
 const unpaid = 'none of its money is kept'
 
-/** Accepts an order's id, or any id of a sale. @throws HookledgerError HKL_NOT_FOUND */
-export async function findDelivery(db: Database, id: string): Promise<Found> {
+export interface Named {
+  /** What to store or to remove. An id of unknown origin has one for each scope that it could be from. */
+  readonly deliveries: readonly HandDelivery[]
+  readonly refusal?: string | undefined
+  /** Neither the ledger, a stored event, a row nor a provider knows the id. */
+  readonly isUnknown?: boolean
+}
+
+/** Accepts the id of an order or a row, or any id of a sale. @throws HookledgerError HKL_NOT_FOUND or HKL_TAKINGS_INVALID */
+export async function findDelivery(
+  config: TakingsConfig,
+  db: Database,
+  given: string,
+  isUndo: boolean = false,
+): Promise<Named> {
   const s = db.schema
-  const [own] = await ordersOf(s, db, [{ scope: orderScope, sale: id, objects: [] }])
-  const sale = own ? undefined : ((await listedSale(db, id)) ?? (await unlistedSale(db, id)))
+  const row = await findRow(config, db, given)
+  const id = row.exists ? row.id : given
+  const ofOrder = (sale: string): HandDelivery => ({ scope: orderScope, sale, objects: [] })
+  const [own] = await ordersOf(s, db, [ofOrder(id)])
+  const known = own ? undefined : await recordedSale(db, id)
+  const traced = own || known || row.exists ? undefined : await tracedSale(config, db, id)
+  const sale = known ?? traced
   const [order, other] = sale ? await ordersOf(s, db, [sale]) : [own]
   if (other !== undefined)
     throw new HookledgerError(
       'HKL_TAKINGS_INVALID',
       `${id} belongs to several orders, such as ${other.id}: name the order`,
     )
-  const ids = [id, sale?.sale ?? id, order?.id ?? id]
-  const [recorded] = await recordedDeliveries(s, db, 'bool_or(object_id = any ($1::text[]))', [ids])
-  if (recorded !== undefined && order?.byHand !== false) return recorded
-  if (order !== undefined)
-    return { scope: orderScope, sale: order.id, objects: [], refusal: refusalOf(order) }
-  if (sale === undefined)
-    throw notFound(
-      `there is no sale or order ${JSON.stringify(id.slice(0, 100))}, so nothing was changed: run "hookledger reconcile", with --from if it is older than 30 days`,
-    )
+  const ids = [
+    id,
+    row.id,
+    sale?.sale ?? id,
+    order?.id ?? id,
+    ...(order?.names ?? []),
+    ...(traced?.objects ?? []),
+  ]
+  const recorded = await recordedDeliveries(s, db, 'bool_or(object_id = any ($1::text[]))', [ids])
+  if (recorded.length > 0 && (isUndo || order?.byHand !== false)) {
+    // The owner has now seen the payment, so the answer covers it whenever it was made.
+    const isSeen = order?.isPaid ?? known !== undefined
+    const isOwn = ({ scope }: HandDelivery): boolean => scope === sale?.scope
+    return {
+      deliveries: recorded.map((each) => ({
+        ...each,
+        objects: [...each.objects, ...(isOwn(each) ? (traced?.objects ?? []) : [])],
+        ...(isSeen && { untilMs: null }),
+      })),
+    }
+  }
+  if (order?.isPaid) return { deliveries: [ofOrder(order.id)], refusal: refusalOf(order) }
+  if (sale === undefined) {
+    const isUnknown = own === undefined && !row.exists
+    const scopes = isUnknown ? scopesOf(config, row.id) : [orderScope]
+    if (scopes.length === 0)
+      throw notFound(
+        `${JSON.stringify(id.slice(0, 100))} cannot be the id of one of your sales, so nothing was changed: give ${expectedIds(config)}`,
+      )
+    const early = scopes.map((scope) => ({
+      scope,
+      sale: scope === orderScope ? row.id : id,
+      objects: [],
+    }))
+    return { isUnknown, deliveries: await Promise.all(early.map((each) => unrecorded(db, each))) }
+  }
   const [asked] = await skippedDeliveries(s, db, '(objects || sale) && $1::text[]', [
     sale.sale,
     ...sale.objects,
   ])
-  return { ...sale, ...asked, objects: [sale.sale, ...sale.objects, ...(asked?.objects ?? [])] }
+  const { refusal, ...found } = { ...sale, ...asked }
+  const objects = [sale.sale, ...sale.objects, ...(asked?.objects ?? [])]
+  return { deliveries: [{ ...found, objects }], refusal }
 }
 
 function refusalOf({ byHand, state }: NamedOrder): string | undefined {
   if (byHand !== null) return byHand ? undefined : served
-  return ['held', 'partly_paid', 'disputed'].includes(state) ? undefined : `its order is ${state}`
+  return ['refunded', 'lost'].includes(state) ? `its order is ${state}` : undefined
+}
+
+/** A broken `rows` query may be why the sale fails, so its error only leaves the row unknown. */
+async function findRow(
+  { orders }: TakingsConfig,
+  db: Database,
+  given: string,
+): Promise<{ id: string; exists: boolean }> {
+  if (!orders?.rows.hasTable) return { id: given, exists: false }
+  const { rows } = orders
+  return db
+    .transaction(async (tx) => {
+      await rows.shape(tx)
+      const id = rows.canonical(given)
+      return { id, exists: (await rows.read(tx, [id])).has(id) }
+    })
+    .catch(() => ({ id: given, exists: false }))
+}
+
+/** Providers give whole seconds, so the limit is the next one. */
+async function unrecorded(db: Database, delivery: HandDelivery): Promise<HandDelivery> {
+  const untilMs = Math.ceil(Number(await databaseNow(db)) / 1000) * 1000
+  return { ...delivery, isUnmatched: true, ...(!hasRandomIds(delivery.scope) && { untilMs }) }
+}
+
+async function recordedSale(db: Database, id: string): Promise<Found | undefined> {
+  return (await listedSale(db, id)) ?? (await unlistedSale(db, id))
+}
+
+/** A sale that only its events or its provider know by this id. The ledger may have it under another one. */
+async function tracedSale(
+  config: TakingsConfig,
+  db: Database,
+  id: string,
+): Promise<Found | undefined> {
+  for (const scope of scopesOf(config, id).filter((each) => each !== orderScope)) {
+    const given = { scope, sale: id, objects: [] }
+    const events = await eventsNaming(config, db, given)
+    const fetched = await fetchIds(config, given)
+    if (events.length === 0 && fetched === undefined) continue
+    const objects = linkedIds({ ...given, objects: fetched?.ids ?? [] }, events)
+    for (const other of objects.filter((each) => each !== id)) {
+      const known = await recordedSale(db, other)
+      if (known !== undefined) return { ...known, objects: [...known.objects, id, ...objects] }
+    }
+    const refusal = fetched?.isRefunded ? unpaid : undefined
+    return { ...(await unrecorded(db, { ...given, objects })), refusal }
+  }
+  return undefined
 }
 
 async function listedSale(db: Database, id: string): Promise<Found | undefined> {

@@ -134,6 +134,8 @@ function heldAdvice({ order, kept, reason }: Evidence): string {
   const resend = resendAdvice({ reason })
   if (resend !== undefined)
     return `Plan a repair. Choose Already delivered (delivered) if the buyer still has what fulfill delivered, and Deliver now (accept) if the restore has removed it, such as a download’s token. After accept, ${resend}.`
+  if (isHeldFor(reason, 'paidAfterAnswer'))
+    return 'If you have served this buyer, plan a repair and choose Already delivered (delivered). If you meant another order, name that one first, and then run hookledger payments delivered ORDER --undo for this one, which delivers it.'
   const sale =
     'check first whether something else has served the buyer. If so, choose Already delivered (delivered). If not, correct the cause, and choose Deliver now (accept).'
   const row =

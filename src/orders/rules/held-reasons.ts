@@ -31,6 +31,7 @@ export const heldPhrases = {
   olderThanRow: 'the payment is older than the row',
   perhapsFulfilled: 'may have fulfilled it',
   perhapsServed: 'the buyer may have been served by hand',
+  paidAfterAnswer: 'the order was marked as delivered by hand before this payment was made',
   beingRefunded: 'the payment is being refunded',
   untrackedCharge: 'was paid by a charge that orders cannot record',
   takenPayment: 'this order cannot follow refunds or disputes',
@@ -92,6 +93,11 @@ const known: readonly (HeldReason & { readonly codes: readonly HeldCode[] })[] =
     codes: ['perhapsFulfilled', 'perhapsServed'],
     title: 'A sale may have been delivered already',
     summary: 'An earlier webhook handler, an earlier deploy or a person may have served the buyer.',
+  },
+  {
+    codes: ['paidAfterAnswer'],
+    title: 'A buyer paid for an order that was marked as delivered',
+    summary: 'The payment is later than that answer, so its id may have been mistyped.',
   },
   {
     codes: ['beingRefunded'],

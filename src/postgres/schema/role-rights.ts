@@ -172,6 +172,7 @@ const worker: readonly Right[] = [
   ...execute('insert_request_with_total(text, text, text, bigint, text, text, text, text, text)'),
   ...onTables(orderTables),
   ...execute(
+    'events_of_sale(text[], text[])',
     'was_handled(integer, text[])',
     'was_handled_without_creates(integer, text[], text[])',
   ),

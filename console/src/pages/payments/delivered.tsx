@@ -23,7 +23,8 @@ function DeliveredDialog(props: {
   const [sales, setSales] = useState(shown.length === 1 ? [...shown] : [])
   const act = async ({ reason }: { reason: string }): Promise<string> => {
     const changed = await answer.mutateAsync({ body: { sales, undo, reason } })
-    return `${countOf(changed.sales.length, 'sale')} ${undo ? 'taken back' : 'marked as delivered'}.`
+    const done = `${countOf(changed.sales.length, 'sale')} ${undo ? 'taken back' : 'marked as delivered'}.`
+    return [done, ...changed.notes].join(' ')
   }
   return (
     <ConfirmDialog

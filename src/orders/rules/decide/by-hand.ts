@@ -1,6 +1,7 @@
 /** A delivery by hand is the order's fulfillment, so nothing can fulfill it again. Pure. */
 import { largest } from '../facts/amounts.ts'
 import type { OrderFacts } from '../facts/order-facts.ts'
+import { isHeldFor } from '../held-reasons.ts'
 import type { Command } from '../route/read-report.ts'
 import type { RowContext } from '../rows/lock-rows.ts'
 import { anyRow, isFree } from '../sales/row.ts'
@@ -12,11 +13,11 @@ import { snapshotOf, totalOf } from './state.ts'
  */
 export function followHandDelivery(
   facts: OrderFacts,
-  { row, isDeliveredByHand }: RowContext,
+  { row, answeredUntilMs }: RowContext,
   action: Command['action'] | undefined,
 ): void {
-  if (action === 'undelivered' && !isDeliveredByHand) return facts.reverseHandDelivery()
-  if (!isDeliveredByHand && action !== 'delivered') return
+  if (action === 'undelivered' && answeredUntilMs === undefined) return takeBack(facts)
+  if (action !== 'delivered' && !isAnswered(facts, answeredUntilMs)) return
   if (facts.fulfillment !== undefined || (facts.payments.length === 0 && !isFree(facts))) return
   const snapshot = snapshotOf(facts, row)
   // Money in another currency cannot be compared with the total, so it is no excess.
@@ -31,4 +32,19 @@ export function followHandDelivery(
     isShipped: true,
     byHand: true,
   })
+}
+
+/** `sales/doubts.ts` holds a payment that an answer does not cover. */
+function isAnswered(facts: OrderFacts, untilMs: number | undefined): boolean {
+  if (untilMs === undefined) return false
+  return (
+    untilMs === Infinity ||
+    facts.captures.some((each) => (facts.madeMs(each) ?? Infinity) < untilMs)
+  )
+}
+
+function takeBack(facts: OrderFacts): void {
+  facts.reverseHandDelivery()
+  if (isHeldFor(facts.last('hold')?.reason, 'paidAfterAnswer'))
+    facts.append('hold', { reason: null, rowHash: anyRow })
 }

@@ -75,7 +75,6 @@ const noRow: RowContext = {
   wasBlocked: false,
   wasDismissed: false,
   keptPayments: [],
-  isDeliveredByHand: false,
   dismissals: [],
 }
 

@@ -104,6 +104,11 @@ export class AppRows {
     return this.#isReadable
   }
 
+  /** False in an app that has only `creates`. */
+  get hasTable(): boolean {
+    return !this.from.includes(noRows)
+  }
+
   /** Whether a row can have the id of a sale. Call `shape` first. */
   get hasTextIds(): boolean {
     return this.#shape?.idType === 'text'
@@ -165,6 +170,11 @@ export class AppRows {
     // A client returns a `char(n)` with its padding.
     if (type === 'bpchar') return id.replace(/(?<=[^ ]) +$/, '')
     return type === 'uuid' && idTests[type]?.(id.toLowerCase()) ? id.toLowerCase() : id
+  }
+
+  /** Whether a row could have this canonical id. True while the type of the ids is unknown. */
+  couldHave(id: string): boolean {
+    return this.hasTable && (idTests[this.#shape?.idType ?? '']?.(id) ?? true)
   }
 
   async select(sql: Sql, given: readonly string[]): Promise<Selection> {

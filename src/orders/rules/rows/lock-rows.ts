@@ -1,6 +1,7 @@
 /** Locks and reads the rows of a batch's orders, before anything is decided about them. */
-import { isDeliveredSql, orderScope, scopeSql } from '../../../ledger/hand-deliveries.ts'
+import { orderScope, scopeSql } from '../../../ledger/hand-deliveries.ts'
 import { isHeldFor } from '../held-reasons.ts'
+import { storable } from '../../../postgres/storable-text.ts'
 import { describeDatabaseError } from '../../../postgres/sqlstate.ts'
 import {
   blockedNote,
@@ -12,9 +13,9 @@ import {
 import type { AnyEvent } from '../../../workflow/workflow.ts'
 import { noHistory, readHistories, type RequestHistory } from '../requests/history.ts'
 import { requestJsonSql, type OpenRequest } from '../requests/open.ts'
-import { hasReturns, type Report } from '../route/read-report.ts'
+import { hasReturns, idsOf, type Report } from '../route/read-report.ts'
 import type { HoldNote } from '../hooks/hold.ts'
-import { capturedName } from '../route/find-order.ts'
+import { capturedName, saleName } from '../route/find-order.ts'
 import { isBrokenQuery, type AppRow } from './app-rows.ts'
 import type { OrdersSetup } from '../options/setup.ts'
 import type { OrderDismissal } from '../decide/dismissals.ts'
@@ -48,8 +49,11 @@ export interface RowContext {
   readonly wasDismissed: boolean
   /** The held payments for which an operator chose `keep`, which can mean that they have served the buyer. */
   readonly keptPayments: readonly string[]
-  /** An operator has said so of the order, or of this event's sale or payment. */
-  readonly isDeliveredByHand: boolean
+  /**
+   * Set if an operator has named the order, its sale or a payment as delivered by hand. That covers a payment which was
+   * made before this time, and the time is infinite for most answers.
+   */
+  readonly answeredUntilMs?: number | undefined
   readonly dismissals: readonly OrderDismissal[]
   /** The holds of the hooks that this event has already run. */
   readonly holds: readonly HoldNote[]
@@ -120,7 +124,7 @@ export function rowLookup(
         keptPayments: read.kept.flatMap(({ order, evidence: { reason, payments = '' } }) =>
           order === orderId && !isHeldFor(reason, 'earlierDeposit') ? payments.split(', ') : [],
         ),
-        isDeliveredByHand: read.delivered.includes(orderId),
+        answeredUntilMs: answeredUntilMs(read.answers, orderId),
         dismissals: read.dismissals.filter(({ order }) => order === orderId),
         holds: notes.filter((note) => note !== blockedNote) as HoldNote[],
         wasBlocked: notes.includes(blockedNote),
@@ -136,6 +140,11 @@ export function rowLookup(
       throw new NotYet(message, wasReadable ? 0 : brokenQueryMs)
     })
   }
+}
+
+function answeredUntilMs(answers: Surroundings['answers'], orderId: string): number | undefined {
+  const own = answers.filter(({ order }) => order === orderId)
+  return own.length === 0 ? undefined : Math.max(...own.map(({ untilMs }) => untilMs ?? Infinity))
 }
 
 /** A recovered payment is not new, so its row has had time to commit. */
@@ -158,7 +167,7 @@ interface Surroundings extends Pick<
   /** The orders that have ever had a request. */
   readonly asking: readonly string[]
   readonly dismissed: readonly string[]
-  readonly delivered: readonly string[]
+  readonly answers: readonly { order: string; untilMs: number | null }[]
   readonly kept: readonly { order: string; evidence: { reason?: string; payments?: string } }[]
 }
 
@@ -196,9 +205,13 @@ async function readSurroundings(
           union all select finding_id from ${s}takings_lines l where l.source_id = k.source_id and l.payments[1] = any (
             k.payment || array(select payment_id from ${s}ledger_payments p where p.order_id = k.id)) offset 0) l
         where exists (select from ${s}findings f where f.finding_id = l.finding_id and f.dismissed_until is not null offset 0)),
-      'delivered', array(select k.id from unnest($1::integer[], $2::text[], $3::text[]) as k(source_id, payment, id)
-        where ${isDeliveredSql(s, `'${orderScope}'`, 'array[k.id]', deliveryLock)}
-          or ${isDeliveredSql(s, scopeSql(s, 'k.source_id'), 'array[k.id, k.payment]', deliveryLock)}),
+      'answers', array(select json_build_object('order', k.id, 'untilMs', extract(epoch from h.covers_before) * 1000)
+        from unnest($1::integer[], $3::text[], $5::text[]) as k(source_id, id, objects) cross join lateral (
+          select covers_before from ${s}hand_deliveries hand where hand.scope = any (array['${orderScope}', ${scopeSql(s, 'k.source_id')}])
+            and hand.object_id = any (k.id || array(select json_array_elements_text(k.objects::json)) || array(
+              select name from ${s}order_names where order_id = k.id and kind || '' in ('${capturedName}', '${saleName}')))
+            and (hand.scope <> '${orderScope}' or hand.object_id = k.id) offset 0 ${deliveryLock}) h
+        where (select max(marked_at) from ${s}hand_deliveries) is not null),
       'kept', array(select json_build_object('order', order_id, 'evidence', coalesce(dismissed_evidence, evidence)) from ${s}findings f
         where order_id = any ($3::text[]) and kind in ('payment_held', 'payment_without_order')
           and exists (select from ${s}repairs r where r.finding_id = f.finding_id and r.plan ->> 'choice' = 'keep' offset 0)),
@@ -212,6 +225,7 @@ async function readSurroundings(
       inputs.map(({ event }) => reportOf(event).payment?.id ?? null),
       inputs.map(({ orderId }) => orderId),
       inputs.map(({ key }) => String(key)),
+      inputs.map(({ event }) => storable(JSON.stringify(idsOf(reportOf(event))))),
     ],
     repeated: true,
   })

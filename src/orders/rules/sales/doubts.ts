@@ -28,6 +28,9 @@ export function firstHold({ refusal, doubt, paidMs }: Terms, context: RowContext
  * may have served it. A restore may have lost the fulfillment of any order that was paid before it, and reopened its row.
  */
 export function lateDoubt(facts: OrderFacts, row: AppRow, context: RowContext): Hold {
+  // An answer that covers the payment has fulfilled the order already. This one may have a mistyped id.
+  if (context.answeredUntilMs !== undefined)
+    return { reason: heldPhrases.paidAfterAnswer, rowHash: anyRow }
   const isSale = row.hash === derivedHash
   const wasKept = countedCaptures(facts, row).some(
     ({ payment, kept }) => kept > 0n && context.keptPayments.includes(payment),

@@ -106,12 +106,13 @@ export function unopened(reason: string, extras: Extras = {}): Decision {
 }
 
 /** The same facts give the same ids, so they are stored once. */
-export function saleEvents({ sale, parts }: Omit<SaleParts, 'reason'>): MadeEvent[] {
+export function saleEvents({ sale, parts, tagged }: Omit<SaleParts, 'reason'>): MadeEvent[] {
   return parts.map((part) => {
     const id = `sale:${hash('sha256', JSON.stringify(part)).slice(0, 32)}`
     return madeEvent(saleType, id, part.terms ? new Date(part.terms.paidMs) : null, {
       ...part,
       sale,
+      ...(tagged && { saleId: tagged.sale }),
     })
   })
 }

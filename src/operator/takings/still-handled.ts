@@ -1,0 +1,66 @@
+/** Says which handlers still run for a sale that was delivered by hand. A handler gets events, and knows no sales. */
+import { orderScope, type HandDelivery } from '../../ledger/hand-deliveries.ts'
+import type { HookledgerParts } from '../../parts.ts'
+import { ordersOf, recordedDeliveries } from '../../takings/by-hand/ledger.ts'
+import { eventsNaming, reportsPayment } from '../../takings/by-hand/trace.ts'
+import { isBuiltIn } from '../../workflow/workflow.ts'
+
+export async function handlerNotes(
+  parts: HookledgerParts,
+  ids: readonly string[],
+): Promise<string[]> {
+  const db = parts.database()
+  const notes: string[] = []
+  for (const each of await recordedDeliveries(
+    db.schema,
+    db,
+    'bool_or(object_id = any ($1::text[]))',
+    [[...ids]],
+  ))
+    notes.push(...(await notesOf(parts, each)))
+  return [...new Set(notes)]
+}
+
+async function notesOf(parts: HookledgerParts, delivery: HandDelivery): Promise<string[]> {
+  const db = parts.database()
+  const types = servingTypes(parts, delivery.scope)
+  if (types.length === 0) return []
+  const orders = await ordersOf(db.schema, db, [delivery])
+  const objects = [...delivery.objects, ...orders.flatMap(({ names }) => names)]
+  const events = (await eventsNaming(parts.config, db, { ...delivery, objects })).filter(
+    ({ type }) => types.includes(type),
+  )
+  const unfinished = events.filter(({ isUnfinished }) => isUnfinished)
+  const runs = (type: string): string => `Your answer does not stop the handler for ${type}`
+  const settle = (id: string): string =>
+    `hookledger problems dismiss ${id} --reason "served by hand"`
+  const dead = await db.query<{ key: string; id: string }>({
+    text: `select event_key::text as key, finding_id::text as id from ${db.schema}findings
+      where kind = 'dead_event' and state <> 'closed' and event_key = any ($1::bigint[])`,
+    values: [unfinished.map(({ key }) => key)],
+  })
+  const notes = unfinished.map(({ key, type }) => {
+    const id = dead.find((each) => each.key === key)?.id
+    return id === undefined
+      ? `${runs(type)}, which is still retried for ${delivery.sale}. If it serves the buyer, let the event die before you correct the handler, and settle it with ${settle('ID')}.`
+      : `${runs(type)}, which runs for ${delivery.sale} if its dead event is replayed. If it serves the buyer, settle that event with ${settle(id)}.`
+  })
+  // An event that has come is taken for the one that serves the buyer.
+  if (events.length > 0 || delivery.isUnmatched !== true) return notes
+  return [
+    `${runs(types.join(' or '))}, which runs when such an event of ${delivery.sale} arrives. If it serves the buyer, have it skip this sale. If the event dies, settle it with ${settle('ID')}.`,
+  ]
+}
+
+/** The types of payment events that reach the app's own handlers or workflows. */
+function servingTypes({ config: { sources, registry } }: HookledgerParts, scope: string): string[] {
+  return [...sources.values()]
+    .filter(({ source }) => [orderScope, source.provider].includes(scope))
+    .flatMap(({ name }) =>
+      [...(registry.types.get(name) ?? [])].filter((type) => {
+        const { plain, workflows = [] } = registry.candidates(name, type) ?? {}
+        const isOwn = Boolean(plain) || workflows.some(({ workflow }) => !isBuiltIn(workflow))
+        return isOwn && reportsPayment(type) && !/^customer[._]/.test(type)
+      }),
+    )
+}

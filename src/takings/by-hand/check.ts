@@ -1,0 +1,105 @@
+/** Watches the answers that were given before their sale was recorded, until a payment has matched each. */
+import { groupBy } from '../../core/group-by.ts'
+import { orderScope, storeDeliveries } from '../../ledger/hand-deliveries.ts'
+import type { Database } from '../../postgres/executor.ts'
+import {
+  resolveOthers,
+  type CheckDeps,
+  type CheckResult,
+} from '../../reconciliation/checks/check.ts'
+import type { CheckRun } from '../../reconciliation/checks/runner.ts'
+import { discrepancy, type Discrepancy } from '../../reconciliation/findings/discrepancy.ts'
+import type { TakingsConfig } from '../coverage.ts'
+import { finding } from '../finding-kinds.ts'
+import {
+  billedSalesOf,
+  coveredUntilMs,
+  ordersOf,
+  recordedDeliveries,
+  wasAlsoDelivered,
+  type RecordedDelivery,
+} from './ledger.ts'
+import { eventsNaming, fetchIds, linkedIds, reportsPayment } from './trace.ts'
+
+const dayMs = 86_400_000
+
+function unmatched(db: Database): Promise<RecordedDelivery[]> {
+  return recordedDeliveries(db.schema, db, 'bool_or(is_unmatched)', [])
+}
+
+/**
+ * Adds the ids that could not be found at the time of the answer. It precedes recovery, because a payment's event does
+ * not name its checkout. After a day, only a deep run asks the provider again.
+ */
+export async function linkDeliveries(
+  config: TakingsConfig,
+  { db }: CheckDeps,
+  { run }: CheckRun,
+): Promise<void> {
+  for (const each of await unmatched(db)) {
+    if (each.scope === orderScope) continue
+    run.signal.throwIfAborted()
+    const objects = linkedIds(each, await eventsNaming(config, db, each))
+    const isAsked = objects.length === 1 && (each.ageMs < dayMs || !run.isRoutine)
+    objects.push(...((isAsked && (await fetchIds(config, each))?.ids) || []))
+    if (objects.every((id) => each.objects.includes(id))) continue
+    await db.transaction(async (tx) => {
+      // An answer that was taken back meanwhile must not return.
+      const own = await tx.query({
+        text: `select from ${db.schema}hand_deliveries where (scope, object_id, sale) = ($1, $2, $2) for key share`,
+        values: [each.scope, each.sale],
+      })
+      if (own.length > 0) await storeDeliveries(db.schema, tx, [{ ...each, objects }])
+    })
+  }
+}
+
+export async function checkDeliveries(
+  config: TakingsConfig,
+  deps: CheckDeps,
+): Promise<CheckResult> {
+  const { db } = deps
+  const found: Discrepancy[] = []
+  // An id of unknown origin is stored in several scopes.
+  for (const [sale, answer] of groupBy(await unmatched(db), (each) => each.sale)) {
+    const match = await matchOf(config, db, answer)
+    if (match === 'paid')
+      await db.query({
+        text: `update ${db.schema}hand_deliveries set is_unmatched = false where sale = $1 and is_unmatched`,
+        values: [sale],
+      })
+    else if (match === 'nothing' ? answer.some(({ ageMs }) => ageMs > dayMs) : match !== 'open')
+      found.push(discrepancy(finding('delivery_unmatched', `sale:${sale}`, { sale, found: match })))
+  }
+  return resolveOthers(deps, found, {
+    kinds: ['delivery_unmatched'],
+    because: 'a payment has matched it, or it was taken back',
+  })
+}
+
+/** `open` is no problem, but not final: the payment is under way, or its event or its hold has a problem of its own. */
+async function matchOf(
+  config: TakingsConfig,
+  db: Database,
+  answer: readonly RecordedDelivery[],
+): Promise<'paid' | 'open' | 'later' | 'delivered' | 'nothing'> {
+  const s = db.schema
+  const untilMs = coveredUntilMs(answer)
+  const [orders, sales] = [await ordersOf(s, db, answer), await billedSalesOf(s, db, answer)]
+  const isCovered = ({ madeMs }: { madeMs: number | null }): boolean =>
+    untilMs === Infinity || (madeMs ?? Infinity) < untilMs
+  const covered = orders.filter(isCovered)
+  if (covered.length > 0 || sales.some(isCovered)) {
+    if (await wasAlsoDelivered(s, db, answer)) return 'delivered'
+    if (sales.length > 0 || covered.some(({ isPaid }) => isPaid)) return 'paid'
+    return covered.some(({ state }) => state === 'processing') ? 'open' : 'nothing'
+  }
+  // Billing has no hold, and neither had release 0.10.0 for this case.
+  if (sales.length > 0 || orders.some(({ byHand }) => byHand)) return 'later'
+  if (orders.some(({ wasPaidLater }) => wasPaidLater)) return 'open'
+  const events = (await Promise.all(answer.map((each) => eventsNaming(config, db, each)))).flat()
+  const paying = events.filter(({ type, atMs }) => reportsPayment(type) && atMs < untilMs)
+  if (paying.some(({ isUnfinished }) => isUnfinished)) return 'open'
+  // A sale may have only handlers, and then no order ever records it.
+  return paying.length > 0 && orders.length === 0 ? 'paid' : 'nothing'
+}

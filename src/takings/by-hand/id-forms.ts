@@ -1,0 +1,60 @@
+/** What the form of an id says about where its sale can come from. Pure. */
+import { orderScope } from '../../ledger/hand-deliveries.ts'
+import type { TakingsConfig } from '../coverage.ts'
+
+interface IdForm {
+  readonly sale: RegExp
+  /** For messages. */
+  readonly example: string
+  /** A later sale could get a mistyped id. */
+  readonly isSequential?: true
+}
+
+const forms: Readonly<Record<string, IdForm>> = {
+  stripe: { sale: /^(?:cs|pi|in)_\w+$/, example: 'cs_…, pi_… or in_…' },
+  mollie: { sale: /^tr_\w+$/, example: 'tr_…' },
+  paddle: { sale: /^txn_\w+$/, example: 'txn_…' },
+  paypal: { sale: /^[A-Z\d]{10,}$/, example: 'the id of a capture or an order' },
+  polar: { sale: /^[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/, example: 'the id of an order' },
+  lemonsqueezy: {
+    sale: /^(?:order|invoice)-\d+$/,
+    example: 'order-1 or invoice-1',
+    isSequential: true,
+  },
+}
+
+/** Objects of Stripe, Mollie and Paddle, whether they are sales or not. No row or custom source is assumed to use these. */
+const providersId =
+  /^(?:cs|pi|in|tr|txn|sub|cus|evt|ch|py|re|dp|du|cn|si|il|ii|pm|seti|price|prod|acct|cst|mdt|chb|ctm|pri|adj|ntf)_/
+
+/** A merchant's source has a provider such as `stripe@shops`. */
+function formOf(provider: string): IdForm | undefined {
+  const name = provider.replace(/@.*/, '')
+  return Object.hasOwn(forms, name) ? forms[name] : undefined
+}
+
+/** The configured providers, and the app's rows, that could have a sale with this id. */
+export function scopesOf({ sources, orders }: TakingsConfig, id: string): string[] {
+  const mode = /^cs_(test|live)_/.exec(id)?.[1]
+  const providers = [...sources.values()].flatMap(({ source: { provider }, environment }) => {
+    const fits = formOf(provider)?.sale.test(id) ?? !providersId.test(id)
+    return fits && (mode ?? environment) === environment ? provider : []
+  })
+  const isRow = orders?.rows.couldHave(id) === true && !providersId.test(id)
+  return [...new Set(providers), ...(isRow ? [orderScope] : [])]
+}
+
+/** Whether nobody could know an id of this scope before its sale has begun. */
+export function hasRandomIds(scope: string): boolean {
+  const form = formOf(scope)
+  return form !== undefined && form.isSequential !== true
+}
+
+/** The ids that this configuration's sales have, in words. */
+export function expectedIds({ sources, orders }: TakingsConfig): string {
+  const ofSources = [...sources.values()].map(
+    ({ name, source, environment }) =>
+      `${formOf(source.provider)?.example ?? 'the id of a payment'} of ${name} in ${environment} mode`,
+  )
+  return [...ofSources, ...(orders?.rows.hasTable ? ['the id of a row'] : [])].join(', or ')
+}

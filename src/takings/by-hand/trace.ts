@@ -1,0 +1,100 @@
+/** What the stored events and the provider know about a sale that the ledger may lack. */
+import { deadlines } from '../../core/deadlines.ts'
+import { orderScope, type HandDelivery } from '../../ledger/hand-deliveries.ts'
+import { isSaleId } from '../../orders/rules/finding-kinds.ts'
+import { refundedOf } from '../../orders/rules/options/payment-records.ts'
+import type { Payments, ProviderPayment } from '../../orders/rules/options/payments.ts'
+import { appNames } from '../../orders/rules/route/find-order.ts'
+import type { Database } from '../../postgres/executor.ts'
+import type { TakingsConfig } from '../coverage.ts'
+
+export interface NamingEvent {
+  readonly key: string
+  readonly provider: string
+  readonly type: string
+  readonly atMs: number
+  /** It waits, is retried or is dead. */
+  readonly isUnfinished: boolean
+  /** The sale's checkout, invoice and payment, as far as it has them. */
+  readonly ids: readonly string[]
+}
+
+/** Whether events of this type can say that a buyer has paid, or is paying. */
+export function reportsPayment(type: string): boolean {
+  return !/(?:intent|invoice|transaction)\.(?:created|updated|finalized)|requires_action|failed|expired|canceled|refund|dispute/i.test(
+    type,
+  )
+}
+
+/** A row's id can be any number, so only its tag is searched for, and the failures of its order. */
+export async function eventsNaming(
+  { orders }: TakingsConfig,
+  db: Database,
+  { scope, sale, objects }: HandDelivery,
+): Promise<NamingEvent[]> {
+  const ids = [sale, ...objects]
+  const tags = orders ? appNames(orders.options).map((app) => `${app}:${sale}`) : []
+  // The announcement of a tagged invoice has its row in the member `tagged`.
+  const searched =
+    scope === orderScope
+      ? [
+          [...tags, `tagged":"${sale}`, ...objects.filter((id) => id !== sale || isSaleId(id))],
+          [sale],
+        ]
+      : [ids, ids.map((id) => `${scope}:sale:${id}`)]
+  return db.query<NamingEvent>({
+    text: `select e.event_key::text as key, n.provider, e.event_type as type, extract(epoch from e.happened_at)::float8 * 1000 as "atMs",
+        e.is_unfinished as "isUnfinished", e.ids
+      from ${db.schema}events_of_sale($1::text[], $2::text[]) e join ${db.schema}sources n using (source_id)
+      where $3 in (n.provider, '${orderScope}') order by e.event_key`,
+    values: [...searched, scope],
+  })
+}
+
+/** The other ids of the sale. An event that only mentions it, as in its metadata, adds none. */
+export function linkedIds(
+  { sale, objects }: HandDelivery,
+  events: readonly NamingEvent[],
+): string[] {
+  const own = events.filter(({ ids }) => ids.some((id) => id === sale || objects.includes(id)))
+  return [...new Set([...objects, ...own.flatMap(({ ids }) => ids)])]
+}
+
+export interface FetchedIds {
+  readonly ids: readonly string[]
+  /** All its money has gone back. */
+  readonly isRefunded: boolean
+}
+
+/** Undefined if no source of the provider has it, or none can be read: a revoked key is a usual reason to serve by hand. */
+export async function fetchIds(
+  { sources }: TakingsConfig,
+  { scope, sale }: HandDelivery,
+): Promise<FetchedIds | undefined> {
+  for (const { source } of sources.values()) {
+    if (source.provider !== scope || source.payments === undefined) continue
+    const found = await fetchFrom(source.payments, sale).catch(() => undefined)
+    if (found !== undefined) return found
+  }
+  return undefined
+}
+
+async function fetchFrom(api: Payments<never>, id: string): Promise<FetchedIds | undefined> {
+  const signal = AbortSignal.timeout(deadlines.promptRead)
+  const found = await api.sale?.(id, signal)
+  if (found === null) return undefined
+  if (typeof found === 'object')
+    return idsOf(found.payments, found.sale.checkout, found.sale.invoice)
+  // A sale that is not paid yet may have a payment under way.
+  const payment = await api.fetch?.(id, signal)
+  return payment ? idsOf([payment]) : found && idsOf([])
+}
+
+function idsOf(payments: readonly ProviderPayment[], ...more: (string | null)[]): FetchedIds {
+  const isRefunded = (each: ProviderPayment): boolean =>
+    each.status === 'paid' && refundedOf(each, 'succeeded') >= (each.amount?.amount ?? 0n)
+  return {
+    ids: [...payments.map(({ id }) => id), ...more.filter((id) => id !== null)],
+    isRefunded: payments.length > 0 && payments.every(isRefunded),
+  }
+}
