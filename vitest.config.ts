@@ -4,6 +4,7 @@ import { fileURLToPath } from 'node:url'
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config'
 import { projectOf, tags, testFiles } from './scripts/test-files.ts'
 import { fastestTmpdir } from './test/support/data-dirs.ts'
+import { withUsersDeadlines } from './test/support/deadlines.ts'
 import { fileTimes } from './test/support/file-times.ts'
 
 const local = (path: string): string => fileURLToPath(new URL(path, import.meta.url))
@@ -53,7 +54,7 @@ export default defineConfig({
       INSTALL_CA_CERTS: process.env['NODE_EXTRA_CA_CERTS'] ?? '',
     },
     reporters: ['default', fileTimes],
-    setupFiles: ['test/support/reset.ts'],
+    setupFiles: ['test/support/lengthen-deadlines.ts', 'test/support/reset.ts'],
     experimental: { fsModuleCache: true, fsModuleCachePath: local('.build/cache') },
     // Timeouts only end a test that hangs. They are no measure of speed.
     testTimeout: 240_000,
@@ -68,12 +69,14 @@ export default defineConfig({
       project('slow'),
       project('slow-isolated', { isolate: true }),
       project('shared'),
+      // These install the package or recover from real outages, so they keep users' deadlines.
       project('infrastructure', {
         // These mostly wait for simulated traffic, and have deadlines of minutes.
         maxWorkers: maxWorkers + 1,
+        env: withUsersDeadlines,
         ...after(2),
       }),
-      project('patroni', { testTimeout: 900_000, globalSetup: [] }),
+      project('patroni', { testTimeout: 900_000, globalSetup: [], env: withUsersDeadlines }),
       project('long', { testTimeout: 600_000, ...after(1) }),
     ],
   },

@@ -70,6 +70,16 @@ function shareExports(_options, files) {
   bundle.code = `${bundle.code.slice(0, at)}\nexport default { ${getters} };\nexport { ${kept} };\n`
 }
 
+/** Gives a test's child processes its deadlines (test/support/deadlines.ts). The package has no such line. */
+const testDeadlines = {
+  name: 'test-deadlines',
+  transform: {
+    filter: { id: /\/src\/core\/deadlines\.ts$/ },
+    handler: (code) =>
+      `${code}\nObject.assign(deadlines, JSON.parse(process.env.HOOKLEDGER_TEST_DEADLINES ?? '{}'))`,
+  },
+}
+
 /**
  * Puts src/ into one file, which Node loads much faster than hundreds. Every module keeps a file that
  * re-exports it, and runs only when that file is imported.
@@ -93,7 +103,7 @@ async function bundleSource(root) {
       importer.endsWith('.ts')
         ? !/^[./]/.test(id) && !inlined.test(id)
         : id === '@opentelemetry/api',
-    plugins: [{ name: 'hookledger', transform, generateBundle: shareExports }],
+    plugins: [{ name: 'hookledger', transform, generateBundle: shareExports }, testDeadlines],
     checks: { ineffectiveDynamicImport: false, pluginTimings: false },
     output: {
       dir: join(root, '.build'),

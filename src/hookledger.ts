@@ -2,6 +2,7 @@
  * The composition root: options in, the object that users hold out. Nothing else wires parts.
  */
 import type Stripe from 'stripe'
+import { deadlines } from './core/deadlines.ts'
 import { within } from './runtime/timeout.ts'
 import { HookledgerParts } from './parts.ts'
 import type { RunOnceOptions, RunOnceResult } from './app/invocations.ts'
@@ -281,7 +282,7 @@ export function createHookledger(given: object): Hookledger {
     },
     stop: async (stopping = {}) => {
       warnUnknown('stop()', stopping, ['timeoutMs'])
-      const timeoutMs = stopping.timeoutMs ?? 10_000
+      const timeoutMs = stopping.timeoutMs ?? deadlines.stop
       const calledAt = performance.now()
       pendingStart = undefined
       const hasTurn = within(timeoutMs, Promise.allSettled([lastTurn]))

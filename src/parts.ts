@@ -1,6 +1,7 @@
 /**
  * Wires the parts of one configuration: made lazily, since creating Hookledger connects to nothing.
  */
+import { deadlines } from './core/deadlines.ts'
 import { createSignals, type Signals } from './core/signals.ts'
 import type { Tracing } from './core/tracing.ts'
 import type { GatherContext } from './engine/fetch/context.ts'
@@ -383,7 +384,7 @@ export class HookledgerParts {
   }
 
   /** Waits at most `callbacksMs` for `onCommit` callbacks, which may still need the pool. */
-  async close(callbacksMs = 10_000): Promise<void> {
+  async close(callbacksMs: number = deadlines.stop): Promise<void> {
     if (this.#config !== undefined) await userFunctionsOf(this).finished(callbacksMs)
     await this.#receiver?.stop()
     this.#receiver = undefined

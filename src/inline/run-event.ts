@@ -1,4 +1,5 @@
 /** Runs one event once: a single transaction inserts its id and runs its handler. */
+import { deadlines } from '../core/deadlines.ts'
 import type { OwnClient } from '../transaction/own-client/own-client.ts'
 import { invalid } from '../core/config-problem.ts'
 import { HookledgerError, PermanentError } from '../core/errors.ts'
@@ -129,7 +130,7 @@ async function onPool(
   const settings = {
     statement_timeout: limits.statementTimeoutMs,
     // A frozen process must not keep the id from the retry.
-    idle_in_transaction_session_timeout: limits.watchdogMs + 10_000,
+    idle_in_transaction_session_timeout: limits.watchdogMs + deadlines.idleAfterFunction,
   }
   try {
     // The claim or the wait travels with BEGIN. `transaction` rejects if PostgreSQL answers COMMIT with ROLLBACK.

@@ -13,6 +13,7 @@ import { mutants } from '../../campaign/mutants.ts'
 import type { CampaignRecord } from '../../campaign/record.ts'
 import { compiled } from '../support/compiled.ts'
 import { isFull, sampled, sized } from '../support/size.ts'
+import { withUsersDeadlines } from '../support/deadlines.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'hookledger-campaign-'))
 afterAll(() => rmSync(directory, { recursive: true, force: true }))
@@ -25,7 +26,7 @@ function run(
     const child = spawn(
       process.execPath,
       [compiled('campaign/main.ts'), '--keep', join(directory, 'kept'), ...args],
-      { stdio: ['ignore', 'pipe', 'inherit'] },
+      { stdio: ['ignore', 'pipe', 'inherit'], env: { ...process.env, ...withUsersDeadlines } },
     )
     let said = ''
     child.stdout.on('data', (chunk: Buffer) => (said += chunk.toString()))

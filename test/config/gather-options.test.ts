@@ -19,7 +19,10 @@ describe('the option gather', () => {
     [{ callPerSecond: 3 }, 'did you mean "callsPerSecond"?'],
     [{ callsPerSecond: 0 }, 'gather.callsPerSecond must be a positive number'],
     [{ concurrency: 1.5 }, 'gather.concurrency must be a positive integer'],
-    [{ callMs: 20_000 }, 'gather.leaseMs must be at least twice gather.callMs'],
+    [
+      { callMs: defaultGatherSettings.leaseMs / 2 + 1 },
+      'gather.leaseMs must be at least twice gather.callMs',
+    ],
   ])('refuses %j with one line', (given, message) => {
     expect(() => resolveGatherOptions(given as object)).toThrow(message)
   })

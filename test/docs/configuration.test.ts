@@ -1,14 +1,12 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { defaultLimits } from '../../src/core/limits.ts'
-import { defaultGatherSettings } from '../../src/config/gather-options.ts'
 import { resolveOptions } from '../../src/config/resolve-options.ts'
-import { defaultContract } from '../../src/outbox/destination.ts'
 import { stripe } from '../../src/providers/stripe/stripe.ts'
 import { defaultReconcileSettings } from '../../src/reconciliation/settings.ts'
 import { membersOf } from './interfaces.ts'
 import { page, root, section, tableRows } from './pages.ts'
+import { defaultContract, defaultGatherSettings, defaultLimits } from '../support/users-defaults.ts'
 
 const { text } = page('docs/reference/configuration.md')
 

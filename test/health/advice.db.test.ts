@@ -530,7 +530,10 @@ describe('the database', () => {
     const holder = await site.bench.pool.connect()
     onTestFinished(() => holder.release(true))
     await holder.query('begin; lock table hookledger.inbox_ready')
-    site.broken.options = { database: site.bench.database.url }
+    site.broken.options = {
+      database: site.bench.database.url,
+      limits: { statementTimeoutMs: 5000 },
+    }
     const [status, doctor, overview] = await Promise.all([
       site.cli('status', '--check'),
       site.cli('doctor'),

@@ -8,6 +8,7 @@ import { createGatherBench } from '../support/gather-bench.ts'
 import { sendingWorkflow } from '../support/outbox-proof.ts'
 import { createProbe, probe, type Probe } from '../support/probe.ts'
 import { scripted } from '../support/scripted-destination.ts'
+import { deadlines } from '../../src/core/deadlines.ts'
 
 const crm = scripted()
 const meter = new MeterBuffer()
@@ -85,7 +86,7 @@ describe('hookledger_worker_leases_expired_total', () => {
       await gathering.ask(gathering.look('p1'))
       await leaseFetches(ctx, { most: 10 })
       expect(counted('worker_leases_expired_total', theirs)).toEqual([])
-      await gathering.later(30_000)
+      await gathering.later(deadlines.lease)
       await leaseFetches(ctx, { most: 10 })
       expect(counted('worker_leases_expired_total', theirs)).toEqual([[['gather'], 1]])
     } finally {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { defaultContract, type DestinationContract } from '../../src/outbox/destination.ts'
+import type { DestinationContract } from '../../src/outbox/destination.ts'
 import {
   planOf,
   stepAfter,
@@ -7,6 +7,7 @@ import {
   type DestinationTraits,
   type OperationStanding,
 } from '../../src/outbox/next-step.ts'
+import { defaultContract } from '../support/users-defaults.ts'
 
 const hour = 3_600_000
 /** The window is the retention of a day less the margin of an hour. */

@@ -2,11 +2,12 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import type { CallOutcome } from '../../src/outbox/destination.ts'
 import { createOutboxBench, type OutboxBench } from '../support/dispatch-bench.ts'
 import { busy, done, scripted, unknown } from '../support/scripted-destination.ts'
+import { deadlines } from '../../src/core/deadlines.ts'
 
 const hour = 3_600_000
 const windowMs = 23 * hour
 /** A lookup waits for the lease of the window's last call, and ten minutes more. */
-const graceMs = 630_000
+const graceMs = deadlines.lease + 600_000
 const plain = scripted({ maxAttempts: 4 })
 const looked = scripted({ maxAttempts: 4 }, { lookup: true })
 const replaying = scripted({ maxAttempts: 4, replaysFailures: true }, { lookup: true })

@@ -10,6 +10,7 @@ import { oncePool } from '../support/once-pool.ts'
 import { hourOfTraffic, recovery, sendAll, showFigures } from '../support/outage.ts'
 import { createReconcileProof, type ReconcileProof } from '../support/reconcile-proof.ts'
 import { sized } from '../support/size.ts'
+import { usersDeadlines } from '../support/deadlines.ts'
 
 /** Passes come so often that none has to be waited for. */
 const options = { reconcile: { everyMs: 1000, lagMs: 0, callsPerSecond: 10_000 } }
@@ -76,6 +77,7 @@ describe('an hour of traffic', () => {
     })
     const pools: pg.Pool[] = []
     const proof = await shop({
+      options: { ...options, limits: { requestTimeoutMs: usersDeadlines.request } },
       database: {
         pool: (config) => {
           const pool = new pg.Pool({ connectionString: server.url, ...config })

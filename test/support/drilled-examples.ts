@@ -3,6 +3,7 @@ import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { createTestDatabase } from './test-database.ts'
 import { compiledCli } from './compiled.ts'
+import { withUsersDeadlines } from './deadlines.ts'
 
 const root = join(import.meta.dirname, '../..')
 
@@ -77,7 +78,7 @@ export async function drill(
   ]
   const database = cases === undefined ? null : await createTestDatabase()
   if (database !== null) args.push('--database-url', database.url)
-  const env = { ...process.env, HOOKLEDGER_FAULT_PLAN: '' }
+  const env = { ...process.env, ...withUsersDeadlines, HOOKLEDGER_FAULT_PLAN: '' }
   try {
     return await new Promise((resolve, reject) => {
       execFile(

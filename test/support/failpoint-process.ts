@@ -4,6 +4,7 @@ import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import type { Limits } from '../../src/core/limits.ts'
 import { compiled, localEnv } from './compiled.ts'
+import { usersDeadlines, withDeadlines, withUsersDeadlines } from './deadlines.ts'
 
 /** What the driver is told; sent as JSON. */
 export interface DriverSettings {
@@ -63,7 +64,7 @@ export async function startScript(
     ['--no-opt', '--liftoff-only', ...nodeOptions, compiled(file), JSON.stringify(settings)],
     {
       stdio: ['ignore', 'pipe', 'pipe'],
-      env: localEnv({ HOOKLEDGER_FAULT_PLAN: plan }),
+      env: localEnv({ HOOKLEDGER_FAULT_PLAN: plan, ...deadlinesFor(plan) }),
     },
   )
   const follower = follow(child)
@@ -105,6 +106,12 @@ export async function startScript(
       await exited
     },
   }
+}
+
+/** Whoever takes over from a driver waits for its leases. One that stops or goes deaf hangs, which is what deadlines end. */
+function deadlinesFor(plan: string): object {
+  const { call, lease } = usersDeadlines
+  return /:(?:stop|dbhole)/.test(plan) ? withUsersDeadlines : withDeadlines({ call, lease })
 }
 
 interface Follower {

@@ -7,6 +7,7 @@ import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import pg from 'pg'
 import { databaseUrl } from './test-database.ts'
+import { withUsersDeadlines } from './deadlines.ts'
 
 export const root = join(import.meta.dirname, '../..')
 const manifest = JSON.parse(fs.readFileSync(join(root, 'package.json'), 'utf8'))
@@ -21,6 +22,7 @@ export function userEnvironment(extra: NodeJS.ProcessEnv = {}): NodeJS.ProcessEn
   return {
     ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !dropped.test(name))),
     NODE_EXTRA_CA_CERTS: process.env['INSTALL_CA_CERTS'],
+    ...withUsersDeadlines,
     NO_COLOR: '1',
     NEXT_TELEMETRY_DISABLED: '1',
     CHECKPOINT_DISABLE: '1',

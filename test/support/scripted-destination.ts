@@ -35,8 +35,6 @@ export interface ScriptedDestination extends Destination {
 /** Nothing is tried again by itself while a test looks: it says when the time has come. */
 export const quickContract: DestinationContract = {
   ...defaultContract,
-  callMs: 2000,
-  leaseMs: 6000,
   firstRetryMs: 60_000,
   maxRetryMs: 60_000,
   breakerFailures: 1000,

@@ -1,4 +1,5 @@
 /** Runs a handler once, in a transaction that the app's own client opens and in which the event's id is inserted. */
+import { deadlines } from '../../core/deadlines.ts'
 import type { OwnClient } from '../../transaction/own-client/own-client.ts'
 import type { Limits } from '../../core/limits.ts'
 import { claimIdWithLimits, endReservation, flushEarlier } from '../../inbox/inline-table.ts'
@@ -70,7 +71,7 @@ export async function runOnClient(ctx: ClientContext, plain: Plain): Promise<Han
     return result
   }
   // The claim can wait for two locks, and a statement can outlast the handler.
-  const timeoutMs = limits.watchdogMs + 3 * limits.statementTimeoutMs + 5000
+  const timeoutMs = limits.watchdogMs + 3 * limits.statementTimeoutMs + deadlines.silentConnection
   // At a higher level, the snapshot would be older than the lock.
   const options = {
     waitMs: limits.requestTimeoutMs,

@@ -2,6 +2,7 @@
  * The life of a bulk act: planned, started, approved by another person where that is asked for, canceled. Each step
  * is taken once, under the row's lock, with its record; what was planned never changes on the way.
  */
+import { deadlines } from '../../core/deadlines.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import type { ActReason } from '../../core/recorded-text.ts'
 import { recordAction } from '../../ledger/operator-actions.ts'
@@ -12,9 +13,6 @@ import { readBulk, type BulkState, type BulkView } from './views.ts'
 
 /** A plan is started within so many hours: later it is likely not what somebody would plan now. */
 const freshHours = 24
-
-/** How long planning may take: it reads what fits, and writes it down. */
-const planMs = 30_000
 
 /**
  * Plans: writes down what is to be done with what, and does nothing of it. Asked twice under one id it is planned once.
@@ -54,7 +52,7 @@ export async function planBulk(
       text: `insert into ${s}bulk_items (bulk_id, number, target, was)
         select $1::uuid, t.number, t.target, t.was from unnest($2::text[], $3::text[]) with ordinality as t(target, was, number)`,
       values: [bulkId, targets.map(({ target }) => target), targets.map(({ was }) => was)],
-      withinMs: planMs,
+      withinMs: deadlines.bulkPlan,
     })
     const details = { act: work.act, targets: targets.length }
     await recordAction(s, tx, { action: 'bulk plan', target: `bulk:${bulkId}`, by, details })

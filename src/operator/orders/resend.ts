@@ -1,6 +1,7 @@
 /** Sends an order's email again, through the app's `orders.resend`. */
 import { hash } from 'node:crypto'
 import { z } from 'zod'
+import { deadlines } from '../../core/deadlines.ts'
 import { withLockTimeout } from '../../postgres/transactions.ts'
 import type { ResolvedOrders } from '../../config/orders.ts'
 import { HookledgerError } from '../../core/errors.ts'
@@ -51,7 +52,9 @@ export const resendRoute: ApiRoute = actionRoute({
     const { id } = await requireResendable(orders, db, params.order_id)
     const facts = OrderFacts.of((await readOrders(db.schema, db, [id])).get(id))
     const wanted = saleToFetch(orders, id, facts)
-    const sale = wanted ? await fetchOrderSale({ db, callMs: 20_000 }, orders, id, wanted) : null
+    const sale = wanted
+      ? await fetchOrderSale({ db, callMs: deadlines.checkRead }, orders, id, wanted)
+      : null
     if (sale instanceof HookledgerError) throw sale
     const to = asked.to ?? sale?.buyer.email ?? null
     return { outcome: await resend(context, orders, id, asked, { sale, to }) }
@@ -113,7 +116,7 @@ async function resend(
     })
     return 'added'
   }
-  return withLockTimeout(context.db, 5000, run)
+  return withLockTimeout(context.db, deadlines.lockedOrder, run)
 }
 
 async function requireResendable(

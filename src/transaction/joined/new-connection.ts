@@ -1,4 +1,5 @@
 /** Opens a connection as a pool would. One from the pool itself could still have the settings of a request. */
+import { deadlines } from '../../core/deadlines.ts'
 import type { Client } from '../../postgres/connection/app-parsers.ts'
 import type { Statement } from '../../postgres/executor.ts'
 import { withTimeout } from '../../runtime/timeout.ts'
@@ -17,8 +18,6 @@ export interface NewConnection<Row> {
   /** The app has replaced its `query`. */
   readonly isPatched: boolean
 }
-
-const answerMs = 30_000
 
 export function unconnectedClient(pool: Pool): Client {
   return new (Reflect.get(pool, 'Client') as new (options: object) => Client)(pool.options)
@@ -69,7 +68,9 @@ export async function readNewConnection<Row extends object>(
     const [row] = (await query(ask(sent.join(' ')))).rows
     return { row, client, isPatched: client.query !== recording }
   }
-  return withTimeout(answerMs, read(), () => {
-    throw new Error(`a new connection of a joinable client was not ready within ${answerMs} ms`)
+  return withTimeout(deadlines.joinableConnection, read(), () => {
+    throw new Error(
+      `a new connection of a joinable client was not ready within ${deadlines.joinableConnection} ms`,
+    )
   }).finally(() => void client.end().catch(() => {}))
 }

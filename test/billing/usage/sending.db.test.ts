@@ -1,5 +1,5 @@
 // @module-tag slow
-import { describe, expect, test, vi } from 'vitest'
+import { describe, expect, test, vi, onTestFinished } from 'vitest'
 import { meterProblems, sendingProblems } from '../../../src/billing/calls/check-meters.ts'
 import { usageSealer } from '../../../src/billing/calls/usage-sending.ts'
 import { syncBilling } from '../../../src/billing/import/sync.ts'
@@ -7,6 +7,7 @@ import { explain } from '../../../src/operator/explain/explain.ts'
 import { exportCsv } from '../../../src/operator/ledger/export.ts'
 import { gauges } from '../../../src/operator/status/gauges.ts'
 import { day, hour, minute, products, useUsageShop } from './shop.ts'
+import { setDeadlines } from '../../support/deadlines.ts'
 
 const open = useUsageShop()
 const by = { reason: 'test', actor: 'test' }
@@ -123,6 +124,7 @@ describe('commands', () => {
   })
 
   test('a cancellation waits for a batch that fails, but not into the renewal', async () => {
+    onTestFinished(setDeadlines({ action: 3000 }))
     const shop = await open()
     const subscription = await shop.subscribe()
     const status = () => shop.stripe.find('subscription', subscription.id)?.status

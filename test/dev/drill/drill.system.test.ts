@@ -9,6 +9,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { createTestDatabase } from '../../support/test-database.ts'
 import type { DrillReport } from '../../../src/dev/drill/drill-report.ts'
 import { drillWallet, runDrillCommand, walletConfig } from './spawned-drill.ts'
+import { withUsersDeadlines } from '../../support/deadlines.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'hookledger-drill-test-'))
 afterAll(() => rmSync(directory, { recursive: true, force: true }))
@@ -100,7 +101,7 @@ describe('a drill with processes', () => {
     // The compiled configuration belongs to the compiled command line.
     const command = found?.replay?.replace('npx hookledger', 'node .build/src/cli/main.js')
     const again = spawnSync('sh', ['-c', command ?? 'false'], {
-      env: { ...process.env, WALLET_FAULT: 'nothing' },
+      env: { ...process.env, ...withUsersDeadlines, WALLET_FAULT: 'nothing' },
       encoding: 'utf8',
     })
     expect(again.stdout, again.stderr).toContain('unique_index_missing')

@@ -3,6 +3,7 @@ import { spawn, type ChildProcess } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import type { DrillReport } from '../../../src/dev/drill/drill-report.ts'
 import { compiledCli } from '../../support/compiled.ts'
+import { withUsersDeadlines } from '../../support/deadlines.ts'
 
 /** What a drill printed. */
 export interface SpawnedDrill {
@@ -31,7 +32,7 @@ export function startDrillCommand(
 ): { readonly child: ChildProcess; readonly ended: Promise<SpawnedDrill> } {
   const child = spawn(process.execPath, compiledCli(['drill', ...args]), {
     cwd: root,
-    env: { ...process.env, NO_COLOR: '1', ...env },
+    env: { ...process.env, ...withUsersDeadlines, NO_COLOR: '1', ...env },
     stdio: ['ignore', 'pipe', 'pipe'],
   })
   let stdout = ''

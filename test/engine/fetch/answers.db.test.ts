@@ -10,6 +10,7 @@ import { leaseFetches } from '../../../src/engine/fetch/lease.ts'
 import { oneOfEach, settleFetches, type SettleReport } from '../../../src/engine/fetch/settle.ts'
 import { createGatherBench, type GatherBench } from '../../support/gather-bench.ts'
 import { probe, untilLocked } from '../../support/probe.ts'
+import { deadlines } from '../../../src/core/deadlines.ts'
 
 let bench: GatherBench
 let ctx: GatherContext
@@ -96,7 +97,7 @@ describe('an answer that comes out of order', () => {
     await bench.ask(bench.look('p1'))
     const slow = await take()
     const old = await request(slow)
-    await bench.later(30_000) // its lease passes: it is as good as lost
+    await bench.later(deadlines.lease) // its lease passes: it is as good as lost
     bench.provider.plans.set('p1', { status: 'late' })
     expect(await settle(await request(await take()))).toMatchObject({ readied: 1 })
     await bench.work()
@@ -114,7 +115,7 @@ describe('an answer that comes out of order', () => {
     bench.provider.plans.set('p1', { status: 'active' })
     await bench.ask(bench.look('p1'))
     const slow = await take()
-    await bench.later(30_000)
+    await bench.later(deadlines.lease)
     const second = await take()
     expect(second.number).toBe(2n)
     expect(await settle(await request(slow))).toMatchObject({ readied: 1 })
@@ -134,7 +135,7 @@ describe('an answer that comes out of order', () => {
     bench.provider.plans.set('p1', { status: 'active' })
     await bench.ask(bench.look('p1'))
     const slow = await take()
-    await bench.later(30_000)
+    await bench.later(deadlines.lease)
     const second = await take()
     await settle(await request(slow))
     bench.provider.plans.set('p1', { status: 'late' })
@@ -147,7 +148,7 @@ describe('an answer that comes out of order', () => {
     bench.provider.plans.set('p1', { status: 'active' })
     await bench.ask(bench.look('p1'))
     const slow = await take()
-    await bench.later(30_000)
+    await bench.later(deadlines.lease)
     await take()
     await bench.ask(bench.look('p1'))
     await settle(await request(slow))

@@ -6,6 +6,7 @@ import { leaseFetches } from '../../../src/engine/fetch/lease.ts'
 import { Outcomes } from '../../../src/engine/fetch/outcomes.ts'
 import type { Executor } from '../../../src/postgres/executor.ts'
 import { createGatherBench, type GatherBench } from '../../support/gather-bench.ts'
+import { deadlines } from '../../../src/core/deadlines.ts'
 
 let bench: GatherBench
 let ctx: GatherContext
@@ -107,7 +108,7 @@ describe('an outcome that cannot be written', () => {
       expect(await bench.rows('select leased_until is not null as leased from fetches')).toEqual([
         { leased: true },
       ])
-      await bench.later(30_001)
+      await bench.later(deadlines.lease + 1)
       await createGatherer(ctx).drain(performance.now() + 2000)
       expect(await asked()).toEqual([{ object_id: 'bad', answered: 2 }])
     },

@@ -94,13 +94,13 @@ describe('a bad option of http()', () => {
 
 describe('the contract of http()', () => {
   it('is the default, with what is declared over it', () => {
-    const { contract, problem } = http({ url, contract: { callMs: 20_000, concurrency: 2 } })
+    const { contract, problem } = http({ url, contract: { callMs: 200_000, concurrency: 2 } })
     expect(problem).toBeUndefined()
     expect(contract).toMatchObject({
       idempotency: 'key',
       retentionMs: 24 * 3_600_000,
-      callMs: 20_000,
-      leaseMs: 60_000,
+      callMs: 200_000,
+      leaseMs: 600_000,
       concurrency: 2,
     })
   })

@@ -1,10 +1,11 @@
 // @module-tag slow
 /** What is special about the actions of Paddle, Polar and Lemon Squeezy. The conformance suite has the rest. */
-import { expect, it, vi } from 'vitest'
+import { expect, it, vi, onTestFinished } from 'vitest'
 import { Rejection } from '../../../src/simulators/simulated-account.ts'
 import { later } from '../../billing/later.ts'
 import { mockLemonSqueezy, mockPaddle, mockPolar } from './mocks.ts'
 import { sellerShop } from './seller-shop.ts'
+import { setDeadlines } from '../../support/deadlines.ts'
 
 const subject = 'user:42'
 const by = { reason: 'asked for it', actor: 'grace' }
@@ -31,6 +32,7 @@ async function subscribed(mock, intercept = (_request) => undefined) {
 }
 
 it("waits out Paddle's lock before a renewal, without delaying other customers", async () => {
+  onTestFinished(setDeadlines({ action: 3000 }))
   let isLocked = true
   const { seller, shop, billing, id, current, findings } = await subscribed(mockPaddle, () => {
     if (!isLocked) return

@@ -1,10 +1,20 @@
 // @module-tag slow
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest'
+import {
+  afterAll,
+  afterEach,
+  beforeAll,
+  beforeEach,
+  describe,
+  expect,
+  it,
+  onTestFinished,
+} from 'vitest'
 import { createRedecider, type Redecider } from '../../../src/repair/redecide/run.ts'
 import { partsOf } from '../../../src/hookledger.ts'
 import { audit } from '../../../src/operator/audit/audit.ts'
 import { contradict, skip } from '../../../src/workflow/decision.ts'
 import { followedPlans, type FollowedPlans } from '../../support/followed-plans.ts'
+import { setDeadlines } from '../../support/deadlines.ts'
 
 const by = { reason: 'the status is known by now', actor: 'ada' }
 let plans: FollowedPlans
@@ -100,6 +110,7 @@ describe('deciding anew what a mirror skipped', () => {
 
   it('says that the provider did not answer, and leaves nothing behind', async () => {
     await skipped()
+    onTestFinished(setDeadlines({ refetch: 1000 }))
     plans.provider.before = () => {
       throw new Error('the provider is down')
     }
