@@ -7,7 +7,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { compile, type JSONSchema } from 'json-schema-to-typescript'
 import { z } from 'zod'
 import { apiRoutes } from '../src/api/routes.ts'
-import { allKinds, noteKinds } from '../src/feature-registry/finding-kinds.ts'
+import { allKinds, conditionKinds, noteKinds } from '../src/feature-registry/finding-kinds.ts'
 
 const file = new URL('../console/src/api.generated.ts', import.meta.url)
 const text = await render()
@@ -39,6 +39,7 @@ async function render(): Promise<string> {
       .flatMap(([kind, { label }]) => (label ? `  ${JSON.stringify([kind, label])},\n` : []))
       .join('')}])`,
     `export const noteKinds: readonly string[] = ${JSON.stringify(noteKinds)}`,
+    `export const conditionKinds: readonly string[] = ${JSON.stringify(conditionKinds)}`,
     'export type Api = { [Name in keyof Requests]: Requests[Name] & Responses[Name] }',
     await routeTypes('Requests', ({ params, query, body }) => ({
       params: params ?? typed('Record<string, never>'),

@@ -28,7 +28,7 @@ const rows = results.map((row) => `| ${row.join(' | ')} |\n`).join('')
 update('docs/internals/fault-matrix.md', `| Measure | Result |\n|-|-|\n${rows}`)
 const kinds = Object.entries(allKinds).map(
   ([kind, record]) =>
-    `| \`${kind}\` | ${record.class} | ${record.severity} | ${record.meaning} | ${adviceFor({ kind, evidence: {} })} |\n`,
+    `| \`${kind}\` | ${record.class}${record.isCondition ? ', condition' : ''} | ${record.severity} | ${record.meaning} | ${adviceFor({ kind, evidence: {} })} |\n`,
 )
 update(
   'docs/reference/findings.md',

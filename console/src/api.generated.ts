@@ -29,6 +29,7 @@ export const findingLabels = new Map([
   ["delivery_unmatched","delivery by hand without its sale"],
 ])
 export const noteKinds: readonly string[] = ["credit_debt"]
+export const conditionKinds: readonly string[] = ["event_stuck","fetch_overdue","operation_dead","operation_uncertain","source_silent","endpoint_unfit","api_version_differs","environment_differs","thin_events","key_refused","account_unreadable","mirror_differs","order_unreadable","price_unsellable","catalogues_compete"]
 export type Api = { [Name in keyof Requests]: Requests[Name] & Responses[Name] }
 interface Requests {
   'GET /acts': {
@@ -684,6 +685,7 @@ interface Requests {
             source?: string | null
             failed_since?: string
             error?: string
+            include_settled?: boolean
             from?: string | null
             to?: string | null
           }
@@ -760,7 +762,7 @@ interface Requests {
             overdue?: boolean
           }
           details: {
-            until: string
+            until?: string
           }
         }
       | {
@@ -945,7 +947,7 @@ interface Requests {
     }
     query: Record<string, never>
     body: {
-      until: string
+      until?: string
       reason: string
     }
   }
@@ -1794,10 +1796,12 @@ interface Responses {
         example: string
         dead: number
         retrying: number
+        settled: number
         types: string[]
         first_received_at: string
       }[]
       total: number
+      settled: number
     }
   }
   'GET /findings': {
@@ -1921,6 +1925,11 @@ interface Responses {
           amount: string
           currency: string
         }[]
+      }[]
+      releases: {
+        order_id: string
+        finding_id: string
+        kept: string
       }[]
     }
   }
@@ -3931,6 +3940,11 @@ interface Responses {
       state: string
       owner: string
       dismissed_until: string | null
+      releases: {
+        order_id: string
+        finding_id: string
+        kept: string
+      }[]
     }
   }
   'POST /grants': {

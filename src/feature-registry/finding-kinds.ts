@@ -24,6 +24,11 @@ export const findingKinds: readonly string[] = Object.keys(allKinds)
 
 export const noteKinds: readonly string[] = noteKindsOf(allKinds)
 
+/** The kinds that cannot be settled. */
+export const conditionKinds: readonly string[] = findingKinds.filter(
+  (kind) => allKinds[kind]?.isCondition,
+)
+
 /** SQL for whether a finding of this kind is more than a note. */
 export function isAlarmSql(kind: string): string {
   return `${kind} <> all ('{${noteKinds.join()}}')`

@@ -5,6 +5,7 @@
 import { Buffer } from 'node:buffer'
 import { hash } from 'node:crypto'
 import { toJson } from '../core/json.ts'
+import { isSettledEventSql } from '../core/settled.ts'
 import type { MadeEvent } from '../workflow/records.ts'
 import type { Executor } from '../postgres/executor.ts'
 import { longestNameBytes } from './intake-events.ts'
@@ -29,7 +30,7 @@ export function toldAgainSql(schema: string, row: string, also: string): string 
 
 /**
  * The events in their order, those under another id whose own is dead with another body. Reads only; the same
- * body always gets the same id.
+ * body always gets the same id. A handler's settled event keeps its id, because its work was done by hand.
  */
 export async function mendedEvents(
   db: Pick<Executor, 'query'>,
@@ -43,7 +44,8 @@ export async function mendedEvents(
     text: `select e.event_id, encode(e.body_sha256, 'hex') as body from unnest($2::text[]) as k(id)
       cross join lateral (select i.event_id, i.event_key, i.body_sha256 from ${schema}inbox_events i
         where i.source_id = $1 and i.event_id = k.id collate "C" offset 0) e
-      where exists (select 1 from ${schema}inbox_dead x where x.event_key = e.event_key offset 0)`,
+      where exists (select 1 from ${schema}inbox_dead x where x.event_key = e.event_key
+        and not (x.hook is not null and x.workflow is null and ${isSettledEventSql(schema, 'x.event_key')}) offset 0)`,
     repeated: true,
     values: [sourceId, [...new Set(ids)]],
   })

@@ -188,15 +188,16 @@ async function replayable(
 ): Promise<string[]> {
   const s = db.schema
   if (added.length === 0) return []
-  const ignored = await tx.query<{ event_type: string; events: string }>({
+  const ignored = await tx.query<{ event_type: string; account: string; events: string }>({
     // what was adopted has no body, and was handled by the app
-    text: `select event_type, count(*) as events from ${s}inbox_ignored
-      where event_type = any ($1::text[]) and reason <> 'adopted' group by event_type order by event_type`,
+    text: `select i.event_type, n.provider || ':' || n.provider_account as account, count(*) as events
+      from ${s}inbox_ignored i join ${s}inbox_events e using (event_key) join ${s}sources n using (source_id)
+      where i.event_type = any ($1::text[]) and i.reason <> 'adopted' group by 1, 2 order by 1, 2`,
     values: [added],
   })
   return ignored.map(
     (row) =>
-      `${row.events} ignored events of type ${row.event_type}, which ${by} handles now: hookledger replay --type ${row.event_type}`,
+      `${row.events} ignored events of type ${row.event_type}, which ${by} handles now: hookledger replay --type ${row.event_type} --state ignored --source ${row.account}`,
   )
 }
 

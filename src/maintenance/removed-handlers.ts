@@ -48,8 +48,12 @@ export function removedHandlersJob(context: FindingsContext, config: HandlerConf
           text: `select provider, account, event_type as type,
               coalesce((select to_char(min(e.received_at) at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"') ${ignored}),
                 (select min(u.evidence ->> 'at') ${lost})) as since,
-              h.account = all (select n.provider_account ${ignored} union select n.provider_account ${lost}) as "isOneAccount"
-            from ${s}handler_history h where ${isDue} for update skip locked`,
+              coalesce((select min(n.provider_account) ${ignored}), (select min(n.provider_account) ${lost})) as next,
+              (select count(distinct n.provider_account)::integer ${ignored}) as accounts,
+              (select evidence ->> 'provider' from ${s}findings f where f.finding_id = h.finding_id) as asked
+            from ${s}handler_history h where ${isDue} or h.finding_id is not null and not upper_inf(h.absences) and exists (
+              select from ${s}findings f where f.finding_id = h.finding_id and f.state = 'open' for update)
+            for update of h skip locked`,
         })
         for (const each of due) await ask(context, tx, config, each)
         return false
@@ -61,20 +65,34 @@ function textArray(values: readonly string[]): string {
   return `array[${values.map(literal).join(', ')}]::text[]`
 }
 
-type Removed = Record<'provider' | 'account' | 'type' | 'since', string> & { isOneAccount: boolean }
+interface Removed extends Record<'provider' | 'account' | 'type' | 'since', string> {
+  /** The first of the `accounts` that have such events. */
+  readonly next: string | null
+  readonly accounts: number
+  /** What the open question has after `--source`, if there is one. */
+  readonly asked: string | null
+}
 
+/**
+ * The advised replay names one account, because other code may have served another source's events. Once the handler
+ * is back, the open question moves on to each account that still has some.
+ */
 async function ask(
   { db, installationId, policy }: FindingsContext,
   tx: Executor,
   { sources }: HandlerConfig,
-  { provider, account, type, since, isOneAccount }: Removed,
+  { provider, account, type, since, next, accounts, asked }: Removed,
 ): Promise<void> {
   const source = `${provider}:${account}`
-  const ofProvider = [...sources.values()].filter((each) => each.source.provider === provider)
-  const configured = ofProvider.find((each) => each.account === account)
-  // The advised replay must leave out another source's events, which other code may have served.
-  const scope = isOneAccount && ofProvider.some((each) => each !== configured) ? source : provider
-  const figures = { source: configured?.name ?? account, provider: scope, type, since }
+  const scope = `${provider}:${next ?? account}`
+  if (asked !== null && (next === null || asked === scope)) return
+  const configured = [...sources.values()].find(
+    (each) => each.source.provider === provider && each.account === account,
+  )
+  const figures = {
+    ...{ source: configured?.name ?? account, provider: scope, type, since },
+    ...(accounts > 1 && { accounts }),
+  }
   const draft = finding(kind, type, figures)
   const part = findingsPart(db.schema, installationId, policy, [
     { draft, source, orderId: null, eventKey: null },

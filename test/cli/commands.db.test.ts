@@ -82,8 +82,8 @@ describe('hookledger status', () => {
     expect([code, stderr]).toEqual([0, ''])
     expect(stdout).toContain('6 events in 8 deliveries, 2 duplicates')
     expect(stdout).toContain('for an operator, 0 resolving automatically')
-    expect(stdout).toContain(
-      'Then replay the 1 dead event with hookledger replay --failed. See: hookledger dead errors',
+    expect(stdout).toMatch(
+      /Then replay the 1 dead event with hookledger replay --failed --source \S+\. .+See: hookledger dead errors/,
     )
   })
 })

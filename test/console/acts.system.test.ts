@@ -258,8 +258,8 @@ describe('acts on a finding', () => {
       says: 'Assigned to billing',
     })
     expect(await page.locator('main').innerText()).toContain('billing')
-    await act('Dismiss', { verb: 'Dismiss', says: 'Dismissed' })
-    expect(await page.locator('main').innerText()).toContain('Dismissed')
+    await act('Dismiss', { verb: 'Dismiss', says: 'Settled' })
+    expect(await page.locator('main').innerText()).toContain('Settled')
     expect((await acts()).map((each) => each.act)).toEqual(['findings assign', 'findings dismiss'])
   })
 })

@@ -14,6 +14,17 @@ it('advises a repair only for a kind that has one', () => {
     if (repairs === null) expect(advice(kind, {}), kind).not.toMatch(/repair/i)
 })
 
+it('says which dismissal it means, also in the advice that a check has stored', () => {
+  for (const [kind, { isCondition }] of Object.entries(allKinds))
+    for (const evidence of [{}, { fix: 'correct it, and dismiss this finding' }]) {
+      const meant = isCondition
+        ? /^dismiss (this with a date|with --until)/i
+        : /^dismiss .*settled/i
+      for (const [said] of advice(kind, evidence).matchAll(/\bdismiss\b[^.]*/gi))
+        expect(said, kind).toMatch(meant)
+    }
+})
+
 it('has a held sale checked before it is kept, accepted or refunded', () => {
   const sale = { order: 'cs_1', reason: 'unknown product', kept: '49.00 USD' }
   expect(advice('payment_held', sale)).toMatch(/check first.+delivered.+accept.+Refund it only if/)
@@ -27,7 +38,8 @@ it('has a held sale checked before it is kept, accepted or refunded', () => {
 
 it('advises no replay for an event that is gone', () => {
   const reason = 'the provider no longer has event evt_1: call orders.confirm for it'
-  const text = 'no replay can succeed. Instead, call orders.confirm for it. Then dismiss this.'
+  const text =
+    'no replay can succeed. Instead, call orders.confirm for it. Then dismiss this as settled.'
   expect(advice('dead_event', { reason })).toContain(text)
   expect(() => choicesOf(allKinds, { kind: 'dead_event', evidence: { reason } })).toThrow(text)
   expect(advice('dead_event', { reason: 'payload expired' })).toContain('no replay can succeed')

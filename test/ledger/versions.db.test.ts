@@ -189,8 +189,10 @@ describe('a start', () => {
     await deliverTo(old, [probe('note'), probe('note'), probe('other')])
     await workOff(old)
     const { warnings } = await process(newer)
-    expect(warnings).toContain(
-      '2 ignored events of type note, which workflow "probe" handles now: hookledger replay --type note',
+    expect(warnings).toContainEqual(
+      expect.stringContaining(
+        '2 ignored events of type note, which workflow "probe" handles now: hookledger replay --type note --state ignored --source stripe:probe',
+      ),
     )
     expect((await process(newer)).warnings.join()).not.toContain('ignored events')
   })
@@ -202,8 +204,10 @@ describe('a start', () => {
     const { warnings } = await process(older, {
       handlers: [handle('probe', 'plain', () => Promise.resolve())],
     })
-    expect(warnings).toContain(
-      '1 ignored events of type plain, which a handler handles now: hookledger replay --type plain',
+    expect(warnings).toContainEqual(
+      expect.stringContaining(
+        '1 ignored events of type plain, which a handler handles now: hookledger replay --type plain --state ignored --source stripe:probe',
+      ),
     )
   })
 

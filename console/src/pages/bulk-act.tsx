@@ -2,7 +2,9 @@
 import { useState } from 'react'
 import type { ReactNode } from 'react'
 import { Link } from 'wouter'
+import { isSettled } from '../../../src/core/settled.ts'
 import type { Answer, ItemOf } from '../api.ts'
+import { Banner } from '../components/banner.tsx'
 import { ConfirmDialog } from '../components/confirm-dialog.tsx'
 import type { Column } from '../components/data-table.tsx'
 import { EmptyState } from '../components/empty-state.tsx'
@@ -79,6 +81,7 @@ export function BulkActPage({ params }: PageProps): ReactNode {
       ) : (
         <>
           <Progress of={bulk} />
+          <Notes of={bulk} />
           <div className="columns">
             <Section title="Plan">
               <Facts
@@ -137,6 +140,28 @@ function Outcome({ of: { state, results } }: { of: Bulk }): ReactNode {
 function approvalText(bulk: Bulk): ReactNode {
   if (bulk.approved_by !== null) return `approved by ${visibleText(bulk.approved_by)}`
   return bulk.needs_approval ? 'required' : 'not required'
+}
+
+/** What the plan leaves out, and what it does beyond its items. */
+function Notes({ of: { details } }: { of: Bulk }): ReactNode {
+  const { until, skipped_settled: settled, skipped_conditions: conditions, releases } = details
+  const notes = [
+    typeof until === 'string' &&
+      isSettled(until) &&
+      'Each problem is settled, and reopens only if its evidence changes.',
+    typeof settled === 'number' &&
+      `This skips ${countOf(settled, 'settled event')}. “Include settled events” replays those too.`,
+    typeof conditions === 'number' &&
+      `This skips ${countOf(conditions, 'problem')} about a condition, which needs a date.`,
+    Array.isArray(releases) &&
+      `This releases ${countOf(releases.length, 'held sale')}, which the next reconciliation fulfills: ${visibleText(releases.join(', '))}.`,
+  ].filter(Boolean)
+  if (notes.length === 0) return null
+  return (
+    <Banner tone="warn">
+      <span className="wraps">{notes.join(' ')}</span>
+    </Banner>
+  )
 }
 
 function Progress({ of: bulk }: { of: Bulk }): ReactNode {
@@ -228,6 +253,7 @@ function Confirm({
       }}
     >
       <p>{words[choice].says}</p>
+      {moves && <Notes of={bulk} />}
     </ConfirmDialog>
   )
 }

@@ -39,12 +39,14 @@ const columns: readonly Column<Group>[] = [
 
 const replayColumn: Column<Group> = {
   head: 'Action',
-  cell: ({ error, dead, retrying }) => (
+  cell: ({ error, dead, retrying, settled }) => (
     <Acts
       of={[
         {
           name: 'Replay',
-          open: (close) => <ReplayFailed count={dead + retrying} error={error} close={close} />,
+          open: (close) => (
+            <ReplayFailed total={dead + retrying} settled={settled} error={error} close={close} />
+          ),
         },
       ]}
     />
@@ -67,7 +69,9 @@ export function FailuresPage(): ReactNode {
               total > 0 && {
                 name: 'Replay all',
                 primary: true,
-                open: (close) => <ReplayFailed count={total} close={close} />,
+                open: (close) => (
+                  <ReplayFailed total={total} settled={read.data?.settled ?? 0} close={close} />
+                ),
               },
           ]}
         />
@@ -91,27 +95,33 @@ export function FailuresPage(): ReactNode {
 }
 
 function ReplayFailed({
-  count,
+  total,
+  settled,
   error,
   close,
 }: {
-  count: number
+  total: number
+  settled: number
   error?: string
   close(): void
 }): ReactNode {
   const { since } = useFilterValues(filters)
   const [params] = useState(() => ({ bulk_id: crypto.randomUUID() }))
+  const [withSettled, setWithSettled] = useState(false)
+  const count = withSettled ? total : total - settled
   const plan = useAct('POST /bulk')
   const start = useAct('POST /bulk/{bulk_id}/start')
   return (
     <ConfirmDialog
       title={`Replay ${countOf(count, 'event')}`}
       verb="Replay"
+      ready={count > 0}
       close={close}
       act={async ({ reason }) => {
         const filter = {
           ...(since && { failed_since: since }),
           ...(error !== undefined && { error }),
+          ...(withSettled && { include_settled: true }),
         }
         const { confirm } =
           plan.data ??
@@ -127,7 +137,26 @@ function ReplayFailed({
         go(linkTo('bulk_act', params))
       }}
     >
-      <p>The events are processed again by the current code. Nothing is fulfilled twice.</p>
+      <p>
+        The events are processed again by the current code. If you have served one of their buyers
+        by hand, settle its problem first. “Remind me” does not keep an event from running.
+      </p>
+      {settled > 0 && (
+        <label className="choice">
+          <input
+            type="checkbox"
+            checked={withSettled}
+            disabled={plan.data !== undefined}
+            onChange={({ target }) => setWithSettled(target.checked)}
+          />
+          <span>
+            <strong>Include settled events</strong>
+            <br />
+            Otherwise this skips {countOf(settled, 'settled event')}, whose work may have been done
+            by hand.
+          </span>
+        </label>
+      )}
     </ConfirmDialog>
   )
 }

@@ -1,6 +1,7 @@
 /** One finding: what differs, since when, who answers for it until when, and what can be done about it. */
 import type { ReactNode } from 'react'
 import { Link } from 'wouter'
+import { isSettled } from '../../../src/core/settled.ts'
 import { noteKinds } from '../api.generated.ts'
 import type { Answer } from '../api.ts'
 import { Banner } from '../components/banner.tsx'
@@ -97,7 +98,8 @@ function FindingBody({ record }: { record: Record }): ReactNode {
               ],
               [
                 'Dismissed until',
-                finding.dismissed_until === null ? undefined : (
+                finding.dismissed_until === null ||
+                isSettled(finding.dismissed_until) ? undefined : (
                   <Moment key="until" at={finding.dismissed_until} show="both" />
                 ),
               ],
@@ -145,7 +147,7 @@ function Due({ finding, summary }: Record): ReactNode {
         <Icon name="check" />
         <div className="banner-text">
           {happened}
-          <strong>{sentence(state)}</strong>
+          <strong>{isSettled(finding.dismissed_until) ? 'Settled' : sentence(state)}</strong>
           {because !== null && `: ${visibleText(because)}`}
           {closed !== null && (
             <span className="muted">

@@ -167,6 +167,7 @@ export const billingFindingKinds: KindTable<FindingKind> = {
   },
   price_unsellable: {
     ...contradiction('high'),
+    isCondition: true,
     label: 'a product cannot be bought',
     meaning:
       'The first id of a product, which `checkout` sells, is archived or unknown at the provider.',
@@ -176,6 +177,7 @@ export const billingFindingKinds: KindTable<FindingKind> = {
   },
   catalogues_compete: {
     ...contradiction('high'),
+    isCondition: true,
     meaning:
       'Two catalogues took turns deciding events four times in a day, at least 15 minutes apart. See [previews](../operations/deployment.md#previews-and-rollbacks).',
     cause: 'Two versions of the app take turns processing events, with different catalogues.',

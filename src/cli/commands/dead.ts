@@ -21,7 +21,7 @@ const errorsCommand: CommandDef = databaseCommand(
   'Group dead and retrying events by error',
   { since },
   async ({ args, out, db }) => {
-    const { items, total } = await listFailures(db, optionalTime('since', args.since))
+    const { items, total, settled } = await listFailures(db, optionalTime('since', args.since))
     out.rows(items, (rows) => {
       if (total === 0) return 'no failed events'
       const lines = rows.map((row) => [
@@ -30,7 +30,8 @@ const errorsCommand: CommandDef = databaseCommand(
         row.types.join(', '),
         row.example,
       ])
-      return `${columns([['dead', 'retrying', 'types', 'error'], ...lines])}\n${plural(total, 'failed event')}; replay with: hookledger replay --failed`
+      const skips = settled === 0 ? '' : `, which skips ${plural(settled, 'settled event')}`
+      return `${columns([['dead', 'retrying', 'types', 'error'], ...lines])}\n${plural(total, 'failed event')}; replay with: hookledger replay --failed${skips}`
     })
   },
 )
@@ -103,14 +104,15 @@ function listText(rows: readonly DeadEvent[], style: Style): string {
     type: row.event_type,
     died: relative(row.died_at),
     attempts: String(row.attempts),
-    reason: `${row.reason}${row.has_body ? '' : style.faint(' (payload expired)')}`,
+    reason: `${row.reason}${row.has_body ? '' : style.faint(' (payload expired)')}${row.settled ? style.faint(' (settled)') : ''}`,
   }))
   return `${table}\n${plural(rows.length, 'dead event')}; try again: hookledger dead replay EVENT`
 }
 
 function deadLines(dead: DeadEvent, style: Style): string[] {
-  const arms =
-    dead.rearmed_by === 'operator'
+  const arms = dead.settled
+    ? 'its problem is settled, so its work may have been done by hand; to run it anyway'
+    : dead.rearmed_by === 'operator'
       ? 'only a replay retries it'
       : 'a replay or a redelivery by the provider retries it'
   return [

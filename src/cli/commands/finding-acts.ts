@@ -4,13 +4,18 @@
  */
 import type { CommandDef } from 'citty'
 import { isDismissalFinal } from '../../core/labels.ts'
+import { isSettled } from '../../core/settled.ts'
+import { dismissalEnd } from '../../operator/findings/dismiss.ts'
+import { holdsReleasedBy, type ReleasedHold } from '../../orders/checks/released-holds.ts'
 import { assignFinding, dismissFinding } from '../../reconciliation/findings/actions.ts'
-import { option, positional, type Positional } from '../args.ts'
+import { flag, option, positional, type Positional } from '../args.ts'
+import { ask, canAsk } from '../ask.ts'
 import { command, usageError } from '../command.ts'
 import { requireFinding } from '../named-finding.ts'
 import { withDatabase } from '../project.ts'
-import { moment } from '../format/table.ts'
-import { timeOption } from '../time-option.ts'
+import { printableData } from '../../observe/printable.ts'
+import { columns, moment, plural } from '../format/table.ts'
+import { optionalTime } from '../time-option.ts'
 import { byArgs, requireBy } from '../actor.ts'
 
 /** The argument that names a finding. */
@@ -44,34 +49,52 @@ export const assignCommand: CommandDef = command(
 
 /** The command that says that a finding is fine as it is. */
 export const dismissCommand: CommandDef = command(
-  'Dismiss a problem until a date; it reopens if its evidence changes',
+  'Settle a problem, or dismiss it until a date; it reopens if its evidence changes',
   {
     id: idArg,
     until: option(
-      'Reopen it at this time, such as 30d; handler_removed and sale_unhandled never reopen (required)',
+      'Reopen it at this time, such as 30d; required for a condition such as a key, and ignored for handler_removed and sale_unhandled (default: settle it)',
       'TIME',
     ),
+    yes: flag('Release the sales that are held for a restore without asking'),
     ...byArgs,
   },
   async ({ args, out, world }) => {
-    if (args.until === undefined)
-      throw usageError('--until is missing: give the time at which the dismissal ends')
-    const until = timeOption('until', args.until, 'future')
-    if (until.getTime() <= Date.now())
+    const date = optionalTime('until', args.until, 'future')
+    if (date !== undefined && date.getTime() <= Date.now())
       throw usageError(`--until must be in the future, not ${args.until}`)
     const by = requireBy(world, args)
     return withDatabase(world, args.config, async (db) => {
-      const { finding_id: id } = await requireFinding(db, args.id)
-      const done = await dismissFinding(db, id, until, by)
-      const day = isDismissalFinal(done.kind) ? null : until.toISOString()
-      const howLong =
-        day === null
-          ? 'permanently: it does not reopen, so make sure that its buyers are served'
-          : `until ${moment(day)}, unless its evidence changes`
-      out.result(
-        { finding_id: id, kind: done.kind, state: done.state, owner: done.owner, until: day },
-        (safe) => `${safe.kind} ${id.slice(0, 8)} is dismissed ${howLong}`,
+      const { finding_id: id, kind } = await requireFinding(db, args.id)
+      const until = dismissalEnd(kind, date, '--until')
+      const releases = await holdsReleasedBy(db, [id])
+      if (releases.length > 0 && args.yes !== true && !out.json && canAsk(world)) {
+        const answer = await ask(`${releasesText(printableData(releases))}\nDismiss it? (y/N) `)
+        if (!/^y(es)?$/i.test(answer))
+          throw usageError(
+            'nothing was changed: for each buyer who was served, run "hookledger repair PROBLEM --choice delivered" first',
+          )
+      }
+      const { state, owner } = await dismissFinding(db, id, until, by)
+      const day = isDismissalFinal(kind) ? null : until.toISOString()
+      const settled = day === null || isSettled(day)
+      out.result({ finding_id: id, kind, state, owner, until: day, settled, releases }, (safe) =>
+        [
+          `${safe.kind} ${id.slice(0, 8)} is ${endText(day)}`,
+          ...(releases.length > 0 ? [releasesText(safe.releases)] : []),
+        ].join('\n'),
       )
     })
   },
 )
+
+function endText(day: string | null): string {
+  if (day === null)
+    return 'dismissed permanently: it does not reopen, so make sure that its buyers are served'
+  return `${isSettled(day) ? 'settled' : `dismissed until ${moment(day)}`}, unless its evidence changes`
+}
+
+function releasesText(releases: readonly ReleasedHold[]): string {
+  const rows = releases.map((each) => [each.order_id, each.kept, each.finding_id.slice(0, 8)])
+  return `The dismissal releases ${plural(releases.length, 'held sale')}, which the next reconciliation fulfills:\n${columns([['order', 'paid', 'problem'], ...rows])}`
+}

@@ -3,6 +3,7 @@
  */
 import type { CommandDef } from 'citty'
 import { suggestion } from '../../core/unknown-options.ts'
+import { isSettled } from '../../core/settled.ts'
 import { adviceFor, allKinds } from '../../feature-registry/finding-kinds.ts'
 import { recordOf } from '../../workflow/kinds/kind.ts'
 import type { Database } from '../../postgres/executor.ts'
@@ -104,6 +105,7 @@ function listText(rows: readonly FindingView[], style: Style): string {
 }
 
 function endOf(row: FindingView): string[] {
+  if (isSettled(row.dismissed_until)) return ['settled, unless its evidence changes']
   if (row.dismissed_until !== null)
     return [`dismissed until ${moment(row.dismissed_until)}, unless its evidence changes`]
   if (row.state === 'dismissed') return ['dismissed permanently']

@@ -28,12 +28,15 @@ import { actorOf, byArgs } from '../actor.ts'
 import { interruptible } from '../shutdown.ts'
 
 /** The options of every act of an operator, and which of several sources is meant. */
-export const reasonArgs: Record<'reason' | 'actor' | 'source' | 'since' | 'until', Option> = {
+export const reasonArgs: Record<'reason' | 'actor' | 'source' | 'since' | 'until', Option> & {
+  'include-settled': ReturnType<typeof flag>
+} = {
   reason: option('Reason for the audit log'),
   actor: byArgs.actor,
   source: option('Filter by source', 'PROVIDER:ACCOUNT'),
   since: option('Select events received at or after this time, such as 2h', 'TIME'),
   until: option('Select events received before this time', 'TIME'),
+  'include-settled': flag('Also replay dead events whose problem is settled (default: skip them)'),
 }
 
 /** The option that selects events by their type. */
@@ -118,6 +121,7 @@ export async function runReplay(
   const filter = {
     types,
     ...range,
+    withSettled: args['include-settled'],
     ...(failed && { since: undefined, failedSince: range.since ?? new Date(0) }),
   }
   const filtered = types.length > 0 || filter.since !== undefined || filter.until !== undefined
@@ -212,6 +216,9 @@ function reportText(report: ReplayReport): string {
   return [
     `${plural(report.replayed, 'event')} pending again`,
     ...(report.recorded === 0 ? [] : [`${report.recorded} already processed and left unchanged`]),
+    ...(report.settled === 0
+      ? []
+      : [`${report.settled} skipped as settled; --include-settled replays them too`]),
     ...(report.expired === 0 ? [] : [`${report.expired} not replayed: payload expired`]),
     ...(report.busy === 0 ? [] : [`${report.busy} already being processed`]),
   ].join('\n')

@@ -1,9 +1,9 @@
 /** `hookledger reset`: empties a test schema, or drops it so that the next migration can make it live. */
-import { createInterface } from 'node:readline/promises'
 import type { CommandDef } from 'citty'
 import { describeSchema } from '../../postgres/schema-name.ts'
 import { dropTestSchema, requireDisposable } from '../../postgres/schema/drop-test-schema.ts'
 import { flag, option } from '../args.ts'
+import { ask, canAsk } from '../ask.ts'
 import { command, usageError } from '../command.ts'
 import { openProject, withConnection } from '../project.ts'
 
@@ -27,8 +27,7 @@ export const resetCommand: CommandDef = command(
       if (environment === 'live' && !dropped)
         throw usageError('the configuration is live, so it cannot use a test schema: add --drop')
       const warning = `reset deletes every event, order and credit in ${describeSchema(db)}`
-      const canAsk = world.stderr.isTTY === true && process.stdin.isTTY
-      const answer = args.confirm ?? (canAsk && (await ask(`${warning}.\nType its name: `)))
+      const answer = args.confirm ?? (canAsk(world) && (await ask(`${warning}.\nType its name: `)))
       if (answer !== db.schemaName)
         throw usageError(`nothing was changed; ${warning}, so add --confirm ${db.schemaName}`)
       const rebuild = { environment, partitionsAheadDays: limits.partitionsAheadDays }
@@ -42,11 +41,3 @@ export const resetCommand: CommandDef = command(
     })
   },
 )
-
-async function ask(question: string): Promise<string> {
-  const terminal = createInterface({ input: process.stdin, output: process.stderr })
-  const closed = new Promise<string>((resolve) => terminal.once('close', () => resolve('')))
-  const answer = await Promise.race([terminal.question(question).catch(() => ''), closed])
-  terminal.close()
-  return answer.trim()
-}

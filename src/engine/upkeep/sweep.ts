@@ -2,6 +2,7 @@
  * Moves unfinished events on when their time has come. Any number of workers may sweep at once, because each
  * locks its rows with SKIP LOCKED.
  */
+import { isSettledEventSql } from '../../core/settled.ts'
 import { phrases } from '../../core/stored-phrases.ts'
 import { withKeyedPlans } from '../../postgres/transactions.ts'
 import { storedPriority, wakeParts } from '../../inbox/wake-parts.ts'
@@ -40,8 +41,8 @@ export async function promoteDelayed(db: Database): Promise<number> {
 }
 
 /**
- * Makes redelivered events ready if they are deferred, or dead but not poison. Their attempts are reset at most
- * once an hour, and in between a redelivery allows one more.
+ * Makes redelivered events ready if they are deferred, or dead but neither poison nor settled. Their attempts are reset
+ * at most once an hour, and in between a redelivery allows one more.
  */
 export async function rearmRedelivered(db: Database): Promise<number> {
   const s = db.schema
@@ -57,6 +58,7 @@ export async function rearmRedelivered(db: Database): Promise<number> {
           select 1 from ${s}inbox_rearmed r where r.event_key = d.event_key and r.rearmed_at > now() - interval '1 hour') as lately
         from ${s}inbox_dead d
         where d.event_key in (select event_key from keys) and d.rearmed_by = 'redelivery'
+          and not ${isSettledEventSql(s, 'd.event_key')}
         order by d.event_key for update of d skip locked),
       revived as (
         delete from ${s}inbox_dead d using dead_locked l where d.event_key = l.event_key

@@ -1,6 +1,6 @@
 /**
  * Set-up mistakes that events reveal: another API release, thin payloads, and live events on a test schema.
- * A process reports each once, in the commit of the first such event.
+ * A process reports each once an hour, so that the end of a dismissal can tell whether it still occurs.
  */
 import type { FoundDiscrepancy } from '../../ledger/findings.ts'
 import type { VersionedSource } from '../../providers/known-source.ts'
@@ -11,10 +11,13 @@ import type { Settled } from '../shared/batch-data.ts'
 /** More versions than any provider has; further ones are not reported. */
 const mostVersions = 200
 
+const hourMs = 3_600_000
+
 /** Remembers which versions were reported. */
 export class ApiVersions {
   readonly #sources: ReadonlyMap<string, VersionedSource>
   readonly #reported = new Map<string, Set<string>>()
+  #forgetsAt = Date.now() + hourMs
 
   constructor(sources: ReadonlyMap<string, VersionedSource>) {
     this.#sources = sources
@@ -22,6 +25,10 @@ export class ApiVersions {
 
   /** The mistakes in a batch that this process has not reported. */
   found(settled: readonly Settled[]): readonly FoundDiscrepancy[] {
+    if (Date.now() > this.#forgetsAt) {
+      this.#reported.clear()
+      this.#forgetsAt = Date.now() + hourMs
+    }
     const found = new Map<string, FoundDiscrepancy>()
     for (const { outcome } of settled) {
       const source = this.#sources.get(outcome.event.source.name ?? '')

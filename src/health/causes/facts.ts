@@ -10,6 +10,7 @@ export const causeSignals = [
   'batch',
   'waiting',
   'failingEvents',
+  'replayable',
   'fetches',
   'failingFetches',
   'destinations',

@@ -36,11 +36,16 @@ const failures: Readonly<Record<EventFailure, readonly [reason: string, step: st
   unknown: ['The code throws an error.', 'Fix the error and deploy.'],
 }
 
-export function hookCauses({ failingEvents: events, failingFetches, now }: Facts): FoundCause[] {
+export function hookCauses({
+  failingEvents: events,
+  failingFetches,
+  replayable,
+  now,
+}: Facts): FoundCause[] {
   const others = total(events.slice(mostErrors), ({ count }) => count)
   const ofEvents = events
     .slice(0, mostErrors)
-    .map((each, at) => eventCause(each, at === mostErrors - 1 ? others : 0))
+    .map((each, at) => eventCause(each, replayable, at === mostErrors - 1 ? others : 0))
   const ofFetches = failingFetches
     .filter(({ error, since }) => originOf(error) === 'app' && now - since > failingMs)
     .slice(0, mostErrors)
@@ -60,9 +65,11 @@ export function hookCauses({ failingEvents: events, failingFetches, now }: Facts
 }
 
 function eventCause(
-  { hook, dead, orders, order, error, ...about }: Facts['failingEvents'][number],
+  group: Facts['failingEvents'][number],
+  replayable: Facts['replayable'],
   others: number,
 ): FoundCause {
+  const { hook, dead, orders, order, error, account, accounts: _, ...about } = group
   const name =
     hook !== null ? hookNameOf(hook) : optionIn(error) === 'orders.rows' ? 'orders.rows' : ''
   const affected =
@@ -71,10 +78,7 @@ function eventCause(
       : plural(about.count, 'event')
   const failure = eventFailureOf(error)
   const [reason, step] = failures[failure]
-  const then =
-    dead === 0
-      ? 'The events are retried, at once if you then run hookledger replay --failed.'
-      : `Then replay the ${plural(dead, 'dead event')} with hookledger replay --failed.`
+  const ofAccount = replayable.find((each) => each.account === account)
   const found = quoting(error, {
     ...about,
     code: 'hook_fails',
@@ -82,19 +86,43 @@ function eventCause(
     name,
     title: `${name.replace(/^the /, 'The ') || 'Processing'} fails for ${affected}`,
     reason,
-    action: failure === 'gone' ? step : `${step} ${then}`,
+    action: failure === 'gone' ? step : `${step} ${replayAdvice(group, ofAccount)}`,
     kind: 'event',
     order_id: order,
     link: '/inbox/failures',
     explains: ['dead_events'],
   })
-  const action =
+  // A notification has no ids.
+  const action = [
     failure === 'gone'
       ? adviceFor({ kind: 'dead_event', evidence: { reason: error } })
-      : found.action
-  return {
-    ...found,
-    action:
-      others === 0 ? action : `${action} Other errors affect ${plural(others, 'more event')}.`,
-  }
+      : found.action,
+    failure !== 'gone' &&
+      ofAccount?.ids &&
+      `Dismissed until a date: ${ofAccount.ids.join(', ')}${ofAccount.postponed > ofAccount.ids.length ? ' and others' : ''}.`,
+    others > 0 && `Other errors affect ${plural(others, 'more event')}.`,
+  ]
+  return { ...found, action: action.filter(Boolean).join(' ') }
+}
+
+/** It counts every dead event that the command runs, also those with another error or a dismissed problem. */
+function replayAdvice(
+  { account, accounts, orders, dead: ownDead }: Facts['failingEvents'][number],
+  { dead = 0, postponed = 0 }: Partial<Facts['replayable'][number]> = {},
+): string {
+  const command = `hookledger replay --failed --source ${account}`
+  const byHand =
+    orders > 0
+      ? 'record that first with hookledger payments delivered SALE'
+      : 'first dismiss the problem of its event as settled'
+  return [
+    dead === 0
+      ? `The events are retried, at once if you then run ${command}.`
+      : `Then replay the ${plural(dead, 'dead event')} with ${command}.`,
+    postponed > 0 && `That includes ${postponed} whose problem is only dismissed until a date.`,
+    ownDead + postponed > 0 && `If you have served a buyer by hand, ${byHand}.`,
+    accounts > 1 && `This advice then names the next of ${accounts} accounts.`,
+  ]
+    .filter(Boolean)
+    .join(' ')
 }

@@ -8,6 +8,9 @@ import type { Host } from './host.ts'
 
 const hourMs = 60 * minuteMs
 
+/** A pause is deliberate, so it is announced only when its work has waited this long. */
+const forgottenMs = 3 * hourMs
+
 /** What is late although the host runs. `known` are the causes that explain some of it. */
 export function lateWork(facts: Facts, host: Host, known: readonly FoundCause[]): FoundCause[] {
   const { now, waiting, decidedAt, fetches, roles, rollback } = facts
@@ -157,20 +160,21 @@ export function otherCauses({
   now,
 }: Facts): FoundCause[] {
   return [
-    ...destinations.map(({ name, queued, pausedAt, isBreakerOpen, failures }) => {
+    ...destinations.map(({ name, queued, queuedAt, pausedAt, isBreakerOpen, failures }) => {
       const link = `/outbox?destination=${encodeURIComponent(name)}`
       const about = {
         code: 'destination_paused',
-        explains: [`circuit_breaker ${name}`],
         name,
         count: queued,
-        brief: null,
         severity: 'warn',
         link,
       } as const
+      const quiet = { brief: null, explains: [`circuit_breaker ${name}`] }
       if (pausedAt !== null)
         return cause({
           ...about,
+          // It is one case, so a growing queue is not announced again.
+          ...(now - Math.max(pausedAt, queuedAt ?? now) > forgottenMs ? { cases: 1 } : quiet),
           since: pausedAt,
           title: `${name} is paused with ${queued} queued`,
           reason: 'An operator has paused this destination.',
@@ -181,6 +185,7 @@ export function otherCauses({
         !operations.some(({ destination }) => destination === name) &&
         cause({
           ...about,
+          ...quiet,
           title: `${name} failed ${plural(failures, 'time')} in a row`,
           reason: 'Its circuit breaker is open, so messages are queued.',
           action: 'Check that service. It is retried.',

@@ -1,4 +1,5 @@
 /** The events that are not finished. */
+import { isSettledEventSql } from '../../core/settled.ts'
 import { errorGroupSql } from '../../repair/replay/replay-lookup.ts'
 import { isWaitSql, lastErrorSql } from '../stored-errors.ts'
 import {
@@ -47,7 +48,18 @@ export interface InboxSignals {
     readonly money: readonly Amount[]
     readonly order: string | null
     readonly newestAt: number
+    /** The account of the oldest, as `replay --source` takes it. */
+    readonly account: string
+    readonly accounts: number
   })[]
+  /** The dead events that `replay --failed` runs. `postponed` have a problem that is dismissed until a date. */
+  readonly replayable: readonly {
+    readonly account: string
+    readonly dead: number
+    readonly postponed: number
+    /** The first few of those. */
+    readonly ids: readonly string[] | null
+  }[]
 }
 
 /** Where an event is while it waits for a worker, a retry or a fetch. */
@@ -59,7 +71,8 @@ export const pendingQueues = {
 } as const
 
 export const eventSql = (s: string, key: string): string => `lateral (
-  select e.received_at, e.event_type, concat_ws(':', n.provider, n.provider_account, n.environment) || '/' || e.event_id as id
+  select e.received_at, e.event_type, e.event_id, n.provider || ':' || n.provider_account as account,
+    concat_ws(':', n.provider, n.provider_account, n.environment) || '/' || e.event_id as id
   from ${s}inbox_events e join ${s}sources n using (source_id) where e.event_key = ${key} offset 0) e`
 
 /** Keys are given in order of arrival, so the least key is the oldest event. */
@@ -104,11 +117,13 @@ export const inboxSignals: SignalSql<InboxSignals> = {
         select event_key from ${s}inbox_ready where attempts = 0
         union all select event_key from ${s}inbox_suspects) w) w, ${eventSql(s, 'w.key')}`),
   failingEvents: (s) =>
-    list(`select hook, count, dead, orders, cases, since, "newestAt", error, id, "order", ${paidSql(s, 'g.ids', 'g.amounts', 'g.currencies')} as money
+    list(`select hook, count, dead, orders, cases, since, "newestAt", error, id, "order", account, accounts,
+        ${paidSql(s, 'g.ids', 'g.amounts', 'g.currencies')} as money
       from (select hook, count(*), count(*) filter (where is_dead) as dead, count(distinct order_id) as orders,
         ${ms('min(e.received_at)')} as since, count(*) filter (where is_first) as cases,
         coalesce(${ms('max(e.received_at) filter (where is_first)')}, 0) as "newestAt",
         ${first('error', 'event_key')} as error, ${first('e.id', 'event_key')} as id, ${first('order_id', 'event_key')} as "order",
+        ${first('e.account', 'event_key')} as account, count(distinct e.account) as accounts,
         array_agg(order_id) as ids, array_agg(amount) as amounts, array_agg(currency) as currencies
       from (select *, row_number() over (partition by ${caseSql('event_key')} order by event_key) = 1 as is_first from (
         select event_key, hook, order_id, amount, currency, ${lastErrorSql('reason')} as error, attempts, true as is_dead from ${deadNeedingAction(s)}
@@ -118,6 +133,14 @@ export const inboxSignals: SignalSql<InboxSignals> = {
         ${eventSql(s, 'f.event_key')}
       where is_dead or attempts > 1 or e.received_at < now() - interval '5 minutes'
       group by hook, ${errorGroupSql('error')}) g order by count desc, since`),
+  replayable: (s) =>
+    list(`select e.account, count(*) as dead, count(*) filter (where is_postponed) as postponed,
+        (array_agg(e.event_id order by event_key) filter (where is_postponed))[1:5] as ids
+      from (select event_key, event_key in (select event_key from ${s}findings where state = 'dismissed' and kind = 'dead_event') as is_postponed
+        from ${s}inbox_dead x where not ${isSettledEventSql(s, 'x.event_key')}) d, ${eventSql(s, 'd.event_key')}
+      where exists (select from ${s}inbox_delayed
+        union all select from ${s}findings where kind = 'dead_event' and state in ('open', 'repairing'))
+      group by e.account`),
 }
 
 /** The arrival of the oldest event that is neither decided nor deferred. */

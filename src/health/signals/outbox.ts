@@ -18,6 +18,8 @@ interface DestinationQueue extends Readonly<Record<Counted, number>> {
   readonly name: string
   readonly promise: string | null
   readonly dueAt: number | null
+  /** When the oldest queued operation was added. */
+  readonly queuedAt: number | null
   readonly pausedAt: number | null
   /** Set until a success closes the circuit breaker. After this time, it lets a trial through. */
   readonly closedUntil: number | null
@@ -58,6 +60,7 @@ export const outboxSignals: SignalSql<OutboxSignals> = {
         ${['pending', 'sending', 'uncertain', 'dead'].map((state) => `count(*) filter (where state = '${state}') as ${state}`).join()},
         count(*) filter (where is_asking) as asking, count(*) filter (where not is_asking) as queued,
         count(*) filter (where next_attempt_at <= now()) as due, ${ms('min(next_attempt_at)')} as "dueAt",
+        ${ms('min(o.created_at) filter (where not is_asking)')} as "queuedAt",
         ${ms('min(paused_at)')} as "pausedAt", ${ms('min(closed_until)')} as "closedUntil",
         bool_or(closed_until > now() and paused_at is null) is true as "isBreakerOpen"
       from ${s}outbox_destinations full join ${unfinished(s)} o using (destination) group by destination order by destination`),

@@ -22,6 +22,8 @@ const eventFilter = z.strictObject({
   failed_since: timeInput.optional(),
   /** An `error` of `GET /failures`. */
   error: z.string().max(1000).optional(),
+  /** Includes the dead events whose problem is settled. */
+  include_settled: z.boolean().optional(),
   /** Received at this moment or later, and before that one. */
   from: at,
   to: at,
@@ -77,7 +79,8 @@ export const planBody = z.discriminatedUnion('act', [
   planOf('retry', operationFilter, nothing),
   planOf('discard', operationFilter, nothing),
   planOf('assign', findingFilter, z.strictObject({ owner: z.string().trim().min(1).max(200) })),
-  planOf('dismiss', findingFilter, z.strictObject({ until: timeInput })),
+  // Without a date, the problems are settled, and those about a condition are left out.
+  planOf('dismiss', findingFilter, z.strictObject({ until: timeInput.optional() })),
   planOf('repair', findingFilter, z.strictObject({ choice })),
 ])
 

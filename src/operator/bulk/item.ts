@@ -4,6 +4,7 @@
  */
 import { HookledgerError } from '../../core/errors.ts'
 import { reach } from '../../core/failpoints.ts'
+import { settledUntil } from '../../core/settled.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
 import { assignFinding, dismissFinding } from '../../reconciliation/findings/actions.ts'
 import { replayKeys, type ReplayableState, type ReplayedKeys } from '../../repair/replay/replay.ts'
@@ -120,14 +121,21 @@ async function replay(turn: ItemTurn, answer: Answer): Promise<void> {
     if ((result as ReplayedKeys).replayed.length > 0) await answer(tx)
   }
   const db = guarded(turn.db, { before: (tx) => holdItem(tx, turn), after })
-  const { replayed, expired } = await replayKeys(db, was as ReplayableState, [idOf(target)], bulk)
+  const withSettled = bulk.work.act === 'replay' && bulk.work.filter.include_settled
+  const { replayed, expired } = await replayKeys(
+    db,
+    was as ReplayableState,
+    [idOf(target)],
+    bulk,
+    withSettled,
+  )
   if (expired > 0)
     throw new HookledgerError(
       'HKL_INBOX_PAYLOAD_EXPIRED',
       'payload expired: ask the provider to send it again',
     )
   if (replayed.length === 0)
-    throw new Unchanged(`it is no longer ${was}, or a worker is processing it`)
+    throw new Unchanged(`it is no longer ${was}, or it is settled or being processed`)
 }
 
 async function onOperation(
@@ -172,7 +180,7 @@ async function onFinding(
   }
   const over = guarded(db, { before, after: answer })
   if (work.act === 'assign') await assignFinding(over, id, work.details.owner, bulk)
-  else await dismissFinding(over, id, new Date(work.details.until), bulk)
+  else await dismissFinding(over, id, new Date(work.details.until ?? settledUntil()), bulk)
 }
 
 /** Each plan is made as its turn comes: what it changes is what both sides say then. */

@@ -8,7 +8,7 @@ import type { ActReason } from '../../core/recorded-text.ts'
 import { recordAction } from '../../ledger/operator-actions.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
 import { mostTargets, type BulkWork } from './actions.ts'
-import { bulkTargets } from './targets.ts'
+import { bulkTargets, type Selection } from './targets.ts'
 import { readBulk, type BulkState, type BulkView } from './views.ts'
 
 /** A plan is started within so many hours: later it is likely not what somebody would plan now. */
@@ -24,7 +24,7 @@ export async function planBulk(
   { bulkId, work, needsApproval }: BulkPlanRequest,
   by: ActReason,
 ): Promise<BulkView> {
-  const targets = await bulkTargets(db, work)
+  const { targets, details: noted } = await bulkTargets(db, work)
   const s = db.schema
   return db.transaction(async (tx) => {
     const known = await tx.query<{ actor: string }>({
@@ -32,7 +32,7 @@ export async function planBulk(
       values: [bulkId],
     })
     if (known.length > 0) return planned(await readBulk(db, bulkId, tx), by)
-    requireFitting(targets.length)
+    requireFitting(targets.length, noted)
     const rows = await tx.query({
       text: `insert into ${s}bulk_acts (bulk_id, act, filter, details, targets, reason, actor, needs_approval)
         values ($1::uuid, $2, $3::text::jsonb, $4::text::jsonb, $5, $6, $7, $8) on conflict do nothing returning 1`,
@@ -40,7 +40,7 @@ export async function planBulk(
         bulkId,
         work.act,
         JSON.stringify(work.filter),
-        JSON.stringify(work.details),
+        JSON.stringify({ ...work.details, ...noted }),
         targets.length,
         by.reason,
         by.actor,
@@ -74,8 +74,16 @@ function planned(bulk: BulkView, by: ActReason): BulkView {
   throw wrongState('another bulk action has this id: create a new plan')
 }
 
-function requireFitting(targets: number): void {
+function requireFitting(targets: number, noted: Selection['details']): void {
   const invalid = (message: string): Error => new HookledgerError('HKL_BULK_INVALID', message)
+  if (targets === 0 && noted?.skipped_settled)
+    throw invalid(
+      `only settled events match this filter (${noted.skipped_settled}): set include_settled to replay them`,
+    )
+  if (targets === 0 && noted?.skipped_conditions)
+    throw invalid(
+      'only problems about a condition match this filter: give the date until which to dismiss them',
+    )
   if (targets === 0) throw invalid('nothing matches this filter: there is nothing to do')
   if (targets > mostTargets)
     throw invalid(`more than ${mostTargets} match this filter: narrow it by time, type or order`)

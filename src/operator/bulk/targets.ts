@@ -1,5 +1,8 @@
 /** Finds what a bulk act is about, as it stands now. Reads only, and never more than can be planned. */
-import { nextKeys, requireSource } from '../../repair/replay/replay-lookup.ts'
+import { settledUntil } from '../../core/settled.ts'
+import { conditionKinds } from '../../feature-registry/finding-kinds.ts'
+import { holdsReleasedBy } from '../../orders/checks/released-holds.ts'
+import { countSettled, nextKeys, requireSource } from '../../repair/replay/replay-lookup.ts'
 import { replayableTables } from '../../repair/replay/replay.ts'
 import type { Database } from '../../postgres/executor.ts'
 import {
@@ -11,20 +14,54 @@ import {
   type BulkWork,
 } from './actions.ts'
 
-/** The targets in the order in which they are done; one more than can be planned where there are too many. */
-export function bulkTargets(db: Database, work: BulkWork): Promise<readonly BulkTarget[]> {
-  if (work.act === 'replay') return events(db, work.filter)
-  if (work.act === 'retry' || work.act === 'discard') return operations(db, work.filter)
-  return findings(db, work.filter)
+export interface Selection {
+  /** In the order in which they are done. If there are too many, it has one more than can be planned. */
+  readonly targets: readonly BulkTarget[]
+  /** What the plan adds to the action's details, for the review before its start. */
+  readonly details?: {
+    readonly until?: string
+    readonly skipped_settled?: number
+    readonly skipped_conditions?: number
+    readonly releases?: readonly string[]
+  }
 }
 
-async function events(db: Database, filter: BulkEvents): Promise<readonly BulkTarget[]> {
+export async function bulkTargets(db: Database, work: BulkWork): Promise<Selection> {
+  if (work.act === 'replay') return events(db, work.filter)
+  if (work.act === 'dismiss') return dismissals(db, work.filter, work.details.until)
+  if (work.act === 'retry' || work.act === 'discard')
+    return { targets: await operations(db, work.filter) }
+  return { targets: await findings(db, work.filter) }
+}
+
+async function dismissals(db: Database, filter: BulkFindings, until?: string): Promise<Selection> {
+  const matching = await findings(db, filter)
+  const targets =
+    until === undefined && matching.length <= mostTargets
+      ? matching.filter(({ kind }) => !conditionKinds.includes(kind))
+      : matching
+  const skipped = matching.length - targets.length
+  const ids = targets.map(({ target }) => target.slice('finding:'.length))
+  // A hold that is dismissed with the restore stays.
+  const releases = (await holdsReleasedBy(db, ids))
+    .filter(({ finding_id: id }) => !ids.includes(id))
+    .map(({ order_id: order }) => order)
+  const details = {
+    until: until ?? settledUntil().toISOString(),
+    ...(skipped > 0 && { skipped_conditions: skipped }),
+    ...(releases.length > 0 && { releases }),
+  }
+  return { targets, details }
+}
+
+async function events(db: Database, filter: BulkEvents): Promise<Selection> {
   if (filter.source !== null) await requireSource(db, filter.source)
   const fitting = {
     types: filter.types,
     source: filter.source ?? undefined,
     failedSince: filter.failed_since === undefined ? undefined : new Date(filter.failed_since),
     error: filter.error,
+    withSettled: filter.include_settled,
     since: filter.from === null ? undefined : new Date(filter.from),
     until: filter.to === null ? undefined : new Date(filter.to),
   }
@@ -35,7 +72,8 @@ async function events(db: Database, filter: BulkEvents): Promise<readonly BulkTa
     const keys = await nextKeys(db, replayableTables[was], fitting, '0', left)
     targets.push(...keys.map((key) => ({ target: `event:${key}`, was })))
   }
-  return targets
+  const skipped = filter.states.includes('dead') ? await countSettled(db, fitting) : 0
+  return { targets, ...(skipped > 0 && { details: { skipped_settled: skipped } }) }
 }
 
 async function operations(db: Database, filter: BulkOperations): Promise<readonly BulkTarget[]> {
@@ -57,9 +95,9 @@ async function operations(db: Database, filter: BulkOperations): Promise<readonl
   })
 }
 
-async function findings(db: Database, filter: BulkFindings): Promise<readonly BulkTarget[]> {
-  return db.query<BulkTarget & object>({
-    text: `select 'finding:' || f.finding_id as target, f.state as was from ${db.schema}findings f
+async function findings(db: Database, filter: BulkFindings) {
+  return db.query<BulkTarget & { kind: string }>({
+    text: `select 'finding:' || f.finding_id as target, f.state as was, f.kind from ${db.schema}findings f
       where f.state <> 'closed' and f.state = any ($1::text[])
         and ($2::text is null or f.kind = $2) and ($3::text is null or f.class = $3)
         and ($4::text is null or f.owner = $4) and ($5::text is null or f.order_id = $5)

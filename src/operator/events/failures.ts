@@ -1,5 +1,6 @@
 /** Dead and retrying events, singly and grouped by error, and the results of replays. */
 import { z } from 'zod'
+import { isSettledEventSql } from '../../core/settled.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { errorGroupSql } from '../../repair/replay/replay-lookup.ts'
 import {
@@ -20,6 +21,8 @@ export const failureGroup = z.strictObject({
   example: text,
   dead: count,
   retrying: count,
+  /** The dead ones whose problem is settled, which a replay skips. */
+  settled: count,
   types: z.array(text),
   first_received_at: time,
 })
@@ -29,15 +32,17 @@ export type FailureGroup = View<typeof failureGroup>
 export async function listFailures(
   db: Database,
   since: Date | undefined,
-): Promise<{ items: FailureGroup[]; total: number }> {
+): Promise<{ items: FailureGroup[]; total: number; settled: number }> {
   const s = db.schema
-  const rows = await db.query<{ total: number }>({
+  const rows = await db.query<{ total: number; all_settled: number }>({
     text: `select ${errorGroupSql('f.message')} as error, min(f.message) as example,
         count(*) filter (where f.dead)::integer as dead, count(*) filter (where not f.dead)::integer as retrying,
         array_agg(distinct e.event_type) as types, min(e.received_at) as first_received_at,
-        (sum(count(*)) over ())::integer as total
-      from (select event_key, reason as message, true as dead from ${s}inbox_dead where died_at >= $1::timestamptz
-        union all select event_key, last_error, false from ${s}inbox_delayed) f
+        count(*) filter (where f.settled)::integer as settled, (sum(count(*)) over ())::integer as total,
+        (sum(count(*) filter (where f.settled)) over ())::integer as all_settled
+      from (select event_key, reason as message, true as dead, ${isSettledEventSql(s, 'x.event_key')} as settled
+          from ${s}inbox_dead x where died_at >= $1::timestamptz
+        union all select event_key, last_error, false, false from ${s}inbox_delayed) f
       join ${s}inbox_events e using (event_key)
       group by 1 order by count(*) desc, 1 limit 100`,
     values: [since?.toISOString() ?? '-infinity'],
@@ -45,6 +50,7 @@ export async function listFailures(
   return {
     items: rows.map((row) => fromRow(failureGroup, row)),
     total: rows[0]?.total ?? 0,
+    settled: rows[0]?.all_settled ?? 0,
   }
 }
 
@@ -102,6 +108,8 @@ const deadEvent = z.strictObject({
   deliveries: count,
   /** Whether its body is still stored. Without it, the event cannot be replayed. */
   has_body: flag,
+  /** Whether its problem is settled, so that only a replay that names it retries it. */
+  settled: flag,
 })
 export type DeadEvent = View<typeof deadEvent>
 
@@ -121,7 +129,8 @@ export async function listDead(db: Database, filter: DeadFilter): Promise<DeadEv
         e.event_id, e.event_type, x.reason, x.attempts, x.rearmed_by, r.rearmed_at, e.received_at, x.died_at,
         (select count(*) from ${s}deliveries d where d.source_id = e.source_id and d.event_id = e.event_id) as deliveries,
         exists (select 1 from ${s}payloads p where p.event_key = x.event_key and p.received_on = x.received_on)
-          or exists (select 1 from ${s}payloads_held h where h.event_key = x.event_key) as has_body
+          or exists (select 1 from ${s}payloads_held h where h.event_key = x.event_key) as has_body,
+        ${isSettledEventSql(s, 'x.event_key')} as settled
       from ${s}inbox_dead x
       join ${s}inbox_events e on e.event_key = x.event_key
       join ${s}sources n on n.source_id = e.source_id

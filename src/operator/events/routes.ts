@@ -39,7 +39,7 @@ export const eventRoutes: readonly ApiRoute[] = [
     summary: 'Group dead and retrying events by error.',
     shape: {
       query: z.strictObject({ since: timeFilter }),
-      answer: z.strictObject({ items: z.array(failureGroup), total: count }),
+      answer: z.strictObject({ items: z.array(failureGroup), total: count, settled: count }),
     },
     handle: ({ db }, { query: { since } }) =>
       listFailures(db, since === undefined ? undefined : new Date(since)),

@@ -1,6 +1,8 @@
 /** The page of one finding, with its repairs, audit records and timeline. */
 import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
+import { holdsReleasedBy } from '../../orders/checks/released-holds.ts'
+import { releasedHolds } from '../findings/dismiss.ts'
 import { findingView, isSeenByPasses, type FindingView } from '../findings/findings.ts'
 import { repairsAbout, repairView, runsAt } from '../findings/reconciliation.ts'
 import { actView } from '../ledger/views.ts'
@@ -10,7 +12,8 @@ import { actsAbout } from './order-record.ts'
 import { timelineEntry } from './timeline-entry.ts'
 import { timelineOf } from './timeline.ts'
 import { findingSummary, summaryOf } from '../findings/summary.ts'
-import { allKinds } from '../../feature-registry/finding-kinds.ts'
+import { isSettled } from '../../core/settled.ts'
+import { allKinds, conditionKinds } from '../../feature-registry/finding-kinds.ts'
 import { recordOf } from '../../workflow/kinds/kind.ts'
 
 export const findingDetail = z.strictObject({
@@ -23,6 +26,8 @@ export const findingDetail = z.strictObject({
   /** The actions that its state and its kind permit. */
   allowed: z.array(z.enum(['repair', 'assign', 'dismiss'])),
   timeline: z.array(timelineEntry),
+  /** The held orders that a dismissal would fulfill. */
+  releases: releasedHolds,
 })
 
 export async function findingStory(
@@ -31,12 +36,13 @@ export async function findingStory(
 ): Promise<View<typeof findingDetail>> {
   const { finding_id: id, first_seen_at: first, closed_at: closed } = finding
   const moments = isSeenByPasses(finding) ? [first, ...(closed === null ? [] : [closed])] : []
-  const [summary, event, repairs, acts, runs] = await Promise.all([
+  const [summary, event, repairs, acts, runs, releases] = await Promise.all([
     summaryOf(db, finding),
     eventOf(db, finding),
     repairsAbout(db, { orderId: null, findingIds: [id] }),
     actsAbout(db, [`finding:${id}`]),
     runsAt(db, moments),
+    finding.kind === 'database_went_back' ? holdsReleasedBy(db, [id]) : [],
   ])
   const timeline = timelineOf({
     order: null,
@@ -54,7 +60,7 @@ export async function findingStory(
     runs,
     omitted_decisions: 0,
   })
-  return { finding, summary, event, repairs, acts, timeline, allowed: allowedIn(finding) }
+  return { finding, summary, event, repairs, acts, timeline, releases, allowed: allowedIn(finding) }
 }
 
 async function eventOf(db: Database, { event_key: key }: FindingView): Promise<Reference | null> {
@@ -68,9 +74,14 @@ async function eventOf(db: Database, { event_key: key }: FindingView): Promise<R
   return row === undefined ? null : eventReference(row)
 }
 
-/** A dismissed finding can still be repaired or assigned. A closed one allows no action. */
-function allowedIn({ state, kind }: FindingView): View<typeof findingDetail>['allowed'] {
+/** A dismissed finding can still be repaired or assigned, and settled if it was only put off. A closed one allows no action. */
+function allowedIn({
+  state,
+  kind,
+  dismissed_until: until,
+}: FindingView): View<typeof findingDetail>['allowed'] {
   if (state === 'closed') return []
   const repair = recordOf(allKinds, kind)?.repairs === null ? [] : (['repair'] as const)
-  return state === 'dismissed' ? [...repair, 'assign'] : [...repair, 'assign', 'dismiss']
+  const isFinal = until === null || isSettled(until) || conditionKinds.includes(kind)
+  return state === 'dismissed' && isFinal ? [...repair, 'assign'] : [...repair, 'assign', 'dismiss']
 }

@@ -6,6 +6,7 @@ import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
 import { assignFinding, dismissFinding } from '../../reconciliation/findings/actions.ts'
 import { allKinds } from '../../feature-registry/finding-kinds.ts'
+import { holdsReleasedBy } from '../../orders/checks/released-holds.ts'
 import { applyPlanned, planRepair } from '../../repair/findings/repair-plans.ts'
 import { text, time, type View } from '../shared/columns.ts'
 import {
@@ -17,6 +18,7 @@ import {
   timeInput,
 } from '../shared/inputs.ts'
 import { actionRoute, defineRoute, readRoute, type ApiRoute } from '../shared/route.ts'
+import { dismissalEnd, releasedHolds } from './dismiss.ts'
 import { requireFinding } from './findings.ts'
 import { findingList, runList } from './list.ts'
 import { checkpointView, readCheckpoints } from './reconciliation.ts'
@@ -63,15 +65,20 @@ export const findingRoutes: readonly ApiRoute[] = [
   }),
   actionRoute({
     path: '/findings/{finding_id}/dismiss',
-    summary: 'Dismiss a finding until a date. It reopens if its evidence changes.',
+    summary:
+      'Dismiss a finding until a date, or settle it without one. It reopens if its evidence changes. `releases` lists the held orders that the dismissal of a restore fulfills.',
     shape: {
       params: findingParams,
-      body: z.strictObject({ until: timeInput, reason: reasonText }),
-      answer: findingAct,
+      body: z.strictObject({ until: timeInput.optional(), reason: reasonText }),
+      answer: findingAct.extend({ releases: releasedHolds }),
     },
     handle: async ({ db }, { params: { finding_id: id }, body, by }) => {
-      const done = await dismissFinding(db, id, new Date(body.until), by, { skipRepeat: true })
-      return actionResult(db, id, !done.isUnchanged)
+      const { kind } = await requireFinding(db, id)
+      const date = body.until === undefined ? undefined : new Date(body.until)
+      const until = dismissalEnd(kind, date, 'until')
+      const releases = await holdsReleasedBy(db, [id])
+      const done = await dismissFinding(db, id, until, by, { skipRepeat: true })
+      return { ...(await actionResult(db, id, !done.isUnchanged)), releases }
     },
   }),
   defineRoute({

@@ -1,4 +1,5 @@
 /** Ends the dead letters of a payment whose hook failed, as for a sold-out order, once its money is going back. */
+import { isSettledEventSql } from '../../core/settled.ts'
 import { ordersWorkflowName } from '../rules/options/options.ts'
 import { capturedName } from '../rules/route/find-order.ts'
 import { replayKeys } from '../../repair/replay/replay.ts'
@@ -16,7 +17,8 @@ export async function replayDeadPayments({ db }: RepairContext): Promise<void> {
         from ${s}inbox_dead x join ${s}inbox_events e on e.event_key = x.event_key
         cross join lateral (select evidence from ${s}ledger_decisions
           where event_key = x.event_key and not final order by decision_id desc limit 1) d
-        where x.rearmed_by = 'redelivery' and d.evidence ->> 'workflow' = $1)
+        where x.rearmed_by = 'redelivery' and d.evidence ->> 'workflow' = $1
+          and not ${isSettledEventSql(s, 'x.event_key')})
       select x.event_key::text as key from dead x
         join ${s}ledger_payments p on p.source_id = x.source_id and p.payment_id = x.payment
         join ${s}orders o on o.order_id = p.order_id

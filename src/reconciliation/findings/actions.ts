@@ -1,8 +1,10 @@
 /** Assigns and dismisses findings. The audit record commits with the change. */
 import { HookledgerError } from '../../core/errors.ts'
 import { nameFlaw, reasonFlaw, type ActReason } from '../../core/recorded-text.ts'
+import { isSettled } from '../../core/settled.ts'
 import { recordAction } from '../../ledger/operator-actions.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
+import { keepDead } from './keep-dead.ts'
 
 export interface FindingActReport {
   readonly kind: string
@@ -20,6 +22,7 @@ interface ActionOptions {
 interface Standing extends Omit<FindingActReport, 'isUnchanged'> {
   /** Null unless the present evidence is dismissed. */
   readonly dismissed_until: Date | string | null
+  readonly event_key: string | null
 }
 
 /**
@@ -54,7 +57,8 @@ export async function assignFinding(
 }
 
 /**
- * Dismisses a finding's present evidence until a date. Different evidence reopens it earlier.
+ * Dismisses a finding's present evidence until a date, which `settledUntil` gives for a settled one. Different evidence
+ * reopens it earlier.
  *
  * @throws HookledgerError HKL_FINDING_UNKNOWN, or HKL_FINDING_NOT_OPEN for one that is closed
  */
@@ -72,10 +76,15 @@ export async function dismissFinding(
       state: from,
       owner,
       dismissed_until: current,
+      event_key: event,
     } = await lockFinding(db.schema, tx, findingId)
     const report = { kind, state: 'dismissed', owner }
-    if (skipRepeat && current !== null && new Date(current).getTime() === until.getTime())
-      return { ...report, isUnchanged: true }
+    const isRepeat = isSettled(until)
+      ? isSettled(current)
+      : current !== null && new Date(current).getTime() === until.getTime()
+    if (kind === 'dead_event' && event !== null && isSettled(until))
+      await keepDead(db.schema, tx, event)
+    if (skipRepeat && isRepeat) return { ...report, isUnchanged: true }
     const day = until.toISOString()
     const rows = await tx.query({
       text: `update ${db.schema}findings set state = 'dismissed', dismissed_until = $2::timestamptz, dismissed_evidence = evidence
@@ -90,21 +99,27 @@ export async function dismissFinding(
   })
 }
 
-/** Reopens the findings whose dismissal has expired, with a new due date, and returns their number. */
+/**
+ * Reopens the findings whose dismissal has expired, with a new due date, and returns their number. Two kinds have no
+ * check that would close them again, so they close here if no event has shown them for a day. The next one reopens them.
+ */
 export async function reopenDismissed(
   db: Database,
   dueMs: Readonly<Record<'lag' | 'contradiction', number>>,
 ): Promise<number> {
   const s = db.schema
-  const rows = await db.query({
-    text: `update ${s}findings set state = 'open', escalations = 0,
+  const hasEnded = `kind in ('api_version_differs', 'thin_events') and last_seen_at < now() - interval '1 day'`
+  const rows = await db.query<{ state: string }>({
+    text: `update ${s}findings set state = case when ${hasEnded} then 'closed' else 'open' end,
+        closed_at = case when ${hasEnded} then now() else closed_at end,
+        closed_because = case when ${hasEnded} then 'no recent event shows it' else closed_because end, escalations = 0,
         due_at = now() + (case class when 'lag' then $1::bigint else $2::bigint end) * interval '1 millisecond'
       where finding_id in (select finding_id from ${s}findings where state = 'dismissed' and dismissed_until <= now()
         order by finding_id limit 1000 for update skip locked)
-      returning 1`,
+      returning state`,
     values: [dueMs.lag, dueMs.contradiction],
   })
-  return rows.length
+  return rows.filter(({ state }) => state === 'open').length
 }
 
 /** @throws HookledgerError HKL_CLI_USAGE */
@@ -117,7 +132,7 @@ export function requireRecordable({ reason, actor }: ActReason): void {
 /** Locks the row until the action is recorded. */
 async function lockFinding(s: string, tx: Executor, findingId: string): Promise<Standing> {
   const [row] = await tx.query<Standing>({
-    text: `select kind, state, owner,
+    text: `select kind, state, owner, event_key::text,
         case when state = 'dismissed' and dismissed_evidence = evidence then dismissed_until end as dismissed_until
       from ${s}findings where finding_id = $1::uuid for update`,
     values: [findingId],

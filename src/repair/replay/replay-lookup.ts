@@ -1,5 +1,6 @@
 /** Finds the events that a replay asks for, by id or by what they have in common. Read-only. */
 import { HookledgerError } from '../../core/errors.ts'
+import { isSettledEventSql } from '../../core/settled.ts'
 import type { Database, Value } from '../../postgres/executor.ts'
 import { requireKnown } from '../../core/config-problem.ts'
 
@@ -91,6 +92,8 @@ export interface ReplayFilter {
   readonly failedSince?: Date | undefined
   /** An error group of `listFailures`. */
   readonly error?: string | undefined
+  /** Includes the events whose `dead_event` is settled. Their buyers may have been served by hand. */
+  readonly withSettled?: boolean | undefined
 }
 
 /** The events `t` of a table or subquery that fit a filter, from the FROM clause on. It binds six values. */
@@ -99,6 +102,7 @@ function matching(
   table: string,
   filter: ReplayFilter,
 ): { sql: string; values: Value[] } {
+  const skipsSettled = table === `${s}inbox_dead` && filter.withSettled !== true
   return {
     sql: `from ${table} t
       join ${s}inbox_events e on e.event_key = t.event_key
@@ -112,7 +116,7 @@ function matching(
       and ($6::text is null or $6 = (
         select ${errorGroupSql('v.last_error')} from ${s}webhook_inbox v where v.event_key = e.event_key))
       -- an app had handled it before Hookledger was there: it has no body, and nothing is to be done
-      and e.via <> 'app'`,
+      and e.via <> 'app'${skipsSettled ? ` and not ${isSettledEventSql(s, 't.event_key')}` : ''}`,
     values: [
       filter.types ?? [],
       filter.source ?? null,
@@ -129,6 +133,13 @@ export async function countIn(db: Database, table: string, filter: ReplayFilter)
   const { sql, values } = matching(db.schema, table, filter)
   const [row] = await db.query<{ count: string }>({ text: `select count(*) ${sql}`, values })
   return Number(row?.count ?? 0)
+}
+
+/** How many dead events fit, and are left out because they are settled. */
+export async function countSettled(db: Database, filter: ReplayFilter): Promise<number> {
+  const s = db.schema
+  const settled = `(select event_key from ${s}inbox_dead x where ${isSettledEventSql(s, 'x.event_key')})`
+  return filter.withSettled ? 0 : countIn(db, settled, filter)
 }
 
 /** How many events that fit have their final decision. */

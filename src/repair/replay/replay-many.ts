@@ -4,7 +4,7 @@
  */
 import type { ActReason } from '../../core/recorded-text.ts'
 import type { Database } from '../../postgres/executor.ts'
-import { countFinal, countIn, nextKeys, type ReplayFilter } from './replay-lookup.ts'
+import { countFinal, countIn, countSettled, nextKeys, type ReplayFilter } from './replay-lookup.ts'
 import { replayableTables, replayKeys, type ReplayableState } from './replay.ts'
 
 /** How many events match, by where they are. */
@@ -13,12 +13,15 @@ export interface ReplayPlan {
   readonly matched: Readonly<Partial<Record<ReplayableState, number>>>
   /** Events that fit and have their final decision: nothing will be done about them. */
   readonly recorded: number
+  /** Dead events that fit, and are skipped because their problem is settled. */
+  readonly settled: number
 }
 
 /** What a replay of many did; the keys are what `--json` prints. */
 export interface ReplayReport {
   readonly replayed: number
   readonly recorded: number
+  readonly settled: number
   /** Without a body: `payload expired`. */
   readonly expired: number
   /** In a worker's hands, or finished meanwhile. */
@@ -36,7 +39,9 @@ export async function planReplay(
   const matched: Partial<Record<ReplayableState, number>> = {}
   for (const state of states)
     matched[state] = await countIn(db, db.schema + replayableTables[state], filter)
-  return { states, matched, recorded: filter.failedSince ? 0 : await countFinal(db, filter) }
+  const recorded = filter.failedSince ? 0 : await countFinal(db, filter)
+  const settled = states.includes('dead') ? await countSettled(db, filter) : 0
+  return { states, matched, recorded, settled }
 }
 
 /** Replays what matches. `signal` stops it between two chunks; `onProgress` is told after each. */
@@ -50,7 +55,13 @@ export async function replayMany(
     readonly onProgress?: (report: ReplayReport, replayed: readonly string[]) => void
   } = {},
 ): Promise<ReplayReport> {
-  const report = { replayed: 0, recorded: plan.recorded, expired: 0, busy: 0 }
+  const report = {
+    replayed: 0,
+    recorded: plan.recorded,
+    settled: plan.settled,
+    expired: 0,
+    busy: 0,
+  }
   // An event that fails again at once moves to a later state, and must not be replayed twice.
   const seen = new Set<string>()
   for (const state of plan.states) {
@@ -66,6 +77,7 @@ export async function replayMany(
         state,
         keys.filter((key) => !seen.has(key)),
         by,
+        filter.withSettled,
       )
       for (const key of done.replayed) seen.add(key)
       report.replayed += done.replayed.length

@@ -5,6 +5,7 @@
  */
 import { HookledgerError } from '../../core/errors.ts'
 import type { ActReason } from '../../core/recorded-text.ts'
+import { isSettledEventSql } from '../../core/settled.ts'
 import { insertActions } from '../../ledger/operator-actions.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
 import { findReplayable, type RecordedDecision } from './replay-lookup.ts'
@@ -47,7 +48,7 @@ export async function replayEvent(
   if (found.decision !== null)
     return { outcome: 'recorded', event_key: found.event_key, decision: found.decision }
   for (const from of Object.keys(replayableTables) as ReplayableState[]) {
-    const { replayed, expired } = await replayKeys(db, from, [found.event_key], by)
+    const { replayed, expired } = await replayKeys(db, from, [found.event_key], by, true)
     if (replayed.length > 0) return { outcome: 'replayed', event_key: found.event_key, from }
     if (expired > 0) {
       throw new HookledgerError(
@@ -69,19 +70,24 @@ export interface ReplayedKeys {
   readonly busy: number
 }
 
-/** Puts events of one state back on the ready list, in one transaction with the record of the act. */
+/**
+ * Puts events of one state back on the ready list, in one transaction with the record of the act. One that was settled
+ * since it was selected stays dead, unless `withSettled` is set.
+ */
 export async function replayKeys(
   db: Database,
   from: ReplayableState,
   keys: readonly string[],
   by: ActReason,
+  withSettled: boolean = false,
 ): Promise<ReplayedKeys> {
   const s = db.schema
+  const skipped = from === 'dead' && !withSettled ? isSettledEventSql(s, 't.event_key') : 'false'
   return db.transaction(async (tx) => {
     // Sorted, and never waiting: what a worker holds is in work already.
     const locked = await tx.query<{ event_key: string; has_body: boolean }>({
       text: `with locked as materialized (
-          select event_key, received_on from ${s}${replayableTables[from]} where event_key = any ($1::bigint[])
+          select event_key, received_on from ${s}${replayableTables[from]} t where event_key = any ($1::bigint[]) and not ${skipped}
           order by event_key for update skip locked)
         select l.event_key,
           exists (select 1 from ${s}payloads p where p.event_key = l.event_key and p.received_on = l.received_on)

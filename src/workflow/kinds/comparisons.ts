@@ -118,6 +118,7 @@ export const comparisonKinds: KindTable<ComparisonKind> = {
   },
   mirror_differs: {
     ...lag('medium'),
+    isCondition: true,
     label: 'out of sync with provider',
     meaning: 'A listed object differs from its order. A fetch is queued.',
     cause: 'The subscription changed at the provider and is being fetched again.',
@@ -127,6 +128,7 @@ export const comparisonKinds: KindTable<ComparisonKind> = {
   },
   order_unreadable: {
     ...contradiction('high'),
+    isCondition: true,
     meaning:
       "An order's stored data made a check fail. The run skips that order, and its other problems stay as they are.",
     cause: 'The order’s stored data is damaged, so it is not checked.',

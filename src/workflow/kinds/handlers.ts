@@ -8,8 +8,8 @@ export const handlerKinds: KindTable<'handler_removed' | 'sale_unhandled'> = {
       'Events were ignored or lost whose type had a handler. See [adding and removing handlers](../guides/handlers.md#adding-and-removing-handlers).',
     cause:
       'The handler for {type} of {source} was removed, and events of that type were ignored or lost. Was that intended?',
-    advice: ({ type = 'TYPE', provider = 'SOURCE', since = 'TIME' }) =>
-      `If these events were served in another way or are not needed, dismiss this, and it does not return. Otherwise have a developer deploy the handler again, and then run hookledger replay --state ignored --source ${String(provider)} --type ${String(type)} --since ${String(since)} to serve them.`,
+    advice: ({ type = 'TYPE', provider = 'SOURCE', since = 'TIME', accounts }) =>
+      `If these events were served in another way or are not needed, dismiss this, and it does not return. Otherwise have a developer deploy the handler again, and then run hookledger replay --state ignored --source ${String(provider)} --type ${String(type)} --since ${String(since)} to serve them.${typeof accounts === 'number' ? ` This advice then names the next of ${accounts} accounts.` : ''}`,
   },
   sale_unhandled: {
     ...contradiction('high'),
@@ -19,6 +19,6 @@ export const handlerKinds: KindTable<'handler_removed' | 'sale_unhandled'> = {
     cause:
       'The payment {sale} at {source} succeeded, but its {type} never arrived, so your handler has not run.',
     advice:
-      'Check the webhook’s URL and secret, and resend the event from the provider’s dashboard. On Mollie, post the payment’s id to your webhook. This closes after it arrives. If the buyer was served in another way, dismiss this and resend nothing. A dismissal is permanent.',
+      'Check the webhook’s URL and secret, and resend the event from the provider’s dashboard. On Mollie, post the payment’s id to your webhook. This closes after it arrives. If the buyer was served in another way, dismiss this and resend nothing.',
   },
 }

@@ -57,6 +57,11 @@ export interface KindRecord {
   readonly isUnservedDespiteAccess?: true
   /** Set if it normally closes without a person. The class `lag` does not imply that. */
   readonly resolvesItself?: true
+  /**
+   * Set if it is about a state that can last or return with the same evidence, such as a key or an endpoint. Its
+   * dismissal needs a date, which would otherwise hide the next occurrence. Any other kind can be settled.
+   */
+  readonly isCondition?: true
   /** Set if it follows from ordinary business. It shows on its customer, and is never announced or overdue. */
   readonly isNote?: true
 }
@@ -93,8 +98,17 @@ export function chosenBy<T extends string | null>(value: ByEvidence<T>, evidence
   return typeof value === 'function' ? value(Object(evidence) as Evidence) : value
 }
 
-/** A check that knows more than its kind's record puts its own advice in the evidence, as `fix`. */
+/** Wherever the advice says "dismiss this", this adds which of the two dismissals it means. */
 export function adviceOf(record: KindRecord | undefined, evidence: unknown): string {
+  const how = record?.isCondition ? 'with a date' : 'as settled'
+  return stepsOf(record, evidence).replace(
+    /\b(dismiss) (?:this problem|this|it)\b/gi,
+    `$1 this ${how}`,
+  )
+}
+
+/** A check that knows more than its kind's record puts its own advice in the evidence, as `fix`. */
+function stepsOf(record: KindRecord | undefined, evidence: unknown): string {
   const { fix } = Object(evidence) as Evidence
   // The stored command only previews. It is completed here, because new evidence would end a dismissal.
   if (typeof fix === 'string')

@@ -38,6 +38,7 @@ export const operationKinds: KindTable<OperationKind> = {
   },
   event_stuck: {
     ...lag('high'),
+    isCondition: true,
     meaning: 'Workers have put an event back for 30 minutes without an attempt.',
     cause:
       'Event {event} of type {type} is ready, but every worker puts it back. Others may be waiting too.',
@@ -47,6 +48,7 @@ export const operationKinds: KindTable<OperationKind> = {
   },
   fetch_overdue: {
     ...lag('high'),
+    isCondition: true,
     meaning:
       'A fetch was rejected, returned an unconfirmed 404, exceeded `limits.fetchedBytes` or has failed for an hour.',
     cause: (evidence) => fetchTexts[originOf(evidence['error'])].cause,
@@ -56,6 +58,7 @@ export const operationKinds: KindTable<OperationKind> = {
   },
   operation_dead: {
     ...contradiction('high'),
+    isCondition: true,
     meaning: 'An operation failed permanently.',
     cause: 'A message or request could not be sent.',
     advice: 'Open the operation and retry, resolve or discard it, as with hookledger outbox retry.',
@@ -64,6 +67,7 @@ export const operationKinds: KindTable<OperationKind> = {
   },
   operation_uncertain: {
     ...lag('high'),
+    isCondition: true,
     meaning:
       "An operation's outcome is unknown. See [how to resolve it](../operations/recovery.md#uncertain-operations).",
     cause: 'A message or request got no clear response, so it may or may not have happened.',
@@ -74,6 +78,7 @@ export const operationKinds: KindTable<OperationKind> = {
   },
   source_silent: {
     ...lag('medium'),
+    isCondition: true,
     label: 'no recent webhooks',
     meaning: "No webhook arrived for three times the source's longest gap, and at least six hours.",
     cause: 'No webhook has arrived from this provider for unusually long.',
@@ -82,6 +87,7 @@ export const operationKinds: KindTable<OperationKind> = {
   },
   endpoint_unfit: {
     ...contradiction('high'),
+    isCondition: true,
     label: 'endpoint misconfigured',
     meaning:
       'The endpoint is disabled, lacks an event type, uses another API release or cannot be read.',
@@ -91,6 +97,7 @@ export const operationKinds: KindTable<OperationKind> = {
   },
   api_version_differs: {
     ...contradiction('low'),
+    isCondition: true,
     meaning:
       'Events use another API release, or Polar has removed the requested one. Processing continues.',
     cause:
@@ -100,6 +107,7 @@ export const operationKinds: KindTable<OperationKind> = {
   },
   environment_differs: {
     ...contradiction('high'),
+    isCondition: true,
     meaning:
       'Live events reached a test schema and were ignored. See [going live](../operations/going-live.md).',
     cause:
@@ -110,22 +118,26 @@ export const operationKinds: KindTable<OperationKind> = {
   },
   thin_events: {
     ...contradiction('high'),
+    isCondition: true,
     meaning: 'Stripe sends thin events.',
     cause: 'Stripe sends thin events, which lack the data that is needed.',
     advice: 'Have a developer switch the endpoint to snapshot payloads, and then dismiss this.',
   },
   key_refused: {
     ...contradiction('high'),
+    isCondition: true,
     meaning: 'The API key is invalid, lacks a permission, or is for another mode or account.',
     cause: 'The provider refused the API key, so lost webhooks are not recovered.',
     advice: 'Have a developer replace the key, and then run hookledger reconcile.',
   },
   account_unreadable: {
     ...contradiction('medium'),
+    isCondition: true,
     meaning:
       "One [merchant's](../guides/merchants.md) records cannot be read: its key is revoked or of the other mode, it has disconnected, or the provider does not respond.",
     cause: 'One merchant’s records cannot be read, so its lost webhooks are not recovered.',
-    advice: 'Have the merchant correct its key or connect again. If it has left, dismiss this.',
+    advice:
+      'Have the merchant correct its key or connect again. If it has left, run hookledger problems dismiss with --until 2100-01-01.',
   },
   database_went_back: {
     ...lag('high'),
@@ -135,8 +147,11 @@ export const operationKinds: KindTable<OperationKind> = {
     cause: ({ commits }) =>
       commits === 'lost'
         ? 'The database lost commits in a restore or failover. Reconciliation recovers the provider’s events, and the evidence lists what else to check.'
-        : 'The database was promoted or restored, and may have lost recent changes. A synchronous standby loses nothing, so after its promotion only dismiss this.',
-    advice: 'Have a developer follow the runbook for a database that went back.',
+        : 'The database was promoted or restored, and may have lost recent changes.',
+    advice: ({ commits }) =>
+      commits === 'lost'
+        ? 'Have a developer follow the runbook for a database that went back, and then dismiss this.'
+        : 'After a planned move or the promotion of a synchronous standby, nothing is lost, so only dismiss this. Otherwise have a developer follow the runbook for a database that went back first, because the dismissal fulfills the sales that are still held.',
   },
 }
 
@@ -193,7 +208,8 @@ function waitCause(evidence: Evidence): string {
 }
 
 function deadAdvice({ reason }: Evidence): string {
-  if (!isBodyGone(reason)) return 'Have a developer fix the error, and then replay the event.'
+  if (!isBodyGone(reason))
+    return 'Have a developer fix the error, and then replay the event. If you do its work by hand instead, dismiss this, so that no replay runs it. For a sale of orders or billing, first run hookledger payments delivered SALE.'
   const step = RegExp(`${phrases.eventGone} \\S+: (.+)$`).exec(String(reason))?.[1]
   return `The event is gone, so no replay can succeed. Instead, ${step ?? 'check at the provider what it reported, and do its work by hand'}. Then dismiss this.`
 }

@@ -219,6 +219,7 @@ describe('replayMany', () => {
     expect(await replayMany(fixture.db, {}, plan, by)).toEqual({
       replayed: 0,
       recorded: 3,
+      settled: 0,
       expired: 0,
       busy: 0,
     })

@@ -30,6 +30,7 @@ const events: readonly Field[] = [
   { name: 'source', label: 'Source', hint: 'stripe' },
   { name: 'from', label: 'Received from', type: 'datetime-local' },
   { name: 'to', label: 'Until', type: 'datetime-local' },
+  { name: 'include_settled', label: 'Include settled events', type: 'checkbox' },
 ]
 const operations: readonly Field[] = [
   { name: 'states', label: 'State', of: ['dead', 'uncertain'] },
@@ -67,8 +68,8 @@ const forms: Readonly<
   },
   dismiss: {
     filter: findings,
-    details: [{ name: 'until', label: 'Until', type: 'datetime-local' }],
-    what: 'Dismisses problems until a date. Those about a removed handler or a payment without its webhook never reopen.',
+    details: [{ name: 'until', label: 'Remind me on', type: 'datetime-local' }],
+    what: 'Dismisses problems until a date. Without one they are settled, except those about a condition, such as a key. Those about a removed handler or a payment without its webhook never reopen.',
   },
   repair: {
     filter: findings,
@@ -95,8 +96,7 @@ export function PlanDialog({ close }: { close(): void }): ReactNode {
     setFilter({})
     setDetails({})
   }
-  const missing =
-    (act === 'assign' || act === 'dismiss') && form.details.some(({ name }) => !details[name])
+  const missing = act === 'assign' && form.details.some(({ name }) => !details[name])
   return (
     <ConfirmDialog
       title="Plan a bulk action"

@@ -1,11 +1,11 @@
 /** What can be done about a finding: repair it, give it to somebody, or say that it is fine. */
 import { useState, type ReactNode } from 'react'
-import { isDismissalFinal } from '../../../../src/core/labels.ts'
 import { Acts, type Act } from '../../components/acts.tsx'
 import { ConfirmDialog } from '../../components/confirm-dialog.tsx'
 import { Field } from '../../components/field.tsx'
 import { useMay } from '../../session.tsx'
 import { useAct } from '../../use-api.ts'
+import { DismissDialog } from './dismiss.tsx'
 import { RepairDialog } from './repair.tsx'
 
 /** A finding, as far as acts need it. */
@@ -81,45 +81,6 @@ function AssignDialog({ finding, close }: DialogProps): ReactNode {
       }}
     >
       <Field label="Owner" value={owner} set={setOwner} />
-    </ConfirmDialog>
-  )
-}
-
-/** Days that a dismissal can last: afterwards the finding is open again if both sides still differ. */
-const days = [1, 7, 30, 90]
-
-function DismissDialog({ finding, close }: DialogProps): ReactNode {
-  const dismiss = useAct('POST /findings/{finding_id}/dismiss')
-  const [chosen, setChosen] = useState(7)
-  return (
-    <ConfirmDialog
-      title="Dismiss this problem"
-      verb="Dismiss"
-      close={close}
-      act={async ({ reason }) => {
-        const until = new Date(Date.now() + chosen * 86_400_000).toISOString()
-        const params = { finding_id: finding.finding_id }
-        await dismiss.mutateAsync({ params, body: { until, reason } })
-        return 'Dismissed'
-      }}
-    >
-      {isDismissalFinal(finding.kind) ? (
-        <p>This problem never reopens. Dismiss it only if its buyers are served or need nothing.</p>
-      ) : (
-        <>
-          <p>The problem reopens after this period, or sooner if its evidence changes.</p>
-          <label className="field">
-            <span>For</span>
-            <select value={chosen} onChange={(event) => setChosen(Number(event.target.value))}>
-              {days.map((each) => (
-                <option key={each} value={each}>
-                  {each === 1 ? '1 day' : `${each} days`}
-                </option>
-              ))}
-            </select>
-          </label>
-        </>
-      )}
     </ConfirmDialog>
   )
 }

@@ -1,0 +1,127 @@
+/** Settles a problem, or dismisses it until a date. */
+import { useState, type ReactNode } from 'react'
+import { Link } from 'wouter'
+import { isDismissalFinal } from '../../../../src/core/labels.ts'
+import { conditionKinds } from '../../api.generated.ts'
+import type { Answer } from '../../api.ts'
+import { Banner } from '../../components/banner.tsx'
+import { ConfirmDialog } from '../../components/confirm-dialog.tsx'
+import { ProblemBanner } from '../../components/problem.tsx'
+import { countOf } from '../../figures.ts'
+import { linkTo } from '../../links.ts'
+import { useAct, useGet } from '../../use-api.ts'
+import { visibleText } from '../../visible-text.ts'
+
+type Releases = Answer<'GET /findings/{finding_id}'>['releases']
+
+const periods = [1, 7, 30, 90]
+
+export function DismissDialog({
+  finding: { finding_id, kind },
+  close,
+}: {
+  finding: { readonly finding_id: string; readonly kind: string }
+  close(): void
+}): ReactNode {
+  const params = { finding_id }
+  const dismiss = useAct('POST /findings/{finding_id}/dismiss')
+  // Reconciliation can hold further sales while the dialog is open.
+  const read = useGet('GET /findings/{finding_id}', { params }, { refresh: 2 })
+  const releases = read.data?.releases ?? []
+  const isCondition = conditionKinds.includes(kind)
+  const [settles, setSettles] = useState(!isCondition)
+  const [days, setDays] = useState(7)
+  return (
+    <ConfirmDialog
+      title="Dismiss this problem"
+      verb={releases.length > 0 ? 'Dismiss and fulfill' : 'Dismiss'}
+      dangerous={releases.length > 0}
+      typed={releases.length > 0 ? String(releases.length) : undefined}
+      ready={read.data !== undefined && read.error === null}
+      close={close}
+      act={async ({ reason }) => {
+        const until = new Date(Date.now() + days * 86_400_000).toISOString()
+        await dismiss.mutateAsync({ params, body: settles ? { reason } : { reason, until } })
+        return settles ? 'Settled' : 'Dismissed'
+      }}
+    >
+      <ProblemBanner problem={read.error} />
+      <Released of={releases} />
+      <fieldset className="choices">
+        <legend className="unseen">For how long</legend>
+        {!isCondition && (
+          <Choice name="Settled" checked={settles} choose={() => setSettles(true)}>
+            {settledText(kind)}
+          </Choice>
+        )}
+        {!isDismissalFinal(kind) && kind !== 'database_went_back' && (
+          <Choice name="Remind me" checked={!settles} choose={() => setSettles(false)}>
+            {isCondition && 'This problem can last or return, so it needs a date. '}
+            It reopens after this period, or sooner if its evidence changes.
+            <select
+              aria-label="Period"
+              value={days}
+              onChange={({ target }) => (setDays(Number(target.value)), setSettles(false))}
+            >
+              {periods.map((each) => (
+                <option key={each} value={each}>
+                  In {countOf(each, 'day')}
+                </option>
+              ))}
+            </select>
+          </Choice>
+        )}
+      </fieldset>
+    </ConfirmDialog>
+  )
+}
+
+function settledText(kind: string): string {
+  if (isDismissalFinal(kind))
+    return 'This problem never reopens. Dismiss it only if its buyers are served or need nothing.'
+  if (kind === 'database_went_back') return 'It closes once reconciliation has covered the period.'
+  const event = ' The event is no longer retried, and a replay skips it unless you include it.'
+  return `Nothing is left to do. It reopens only if its evidence changes.${kind === 'dead_event' ? event : ''}`
+}
+
+function Choice({
+  name,
+  checked,
+  choose,
+  children,
+}: {
+  name: string
+  checked: boolean
+  choose(): void
+  children: ReactNode
+}): ReactNode {
+  return (
+    <label className="choice">
+      <input type="radio" name="dismissal" checked={checked} onChange={choose} />
+      <span>
+        <strong>{name}</strong>
+        <br />
+        {children}
+      </span>
+    </label>
+  )
+}
+
+function Released({ of: releases }: { of: Releases }): ReactNode {
+  if (releases.length === 0) return null
+  return (
+    <Banner tone="warn">
+      <p>
+        <strong>This releases {countOf(releases.length, 'held sale')}</strong>, which the next
+        reconciliation fulfills. If a buyer was served before the restore, open that sale and choose
+        Already delivered first.
+      </p>
+      {releases.map(({ order_id: order, finding_id, kept }) => (
+        <p key={finding_id} className="wraps">
+          <Link to={linkTo('finding', { finding_id })}>{visibleText(order)}</Link>{' '}
+          {visibleText(kept)}
+        </p>
+      ))}
+    </Banner>
+  )
+}
