@@ -13,7 +13,7 @@ const shape =
  * The time: a date (its first moment in UTC) or a date-time (UTC unless it has an offset), of the years 2000 to 9999 in UTC;
  * null for anything else. Kept to milliseconds.
  */
-export function strictTime(text: string): Date | null {
+export function strictTime(text: string, years?: 'any year'): Date | null {
   const found = shape.exec(text)
   if (found === null) return null
   const part = (index: number): number => Number(found[index] ?? 0)
@@ -28,5 +28,5 @@ export function strictTime(text: string): Date | null {
   const offsetMs = (offsetHours * 60 + offsetMinutes) * 60_000 * (found[8] === '-' ? -1 : 1)
   const time = new Date(local.getTime() - offsetMs)
   const utcYear = time.getUTCFullYear()
-  return utcYear >= 2000 && utcYear <= 9999 ? time : null
+  return years === 'any year' || (utcYear >= 2000 && utcYear <= 9999) ? time : null
 }

@@ -10,9 +10,17 @@ const letters = (name: string): string =>
     .toLowerCase()
     .replace(/[^\p{L}\p{N}]/gu, '')
 
-/** What apps call the end of a grant, such as `expires_at`, `end_date` or `valid_to`. */
 const endNames =
   /^(?:access|grant|plan|license)?(?:expir(?:es?|y|ation)|ends?|valid(?:to|till|through))(?:at|on|date|time)?$/
+
+/** Such as `expires_at`, `end_date` or `valid_to`. Skipping it harms only a row that makes a grant. */
+export function isEndOfGrant(header: string): boolean {
+  return endNames.test(letters(header))
+}
+
+export function didYouMean(meant: string): string {
+  return `did you mean "${meant}"? Rename or remove it`
+}
 
 /** The known column that an unknown header probably means. `has` tells whether the file has a known column. */
 export function meantColumn(
@@ -24,9 +32,7 @@ export function meantColumn(
   // This is the buyer's name, and no misspelling of `names`.
   if (name === 'name') return undefined
   const root = letters(header.replace(/[.[].*/s, ''))
-  const isEndOfGrant = endNames.test(name) && (has('manual') || has('entitlement'))
   return (
-    known.find((column) => isEndOfGrant && /until$/i.test(column) && !has(column)) ??
     known.find((column) => !has(column) && isOtherName(name, column)) ??
     known.find((column) => isTypo(name, letters(column)) || isTypo(root, letters(column)))
   )

@@ -3,7 +3,7 @@
  * effects, configured sources, exact money. What fails is told by line, before anything is written. Pure.
  */
 import { money, type Money } from '../../core/money.ts'
-import { exampleTime, strictTime } from '../../core/strict-time.ts'
+import { fileTime } from '../file-time.ts'
 import type { SourceNamespace } from '../../inbox/source.ts'
 import { declared, keyText, printable } from '../../workflow/checked-text.ts'
 import type { EntitlementClaim } from '../../workflow/decision.ts'
@@ -282,16 +282,13 @@ function moneyOf(value: Fields, what: string): Money {
 }
 
 function timeOf(value: unknown, what: string): Date {
-  const text = typeof value === 'string' ? value : ''
-  const time = strictTime(text.replace(/^(\d{4})\/(\d\d)\/(\d\d)/, '$1-$2-$3'))
-  if (time !== null) return time
-  if (/^\d\d?[/.-]\d\d?[/.-]\d{2,4}\b/.test(text))
-    throw new LineError(
-      `${what} ${quoted(value)} has an ambiguous order of day and month: write it as YYYY-MM-DD`,
-    )
-  throw new LineError(
-    `${what} must be a time such as ${exampleTime}, in the years 2000 to 9999, not ${quoted(value)}`,
-  )
+  try {
+    const time = fileTime(value)
+    if (time.getUTCFullYear() >= 2000 && time.getUTCFullYear() <= 9999) return time
+    throw new Error('must be a time in the years 2000 to 9999')
+  } catch (error) {
+    throw new LineError(`${what} ${quoted(value)} ${(error as Error).message}`)
+  }
 }
 
 /** An id with a stray space would never match the events that follow. */

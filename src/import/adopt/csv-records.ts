@@ -4,7 +4,7 @@ import { parse, type Info } from 'csv-parse'
 import { parseJsonText } from '../../core/json-values.ts'
 import { longestLine } from '../text-file.ts'
 import { manglingOf } from '../mangled-name.ts'
-import { meantColumn, shiftedRow } from '../extra-columns.ts'
+import { didYouMean, isEndOfGrant, meantColumn, shiftedRow } from '../extra-columns.ts'
 import { eventKeys, orderKeys } from './adopt-line.ts'
 import { parseRecord, type FileRecord } from './json-records.ts'
 
@@ -75,6 +75,8 @@ interface Columns {
   readonly unused: readonly string[]
   /** Why a value in the column at this index is refused. */
   readonly problems: ReadonlyMap<number, string>
+  /** The same for the unused columns that a row with an entitlement must leave empty. */
+  readonly endProblems: ReadonlyMap<number, string>
 }
 
 function columnsOf(header: readonly string[]): Columns {
@@ -83,16 +85,20 @@ function columnsOf(header: readonly string[]): Columns {
     given.some((name) => `${name.replace(/\.\d+/, '')}.`.startsWith(`${fieldName(column)}.`))
   const keys = [...(has('order') ? orderKeys : []), ...(has('event') ? eventKeys : [])]
   const known = has('order') ? [...shortNames.keys(), ...keys, ...paths] : keys
-  const problems = new Map<number, string>()
+  const [problems, endProblems] = [new Map<number, string>(), new Map<number, string>()]
   const names = header.map((text, index) => {
     const name = fieldName(text)
     if (name === '' || keys.includes(name.split('.')[0] ?? '')) return name
     const meant = meantColumn(text, known, has)
+    const problem = `unknown column "${text}", ${didYouMean(meant ?? 'validUntil')}`
+    if (isEndOfGrant(text) && has('entitlement') && !has('validUntil'))
+      endProblems.set(index, problem)
     if (meant === undefined) return null
-    problems.set(index, `unknown column "${text}", did you mean "${meant}"? Rename or remove it`)
+    problems.set(index, problem)
     return name
   })
-  return { names, problems, unused: header.filter((_, index) => names[index] === null) }
+  const unused = header.filter((_, index) => names[index] === null)
+  return { names, problems, endProblems, unused }
 }
 
 /** Each row below the header that is not blank and does not repeat the header. */
@@ -133,13 +139,15 @@ async function* withoutTitle(chunks: AsyncIterable<string>, lines: number): Asyn
 type Fields = Record<string, unknown>
 const fields = (): Fields => Object.create(null) as Fields
 
-function rowOf({ names, unused, problems }: Columns, cells: readonly string[]): Fields {
+const isEmpty = (cell = ''): boolean => cell === '' || cell === 'NULL' || cell === '\\N'
+
+function rowOf({ names, unused, problems, endProblems }: Columns, cells: readonly string[]): Fields {
   if (names.slice(cells.length).some((name) => name !== ''))
     throw new Error(`it has ${cells.length} of the header's ${names.length} columns`)
   if (unused.length > 0 && cells.length > names.length) throw new Error(shiftedRow)
   const row = fields()
   for (const [index, cell] of cells.entries()) {
-    if (cell === '' || cell === 'NULL' || cell === '\\N') continue
+    if (isEmpty(cell)) continue
     const name = names[index]
     if (name === null) continue
     if (problems.has(index)) throw new Error(problems.get(index))
@@ -160,6 +168,8 @@ function rowOf({ names, unused, problems }: Columns, cells: readonly string[]): 
       list === 'entitlements' ? { subject: row['subject'], ...item } : item,
     )
   }
+  for (const [index, problem] of endProblems)
+    if (row['entitlements'] && !isEmpty(cells[index])) throw new Error(problem)
   return row
 }
 

@@ -120,7 +120,9 @@ it('names the cause if there is no header', async () => {
 it.each([
   ['true,2099-01-31', ['2099-01-31T00:00:00.000Z'], []],
   ['true,2099-01-31 12:00:00.123456+02', ['2099-01-31T10:00:00.123Z'], []],
+  ['true,31 Jan 2099', ['2099-01-31T00:00:00.000Z'], []],
   ['true,2020-01-31T12:00:00Z', [], []],
+  ['true,1970-01-01', [], []],
   ['true,2099-02-30', [undefined], ['until']],
   ['true,01/02/2099', [undefined], ['until']],
   ['false,2020-01-31', [], ['until']],
@@ -142,6 +144,7 @@ it.each(['expires_at', 'Expiry date', 'ends_on', 'validTo'])(
     ])
     expect(await problems(',manual,until', ',t,')).toEqual([])
     expect(await problems('', '')).toEqual([])
+    expect(await problems(',manual', ',f')).toEqual([])
   },
 )
 

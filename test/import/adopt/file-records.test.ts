@@ -73,6 +73,13 @@ it('skips and names the extra columns of a spreadsheet', async () => {
   for await (const record of records) expect(record.unusedColumns).toEqual(unused)
 })
 
+it('skips expires_at in a row without an entitlement', async () => {
+  const text = (more, cells) => `order,workflow,state,entitlement${more}\no1,w,paid,${cells}`
+  const rows = (content) => fileRecords(writeTemporary(content), createHash('sha256'))
+  const first = async (content) => (await rows(content).next()).value.read()
+  expect(await first(text(',expires_at', ',2027-01-01'))).toEqual(await first(text('', '')))
+})
+
 it('keeps the data of effects, across the chunks of a large array', async () => {
   const data = { amount: 1.5, id: 7, note: '\\"],{"amount":1.0 ü' }
   const orders = Array(600).fill({ ...order, effects: [{ type: 'license', data }] })

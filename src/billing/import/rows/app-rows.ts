@@ -5,7 +5,7 @@ import { nearest } from '../../../core/nearest.ts'
 import { maxKeyBytes } from '../../../workflow/checked-text.ts'
 import type { FileRecord } from '../../../import/adopt/json-records.ts'
 import { warnOnce } from '../../../core/warn-once.ts'
-import { meantColumn, shiftedRow } from '../../../import/extra-columns.ts'
+import { didYouMean, isEndOfGrant, meantColumn, shiftedRow } from '../../../import/extra-columns.ts'
 import { flagCell, isEmpty, nameCell, numberCell, timeCell } from './cells.ts'
 import { CsvRow } from './read-rows.ts'
 
@@ -46,6 +46,8 @@ interface Row {
   readonly read: <T>(column: string, as: (value: unknown) => T) => T | undefined
   readonly number: (column: string) => number | undefined
   readonly refuse: (column: string, message: string) => void
+  /** An unused column that seems to hold the end of its grant. */
+  readonly unusedEnd: string | undefined
 }
 
 /** Collects rows, and every problem in them. */
@@ -103,7 +105,7 @@ export class AppRows {
   }
 
   /** A join repeats a product for each customer, so a repeated product counts once. */
-  #addProduct(own: AppSubject, { read, number, refuse }: Row): void {
+  #addProduct(own: AppSubject, { read, number, refuse, unusedEnd }: Row): void {
     const { products } = this.#catalogue
     const name = read('product', nameCell)
     const quantity = number('quantity') ?? 1
@@ -111,6 +113,8 @@ export class AppRows {
     const until = read('until', timeCell)
     if (until !== undefined && !isManual)
       refuse('until', 'only a manual product has an end: set manual, or leave it empty')
+    if (isManual && unusedEnd !== undefined)
+      refuse(unusedEnd, `it is unknown: ${didYouMean('until')}`)
     if (quantity < 0) refuse('quantity', 'it must not be negative')
     if (name === undefined) return isManual ? refuse('manual', 'it needs a product') : undefined
     const product = products.get(name)
@@ -162,7 +166,10 @@ export class AppRows {
     const read: Row['read'] = (column, as) =>
       values.has(column) ? attempt(column, () => as(values.get(column))) : undefined
     const number: Row['number'] = (column) => read(column, (each) => numberCell(each, delimiter))
-    return { line, read, number, refuse }
+    const hasUntil = cells.some(([header]) => this.#columns.get(header) === 'until')
+    const [unusedEnd] =
+      cells.find(([header, value]) => !hasUntil && isEndOfGrant(header) && !isEmpty(value)) ?? []
+    return { line, read, number, refuse, unusedEnd }
   }
 
   /** Only a CSV file, whose row is `csv`, may have extra columns. A query or JSON is written for the import. */
@@ -186,7 +193,7 @@ export class AppRows {
     const meant = meantColumn(name, all, has)
     const isCredit = /^balance\./i.test(name)
     const what = isCredit ? 'the catalogue has no such credit' : 'it is unknown'
-    const fix = meant ? `did you mean "${meant}"? Rename or remove it` : `use ${all.join(', ')}`
+    const fix = meant ? didYouMean(meant) : `use ${all.join(', ')}`
     if (csv && !meant && !isCredit) this.unusedColumns.push(name)
     else this.problems.push({ row, column: name, message: `${what}: ${fix}` })
     return null

@@ -1,4 +1,5 @@
 /** Reads one value of a row. Each function throws an error that says what is wrong with it. */
+import { fileTime } from '../../../import/file-time.ts'
 import { manglingOf } from '../../../import/mangled-name.ts'
 import { keyText } from '../../../workflow/checked-text.ts'
 
@@ -33,17 +34,12 @@ export function flagCell(value: unknown): boolean {
   throw new Error(`${shown(value)} is neither true nor false`)
 }
 
-/** A date or time as ISO 8601 or PostgreSQL writes it. Without an offset it is UTC. `01/02/2027` could mean two days. */
 export function timeCell(value: unknown): Date {
-  const pattern =
-    /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?)(?: ?(?:Z|UTC|([+-]\d\d)(?::?(\d\d))?))?)?$/
-  const [, day = '', time = '00:00', hours = '+00', minutes = '00'] =
-    pattern.exec(typeof value === 'string' ? value.trim() : '') ?? []
-  const date = new Date(`${day}T${time}${hours}:${minutes}`)
-  // JavaScript reads February 30 as a day in March.
-  if (Number.isNaN(date.getTime()) || !new Date(day).toISOString().startsWith(day))
-    throw new Error(`${shown(value)} is no time such as 2027-01-31 or 2027-01-31T12:00:00Z`)
-  return date
+  try {
+    return fileTime(value)
+  } catch (cause) {
+    throw new Error(`${shown(value)} ${(cause as Error).message}`, { cause })
+  }
 }
 
 /**
