@@ -2,6 +2,7 @@
 import { recordAction } from '../../ledger/operator-actions.ts'
 import { requireRecordable } from '../../reconciliation/findings/actions.ts'
 import { sellersOf, type BillingParts } from '../calls/sellers.ts'
+import type { SyncProblem } from '../rules/routing.ts'
 import type { CommandOptions, Unfinished } from './commands.ts'
 
 interface Kept {
@@ -19,7 +20,7 @@ export interface KeptTerms {
 /** Dismisses the open findings permanently. One reopens if its buyer later lacks something else. */
 export async function keepTerms(
   parts: BillingParts,
-  { apply: by, source }: CommandOptions,
+  { apply: by, source, problem }: CommandOptions & { readonly problem?: SyncProblem | undefined },
 ): Promise<KeptTerms> {
   const db = parts.database()
   const s = db.schema
@@ -31,10 +32,10 @@ export async function keepTerms(
     const open = await tx.query<Kept & { id: string }>({
       text: `select f.finding_id::text as id, order_id as "order", o.subject, f.evidence ->> 'paid_for' as lacks
         from ${s}findings f join ${s}orders o using (order_id)
-        where f.kind in ('entitlement_missing', 'credit_missing') and f.state = 'open'
+        where f.kind in ('entitlement_missing', 'credit_missing') and f.kind = coalesce($2::text, f.kind) and f.state = 'open'
           and split_part(order_id, ':', 1) || ' ' || o.provider_account = any ($1::text[])
         order by f.finding_id ${by === undefined ? '' : 'for update of f'}`,
-      values: [sellers],
+      values: [sellers, problem ?? null],
     })
     if (by !== undefined && open.length > 0) {
       await tx.query({

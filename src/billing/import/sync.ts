@@ -3,8 +3,7 @@ import { randomUUID } from 'node:crypto'
 import type { SaleEvents } from '../rules/adapter.ts'
 import { productOf, type Catalogue } from '../rules/catalogue.ts'
 import { findOpening } from '../rules/openings.ts'
-import { billingOrderId, workflowName, type OrderKind } from '../rules/routing.ts'
-import { describeLots } from '../rules/sale/describe.ts'
+import { billingOrderId, workflowName, type OrderKind, type SyncProblem } from '../rules/routing.ts'
 import {
   entitlementsOfSale,
   recordOf,
@@ -18,15 +17,29 @@ import type { MadeEvent } from '../../workflow/records.ts'
 import { askerOf, beginCommand, commandEvent, finish, retryWaiting, submit } from './commands.ts'
 import type { CommandOptions, Unfinished } from './commands.ts'
 import { billingOf, sellersOf, type BillingParts, type Seller } from '../calls/sellers.ts'
-import { missingCredits } from '../rules/sale/supplements.ts'
+import { accountOfSale } from '../checks/money/read.ts'
+import { creditGaps, type CreditGap } from './credit-gaps.ts'
+import { RenamedCredits, type RenamedCredit, type Sold } from './renamed-credits.ts'
 
 /** The options of {@link syncBilling}. */
 export interface SyncOptions extends CommandOptions {
   /** Grants the credits that sales lack, instead of listing them. */
   readonly grantCredits?: boolean | undefined
+  /** With `grantCredits`, also grants to the buyers who may have had those credits already. */
+  readonly includeSkipped?: boolean | undefined
+  /** Changes only the orders with this open problem, and gives them only what they lack. */
+  readonly problem?: SyncProblem | undefined
 }
 
 type Entry = { readonly order: string; readonly subject: string | null }
+
+interface Gap {
+  readonly credits: string
+  /** What the buyer has spent of a credit that the product no longer has. */
+  readonly spent?: string
+  /** What the buyer was given by hand since the sale. */
+  readonly manual_grants?: string
+}
 
 /** What was changed, or would be. */
 export interface SyncReport {
@@ -34,7 +47,10 @@ export interface SyncReport {
   checked: number
   readonly changes: (Entry & { readonly change: string })[]
   /** Sales that lack a credit of their product. It may have been forgotten, or be meant for new sales only. */
-  readonly missing_credits: (Entry & { readonly credits: string })[]
+  readonly missing_credits: (Entry & Gap & { readonly skipped: boolean })[]
+  /** Sales whose product now gives another amount. They keep what they were sold with. */
+  readonly changed_amounts: (Entry & Gap)[]
+  readonly renamed_credits: readonly RenamedCredit[]
   readonly unfinished: Unfinished[]
 }
 
@@ -45,6 +61,7 @@ interface Planned {
   readonly record?: string
   readonly waiting?: readonly string[]
   readonly grantsCredits?: boolean
+  readonly problem?: SyncProblem | undefined
 }
 
 interface ListedOrder {
@@ -55,6 +72,8 @@ interface ListedOrder {
   readonly isServedByOrders: boolean
   readonly isDeliveredByHand: boolean
   readonly waiting: readonly string[]
+  /** Whether the problem of the option is open for this order. */
+  readonly hasProblem: boolean
 }
 
 /** Grants lines that were unknown, restates entitlements and refreshes subscriptions. It never resizes a lot. */
@@ -67,37 +86,77 @@ export async function syncBilling(parts: BillingParts, options: SyncOptions): Pr
     checked: 0,
     changes: [],
     missing_credits: [],
+    changed_amounts: [],
+    renamed_credits: [],
     unfinished: [],
   }
   const keys: bigint[] = []
+  const renamed = new RenamedCredits(catalogue)
   for (const seller of sellers) {
     for (const kind of ['subscription', 'sale'] as const) {
-      for await (const page of ordersOf(parts, seller, kind)) {
+      for await (const all of ordersOf(parts, seller, kind, options.problem)) {
+        const page = all.filter(({ hasProblem }) => hasProblem || options.problem === undefined)
+        const orders = page.map(({ order }) => order)
+        const gaps = await creditGaps(parts.database(), catalogue, seller.name, orders)
         const planned = page.flatMap((each) => {
           const { id: order, subject } = each.order
-          const credits = creditsOwed(catalogue, seller.name, each.order)
-          const grants = options.grantCredits === true
-          if (!grants && credits !== '') report.missing_credits.push({ order, subject, credits })
-          const step = plan(catalogue, seller, kind, each, grants ? credits : '')
+          const credits = creditsToGrant({ order, subject }, gaps.get(order), options, report)
+          if (gaps.get(order)?.missing) renamed.add({ source: seller.name, order: each.order })
+          const step = plan(catalogue, seller, kind, each, credits, options.problem)
           if (step !== undefined) report.changes.push({ order, subject, change: step.change })
           return step ?? []
         })
         if (report.applied) {
-          keys.push(...page.flatMap(({ waiting }) => waiting.map(BigInt)))
+          keys.push(...planned.flatMap(({ waiting = [] }) => waiting.map(BigInt)))
           keys.push(...(await apply(parts, seller, kind, planned, report.unfinished)))
         }
-        report.checked += page.length
+        report.checked += all.length
         options.onProgress?.(report.checked)
       }
     }
   }
-  return { ...report, unfinished: [...report.unfinished, ...(await finish(parts, keys))] }
+  return {
+    ...report,
+    unfinished: [...report.unfinished, ...(await finish(parts, keys))],
+    renamed_credits: await renamed.withBuyers(() => salesOf(parts, sellers)),
+  }
+}
+
+/** Such as `500 tokens`, or empty. What is not granted goes into the report. */
+function creditsToGrant(
+  entry: Entry,
+  gap: CreditGap | undefined,
+  { grantCredits, includeSkipped, problem }: SyncOptions,
+  report: SyncReport,
+): string {
+  if (gap === undefined || (problem ?? 'credit_missing') !== 'credit_missing') return ''
+  const { missing, changed, spent, manual } = gap
+  const about = { ...entry, ...(manual !== '' && { manual_grants: manual }) }
+  if (changed !== '') report.changed_amounts.push({ ...about, credits: changed })
+  // A manual grant can have any cause, so only the advised command stops at one.
+  const mayRepeat = spent !== '' || (manual !== '' && problem !== undefined)
+  const skipped = mayRepeat && includeSkipped !== true
+  if (missing === '' || (grantCredits === true && !skipped)) return missing
+  report.missing_credits.push({
+    ...about,
+    credits: missing,
+    ...(spent !== '' && { spent }),
+    skipped,
+  })
+  return ''
+}
+
+async function* salesOf(parts: BillingParts, sellers: readonly Seller[]): AsyncGenerator<Sold> {
+  for (const seller of sellers)
+    for await (const page of ordersOf(parts, seller, 'sale'))
+      for (const { order } of page) yield { source: seller.name, order }
 }
 
 async function* ordersOf(
   parts: BillingParts,
   { provider, account }: Seller,
   kind: OrderKind,
+  problem?: SyncProblem,
 ): AsyncGenerator<ListedOrder[]> {
   const db = parts.database()
   const s = db.schema
@@ -115,9 +174,12 @@ async function* ordersOf(
               and n.kind = 'order_sale' and n.name = substring(o.order_id from ':sale:(.*)')
               and e.effect_type in ('fulfillment', 'sale') offset 0) as "isServedByOrders",
           ${isDeliveredSql(s, '$5', `split_part(o.order_id, ':sale:', 2) || array(select payment_id from ${s}ledger_payments p where p.order_id = o.order_id)`)} as "isDeliveredByHand",
+          $6::text is not null and exists (select from ${s}findings f where f.kind || '' = $6 and f.state = 'open'
+            and f.order_id = any (o.order_id || array(select ${accountOfSale} from ${s}fulfillment_effects f
+              where $6 <> 'unknown_price' and f.order_id = o.order_id and f.effect_type = 'sale')) offset 0) as "hasProblem",
           array(select w.event_key::text from ${s}inbox_waits w where w.kind = 'order' and w.source_id = 0 and w.name = o.order_id) as waiting
         from ${s}orders o where o.order_id > $1 and o.workflow = $2 and o.provider_account = $3 order by o.order_id limit 200`,
-      values: [after, workflow, account, version, provider],
+      values: [after, workflow, account, version, provider, problem ?? null],
     })
     const ids = rows.map(({ id }) => id)
     const orders = await db.transaction((tx) => ledger.readOrders(tx, ids))
@@ -132,7 +194,9 @@ function plan(
   kind: OrderKind,
   { order, isCurrent, isServedByOrders, isDeliveredByHand, waiting }: ListedOrder,
   credits: string,
+  problem: SyncProblem | undefined,
 ): Planned | undefined {
+  if (problem === 'credit_missing' && credits === '') return undefined
   if (waiting.length > 0) return { order, waiting, change: 'retry finding its subject' }
   if (kind === 'subscription') {
     if (isCurrent || order.state === 'ended' || order.state === 'expired') return undefined
@@ -146,41 +210,42 @@ function plan(
   // Its price has joined the catalogue only after `orders` took it, so a grant would be a second delivery.
   if (record === undefined || (isServedByOrders && record.items.length === 0)) return undefined
   const grantsCredits = credits !== ''
-  const changes = isDeliveredByHand
-    ? changesAfterHandDelivery(catalogue, seller.name, order, record, isCurrent)
-    : saleChanges(catalogue, seller.name, order, record)
+  const changesOf = (each: SaleRecord): string[] =>
+    saleChanges(catalogue, seller.name, order, each, problem)
+  const changes =
+    problem === 'credit_missing'
+      ? []
+      : problem === 'entitlement_missing'
+        ? changesOf(withoutNewLines(record))
+        : isDeliveredByHand
+          ? changesAfterHandDelivery(changesOf, order, record, isCurrent)
+          : changesOf(record)
   const change = [...changes, ...(grantsCredits ? [`add ${credits}`] : [])].join(', ')
-  return change === '' ? undefined : { order, change, record: record.sale.record, grantsCredits }
+  return change === ''
+    ? undefined
+    : { order, change, record: record.sale.record, grantsCredits, problem }
 }
 
-/** Such as `500 tokens`, before refunds. Empty if none is missing that would not have expired. */
-function creditsOwed(catalogue: Catalogue, source: string, order: OrderLedger): string {
-  const record = recordOf(order)
-  if (record === undefined || order.subject === null) return ''
-  const usable = missingCredits(catalogue, source, record)
-    .flatMap(({ lots }) => lots)
-    .filter(({ expiresAt }) => expiresAt === undefined || Date.parse(expiresAt) > Date.now())
-  return describeLots(usable).join(' and ')
+/** The sale as if the catalogue listed only the lines that it has granted. */
+function withoutNewLines(record: SaleRecord): SaleRecord {
+  const { sale, items } = record
+  const lines = sale.lines.map((line) =>
+    items.some((item) => item.line === line.id) ? line : { ...line, ids: [] },
+  )
+  return { ...record, sale: { ...sale, lines } }
 }
 
 /** The lines that a person has delivered grant nothing. One decision still gives the sale its buyer, and ends `unknown_price`. */
 function changesAfterHandDelivery(
-  catalogue: Catalogue,
-  source: string,
+  changesOf: (record: SaleRecord) => string[],
   order: OrderLedger,
   record: SaleRecord,
   isCurrent: boolean,
 ): string[] {
-  const { sale, items } = record
-  if (saleChanges(catalogue, source, order, record).length === 0) return []
-  const lines = sale.lines.map((line) =>
-    items.some((item) => item.line === line.id) ? line : { ...line, ids: [] },
-  )
+  if (changesOf(record).length === 0) return []
   return [
     ...(isCurrent && order.state !== 'foreign' ? [] : ['record its delivery by hand']),
-    ...(items.length === 0
-      ? []
-      : saleChanges(catalogue, source, order, { ...record, sale: { ...sale, lines } })),
+    ...(record.items.length === 0 ? [] : changesOf(withoutNewLines(record))),
   ]
 }
 
@@ -189,6 +254,7 @@ function saleChanges(
   source: string,
   order: OrderLedger,
   record: SaleRecord,
+  problem: SyncProblem | undefined,
 ): string[] {
   const { sale, items } = record
   if (order.subject === null && (sale.app ?? catalogue.app) !== catalogue.app) return []
@@ -207,6 +273,7 @@ function saleChanges(
   )
   const restated = [...new Set([...stated.keys(), ...wanted.keys()])]
     .filter((name) => stated.get(name) !== wanted.get(name))
+    .filter((name) => problem === undefined || (wanted.get(name) ?? 0) > (stated.get(name) ?? 0))
     .map((name) => `${name}: ${stated.get(name) ?? 0} to ${wanted.get(name) ?? 0}`)
   const { state } = standingOfSale(catalogue, record)
   const moved = [state, 'foreign'].includes(order.state) ? [] : [`${order.state} to ${state}`]
@@ -225,7 +292,7 @@ async function apply(
   const groups: readonly Pick<SaleEvents, 'types' | 'route'>[] =
     kind === 'sale' ? adapter.sales : [adapter.subscriptions]
   const events: MadeEvent[] = []
-  for (const { order, record, waiting = [], grantsCredits } of planned) {
+  for (const { order, record, waiting = [], grantsCredits, problem } of planned) {
     if (record === undefined) {
       await retryWaiting(parts, order.id, waiting.map(BigInt))
       continue
@@ -234,7 +301,9 @@ async function apply(
     const found = await asker.fetch({ kind: record, id, account })
     const opening = found && findOpening(groups, seller, records.eventsOf(found))
     if (opening)
-      events.push(commandEvent(opening, { action: 'sync', run: randomUUID(), grantsCredits }))
+      events.push(
+        commandEvent(opening, { action: 'sync', run: randomUUID(), grantsCredits, problem }),
+      )
     else
       unfinished.push({
         id: order.id,

@@ -142,7 +142,7 @@ export const billingFindingKinds: KindTable<FindingKind> = {
       'A purchase or running subscription gives less than the [catalogue](../operations/reconciliation.md#the-catalogue-and-the-facts) lists, as after an entitlement was renamed.',
     cause: 'The catalogue gives {paid_for}, but the customer has {has}.',
     advice:
-      'Run hookledger billing sync --apply. If the change is meant only for new buyers, run hookledger billing sync --keep-terms --apply.',
+      'Run hookledger billing sync --apply --problem entitlement_missing. If the change is meant only for new buyers, run hookledger billing sync --keep-terms --apply --problem entitlement_missing.',
     unserved: 'lacks an entitlement of the product',
     isUnservedDespiteAccess: true,
   },
@@ -152,7 +152,7 @@ export const billingFindingKinds: KindTable<FindingKind> = {
     meaning: 'A paid product has gained or renamed a credit since its sale.',
     cause: 'The catalogue gives {paid_for}, but the payment gave {has}.',
     advice:
-      'Run hookledger billing sync --grant-credits --apply. If the change is meant only for new buyers, run hookledger billing sync --keep-terms --apply.',
+      'If you have renamed a credit, restore its name: hookledger billing sync lists who has bought under the new one. For the buyers who then still lack a credit, run hookledger billing sync --grant-credits --apply --problem credit_missing. If the change is meant only for new buyers, run hookledger billing sync --keep-terms --apply --problem credit_missing.',
   },
   credits_unusable: {
     ...contradiction('high'),

@@ -42,6 +42,10 @@ export interface InlineSetup {
   readonly handlers: readonly PlainHandler[]
 }
 
+/** The problems that a sync solves. */
+export const syncProblems = ['unknown_price', 'entitlement_missing', 'credit_missing'] as const
+export type SyncProblem = (typeof syncProblems)[number]
+
 /** What `billing import` and `billing sync` add to the events that they store. */
 export interface Command {
   /** `history` reports a recorded sale's missing refunds and disputes. With `fetched`, it records them. */
@@ -56,6 +60,8 @@ export interface Command {
   readonly fetched?: unknown
   /** `--grant-credits`. */
   readonly grantsCredits?: boolean | undefined
+  /** `--problem`: the sale gets only what this problem says that it lacks, and loses nothing. */
+  readonly problem?: SyncProblem | undefined
   /** `--rows`: an imported sale gets the monthly credits that start after the cutover. */
   readonly keepsMonths?: boolean | undefined
 }

@@ -6,7 +6,8 @@ import { syncBilling } from '../../billing/import/sync.ts'
 import { importRows, InvalidRows, isMatched } from '../../billing/import/rows/import-rows.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import { RecordsError } from '../../workflow/records.ts'
-import { flag, option } from '../args.ts'
+import { syncProblems } from '../../billing/rules/routing.ts'
+import { flag, oneOf, option } from '../args.ts'
 import { command, commandGroup, usageError, type CommandInput } from '../command.ts'
 import type { ExitCode } from '../exit-codes.ts'
 import { importLines, problemsText, rowsLines, section, syncLines } from '../format/import-text.ts'
@@ -79,15 +80,32 @@ const syncCommand: CommandDef = command(
     'grant-credits': flag(
       'Grant credits that past sales lack (default: list those sales and exit 3)',
     ),
+    'include-skipped': flag(
+      'With --grant-credits, also grant to buyers who may have had those credits (default: list them and exit 3)',
+    ),
+    problem: oneOf(
+      'Give only what the orders with this open problem lack, and take nothing (default: all changes)',
+      syncProblems,
+    ),
     'keep-terms': flag(
       'Change no sale, and stop reporting what earlier buyers lack (default: false)',
     ),
   },
   (input) => {
-    const { 'grant-credits': grantCredits, 'keep-terms': keeps } = input.args
-    if (keeps !== true) return run(input, 'sync', syncBilling, { grantCredits }, syncLines)
+    const { 'grant-credits': grantCredits, 'include-skipped': includeSkipped } = input.args
+    const { 'keep-terms': keeps, problem } = input.args
+    if (includeSkipped === true && grantCredits !== true)
+      throw usageError('--include-skipped needs --grant-credits')
+    if (grantCredits === true && (problem ?? 'credit_missing') !== 'credit_missing')
+      throw usageError(`--problem ${problem} excludes --grant-credits`)
+    if (keeps !== true)
+      return run(input, 'sync', syncBilling, { grantCredits, includeSkipped, problem }, (report) =>
+        syncLines(report, problem),
+      )
     if (grantCredits === true) throw usageError('--keep-terms excludes --grant-credits')
-    return run(input, 'sync', keepTerms, {}, keptLines)
+    if (problem === 'unknown_price')
+      throw usageError('--keep-terms excludes --problem unknown_price')
+    return run(input, 'sync', keepTerms, { problem }, keptLines)
   },
 )
 

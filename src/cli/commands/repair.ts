@@ -25,7 +25,7 @@ const findingArg = positional("The problem's id, or the first six characters or 
 
 const choiceArgs = {
   choice: option(
-    'Choose a repair, such as accept (deliver now), keep (already delivered), refund or compensate',
+    'Choose a repair, such as accept (deliver now), delivered (you have served the buyer), keep (change nothing), refund or compensate',
     'CHOICE',
   ),
   to: option('Move the order to this state, regardless of its transitions', 'STATE'),

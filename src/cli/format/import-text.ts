@@ -82,16 +82,50 @@ export function importLines(report: ImportReport): string[] {
 }
 
 /** What sync changed, or would change. */
-export function syncLines({ checked, changes, missing_credits: missing }: SyncReport): string[] {
-  const lines = changes.map(
-    ({ order, subject, change }) => `${order} (${subject ?? 'no subject'}): ${change}`,
-  )
+export function syncLines(report: SyncReport, problem?: string): string[] {
+  const { checked, changes, missing_credits: missing, changed_amounts: changed } = report
+  const isEmpty = changes.length + missing.length + changed.length === 0
+  const gaps = (some: SyncReport['changed_amounts']): string[] =>
+    some.map(({ order, subject, credits, spent, manual_grants: manual }) =>
+      [
+        `${order} (${subject}): ${credits}`,
+        spent && `spent ${spent}`,
+        manual && `given ${manual} by hand since`,
+      ]
+        .filter(Boolean)
+        .join('; '),
+    )
   return [
-    `Checked ${plural(checked, 'order')}${lines.length + missing.length === 0 ? ': nothing to change' : ''}.`,
-    ...section('Changes', lines),
+    `Checked ${plural(checked, 'order')}${isEmpty ? ': nothing to change' : ''}.`,
+    ...(isEmpty && problem !== undefined
+      ? [
+          `Only open problems of the kind ${problem} count, and a dismissed one is skipped. Right after a deploy, run hookledger reconcile first.`,
+        ]
+      : []),
+    ...section(
+      'Changes',
+      changes.map(
+        ({ order, subject, change }) => `${order} (${subject ?? 'no subject'}): ${change}`,
+      ),
+    ),
+    ...report.renamed_credits.flatMap(({ product, from, to, bought_since: bought }) => [
+      `${product} gave ${from}, and now gives ${to}. If that is a rename, restore the name ${from}, because balances stay under it.`,
+      ...section(
+        `Bought under the name ${to}`,
+        bought.map(({ order, subject }) => `${order} (${subject})`),
+      ),
+    ]),
     ...section(
       'Sales that lack credits of their product; --grant-credits grants them, less refunds',
-      missing.map(({ order, subject, credits }) => `${order} (${subject}): ${credits}`),
+      gaps(missing.filter(({ skipped }) => !skipped)),
+    ),
+    ...section(
+      'Sales that --grant-credits skips, because the buyer may have had those credits; give what is left with "hookledger credits grant", or everything with --include-skipped',
+      gaps(missing.filter(({ skipped }) => skipped)),
+    ),
+    ...section(
+      'Sales that keep an earlier amount; to correct one, use "hookledger credits grant"',
+      gaps(changed),
     ),
   ]
 }

@@ -141,7 +141,10 @@ const fields = (): Fields => Object.create(null) as Fields
 
 const isEmpty = (cell = ''): boolean => cell === '' || cell === 'NULL' || cell === '\\N'
 
-function rowOf({ names, unused, problems, endProblems }: Columns, cells: readonly string[]): Fields {
+function rowOf(
+  { names, unused, problems, endProblems }: Columns,
+  cells: readonly string[],
+): Fields {
   if (names.slice(cells.length).some((name) => name !== ''))
     throw new Error(`it has ${cells.length} of the header's ${names.length} columns`)
   if (unused.length > 0 && cells.length > names.length) throw new Error(shiftedRow)

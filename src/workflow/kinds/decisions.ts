@@ -172,7 +172,7 @@ export const decisionKinds: KindTable<DecisionKind> = {
     meaning: 'A price is not in the catalogue or `plans`. Current access runs to its end.',
     cause: 'The price is missing from the configuration, so it grants nothing.',
     advice:
-      'Have a developer add the price to the configuration. For a catalogue, then run hookledger billing sync --apply.',
+      'Have a developer add the price to the configuration. For a catalogue, then run hookledger billing sync --apply --problem unknown_price.',
     remedy: 'grant',
     unserved: 'a price is not in the catalogue, so it granted nothing',
     isUnservedDespiteAccess: true,

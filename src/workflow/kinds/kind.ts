@@ -112,7 +112,7 @@ function stepsOf(record: KindRecord | undefined, evidence: unknown): string {
   const { fix } = Object(evidence) as Evidence
   // The stored command only previews. It is completed here, because new evidence would end a dismissal.
   if (typeof fix === 'string')
-    return `${fix.charAt(0).toUpperCase()}${inPresentWords(fix).slice(1).replace('billing sync"', 'billing sync --apply"')}.`
+    return `${fix.charAt(0).toUpperCase()}${inPresentWords(fix).slice(1).replace('billing sync"', 'billing sync --apply --problem unknown_price"')}.`
   return chosenBy(record?.advice ?? 'Read the evidence, and then repair or dismiss this.', evidence)
 }
 

@@ -183,7 +183,8 @@ function apply(
   const isSilent = isNew && sale.imported
 
   const changes = new SaleChanges(catalogue, record)
-  const delivers = grants && !context?.isDeliveredByHand
+  const addsLines = grants && (command?.problem ?? 'unknown_price') === 'unknown_price'
+  const delivers = addsLines && !context?.isDeliveredByHand
   if (delivers) changes.addItems(source)
   addReturns(changes, input, payment, isSilent)
   // Reconciliation only reports them. A repair brings its own `fetched`, and applies them.
@@ -218,7 +219,7 @@ function apply(
       ...(command?.action === 'sync' ? [{ type: 'sync', reference: command.run }] : []),
       ...takeOverEffects({ replaces }, names, sale.subscription === undefined && !collector),
     ],
-    entitle: entitlementClaims(catalogue, source, record, assessment),
+    entitle: entitlementClaims(catalogue, input, record, assessment),
     // The provider may report a subscription's first payment, or a change of it, only as this sale.
     ...(isNew &&
       (context?.memo?.needsBills === true || (facts.changesSubscription === true && !isSilent)) && {
@@ -228,7 +229,7 @@ function apply(
   const isOver = to !== 'paid' && to !== 'disputed'
   const flags = delivers && !isOver ? flagsOf(catalogue, source, record) : []
   const unknown = isForeign ? [] : unknownFlags(input)
-  const isResolved = (grants || isOver) && !flags.some(({ kind }) => kind === 'unknown_price')
+  const isResolved = (addsLines || isOver) && !flags.some(({ kind }) => kind === 'unknown_price')
   return withExtras(decision, {
     learn: binds ? (context?.freeNames ?? names) : [],
     flags: [...flags, ...unknown, ...(isOver ? [] : hooks.flags)],
@@ -275,16 +276,23 @@ function supplementsOf(
 /** Undefined leaves them as they are. A refund that names lines restates those that were granted. */
 function entitlementClaims(
   catalogue: Catalogue,
-  source: string,
+  { event, entitlements }: SaleInput,
   record: SaleRecord,
   { subject, grants }: Assessment,
 ): EntitlementClaim[] | undefined {
   const { sale, items, splits } = record
-  if (subject === undefined || !(grants || splits.size > 0)) return undefined
+  const problem = commandOf(event)?.problem
+  if (subject === undefined || !((grants && problem !== 'credit_missing') || splits.size > 0))
+    return undefined
   const lines = sale.lines.map((line) =>
     items.some((item) => item.line === line.id) ? line : { ...line, quantity: 0 },
   )
-  const quantities = entitlementsOfSale(catalogue, source, { ...record, sale: { ...sale, lines } })
+  const granted = { ...record, sale: { ...sale, lines } }
+  const quantities = entitlementsOfSale(catalogue, event.source.name ?? '', granted)
+  // The same fetch can bring a refund of a line, whose access must end.
+  if (problem !== undefined && standingOfSale(catalogue, record).revokedLines.length === 0)
+    for (const { entitlement, quantity } of entitlements)
+      quantities.set(entitlement, Math.max(quantity, quantities.get(entitlement) ?? 0))
   return [...quantities].map(([entitlement, quantity]) => ({ subject, entitlement, quantity }))
 }
 

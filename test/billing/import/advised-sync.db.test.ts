@@ -1,0 +1,192 @@
+// @module-tag slow
+/** A sync that a problem advises gives only what was never given. */
+import { describe, expect, it } from 'vitest'
+import { keepTerms } from '../../../src/billing/import/keep-terms.ts'
+import { syncBilling } from '../../../src/billing/import/sync.ts'
+import { syncLines } from '../../../src/cli/format/import-text.ts'
+import { products, useStore } from '../store.ts'
+
+const openStore = useStore()
+const apply = { reason: 'test', actor: 'test' }
+const as = (subject) => ({ metadata: { hookledger: `app:${subject}` } })
+const catalogue = (changes) => ({
+  billing: {
+    products: Object.fromEntries(
+      Object.keys({ ...products, ...changes }).map((name) => [
+        name,
+        { ...products[name], ...changes[name] },
+      ]),
+    ),
+  },
+})
+
+async function open(changes = {}) {
+  const store = await openStore(catalogue(changes))
+  return Object.assign(store, {
+    change: (next) => store.deploy(catalogue(next)),
+    sync: (options) => syncBilling(store.parts, options),
+    credits: (subject, credit) => store.hookledger.billing.balance(subject, credit),
+    access: () =>
+      store.column(
+        `select subject || ' ' || entitlement from entitlements where active order by 1`,
+      ),
+    async problems() {
+      await store.deliver()
+      await store.reconcile()
+      return store.column(`select concat_ws(' ', kind, (select subject from orders o where o.order_id = f.order_id))
+        from findings f where state = 'open' and kind ~ '_missing$|unknown_price' order by 1`)
+    },
+  })
+}
+
+describe('a renamed credit', () => {
+  const renamed = { pack: { credits: { gems: 500 } } }
+  const advised = { apply, grantCredits: true, problem: 'credit_missing' }
+
+  async function afterRename() {
+    const store = await open()
+    for (const subject of ['ada', 'bob']) store.buy('pack', as(subject))
+    await store.deliver()
+    await store.hookledger.billing.spend({
+      subject: 'ada',
+      credit: 'tokens',
+      amount: 400,
+      key: 'job',
+    })
+    await store.change(renamed)
+    store.clockMs += 5000
+    store.buy('pack', as('eve'))
+    expect(await store.problems()).toEqual(['credit_missing ada', 'credit_missing bob'])
+    return store
+  }
+
+  it.each([advised, { apply, grantCredits: true }])('is not refilled by %j', async (options) => {
+    const store = await afterRename()
+    const report = await store.sync(options)
+    expect(report.missing_credits).toMatchObject([
+      { subject: 'ada', credits: '500 gems', spent: '400 of 500 tokens', skipped: true },
+    ])
+    expect([await store.credits('ada', 'gems'), await store.credits('bob', 'gems')]).toEqual([
+      0, 500,
+    ])
+    await store.sync({ ...options, includeSkipped: true })
+    expect([await store.credits('ada', 'gems'), await store.credits('bob', 'gems')]).toEqual([
+      500, 500,
+    ])
+  })
+
+  it('lists who has bought under the new name, and serves them once it is restored', async () => {
+    const store = await afterRename()
+    const preview = await store.sync({})
+    expect(preview.renamed_credits).toMatchObject([
+      { product: 'pack', from: 'tokens', to: 'gems', bought_since: [{ subject: 'eve' }] },
+    ])
+    expect(syncLines(preview).join('\n')).toMatch(
+      /restore the name tokens.*\n.*gems \(1\):\n.*\(eve\)/,
+    )
+    await store.change({})
+    expect(await store.problems()).toEqual(['credit_missing eve'])
+    expect(await store.sync(advised)).toMatchObject({ renamed_credits: [], missing_credits: [] })
+    const balances = ['ada', 'bob', 'eve'].map((subject) => store.credits(subject, 'tokens'))
+    expect([await Promise.all(balances), await store.problems()]).toEqual([[100, 500, 500], []])
+  })
+
+  it('gives a subscriber only the periods that are unspent', async () => {
+    const store = await open({ solo: { credits: { tokens: 500 } } })
+    const { id } = store.subscribe('solo')
+    await store.deliver()
+    await store.hookledger.billing.spend({
+      subject: 'ada',
+      credit: 'tokens',
+      amount: 500,
+      key: 'job',
+    })
+    store.stripe.renewSubscription(id)
+    await store.deliver()
+    await store.change({ solo: { credits: { gems: 500 } } })
+    expect(await store.problems()).toEqual(['credit_missing ada'])
+    await store.sync(advised)
+    expect(await store.credits('ada', 'gems')).toBe(500)
+  })
+})
+
+it('does not repeat a credit that the owner has given by hand', async () => {
+  const store = await open()
+  store.buy('lifetime')
+  await store.deliver()
+  await store.change({ lifetime: { credits: { tokens: 50 } } })
+  const grant = { subject: 'ada', credit: 'tokens', amount: 50, key: 'sorry', ...apply }
+  await store.hookledger.billing.grantCredits(grant)
+  expect(await store.problems()).toEqual(['credit_missing ada'])
+  const report = await store.sync({ apply, grantCredits: true, problem: 'credit_missing' })
+  expect(report.missing_credits).toMatchObject([{ manual_grants: '50 tokens', skipped: true }])
+  expect(await store.credits('ada', 'tokens')).toBe(50)
+})
+
+it('lists the sales of an earlier amount, with the manual grants since', async () => {
+  const store = await open({ pack: { credits: { tokens: 50 } } })
+  for (const subject of ['ada', 'bob']) store.buy('pack', as(subject))
+  store.stripe.refund({ paymentIntent: store.buy('pack', as('refunded')).paymentIntent })
+  await store.deliver()
+  await store.change({})
+  const grant = { subject: 'bob', credit: 'tokens', amount: 450, key: 'rest', ...apply }
+  await store.hookledger.billing.grantCredits(grant)
+  const report = await store.sync({ apply })
+  expect(report).toMatchObject({ changes: [], missing_credits: [] })
+  expect(
+    syncLines(report)
+      .slice(2)
+      .map((line) => line.replace(/^ *\S+ /, ''))
+      .sort(),
+  ).toEqual([
+    '(ada): 50 tokens, now 500',
+    '(bob): 50 tokens, now 500; given 450 tokens by hand since',
+  ])
+  expect(await store.credits('ada', 'tokens')).toBe(50)
+})
+
+describe('a sync for one problem', () => {
+  const workshop = { ids: { stripe: 'workshop' }, entitlements: ['workshop'] }
+
+  it('takes nothing from earlier buyers, and a plain one still does', async () => {
+    const store = await open({ lifetime: { entitlements: ['pro', 'updates'] } })
+    store.buy('lifetime')
+    store.buy('workshop', as('bob'))
+    await store.deliver()
+    await store.change({ lifetime: { entitlements: ['pro', 'ai'] }, workshop })
+    expect(await store.problems()).toEqual(['entitlement_missing ada', 'unknown_price bob'])
+    await store.sync({ apply, problem: 'unknown_price' })
+    expect(await store.access()).toEqual(['ada pro', 'ada updates', 'bob workshop'])
+    const { changes } = await store.sync({ apply, problem: 'entitlement_missing' })
+    expect(changes).toMatchObject([{ change: 'ai: 0 to 1' }])
+    expect(await store.access()).toEqual(['ada ai', 'ada pro', 'ada updates', 'bob workshop'])
+    expect(await store.problems()).toEqual([])
+    await store.sync({ apply })
+    expect(await store.access()).toEqual(['ada ai', 'ada pro', 'bob workshop'])
+  })
+
+  it('leaves the buyers whose terms are kept, and the problems of another kind', async () => {
+    const store = await open()
+    store.buy('lifetime')
+    await store.deliver()
+    await store.change({ lifetime: { entitlements: ['pro', 'ai'], credits: { tokens: 5 } } })
+    expect(await store.problems()).toHaveLength(2)
+    await keepTerms(store.parts, { apply, problem: 'entitlement_missing' })
+    expect(await store.problems()).toEqual(['credit_missing ada'])
+    await store.sync({ apply, problem: 'entitlement_missing' })
+    await store.sync({ apply, problem: 'credit_missing', grantCredits: true })
+    expect([await store.access(), await store.credits('ada', 'tokens')]).toEqual([['ada pro'], 5])
+  })
+
+  it('serves a subscriber of an unknown price, with the credits of the invoice', async () => {
+    const store = await open()
+    const { solo, ...others } = catalogue({ solo: { credits: { tokens: 70 } } }).billing.products
+    await store.deploy({ billing: { products: others } })
+    store.subscribe('solo')
+    await store.deliver()
+    await store.change({ solo })
+    await store.sync({ apply, problem: 'unknown_price' })
+    expect([await store.access(), await store.credits('ada', 'tokens')]).toEqual([['ada pro'], 70])
+    expect(await store.problems()).toEqual([])
+  })
+})
