@@ -2,10 +2,12 @@ import { readFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config'
+import { parentReporter } from './scripts/checks/reporter.ts'
 import { projectOf, tags, testFiles } from './scripts/test-files.ts'
 import { fastestTmpdir } from './test/support/data-dirs.ts'
 import { withUsersDeadlines } from './test/support/deadlines.ts'
 import { fileTimes } from './test/support/file-times.ts'
+import { SummaryReporter } from './test/support/summary.ts'
 
 const local = (path: string): string => fileURLToPath(new URL(path, import.meta.url))
 const { exports } = JSON.parse(readFileSync(local('package.json'), 'utf8')) as {
@@ -37,7 +39,9 @@ function project(
   name: string,
   options: TestProjectInlineConfiguration['test'] = {},
 ): TestProjectInlineConfiguration {
-  const include = files.filter((file) => projectOf(file) === name).map(({ path }) => path)
+  const paths = files.filter((file) => projectOf(file) === name).map(({ path }) => path.slice(5))
+  // One pattern is much faster than hundreds. The last comma keeps a single path a list.
+  const include = [`test/{${paths.join()},}`]
   return { extends: true, test: { name, include, globalSetup, ...options } }
 }
 
@@ -53,8 +57,12 @@ export default defineConfig({
       NODE_EXTRA_CA_CERTS: '',
       INSTALL_CA_CERTS: process.env['NODE_EXTRA_CA_CERTS'] ?? '',
     },
-    reporters: ['default', fileTimes],
-    setupFiles: ['test/support/lengthen-deadlines.ts', 'test/support/reset.ts'],
+    reporters: [new SummaryReporter(), fileTimes, parentReporter()],
+    setupFiles: [
+      'test/support/lengthen-deadlines.ts',
+      'test/support/reset.ts',
+      'test/support/warnings.ts',
+    ],
     experimental: { fsModuleCache: true, fsModuleCachePath: local('.build/cache') },
     // Timeouts only end a test that hangs. They are no measure of speed.
     testTimeout: 240_000,
@@ -76,7 +84,12 @@ export default defineConfig({
         env: withUsersDeadlines,
         ...after(2),
       }),
-      project('patroni', { testTimeout: 900_000, globalSetup: [], env: withUsersDeadlines }),
+      project('patroni', {
+        testTimeout: 900_000,
+        globalSetup: [],
+        env: withUsersDeadlines,
+        ...after(3),
+      }),
       project('long', { testTimeout: 600_000, ...after(1) }),
     ],
   },

@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 
-const root = join(import.meta.dirname, '..')
+export const root: string = join(import.meta.dirname, '..')
 
 /** A file declares each of its tags in a line such as `// @module-tag slow`. Vitest refuses any other. */
 export const tags = {
@@ -11,7 +11,7 @@ export const tags = {
   core: 'Always runs in `.ci/run`, whatever its folder.',
   isolated: 'Loads a configuration, mocks a module or replaces a global, so it shares no modules.',
   crash: 'Starts and kills many processes, so it runs after the tests that it would starve.',
-  infrastructure: 'Installs packages or runs servers of its own, and runs last.',
+  infrastructure: 'Installs packages or runs servers of its own, and runs after the kills.',
   patroni: 'Needs Patroni and etcd.',
 }
 
@@ -44,4 +44,42 @@ export function projectOf({ needs, tags }: TestFile): string {
     return tags.includes('isolated') ? 'slow-isolated' : 'slow'
   if (tags.includes('isolated')) return 'isolated'
   return needs === 'db' ? 'db' : 'unit'
+}
+
+/** The projects of `npm test`. */
+export const quickProjects: readonly string[] = ['unit', 'db', 'isolated']
+
+export const isQuick = (file: TestFile): boolean => quickProjects.includes(projectOf(file))
+
+/** Of these folders, `.ci/run` has time for only the quick files and those with the tag `core`. */
+export const lengthyFolders: readonly string[] = [
+  'api',
+  'app',
+  'campaign',
+  'cli',
+  'compatibility',
+  'console',
+  'dev',
+  'examples',
+  'health',
+  'import',
+  'infrastructure',
+  'lives',
+  'maintenance',
+  'observe',
+  'operator',
+  'postgres',
+  'proofs',
+  'reconciliation',
+  'repair',
+  'simulators',
+  'stacks',
+]
+
+export const folderOf = ({ path }: TestFile): string => path.split('/')[1]!
+
+/** Whether `.ci/run` runs the file. `.ci/run rest` runs all others. */
+export function isInCi(file: TestFile): boolean {
+  if (isQuick(file) || file.tags.includes('core')) return true
+  return !file.tags.includes('long') && !lengthyFolders.includes(folderOf(file))
 }

@@ -1,4 +1,4 @@
-/** One SIGKILL for each role. The crash tests of `npm run test:full` cover the other steps. */
+/** One SIGKILL for each role. The tests with the tag `crash` cover the other steps. */
 import { describe, it, onTestFinished } from 'vitest'
 import { playReceiverFaults, playWorkerFaults } from './support/fault-cases.ts'
 import { playGatherKills } from './support/gather-kills.ts'

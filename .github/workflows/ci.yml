@@ -15,14 +15,15 @@ concurrency:
   cancel-in-progress: true
 
 jobs:
-  group:
-    name: ${{ matrix.group }}
+  # The first job is the default run. The others share every test file that it leaves out.
+  run:
+    name: ${{ matrix.part || 'default' }}
     runs-on: ubuntu-latest
     timeout-minutes: 120
     strategy:
       fail-fast: false
       matrix:
-        group: [default, billing, releases, tools, console, stacks, faults, patroni]
+        part: ['', rest 1/6, rest 2/6, rest 3/6, rest 4/6, rest 5/6, rest 6/6]
     container:
       image: node:20-bookworm
       # The tests leave orphans for init to reap, keep databases in memory and mount a small disk.
@@ -38,10 +39,10 @@ jobs:
           init-shell: none
           micromamba-binary-path: /usr/local/bin/micromamba
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: .ci/run ${{ matrix.group }}
+      - run: .ci/run ${{ matrix.part }}
         env:
           CHECKED_TARBALL: hookledger.tgz
-      - if: matrix.group == 'default' && github.ref_type == 'tag'
+      - if: matrix.part == '' && github.ref_type == 'tag'
         uses: actions/upload-artifact@v7
         with:
           name: tarball

@@ -4,7 +4,6 @@ import { join, relative } from 'node:path'
 import type { Reporter, TestModule } from 'vitest/node'
 
 const root = join(import.meta.dirname, '../..')
-const shown = 15
 
 export const fileTimes: Reporter = {
   // Vitest explains failures only at the end, which is an hour away in CI.
@@ -15,7 +14,7 @@ export const fileTimes: Reporter = {
   },
   onTestRunEnd(modules) {
     // A run of a few files already shows their times, and must not replace a whole record.
-    if (modules.length <= shown) return
+    if (modules.length <= 15) return
     const lines = modules
       .toSorted((a, b) => secondsOf(b) - secondsOf(a))
       .map((each) =>
@@ -25,7 +24,7 @@ export const fileTimes: Reporter = {
     const file = `.build/test-times/${projects.join('+')}.tsv`
     mkdirSync(join(root, '.build/test-times'), { recursive: true })
     writeFileSync(join(root, file), `${lines.join('\n')}\n`)
-    const slowest = lines.slice(0, shown).join('\n')
+    const slowest = lines.slice(0, 5).join('\n')
     process.stdout.write(`\nSlowest files, in seconds (all are in ${file}):\n${slowest}\n`)
     process.stdout.write('\nProjects, in seconds summed over their files:\n')
     for (const name of projects) {

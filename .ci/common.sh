@@ -1,14 +1,6 @@
-# Shared by .ci/run and .ci/setup: reads the groups from their arguments, and says where programs are installed.
+# Shared by .ci/run and .ci/setup: checks the basics, and says where programs are installed.
 
 fail() { echo "$0: $*" >&2; exit 2; }
-
-known=(default billing releases tools console stacks faults patroni)
-groups=("${@:-default}")
-[ "${groups[*]}" != all ] || groups=("${known[@]}")
-for group in "${groups[@]}"; do
-  [[ " ${known[*]} " = *" $group "* ]] || fail "unknown group '$group'. Use all, or any of: ${known[*]}"
-done
-runs() { [[ " ${groups[*]} " = *" $1 "* ]]; }
 
 for program in node npm git; do
   command -v "$program" > /dev/null || fail "$program is not on PATH."
