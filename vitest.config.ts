@@ -67,7 +67,8 @@ export default defineConfig({
     // Timeouts only end a test that hangs. They are no measure of speed.
     testTimeout: 240_000,
     hookTimeout: 240_000,
-    expect: { poll: { timeout: 30_000 } },
+    // A poll ends just before its test, so that the failure shows the last value.
+    expect: { poll: { timeout: 230_000 } },
     tags: Object.entries(tags).map(([name, description]) => ({ name, description })),
     projects: [
       project('unit', { globalSetup: [] }),

@@ -10,14 +10,8 @@ import { money } from 'hookledger'
 import { partsOf } from '../../src/hookledger.ts'
 import { audit } from '../../src/operator/audit/audit.ts'
 import { startApi, type TestApi } from '../support/console-api.ts'
-import {
-  createProbe,
-  probe,
-  probeWorkflow,
-  until,
-  type Probe,
-  type ProbeHooks,
-} from '../support/probe.ts'
+import { createProbe, probe, probeWorkflow, type Probe, type ProbeHooks } from '../support/probe.ts'
+import { until } from '../support/until.ts'
 
 const crm = scripted()
 const hooks: ProbeHooks = {}

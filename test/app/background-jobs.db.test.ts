@@ -60,7 +60,10 @@ it('runs each job under a worker and under runOnce', async () => {
     {},
   )
   await worker.start()
-  await vi.waitFor(() => expect(ran).toEqual(all), 30_000).finally(() => worker.stop(30_000))
+  await expect
+    .poll(() => ran)
+    .toEqual(all)
+    .finally(() => worker.stop())
 })
 
 it('decides a payment once if its invoice is queued behind it, and defers one without', async () => {

@@ -85,7 +85,7 @@ it('abandons no operation if a start ends after the timeout of its stop', async 
   await starting
   await hookledger.stop()
   expect(await rows(`select from outbox where state = 'sending'`)).toEqual([])
-  await another({ destinations }).runOnce({ budgetMs: 10_000 })
+  await another({ destinations }).runOnce({ budgetMs: 60_000 })
   expect(await rows('select state from outbox')).toEqual([{ state: 'sent' }])
   expect(call).toHaveBeenCalledOnce()
 })

@@ -29,8 +29,7 @@ test('checkout, confirm and overview serve a buyer before any webhook', async ()
   expect(session.customer).not.toBe(params.customer)
   expect(await billing.confirm({ id, subject: 'eve' })).toEqual({ outcome: 'unknown' })
   expect(await billing.confirm({ id: 'cs_none', subject: 'ada' })).toEqual({ outcome: 'unknown' })
-  const confirmed = (id: string) =>
-    expect.poll(() => billing.confirm({ id, subject: 'ada' }), { timeout: 30_000 })
+  const confirmed = (id: string) => expect.poll(() => billing.confirm({ id, subject: 'ada' }))
   const seats = { entitlement: 'seats', quantity: 4, validUntil: null }
   await confirmed(id).toEqual({ outcome: 'decided', state: 'paid', entitlements: [seats] })
 

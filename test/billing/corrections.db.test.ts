@@ -168,13 +168,11 @@ test('a renewal that is being decided goes to the new subject', async () => {
   const delivered = store.deliver()
   await entered
   const moved = store.billing.moveSubscription({ subscription: id, to, ...by })
-  await vi.waitFor(
-    async () =>
-      expect(
-        await store.column(`select mode from pg_locks where relation = 'orders'::regclass`),
-      ).toContain('ExclusiveLock'),
-    { timeout: 10_000, interval: 10 },
-  )
+  await expect
+    .poll(() => store.column(`select mode from pg_locks where relation = 'orders'::regclass`), {
+      interval: 10,
+    })
+    .toContain('ExclusiveLock')
   release()
   // The customer stays, because Ada's other subscription needs it.
   expect(await moved).toMatchObject({ customer: null })

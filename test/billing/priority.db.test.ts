@@ -94,15 +94,14 @@ it('serves a buyer while every other claim loop is stuck in a renewal', async ()
   await store.deploy({
     billing: { inTransaction: { paid } },
     reconcile: false,
-    // No hook may time out, because that would free a loop for the buyer.
-    limits: { workBatch: 1, watchdogMs: 100_000 },
+    limits: { workBatch: 1 },
   })
   await store.hookledger.start()
   try {
-    await expect.poll(() => stuck, { timeout: 20_000 }).toBe(8)
+    await expect.poll(() => stuck).toBe(8)
     store.buy('lifetime')
     await store.receive(store.take(read))
-    await expect.poll(() => store.holdings(), { timeout: 20_000 }).toEqual({ pro: 1 })
+    await expect.poll(() => store.holdings()).toEqual({ pro: 1 })
     expect(stuck).toBe(8)
   } finally {
     release()

@@ -177,7 +177,7 @@ it('searches for a lost payment in a worker, and only once if it finds none', as
   store.stripe.refund(store.paymentOf(store.stripe.find('subscription', id)))
   await store.hookledger.start()
   await store.receive(store.take(/^refund.created/))
-  await expect.poll(() => store.holdings(), { timeout: 20_000 }).toEqual({ seats: 2, tokens: 8000 })
+  await expect.poll(() => store.holdings()).toEqual({ seats: 2, tokens: 8000 })
   await store.hookledger.stop()
   await store.deploy({ reconcile: false })
   await store.hookledger.runOnce({ budgetMs: 30_000 })

@@ -84,13 +84,12 @@ test('every step is safe for purchases, top-ups and usage', async () => {
   await work()
   const { id } = await finding('database_went_back')
   expect(await follow('2. ', id)).toMatch(/known_until[^]*noticed_at|noticed_at[^]*known_until/)
-  await vi.waitFor(
-    async () => {
+  await expect
+    .poll(async () => {
       await follow('3. ')
-      expect((await finding('database_went_back')).evidence.provider_events).toBe('recovered')
-    },
-    { timeout: 20_000 },
-  )
+      return (await finding('database_went_back')).evidence.provider_events
+    })
+    .toBe('recovered')
   await follow('5. ')
   await removeRule()
   expect(await jobs()).toEqual(['pending', 'pending'])
@@ -114,4 +113,4 @@ test('every step is safe for purchases, top-ups and usage', async () => {
   ])
   expect((await finding('database_went_back')).state).toBe('closed')
   expect([await store.findings(), await store.failedChecks()]).toEqual([[], []])
-}, 120_000)
+})

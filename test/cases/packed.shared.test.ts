@@ -18,7 +18,7 @@ let project: Project
 
 beforeAll(async () => {
   project = await installPacked([pinned('pg'), pinned('stripe')])
-}, 240_000)
+})
 
 afterAll(() => project.remove())
 

@@ -61,7 +61,7 @@ describe('the packed package', () => {
     project = await installPacked([pinned('pg')])
     project.write('hookledger.config.mjs', config)
     project.write('app.mjs', app)
-  }, 240_000)
+  })
   afterAll(() => project?.remove())
 
   async function start({ provider, billing }, { apiBase }) {

@@ -156,8 +156,7 @@ describe('hookledger dev', () => {
     const worker = workerOf(first.pid) ?? 0
     first.child.kill('SIGKILL')
     await first.ended
-    for (let tries = 0; isAlive(worker) && tries < 200; tries++) await sleep(50)
-    expect(isAlive(worker)).toBe(false)
+    await expect.poll(() => isAlive(worker)).toBe(false)
     expect((await hookledger('status')).code).toBe(2)
 
     await dev()
@@ -326,7 +325,7 @@ describe('the emails of hookledger dev', () => {
     expect(calls).toBeGreaterThan(emails)
     const audited = await runProcess(['audit'], { HOOKLEDGER_DATA_DIR: ownDir })
     expect(audited.code).toBe(0)
-  }, 240_000)
+  })
 })
 
 describe('hookledger start', () => {

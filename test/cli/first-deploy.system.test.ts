@@ -61,7 +61,7 @@ it('asks for the environment if no key tells it, and doctor reports ignored live
   expect((await cli({}, 'migrate', '--environment', 'test')).code).toBe(0)
   const app = createHookledger({ ...noKeyOptions, database: database.pool() })
   await app.ingest(stripeDelivery({ ...invoicePaid({}), livemode: true }, { secret }))
-  await app.runOnce({ budgetMs: 10_000, checks: false })
+  await app.runOnce({ budgetMs: 60_000, checks: false })
   await app.stop()
   expect(await cli({}, 'doctor')).toMatchObject({
     code: 3,

@@ -36,7 +36,7 @@ test('prints the store first, redirects its first address, and reconciles once w
   await dev.until(() => /^hookledger at \S+\n {2}store /m.test(dev.stdout))
   expect((await fetch(url, { redirect: 'manual' })).headers.get('location')).toBe('/console')
   await expect
-    .poll(() => column('select state from hookledger.reconciliation_runs'), { timeout: 30_000 })
+    .poll(() => column('select state from hookledger.reconciliation_runs'))
     .toEqual(['complete'])
   expect(await column('select kind from hookledger.findings')).toEqual([])
 })

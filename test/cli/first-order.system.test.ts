@@ -32,7 +32,7 @@ async function open(url: string, form?: string) {
 }
 
 const shows = (url: string, text: string) =>
-  expect.poll(async () => (await open(url)).text, { timeout: 30_000 }).toContain(text)
+  expect.poll(async () => (await open(url)).text).toContain(text)
 
 test('init --orders leads to a paid, shipped and refunded order', async () => {
   // In this folder, without the checkout's path aliases, "hookledger" is the compiled source.

@@ -79,7 +79,7 @@ it('waits until the workers have stopped', async () => {
   })
   onTestFinished(() => app.stop())
   await app.start()
-  await expect.poll(async () => (await reset()).stderr, { timeout: 20_000 }).toContain('is in use')
+  await expect.poll(async () => (await reset()).stderr).toContain('is in use')
   await app.stop()
   expect((await reset(...confirm)).code).toBe(0)
 })

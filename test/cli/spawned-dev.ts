@@ -2,9 +2,9 @@
 import { spawn, type ChildProcess } from 'node:child_process'
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { signStripe } from '../../src/simulators/sign.ts'
 import { compiledCli } from '../support/compiled.ts'
+import { until } from '../support/until.ts'
 
 const root = join(import.meta.dirname, '../..')
 
@@ -49,12 +49,12 @@ export class Spawned {
   async until<T>(
     find: () => T | undefined | null | false | Promise<T | undefined | null | false>,
   ): Promise<T> {
-    for (let tries = 0; tries < 1200; tries++) {
-      const found = await find()
-      if (found) return found
-      if (this.child.exitCode !== null || this.child.signalCode !== null) break
-      await sleep(50)
-    }
+    const hasEnded = () => this.child.exitCode !== null || this.child.signalCode !== null
+    const { found } = await until(
+      async () => ({ found: await find(), stderr: this.stderr }),
+      (seen) => seen.found || hasEnded(),
+    )
+    if (found) return found
     throw new Error(`it did not come to that\n${this.stdout}\n${this.stderr}`)
   }
 }

@@ -16,7 +16,7 @@ import { run } from './memory-world.ts'
 
 const hooks: ProbeHooks = {}
 const mail = {
-  ...scripted({ concurrency: 1, callMs: 60_000, leaseMs: 120_000 }),
+  ...scripted({ concurrency: 1 }),
   encode: ({ operationId }) => Buffer.from(`é ${operationId}`),
 }
 const by = { reason: 'ticket 12', actor: 'ops' }

@@ -18,7 +18,6 @@ const billing = {
 }
 const config = ['--config', 'test/compatibility/remote.config.js']
 const by = { reason: 'support ticket', actor: 'ada' }
-const patiently = { timeout: 90_000, interval: 200 }
 const failure = (status, headers = {}) => ({ status, headers, body: { error: { message: 'no' } } })
 const rateLimited = failure(429, { 'retry-after': '600' })
 const tokens = (name, key, amount) => ({ subject: `user:${name}`, credit: 'tokens', key, amount })
@@ -116,7 +115,7 @@ async function leaveWork({ released, database, stripe, cli, events, sold, act, s
     where next_attempt_at is not null`)
   await during({ phase: 'answer', delayMs: 15_000 }, async () => {
     const died = act(app, 'refund_sending').catch(() => {})
-    await expect.poll(() => stripe.all('refund'), { ...patiently, interval: 10 }).toHaveLength(2)
+    await expect.poll(() => stripe.all('refund'), { interval: 10 }).toHaveLength(2)
     await app.kill()
     await died
   })
@@ -139,10 +138,14 @@ async function finish({ database, stripe, cli, events, sold, act }, app) {
   expect(await act(app, 'unpaid')).toMatchObject({ status: 'needs_payment' })
   stripe.payInvoice(stripe.find('subscription', sold.unpaid.id).latest_invoice)
   const count = async (from) => (await pool.query(`select from ${from}`)).rowCount
-  await expect.poll(() => count('outbox_operations where finished_at is null'), patiently).toBe(0)
+  await expect
+    .poll(() => count('outbox_operations where finished_at is null'), { interval: 200 })
+    .toBe(0)
   await app.call('receive', events.splice(0))
   await expect
-    .poll(() => count(`webhook_inbox where state not in ('ignored', 'processed')`), patiently)
+    .poll(() => count(`webhook_inbox where state not in ('ignored', 'processed')`), {
+      interval: 200,
+    })
     .toBe(0)
 
   expect(await app.call('spend', tokens('free', 'more', 6))).toMatchObject({
@@ -195,7 +198,7 @@ it('migrates every row, returns the same JSON, and the current source finishes t
   const app = shop.start(current)
   await app.call('start')
   await finish(shop, app)
-}, 240_000)
+})
 
 it("migrates under the release's running worker, which then finishes the work", async () => {
   const shop = await openShop()
@@ -209,4 +212,4 @@ it("migrates under the release's running worker, which then finishes the work", 
   await app.call('access', 'user:other')
   await shop.cli(current, 'migrate')
   await finish(shop, app)
-}, 240_000)
+})

@@ -8,7 +8,6 @@ import { checkOutRelease, startIn } from './released.ts'
 
 const open = useStore()
 const apply = { reason: 'test', actor: 'test' }
-const patiently = { timeout: 60_000, interval: 100 }
 
 it('sync and import grant a new price beside a released worker that lacks it', async () => {
   const store = await open()
@@ -25,7 +24,9 @@ it('sync and import grant a new price beside a released worker that lacks it', a
     worker.child.stdin.end()
     await worker
   })
-  await expect.poll(() => store.column('select pid from processes'), patiently).toHaveLength(1)
+  await expect
+    .poll(() => store.column('select pid from processes'), { interval: 100 })
+    .toHaveLength(1)
 
   const workshop = { ids: { stripe: 'workshop' }, entitlements: ['ticket'] }
   await store.deploy({ billing: { products: { ...products, workshop } } })
@@ -41,9 +42,9 @@ it('sync and import grant a new price beside a released worker that lacks it', a
         .length > 0
     )
       return
-    await expect.poll(() => store.column(answered), patiently).toHaveLength(1)
+    await expect.poll(() => store.column(answered), { interval: 100 }).toHaveLength(1)
     const before = await claims()
-    await expect.poll(claims, patiently).toBeGreaterThan(before + 1)
+    await expect.poll(claims, { interval: 100 }).toBeGreaterThan(before + 1)
     await workOff(keys)
   })
   expect(await syncBilling(parts, { apply })).toMatchObject({ unfinished: [] })

@@ -32,7 +32,6 @@ const balancesFinished = {
   paid: 357,
   partial: 0,
 }
-const patiently = { timeout: 90_000, interval: 200 }
 
 let fixture
 let laterEvents
@@ -96,9 +95,11 @@ async function finish({ column, cli, states, balances }, worker, directory) {
   )
   worker.send([...fixture.withheld, ...laterEvents], 20)
 
-  await expect.poll(balances, patiently).toEqual(balancesFinished)
-  await expect.poll(() => states('webhook_inbox'), patiently).toEqual(['ignored', 'processed'])
-  await expect.poll(() => states('outbox'), patiently).toEqual(['sent'])
+  await expect.poll(balances, { interval: 200 }).toEqual(balancesFinished)
+  await expect
+    .poll(() => states('webhook_inbox'), { interval: 200 })
+    .toEqual(['ignored', 'processed'])
+  await expect.poll(() => states('outbox'), { interval: 200 }).toEqual(['sent'])
   await worker.stop()
   expect(await balances()).toEqual(balancesFinished)
 
@@ -135,14 +136,14 @@ it('migrates every row, and the current source finishes the work', async () => {
   const worker = await copy.startWorker(current)
   worker.send([], 10)
   await finish(copy, worker, current)
-}, 240_000)
+})
 
 it("migrates under the release's running worker, which then finishes the work", async () => {
   const copy = await openCopy()
   const worker = await copy.startWorker(fixture.released)
   worker.send([], 10)
   // The worker has prepared its statements once it has granted and spent credits.
-  await expect.poll(copy.balances, patiently).toMatchObject({ ready: 500, paid: 377 })
+  await expect.poll(copy.balances, { interval: 200 }).toMatchObject({ ready: 500, paid: 377 })
   await copy.cli(current, 'migrate')
   await finish(copy, worker, fixture.released)
-}, 240_000)
+})

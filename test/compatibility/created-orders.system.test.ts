@@ -43,4 +43,4 @@ it('catches up on the sales and created orders that 0.6.0 has decided', async ()
     'held',
     'held',
   ])
-}, 180_000)
+})

@@ -11,7 +11,6 @@ import { remoteEnv, startRemoteApp } from './remote-app.ts'
 import { shopTables } from './shop.ts'
 
 const config = ['--config', 'test/compatibility/remote.config.js']
-const patiently = { timeout: 90_000, interval: 200 }
 const refundCall = { method: 'POST', path: '/v1/refunds' }
 const rateLimited = { status: 429, headers: { 'retry-after': '600' }, body: { error: {} } }
 
@@ -106,7 +105,7 @@ async function finish(shop, directory, app) {
     update outbox_operations set next_attempt_at = now() where next_attempt_at is not null`)
   // The webhooks of the uncertain refund wait, so that the worker has to resolve it without them.
   const unsent = () => column('select state from outbox_operations where finished_at is null')
-  await expect.poll(unsent, patiently).toEqual([])
+  await expect.poll(unsent, { interval: 200 }).toEqual([])
 
   const saved = ['--plan', shop.plan, '--reason', 'reviewed']
   expect(JSON.parse(await repair(shop, directory, 'apply', 'planned', ...saved))).toMatchObject({
@@ -123,9 +122,9 @@ async function finish(shop, directory, app) {
     const inbox = `select state from webhook_inbox where state not in ('ignored', 'processed')`
     return [...(await column(inbox)), ...(await unsent()), ...events]
   }
-  await expect.poll(unfinished, patiently).toEqual([])
+  await expect.poll(unfinished, { interval: 200 }).toEqual([])
   expect(await app.call('reconcile')).toEqual([null])
-  await expect.poll(unfinished, patiently).toEqual([])
+  await expect.poll(unfinished, { interval: 200 }).toEqual([])
 
   const fulfilled = ['debit', 'deposit', 'held', 'new', 'shipped', 'unshipped']
   const refunded = ['planned', 'refund_uncertain', 'refund_unsent']
@@ -160,7 +159,7 @@ it('migrates every row, and the current source finishes the work', async () => {
   await finish(shop, current, app)
   // A rollback: the release must start beside the facts that the current source has recorded.
   await shop.start(shop.released).call('start')
-}, 240_000)
+})
 
 it("migrates under the release's running worker, which then finishes the work", async () => {
   const shop = await openShop()
@@ -169,4 +168,4 @@ it("migrates under the release's running worker, which then finishes the work", 
   await app.call('start')
   await shop.cli(current, 'migrate')
   await finish(shop, shop.released, app)
-}, 240_000)
+})

@@ -55,9 +55,10 @@ it.concurrent.for(Object.keys(releases))(
     await hookledger.start()
     await deliver(checkoutSessionCompleted({ order: 'deferred' }))
     await deliver(checkoutSessionCompleted({ order: 'done' }))
-    const patiently = { timeout: 90_000, interval: 200 }
-    await expect.poll(() => states('webhook_inbox'), patiently).toEqual(['ignored', 'processed'])
-    await expect.poll(() => states('outbox'), patiently).toEqual(['dead', 'sent'])
+    await expect
+      .poll(() => states('webhook_inbox'), { interval: 200 })
+      .toEqual(['ignored', 'processed'])
+    await expect.poll(() => states('outbox'), { interval: 200 }).toEqual(['dead', 'sent'])
     expect(await column('select id from handled order by 1')).toEqual(
       ['dead', 'delayed', 'done', 'in_flight'].map((state) => `cus_${state}`),
     )

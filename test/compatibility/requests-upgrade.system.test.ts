@@ -83,12 +83,11 @@ it('migrates every row, and makes each request once', async () => {
   await pool.query(`update outbox_operations set next_attempt_at = now() where state = 'uncertain'`)
   const app = startRemoteApp(current, env)
   await app.call('start')
-  const patiently = { timeout: 90_000, interval: 200 }
   // The webhooks wait, so that the worker has to resolve the lost responses without them.
-  await expect.poll(operations, patiently).toEqual(cases.map(() => 'sent'))
+  await expect.poll(operations, { interval: 200 }).toEqual(cases.map(() => 'sent'))
   await app.call('receive', events.splice(0))
   const unfinished = `select state from webhook_inbox where state not in ('ignored', 'processed')`
-  await expect.poll(() => column(unfinished), patiently).toEqual([])
+  await expect.poll(() => column(unfinished), { interval: 200 }).toEqual([])
 
   const books = intents.map((id) => {
     const intent = stripe.all('payment_intent').find((each) => each.id === id)
@@ -105,7 +104,7 @@ it('migrates every row, and makes each request once', async () => {
   expect((await column(fulfilled)).sort()).toEqual(paid.sort())
   const open = `select kind from findings where state = 'open' and order_id is not null`
   expect(await column(open)).toEqual([])
-}, 240_000)
+})
 
 it('reports what the release left owed, and refunds nothing twice', async () => {
   const ids = [
@@ -193,4 +192,4 @@ it('reports what the release left owed, and refunds nothing twice', async () => 
   await refund(['debit'], { key: 'again' })
   await app.call('reconcile')
   expect([refunded(), await findings()]).toEqual([[4900, 0, 1500, 3000, 3000, 300, 1500, 1500], []])
-}, 240_000)
+})

@@ -9,7 +9,6 @@ import { remoteEnv, startRemoteApp } from './remote-app.ts'
 import { shopTables } from './shop.ts'
 
 const migrate = ['migrate', '--config', 'test/compatibility/remote.config.js']
-const patiently = { timeout: 90_000, interval: 200 }
 /** Each buyer is named after the point at which the release leaves the sale. */
 const buyers = ['creates', 'done', 'fulfill', 'held', 'killed', 'mail', 'refund', 'stored']
 const unfinishedEvents = `select state from webhook_inbox where state not in ('ignored', 'processed')`
@@ -60,7 +59,7 @@ async function finishSales({ stripe, env, pool, column }, held, directory = curr
   const app = startRemoteApp(directory, env({ checkout: {} }))
   await app.call('start')
   const unfinished = `${unfinishedEvents} union all select state from outbox where state <> 'sent'`
-  const settle = () => expect.poll(() => column(unfinished), patiently).toEqual([])
+  const settle = () => expect.poll(() => column(unfinished), { interval: 200 }).toEqual([])
   await settle()
   expect(await app.call('reconcile')).toEqual([null])
   await settle()
@@ -104,7 +103,7 @@ it.each(['with', 'without'])('loses none in a rollback to 0.6.0 %s orders', asyn
   const { released } = await checkOutRelease('0.6.0')
   const old = startRemoteApp(released, shop.env({ hasShop: word === 'with' }))
   await old.call('start')
-  await expect.poll(() => shop.column(unfinishedEvents), patiently).toEqual([])
+  await expect.poll(() => shop.column(unfinishedEvents), { interval: 200 }).toEqual([])
   await old.kill()
   await runCliIn(current, migrate, shop.env({ checkout: {} }))
   // Only 0.6.0 has processed the webhooks of `stored`, so its app may have delivered that sale.

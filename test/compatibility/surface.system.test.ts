@@ -77,4 +77,4 @@ it("compiles the releases' examples, type tests and exported types against the c
   expect(ts.formatDiagnostics(errors, ts.createCompilerHost(options))).toBe('')
   const releasedSource = program.getSourceFiles().filter((f) => f.fileName.includes('/source/src/'))
   expect(releasedSource.map(({ fileName }) => fileName)).toEqual([])
-}, 240_000)
+})

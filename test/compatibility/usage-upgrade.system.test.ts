@@ -16,7 +16,6 @@ const billing = {
   },
 }
 const config = ['--config', 'test/compatibility/remote.config.js']
-const patiently = { timeout: 90_000, interval: 200 }
 const rateLimited = { status: 429, headers: { 'retry-after': '600' }, body: { error: {} } }
 
 /** Each subject is named after the work that the release leaves for it. */
@@ -86,7 +85,7 @@ async function leaveWork({ released, pool, stripe, events, customers, payments, 
   outage.remove()
   const delay = stripe.fault({ match: { path: /\/pay$/ }, phase: 'answer', delayMs: 15_000 })
   const died = buy(app, 'buy_paying').catch(() => {})
-  await expect.poll(() => payments('buy_paying'), { ...patiently, interval: 10 }).toEqual([1000])
+  await expect.poll(() => payments('buy_paying'), { interval: 10 }).toEqual([1000])
   await spend(app, 'rule_due')
   await app.kill()
   await died
@@ -111,7 +110,7 @@ async function finish({ pool, clock, stripe, cli, events, payments }, app) {
     await pool.query('select advance_billing_clock($1)', [ms])
     for (let due; (due = timeline(stripe)[0]) && due.at * 1000 <= clock.now();) due.run()
     await app.call('runOnce')
-    await expect.poll(settled, patiently).toEqual([])
+    await expect.poll(settled, { interval: 200 }).toEqual([])
   }
   await pool.query(`update outbox_operations set next_attempt_at = now() where next_attempt_at is not null;
     update outbox_operations set leased_until = now(),
@@ -123,11 +122,11 @@ async function finish({ pool, clock, stripe, cli, events, payments }, app) {
   const more = { subject: 'rescheduled', key: 'more', quantity: 6, prorate: 'none' }
   expect(await app.call('change', more)).toMatchObject({ status: 'done' })
   await expect
-    .poll(() => cardHolders.map(payments), patiently)
+    .poll(() => cardHolders.map(payments), { interval: 200 })
     .toEqual(cardHolders.map(() => [1000]))
-  await expect.poll(settled, patiently).toEqual([])
+  await expect.poll(settled, { interval: 200 }).toEqual([])
   await skip(2 * 86_400_000)
-  await expect.poll(() => stripe.all('billing.meter_event'), patiently).not.toEqual([])
+  await expect.poll(() => stripe.all('billing.meter_event'), { interval: 200 }).not.toEqual([])
   await skip(30 * 86_400_000)
 
   const results = {}
@@ -160,7 +159,7 @@ it('migrates every row, and the current source finishes the work', async () => {
   const app = shop.start(current)
   await app.call('start')
   await finish(shop, app)
-}, 240_000)
+})
 
 it("migrates under the release's running worker, which then finishes the work", async () => {
   const shop = await openShop()
@@ -172,7 +171,7 @@ it("migrates under the release's running worker, which then finishes the work", 
   await spend(app, 'rule_due')
   await shop.cli(current, 'migrate')
   await finish(shop, app)
-}, 240_000)
+})
 
 it.each(['0.4.0', '0.6.0'])(
   'tells a rolling deploy beside %s and a rollback from a dropped `with`',
@@ -226,5 +225,4 @@ it.each(['0.4.0', '0.6.0'])(
       { kind: 'usage_withheld', subject: 'dropped' },
     ])
   },
-  240_000,
 )

@@ -1,7 +1,8 @@
 import { handle } from 'hookledger'
 import { expect, it, onTestFinished } from 'vitest'
-import { createProbe, probe, until } from '../support/probe.ts'
+import { createProbe, probe } from '../support/probe.ts'
 import { checkOutRelease, current, startIn } from './released.ts'
+import { until } from '../support/until.ts'
 
 const versions = ['0.9.0', '0.10.0']
 

@@ -230,7 +230,7 @@ it('lists customers, orders and sales, whose totals equal the exports', async ()
     .rows(`insert into findings (finding_id, class, kind, severity, state, owner, evidence, due_at)
     values (gen_random_uuid(), 'contradiction', 'access_missing', 'high', 'open', 'operations', '{}', now())`)
   await expect
-    .poll(() => page.locator('.cause').first().innerText(), { timeout: 30_000 })
+    .poll(() => page.locator('.cause').first().innerText())
     .toContain('Paid, but no access')
 
   for (const path of ['/subjects/ada', '/sales']) {
@@ -284,8 +284,8 @@ it('refunds and cancels once, after a preview, and not for a viewer', async () =
   await dialog.getByRole('button', { name: 'Stop renewing' }).click()
   await page.getByText('The provider accepted the cancellation.').waitFor()
   await store.deliver()
-  await expect.poll(() => text('Plan'), { timeout: 30_000 }).toMatch(/solo active.* Ends \d/)
-  await expect.poll(() => text('Payments'), { timeout: 30_000 }).toContain('6.50 refunded')
+  await expect.poll(() => text('Plan')).toMatch(/solo active.* Ends \d/)
+  await expect.poll(() => text('Payments')).toContain('6.50 refunded')
   expect(
     await store.bench.rows(
       `select act, actor, reason from operator_acts where act like 'billing %' order by act_id`,
@@ -318,7 +318,7 @@ it('shows neither a refused nor a queued action as a success', async () => {
   for (const [name, button] of Object.entries(buttons)) {
     await button.click()
     await dialog.getByLabel('Reason').fill('ticket 7')
-    await expect.poll(() => submit.isEnabled(), { timeout: 30_000 }).toBe(true)
+    await expect.poll(() => submit.isEnabled()).toBe(true)
     await picture(page, name)
     const refusal = respondWith(400, name === 'refund' ? 'charge_disputed' : 'parameter_invalid')
     await expectAlert(`${name}-refused`, /did not happen/)
@@ -365,14 +365,12 @@ it('shows a trial while the provider does not respond, and its list price afterw
     update fulfillment_effects set data = data #- '{lines,0,unitAmount}' where effect_type = 'sale'; commit`)
   const { text, faults } = await look('/subjects/new', { settles: false })
   await expect
-    .poll(() => text('Plan'), { timeout: 30_000 })
+    .poll(() => text('Plan'))
     .toMatch(/trialing Billed per month Renews .*when the trial ends/)
-  await expect.poll(() => waiting.length, { timeout: 30_000 }).toBeGreaterThan(0)
+  await expect.poll(() => waiting.length).toBeGreaterThan(0)
   silent.mockRestore()
   for (const request of waiting) await respond(...request)
-  await expect
-    .poll(() => text('Plan'), { timeout: 30_000 })
-    .toContain('20.00 USD per month (list price)')
+  await expect.poll(() => text('Plan')).toContain('20.00 USD per month (list price)')
   expect(faults).toEqual([])
 })
 

@@ -135,7 +135,7 @@ describe('one night', () => {
   it('a worker is started, and the page shows the backlog go without being touched', async () => {
     await open('/')
     worker = (await start('work,dispatch')).process
-    await expect.poll(verdict, { timeout: 30_000 }).toContain('No problems found')
+    await expect.poll(verdict).toContain('No problems found')
     expect(await rows('select 1 from hookledger.inbox_ready')).toEqual([])
     expect(await rows(`select 1 from hookledger.orders where state = 'paid'`)).toHaveLength(7)
   })

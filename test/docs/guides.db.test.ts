@@ -168,7 +168,7 @@ describe('docs/guides/frameworks.md', () => {
     const url = await listening((await files.load('main.ts')).server)
     expect((await fetch(`${url}/webhooks/stripe`, delivery('1'))).status).toBe(200)
     await expect
-      .poll(() => rowsOf('select state from hookledger.webhook_inbox'), { timeout: 10_000 })
+      .poll(() => rowsOf('select state from hookledger.webhook_inbox'))
       .toEqual([{ state: 'ignored' }])
   })
 })
@@ -217,9 +217,7 @@ describe('docs/guides/checkout.md', () => {
         headers: signStripe(body, double.signingSecret),
       })
     await expect
-      .poll(() => rowsOf('select state, attempts from hookledger.outbox_operations'), {
-        timeout: 30_000,
-      })
+      .poll(() => rowsOf('select state, attempts from hookledger.outbox_operations'))
       .toEqual([{ state: 'sent', attempts: 3 }])
     await simulated.refund(id)
     const rows = await rowsOf('table public.downloads')

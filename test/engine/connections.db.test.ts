@@ -6,7 +6,7 @@ import { createProbe, deliverTo, probe } from '../support/probe.ts'
 it('starts a worker with few connections, and adds one for each event that runs', async () => {
   const running = []
   const handlers = [handle('probe', 'plain', () => new Promise((done) => running.push(done)))]
-  const limits = { partitionsAheadDays: 3, watchdogMs: 60_000 }
+  const limits = { partitionsAheadDays: 3 }
   const bench = await createProbe({ workflows: [], handlers, limits })
   onTestFinished(() => bench.close())
   const pool = bench.database.pool({ max: 10 })

@@ -90,7 +90,7 @@ async function deliver(event: object): Promise<void> {
 async function live(order: string): Promise<void> {
   const key = { order, email: `${order}@example.com` }
   await deliver(refundCreated({ ...key, amount: 100, id: `re_${order}` }))
-  await hookledger.runOnce({ budgetMs: 5000, checks: false })
+  await hookledger.runOnce({ budgetMs: 60_000, checks: false })
   for (const event of [
     paymentIntentSucceeded(key),
     checkoutSessionCompleted(key),
@@ -98,7 +98,7 @@ async function live(order: string): Promise<void> {
   ]) {
     await deliver(event)
   }
-  await hookledger.runOnce({ budgetMs: 5000, checks: false })
+  await hookledger.runOnce({ budgetMs: 60_000, checks: false })
   expect(await hookledger.entitlements(`email:${order}@example.com`)).toHaveLength(1)
 }
 
@@ -157,7 +157,7 @@ describe('the plans of hot statements', () => {
       if (when === 'fresh') await pool.query('analyze inbox_ready')
       plans.length = 0
       await hookledger.runOnce({ budgetMs: 1, checks: false })
-      await hookledger.runOnce({ budgetMs: 5000, checks: false })
+      await hookledger.runOnce({ budgetMs: 60_000, checks: false })
       const claims = plans.filter(
         ({ text, nodes }) =>
           text.includes('inbox_ready where event_key >') &&

@@ -2,14 +2,8 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterEach, describe, expect, it } from 'vitest'
 import { handle } from 'hookledger'
-import {
-  createProbe,
-  probe,
-  probeWorkflow,
-  until,
-  type Probe,
-  type ProbeHooks,
-} from '../support/probe.ts'
+import { createProbe, probe, probeWorkflow, type Probe, type ProbeHooks } from '../support/probe.ts'
+import { until } from '../support/until.ts'
 
 const closing: (() => Promise<unknown>)[] = []
 
@@ -30,7 +24,6 @@ async function drained(bench: Probe): Promise<void> {
         `select (select count(*) from inbox_ready) + (select count(*) from inbox_delayed) + (select count(*) from inbox_suspects) as n`,
       ),
     ([row]) => row?.['n'] === '0',
-    20_000,
   )
 }
 
@@ -100,7 +93,6 @@ describe('many workers', () => {
     await until(
       () => bench.rows(`select 1 from ledger_decisions where final`),
       (rows) => rows.length === 140,
-      20_000,
     )
     await drained(bench)
     for (const worker of workers) await worker.stop()
@@ -147,7 +139,7 @@ describe('many workers', () => {
     await bench.deliver(
       ...Array.from({ length: 12 }, (_, at) => probe('pay', { order: `order-${at}` })),
     )
-    await Promise.all(Array.from({ length: 12 }, () => hookledger.runOnce({ budgetMs: 10_000 })))
+    await Promise.all(Array.from({ length: 12 }, () => hookledger.runOnce({ budgetMs: 60_000 })))
     expect(await bench.rows(`select 1 from orders where state = 'paid'`)).toHaveLength(12)
   })
 

@@ -2,9 +2,9 @@
 import { expect, it } from 'vitest'
 import { expectAllIsWell, post, workload } from '../support/fault-cases.ts'
 import { startDriver, type Driver } from '../support/failpoint-process.ts'
-import { until } from '../support/probe.ts'
 import { createShop } from '../support/shop.ts'
 import { sent } from '../support/shop-history.ts'
+import { until } from '../support/until.ts'
 
 it('many processes receive and work side by side, some of which are killed: one of each, and nobody deadlocks', async () => {
   const shop = await createShop()
@@ -50,7 +50,6 @@ it('many processes receive and work side by side, some of which are killed: one 
           `select 1 from inbox_ready union all select 1 from inbox_delayed union all select 1 from inbox_suspects union all select 1 from inbox_batches`,
         ),
       (rows) => rows.length === 0,
-      40_000,
     )
     for (const driver of drivers) await driver.end()
     await until(

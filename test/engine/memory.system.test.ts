@@ -5,7 +5,8 @@ import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { defaultLimits } from '../../src/core/limits.ts'
 import { startScript } from '../support/failpoint-process.ts'
-import { createProbe, probe, until } from '../support/probe.ts'
+import { createProbe, probe } from '../support/probe.ts'
+import { until } from '../support/until.ts'
 
 const room = defaultLimits.bodyBytes - 200
 const text = 'x'.repeat(room)
@@ -37,7 +38,7 @@ it.each([
   onTestFinished(() => worker.end())
   const totals = async () =>
     (await bench.rows('select count(*)::int as events, sum(size)::int as size from seen'))[0]
-  await until(totals, ({ events }) => events >= count || !worker.isRunning(), 500_000)
+  await until(totals, ({ events }) => events >= count || !worker.isRunning())
   expect(worker.isRunning(), worker.lines.join('\n')).toBe(true)
   expect(await totals()).toEqual({ events: count, size: expected })
   expect(await bench.rows('select from orders')).toEqual([])

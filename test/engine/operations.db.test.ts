@@ -282,7 +282,7 @@ describe('what decide is told of operations', () => {
     )
     const newer = bench.another({ workflows: [renamed] })
     await bench.deliver(probe('custom', { order: '1' }))
-    await newer.runOnce({ budgetMs: 10_000 })
+    await newer.runOnce({ budgetMs: 60_000 })
     expect(seen).toEqual([[{ type: 'access', reference: '' }], 1])
   })
 })

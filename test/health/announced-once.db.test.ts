@@ -35,7 +35,7 @@ it("announces a failed renewal once, and another order's failure again", async (
   await site.sell()
   await site.keepRunning(6)
   expect(slack.slice(1)).toEqual([expect.stringContaining('inTransaction fails for 2 orders')])
-}, 240_000)
+})
 
 it('stays green after a refund of credits that were spent', async () => {
   const site = await open('cron', { shop: 'billing' })

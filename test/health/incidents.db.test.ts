@@ -258,7 +258,7 @@ it('names the next deadline of several disputes, and announces each new one', as
 it('does not take the success page for the cron route', async () => {
   const site = await open('cron')
   await site.pass(16)
-  await site.invoke((hookledger) => hookledger.runOnce({ budgetMs: 10_000, checks: false }))
+  await site.invoke((hookledger) => hookledger.runOnce({ budgetMs: 60_000, checks: false }))
   await site.expectFirst('no_cron', /^The cron route is not called. It last ran at/)
 })
 
@@ -286,7 +286,7 @@ it.each([
   ['a worker', 'worker', ['invocations', 'reconciliation_runs']],
   ['a cron route that is called every minute', 'cron', ['invocations', 'reconciliation_runs']],
   ['a cron route that is called once a day', 'cron', []],
-] as const)('stays silent for 35 days with %s', { timeout: 240_000 }, async (_, host, running) => {
+] as const)('stays silent for 35 days with %s', async (_, host, running) => {
   const site = await open(host)
   if (running.length === 0) await site.rows(`update invocations set gaps_ms = '{86400000}'`)
   for (let day = 1; day <= 35; day++) await site.expectQuietDay(day, running)

@@ -78,7 +78,7 @@ describe.each([
     expect(await site.causes()).toEqual([])
   })
 
-  it('stays silent for 35 days', { timeout: 240_000 }, async () => {
+  it('stays silent for 35 days', async () => {
     const site = await open('cron', { shop })
     const plan = { mode: 'subscription', lines: [{ price: 'price_club' }] }
     for (let day = 1; day <= 35; day++) {

@@ -1,7 +1,7 @@
 /** The shop on a host with a worker or with a cron route, and the four places where its owner looks. */
 import { join } from 'node:path'
 import { createHookledger } from 'hookledger'
-import { afterAll, beforeAll, expect, onTestFinished, vi } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFinished } from 'vitest'
 import { signStripe } from '../../src/simulators/sign.ts'
 import { serveStripeDouble } from '../../src/simulators/stripe/serve.ts'
 import { createStripeDouble } from '../../src/simulators/stripe/stripe-double.ts'
@@ -14,10 +14,10 @@ import { startApi } from '../support/console-api.ts'
 import { createBench } from '../support/hookledger-database.ts'
 import { emptyTables } from '../support/probe.ts'
 import { signingSecret, siteOptions } from './site-options.ts'
+import { until } from '../support/until.ts'
 
 const cronSecret = 'a secret of the scheduler'
 const silent = { debug() {}, info() {}, warn() {}, error() {} }
-const patiently = { timeout: 15_000, interval: 25 }
 
 export function useSite() {
   let bench, served
@@ -100,7 +100,9 @@ class Site {
 
   until(condition: string) {
     return expect
-      .poll(async () => (await this.rows(`select ${condition} as holds`))[0].holds, patiently)
+      .poll(async () => (await this.rows(`select ${condition} as holds`))[0].holds, {
+        interval: 25,
+      })
       .toBe(true)
   }
 
@@ -152,7 +154,7 @@ class Site {
       else await Promise.all(work)
       // Beside a dead worker, the process that received checks the causes a second later.
       if (this.host === 'worker' && this.worker === undefined)
-        await vi.waitFor(() => expect(this.notifications).not.toEqual([]), patiently)
+        await until(() => this.notifications.length)
     })
     if (this.worker !== undefined) await this.settled()
   }
@@ -202,7 +204,7 @@ class Site {
   async expectFirst(code: string, text: RegExp, notified = text) {
     // A worker's retry changes the count and the quoted request id between the four readings, so retries are put off.
     if (this.worker !== undefined)
-      await vi.waitUntil(async () => {
+      await until(async () => {
         await this.rows(`update inbox_delayed set due_at = now() + interval '10 minutes';
           update fetches set due_at = now() + interval '10 minutes' where attempts > 0 and leased_until is null`)
         const soon = `due_at < now() + interval '5 minutes'`
@@ -210,7 +212,7 @@ class Site {
           await this.rows(`select from inbox_ready union all select from inbox_delayed where ${soon}
           union all select from fetches where leased_until is not null or attempts > 0 and ${soon}`)
         return busy.length === 0
-      }, patiently)
+      })
     const [status, doctor] = [await this.cli('status', '--check'), await this.cli('doctor')]
     const { causes, first, verdict, summary } = await this.overview()
     expect(causes[0]).toMatchObject({ code, text: expect.stringMatching(text) })
@@ -225,7 +227,7 @@ class Site {
       )
     expect(doctor.stdout).not.toContain('no problems found')
     expect(doctor.stdout.includes('doctor exits with 0')).toBe(doctor.code === 0)
-    await expect.poll(() => this.notifications, patiently).not.toEqual([])
+    await expect.poll(() => this.notifications, { interval: 25 }).not.toEqual([])
     expect(this.notifications[0].text).toMatch(notified)
     const all = JSON.stringify([status.stdout, causes, this.notifications])
     if (this.host === 'cron')

@@ -245,22 +245,14 @@ it.each([
   expect(await groups(site)).toMatchObject([{ count: 2, state: afterNextSale }])
 })
 
-it(
-  'stays silent for 35 days on a shared account whose owner has answered',
-  { timeout: 240_000 },
-  async () => {
-    const site = await open('cron')
-    await site.sell(true, declined)
-    await site.keepRunning(11)
-    await site.cli('takings', 'mark', group)
-    await site.expectOver()
-    site.notifications.length = 0
-    for (let day = 1; day <= 35; day++)
-      await site.expectQuietDay(
-        day,
-        ['invocations', 'reconciliation_runs'],
-        day % 2 ? declined : {},
-      )
-    expect(await site.rows('select from shop.delivered')).toHaveLength(17)
-  },
-)
+it('stays silent for 35 days on a shared account whose owner has answered', async () => {
+  const site = await open('cron')
+  await site.sell(true, declined)
+  await site.keepRunning(11)
+  await site.cli('takings', 'mark', group)
+  await site.expectOver()
+  site.notifications.length = 0
+  for (let day = 1; day <= 35; day++)
+    await site.expectQuietDay(day, ['invocations', 'reconciliation_runs'], day % 2 ? declined : {})
+  expect(await site.rows('select from shop.delivered')).toHaveLength(17)
+})

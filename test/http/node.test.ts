@@ -1,7 +1,7 @@
 import { createServer } from 'node:http'
 import type { Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { afterEach, describe, expect, it, vi } from 'vitest'
+import { afterEach, describe, expect, it } from 'vitest'
 import type { NodeHandlerOptions } from '../../src/http/node.ts'
 import { createNodeHandler } from '../../src/http/node.ts'
 import { openRaw, post, sendRaw } from './raw-request.ts'
@@ -148,7 +148,7 @@ describe('createNodeHandler', () => {
     const { port, received } = await serve()
     const socket = await openRaw(port)
     socket.write(post('/', '{}'), () => socket.destroy())
-    await vi.waitFor(() => expect(received).toHaveLength(1), 5000)
+    await expect.poll(() => received).toHaveLength(1)
     expect((await sendRaw(port, post('/', '{}'))).status).toBe(200)
   })
 

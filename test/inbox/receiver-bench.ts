@@ -125,12 +125,3 @@ export function heard<N extends SignalName>(signals: Signals, name: N): SignalMa
   signals.on(name, (detail) => details.push(detail))
   return details
 }
-
-/** Waits until a condition holds; throws after ten seconds. */
-export async function until(condition: () => boolean | Promise<boolean>): Promise<void> {
-  const end = performance.now() + 10_000
-  while (!(await condition())) {
-    if (performance.now() > end) throw new Error('it did not come true')
-    await new Promise((resolve) => setTimeout(resolve, 10))
-  }
-}

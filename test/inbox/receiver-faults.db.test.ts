@@ -226,7 +226,7 @@ describe('too much to do', () => {
   it('refuses what the queue cannot hold at once, and stores what it holds', async () => {
     const bench = await create({
       pool: { max: 1 },
-      limits: { intakeQueue: 5, requestTimeoutMs: 60_000 },
+      limits: { intakeQueue: 5 },
     })
     const taken = await bench.pool.connect()
     const waiting = Array.from({ length: 5 }, (_, n) =>

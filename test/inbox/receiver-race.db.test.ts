@@ -2,7 +2,8 @@
 import { afterEach, describe, expect, it } from 'vitest'
 import { receiverOver } from './receiver-bench.ts'
 import type { BenchOptions, ReceiverBench } from './receiver-bench.ts'
-import { createReceiverBench, eventBody, signed, storedEvents, until } from './receiver-bench.ts'
+import { createReceiverBench, eventBody, signed, storedEvents } from './receiver-bench.ts'
+import { until } from '../support/until.ts'
 
 const benches: ReceiverBench[] = []
 
@@ -110,8 +111,8 @@ describe('the race on the inbox key', () => {
 
 describe('a retry storm', () => {
   it('keeps one of each of 100 ids that come 50 times, shuffled, through three receivers, without a deadlock', async () => {
-    // All requests begin at once, so the default deadlines would test the machine's speed.
-    const options = { limits: { requestTimeoutMs: 120_000 }, pool: { connectionTimeoutMillis: 0 } }
+    // All requests begin at once, so the pool's deadline would test the machine's speed.
+    const options = { pool: { connectionTimeoutMillis: 0 } }
     const bench = await create(options)
     const receivers = [
       bench.receiver,

@@ -12,8 +12,8 @@ import {
   signed,
   storedEvents,
   stripeSource,
-  until,
 } from './receiver-bench.ts'
+import { until } from '../support/until.ts'
 
 let bench: ReceiverBench
 

@@ -8,7 +8,8 @@ import type { CrashPostgres } from '../support/crash-postgres.ts'
 import { startPostgresForCrashTest } from '../support/crash-postgres.ts'
 import { oncePool } from '../support/once-pool.ts'
 import { queryOnce } from '../support/once-query.ts'
-import { eventBody, receiverOver, signed, storedEvents, until } from './receiver-bench.ts'
+import { eventBody, receiverOver, signed, storedEvents } from './receiver-bench.ts'
+import { until } from '../support/until.ts'
 
 const closing: (() => Promise<unknown>)[] = []
 
@@ -141,10 +142,7 @@ describe('a server that is gone', () => {
 
   it('loses nothing acknowledged when one backend is killed and all connections with it', async () => {
     const server = await start()
-    // The deliveries wait for the server's recovery, whose duration depends on the machine.
-    const receiver = receiverOver(openPool(server), undefined, {
-      limits: { requestTimeoutMs: 60_000 },
-    })
+    const receiver = receiverOver(openPool(server))
     storedEvents(await receiver.ingest(signed(eventBody('evt_warm'))))
     const [backend] = await queryOnce<{ pid: number }>(
       server.url,

@@ -14,7 +14,6 @@ import { prepare } from './support/shop-on.ts'
 
 const { add, keep } = openings()
 const secret = 'whsec_0123456789abcdef'
-const patience = { timeout: 240_000, interval: 250 }
 const account = { subject: 'user:1', credit: 'tokens' } as const
 const granted = 1_000_000
 
@@ -41,7 +40,7 @@ it('keeps every acknowledged webhook and spend exactly once, without a restart',
   onTestFailed(() => console.error(log()))
   async function nodeThatIs(role: 'primary' | 'synchronous') {
     const find = async () => nodes[(await Promise.all(nodes.map((n) => n.is(role)))).indexOf(true)]
-    await expect.poll(find, patience).toBeDefined()
+    await expect.poll(find, { interval: 250 }).toBeDefined()
     return find()
   }
   const first = await nodeThatIs('primary')
@@ -100,7 +99,7 @@ it('keeps every acknowledged webhook and spend exactly once, without a restart',
   async function expectProgress() {
     for (const done of Object.values(acknowledged)) {
       const before = done.length
-      await expect.poll(() => done.length, patience).toBeGreaterThan(before + 50)
+      await expect.poll(() => done.length, { interval: 250 }).toBeGreaterThan(before + 50)
     }
   }
   const promotions = () =>
@@ -112,7 +111,7 @@ it('keeps every acknowledged webhook and spend exactly once, without a restart',
   await first.switchTo(second.name)
   address.pointTo(second.port)
   await expectProgress()
-  await expect.poll(promotions, patience).toHaveLength(1)
+  await expect.poll(promotions, { interval: 250 }).toHaveLength(1)
 
   expect(await nodeThatIs('synchronous')).toBe(first)
   await second.kill()
@@ -123,11 +122,13 @@ it('keeps every acknowledged webhook and spend exactly once, without a restart',
 
   const handled = async () =>
     (await rows('select id from public.handled')).map(({ id }) => id).sort()
-  await expect.poll(handled, patience).toEqual(acknowledged.events.sort())
+  await expect.poll(handled, { interval: 250 }).toEqual(acknowledged.events.sort())
   expect(await apps[1].billing.balance('user:1', 'tokens')).toBe(
     granted - acknowledged.spends.length,
   )
-  await expect.poll(promotions, patience).toEqual(Array(2).fill({ commits: 'perhaps lost' }))
+  await expect
+    .poll(promotions, { interval: 250 })
+    .toEqual(Array(2).fill({ commits: 'perhaps lost' }))
   console.log(
     `${acknowledged.events.length} webhooks and ${acknowledged.spends.length} spends, each once`,
   )

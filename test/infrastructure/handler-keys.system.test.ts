@@ -4,11 +4,12 @@ import { join } from 'node:path'
 import { createHookledger } from 'hookledger'
 import { expect, it } from 'vitest'
 import { startScript } from '../support/failpoint-process.ts'
-import { deliverTo, probe, probeOptions, until } from '../support/probe.ts'
+import { deliverTo, probe, probeOptions } from '../support/probe.ts'
 import { createCluster } from './support/cluster.ts'
 import { behind, openPooler } from './support/pooler.ts'
 import { openings } from './support/scene.ts'
 import { prepare } from './support/shop-on.ts'
+import { until } from '../support/until.ts'
 
 const { add, keep } = openings()
 const script = join(import.meta.dirname, '../support/handler-driver.ts')
@@ -51,7 +52,7 @@ it.each(['directly', 'behind pgbouncer'])('loses no update %s, also after a kill
   await Promise.all(workers.map((each) => each.end()))
   const last = await startScript(script, { url })
   add(() => last.end())
-  await until(seen, ({ events }) => events === 3 * rounds + 2, 120_000)
+  await until(seen, ({ events }) => events === 3 * rounds + 2)
 
   expect(await cluster.ask('select n from counters order by id')).toEqual(
     [rounds + 2, rounds, rounds].map((n) => ({ n })),

@@ -16,7 +16,6 @@ import { tools } from '../support/tools.ts'
 import { createCluster, createStandby, serverAccount } from './support/cluster.ts'
 
 const [oldBin, newBin] = [14, 18].map((version) => `${tools}/postgres-${version}/bin`)
-const patiently = { timeout: 60_000, interval: 200 }
 const printed = (title) =>
   [...section(page('docs/operations/database.md').text, title).matchAll(/```sh\n([^`]*)```/g)].map(
     ([, code]) => code,
@@ -63,7 +62,7 @@ it.each(['Major upgrade in place', 'Move with a dump', 'Move with logical replic
     if (steps.length > 1) await run(steps.shift())
     await before.call('receive', pay(2))
     await expect
-      .poll(() => old.ask(`select from hookledger.outbox where state = 'sent'`), patiently)
+      .poll(() => old.ask(`select from hookledger.outbox where state = 'sent'`), { interval: 200 })
       .toHaveLength(2)
     await before.kill()
     // The provider retries the webhooks of the first of these, and loses those of the second.
@@ -85,11 +84,11 @@ it.each(['Major upgrade in place', 'Move with a dump', 'Move with logical replic
       next.ask(
         `select finding_id from hookledger.findings where state = 'open' and kind like '${kind}'`,
       )
-    await expect.poll(() => open('database_went_back'), patiently).toHaveLength(1)
+    await expect.poll(() => open('database_went_back'), { interval: 200 }).toHaveLength(1)
     await after.call('receive', [...retried, ...pay(5)])
-    await expect.poll(() => open('payment_held'), patiently).not.toEqual([])
+    await expect.poll(() => open('payment_held'), { interval: 200 }).not.toEqual([])
     await run(`PROBLEM=${(await open('database_went_back'))[0].finding_id}\n${dismiss}`)
-    await expect.poll(() => shipped(next), patiently).toBe('1,2,3,4,5')
+    await expect.poll(() => shipped(next), { interval: 200 }).toBe('1,2,3,4,5')
     expect(await open('%')).toEqual([])
 
     await after.kill()
@@ -121,16 +120,17 @@ it.each([{}, { primary_slot_name: 'kept' }])(
       (await diagnoseHorizon(createDatabase(pool, 'hookledger'), 1)).map(({ message }) => message)
     const sleeping = `from pg_stat_activity where wait_event = 'PgSleep'`
     const query = standby.ask('select pg_sleep(100)').catch(() => {})
-    await expect.poll(() => standby.ask(`select ${sleeping}`), patiently).toHaveLength(1)
+    await expect.poll(() => standby.ask(`select ${sleeping}`), { interval: 200 }).toHaveLength(1)
     expect(await reported()).toEqual([])
     await primary.ask(
       'do $$ begin for n in 1 .. 50 loop perform pg_current_xact_id(); commit; end loop; end $$',
     )
-    await expect.poll(reported, patiently).toEqual([expect.stringContaining("standby 'reports'")])
+    await expect
+      .poll(reported, { interval: 200 })
+      .toEqual([expect.stringContaining("standby 'reports'")])
     await standby.ask(`select pg_cancel_backend(pid) ${sleeping}`)
     await query
     await primary.ask('create table flushed ()')
-    await expect.poll(reported, patiently).toEqual([])
+    await expect.poll(reported, { interval: 200 }).toEqual([])
   },
-  120_000,
 )

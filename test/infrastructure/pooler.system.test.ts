@@ -84,7 +84,7 @@ describe('pgbouncer in transaction mode', () => {
         deliver(shop, provider.change(paid(4900, `p${at}`, at + 1))),
       ),
     )
-    await expect.poll(() => parcels.length, { timeout: 30_000 }).toBe(20)
+    await expect.poll(() => parcels.length).toBe(20)
     expect(await shop.reconcile()).toMatchObject({ complete: true, runs: [{ opened: 0 }] })
   })
 

@@ -11,10 +11,10 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
 import { processes, type ProcessName } from '../../campaign/schedule.ts'
 import { createCluster } from './support/cluster.ts'
-import { until } from './support/histories.ts'
 import { openings } from './support/scene.ts'
 import { makeTables, openShopOn, prepare } from './support/shop-on.ts'
 import { releases } from '../compatibility/released.ts'
+import { until } from '../support/until.ts'
 
 const { add, keep } = openings()
 const root = process.cwd()

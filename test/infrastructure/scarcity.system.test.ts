@@ -75,7 +75,7 @@ describe('receivers', () => {
       limit(pids, '--as=1000000:1000000')
       for (const { name } of ready) holdLargeBodies(shop.fleet.portOf(name))
       const survivors = () => shop.fleet.pids('receive').filter((pid) => pids.includes(pid))
-      await expect.poll(survivors, { timeout: 30_000 }).toEqual([])
+      await expect.poll(survivors).toEqual([])
     }
     const result = await life
     await shop.fleet.ready(60_000)

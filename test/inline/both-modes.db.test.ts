@@ -131,9 +131,7 @@ describe('moving up', () => {
     'waits for a key of oneAtATime that the mode %s holds',
     async (mode) => {
       let release
-      const limits = { watchdogMs: 60_000, statementTimeoutMs: 60_000, requestTimeoutMs: 60_000 }
       const keyed = (run) => ({
-        limits,
         handlers: [handle('pay', 'paid', run, { oneAtATime: () => 'key' })],
       })
       const holding = deliver(

@@ -20,7 +20,7 @@ it('holds at most two parsed bodies of 900 KB, however many connections are free
   let [parsed, most] = [0, 0]
   const oneAtATime = ({ id }) => ((most = Math.max(most, ++parsed)), id)
   const handlers = [handle('pay', 'paid', async () => void parsed--, { oneAtATime })]
-  const app = scene.inline(undefined, { handlers, limits: { statementTimeoutMs: 60_000 } })
+  const app = scene.inline(undefined, { handlers })
   const lines = Array.from({ length: 300_000 }, () => ({}))
   const results = await Promise.all([...'abcd'].map((id) => app.apply(signed({ id, lines }))))
   expect([results.flat(), most]).toEqual([Array(4).fill('processed'), 2])

@@ -5,8 +5,9 @@ import { rescueWaits } from '../../src/engine/upkeep/sweep.ts'
 import { explain } from '../../src/operator/explain/explain.ts'
 import { audit, defaultAuditLimits } from '../../src/operator/audit/audit.ts'
 import { appTransaction } from '../support/app-transaction.ts'
-import { createProbe, probe, until, type Probe } from '../support/probe.ts'
+import { createProbe, probe, type Probe } from '../support/probe.ts'
 import { subjectWorkflow } from '../support/subject-workflow.ts'
+import { until } from '../support/until.ts'
 
 let bench: Probe
 beforeAll(async () => {
@@ -157,7 +158,7 @@ describe('a link and a wait for it', () => {
       )
     })
     try {
-      await bench.hookledger.runOnce({ budgetMs: 5000 })
+      await bench.hookledger.runOnce({ budgetMs: 60_000 })
     } finally {
       installFailpoints(null)
     }

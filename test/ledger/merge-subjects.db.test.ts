@@ -6,8 +6,9 @@ import { installFailpoints } from '../../src/core/failpoints.ts'
 import { readOrderFor } from '../../src/app/confirm/confirm-reads.ts'
 import { audit } from '../../src/operator/audit/audit.ts'
 import { appTransaction } from '../support/app-transaction.ts'
-import { createProbe, probe, until, type Probe } from '../support/probe.ts'
+import { createProbe, probe, type Probe } from '../support/probe.ts'
 import { subjectWorkflow } from '../support/subject-workflow.ts'
+import { until } from '../support/until.ts'
 
 let bench: Probe
 beforeAll(async () => {

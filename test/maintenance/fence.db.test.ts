@@ -15,8 +15,8 @@ import { diagnoseCauses } from '../../src/health/diagnose.ts'
 import { gauges } from '../../src/operator/status/gauges.ts'
 import { fenceLimits, wentBackProblems } from '../../src/health/setup/went-back.ts'
 import { createBench, type Bench } from '../support/hookledger-database.ts'
-import { until } from '../support/probe.ts'
 import { shopOptions } from '../support/shop.ts'
+import { until } from '../support/until.ts'
 let bench: Bench
 let directory: string
 

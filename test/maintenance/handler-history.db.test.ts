@@ -408,7 +408,7 @@ describe.each(['Polar', 'Lemon Squeezy'])('without a list of events, on %s', (na
     const [{ headers, body }] = app.sell()
     await app.deliver(Array.from({ length: 5 }, () => ({ headers, body: `${body} ` })))
     await expect
-      .poll(async () => (await app.diagnose()).causes.map(({ code }) => code), { timeout: 20_000 })
+      .poll(async () => (await app.diagnose()).causes.map(({ code }) => code))
       .toContain('webhooks_refused')
   })
 

@@ -5,8 +5,8 @@ import { createDatabase } from '../../src/postgres/connection/pool.ts'
 import { gauges } from '../../src/operator/status/gauges.ts'
 import { status } from '../../src/operator/status/status.ts'
 import { createHookledgerDatabase } from '../support/hookledger-database.ts'
-import { until } from '../support/probe.ts'
 import type { TestDatabase } from '../support/test-database.ts'
+import { until } from '../support/until.ts'
 
 let database: TestDatabase
 beforeAll(async () => {

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { useSalesShop } from '../orders/sales/scene.ts'
 import { backUp } from '../support/back-up.ts'
-import { until } from '../support/probe.ts'
+import { until } from '../support/until.ts'
 
 const openShop = useSalesShop()
 const held = 'held database_went_back payment_held'

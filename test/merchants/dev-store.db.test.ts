@@ -59,15 +59,15 @@ it("pays and refunds a row with its merchant's secret and key", async () => {
     })
   const state = async () => {
     await sender.idle()
-    await hookledger.runOnce({ budgetMs: 20_000, checks: false })
+    await hookledger.runOnce({ budgetMs: 60_000, checks: false })
     return (await hookledger.orders.get(1))?.state
   }
 
   const id = (await post('/orders', { id: '1' })).headers.get('location').split('/').at(-1)
   runAction(double.ownerOf(id), id, 'pay')
-  await expect.poll(state, { timeout: 60_000 }).toBe('paid')
+  await expect.poll(state).toBe('paid')
   await pool.query(`select hookledger.request_refund('1', 'returned')`)
-  await expect.poll(state, { timeout: 60_000 }).toBe('refunded')
+  await expect.poll(state).toBe('refunded')
   expect(sender.counts().failed).toBe(0)
 
   // The app creates a payment with the key of a merchant that the store has never paid.

@@ -221,7 +221,7 @@ describe("merchants' own keys", () => {
           headers,
           rawBody: Buffer.from(body),
         })
-      await shop.hookledger.runOnce({ budgetMs: 20_000, checks: false })
+      await shop.hookledger.runOnce({ budgetMs: 60_000, checks: false })
     }
     if (name === 'paypal') {
       accounts.m0.pay('paid', { payee: { merchant_id: 'THEBUYER' } })
@@ -259,7 +259,7 @@ describe("merchants' own keys", () => {
       headers,
       rawBody: Buffer.from(body),
     })
-    await shop.hookledger.runOnce({ budgetMs: 20_000, checks: false })
+    await shop.hookledger.runOnce({ budgetMs: 60_000, checks: false })
     expect(await shop.summary()).toBe('pending dead_event')
   })
 })

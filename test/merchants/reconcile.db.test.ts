@@ -1,10 +1,11 @@
 // @module-tag slow
 /** Reconciliation for a platform: what it costs, and what one merchant's failure does to the others. */
-import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { describe, expect, it, onTestFinished } from 'vitest'
 import { handle } from 'hookledger'
 import { reconciliationStatus } from '../../src/operator/findings/reconciliation.ts'
 import { serveStripeDouble } from '../../src/simulators/stripe/serve.ts'
 import { usePlatform, ways } from './platform.ts'
+import { until } from '../support/until.ts'
 
 const open = usePlatform()
 
@@ -115,7 +116,7 @@ describe('one account that cannot be read', () => {
 
   it('is overtaken by the others while it does not respond', async () => {
     const shop = await platform('keys', 3)
-    const overtaken = vi.waitUntil(() => shop.seen.includes('m1'), { timeout: 60_000 })
+    const overtaken = until(() => shop.seen.includes('m1'))
     const slow = await serveStripeDouble({
       ...shop.double,
       handleRequest: (...call) => overtaken.then(() => shop.double.handleRequest(...call)),

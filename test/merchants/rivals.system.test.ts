@@ -173,10 +173,8 @@ it(`lets no account fulfill, hold, refund or block another's order (seed ${seed}
     expect((await victim.exited).signal).toBe('SIGKILL')
     await survivor.start()
     await expect
-      .poll(
-        () =>
-          rows(`select event_id, last_error from webhook_inbox where state in ('pending', 'dead')`),
-        { timeout: 60_000 },
+      .poll(() =>
+        rows(`select event_id, last_error from webhook_inbox where state in ('pending', 'dead')`),
       )
       .toEqual([])
     await survivor.stop(5000)

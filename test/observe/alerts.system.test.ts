@@ -14,6 +14,7 @@ import { gauges } from '../../src/operator/status/gauges.ts'
 import { createMetrics, type Metrics } from '../../src/server/metrics.ts'
 import { createProbe, probe, probeWorkflow, type Probe, type ProbeHooks } from '../support/probe.ts'
 import { scripted } from '../support/scripted-destination.ts'
+import { until } from '../support/until.ts'
 
 const rulesFile = join(process.cwd(), 'docs/observability/alerts.yml')
 const hooks: ProbeHooks = {}
@@ -41,13 +42,11 @@ afterAll(async () => {
   await rm(directory, { recursive: true, force: true })
 })
 
-async function until(text: string, values: unknown[] = []): Promise<void> {
-  for (let tries = 0; tries < 200; tries += 1) {
-    if ((await bench.rows(text, values)).length > 0) return
-    await sleep(50)
-  }
-  throw new Error(`never came true: ${text}`)
-}
+const untilRow = (text: string) =>
+  until(
+    () => bench.rows(text),
+    (rows) => rows.length > 0,
+  )
 
 /** `/metrics` keeps what it read of the database for five seconds. */
 async function scrape(): Promise<string> {
@@ -58,22 +57,22 @@ async function scrape(): Promise<string> {
 async function whileAllIsWell(): Promise<string> {
   await bench.hookledger.start()
   await bench.deliver(probe('pay', { order: 'x' }), probe('refund', { order: 'x' }))
-  await until(`select from processes where 'work' = any (roles)`)
-  await until(`select from ledger_decisions having count(*) filter (where final) = 2`)
+  await untilRow(`select from processes where 'work' = any (roles)`)
+  await untilRow(`select from ledger_decisions having count(*) filter (where final) = 2`)
   return scrape()
 }
 
 /** What a worker runs into, and what it leaves when it is gone. */
 async function whenNothingIs(): Promise<string> {
   await bench.deliver(probe('refund', { waits: 'n' }))
-  await until(`select from inbox_deferred`)
+  await untilRow(`select from inbox_deferred`)
   hooks.decide = ({ event }) => {
     if ((event as unknown as { type: string }).type === 'note')
       throw new Error('the price list is down')
     return undefined
   }
   await bench.deliver(probe('note', { order: 'x' }))
-  await until(`select from inbox_delayed`)
+  await untilRow(`select from inbox_delayed`)
   await bench.hookledger.stop()
   // a wake-up that no code of ours leaves out, and a table that somebody renamed
   await bench.rows(`update order_names set order_id = 'x' where name = 'n'`)

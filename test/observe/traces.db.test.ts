@@ -140,7 +140,7 @@ describe('traces', () => {
       'create trigger fail_once before insert on ledger_payments for each row execute function fail_once()',
     )
     await bench.deliver(probe('pay', { order: 'o1' }))
-    await bench.hookledger.runOnce({ budgetMs: 20_000 }).catch(() => undefined)
+    await bench.hookledger.runOnce({ budgetMs: 60_000 }).catch(() => undefined)
     await bench.rows('drop trigger fail_once on ledger_payments')
     const [settle] = spansOf('settle probe')
     expect(settle?.attributes['error.type']).toBe('rolled_back')

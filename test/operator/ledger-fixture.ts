@@ -18,7 +18,7 @@ import {
 export const migratedTemplate: DatabaseTemplate = {
   name: `report_${newestMigration}_${createHash('sha1').update(JSON.stringify(migrations)).digest('hex').slice(0, 10)}`,
   async prepare(url) {
-    const pool = createPool({ connectionString: url, max: 1, statementTimeoutMs: 60_000 })
+    const pool = createPool({ connectionString: url, max: 1 })
     await migrate(createDatabase(pool, 'hookledger'), { environment: 'test' })
     await pool.end()
   },

@@ -165,9 +165,7 @@ it(
       await survivor.start()
       await buying
       await expect
-        .poll(() => shop.column(`select count(*) from webhook_inbox where state = 'pending'`), {
-          timeout: 60_000,
-        })
+        .poll(() => shop.column(`select count(*) from webhook_inbox where state = 'pending'`))
         .toEqual(['0'])
       await survivor.stop(5000)
     }

@@ -44,7 +44,7 @@ async function untilSent(count: number): Promise<void> {
         )
         return { ...states, wakes: left?.wakes }
       },
-      { timeout: 60_000, interval: 100 },
+      { interval: 100 },
     )
     .toEqual({ sent: count, wakes: 0 })
 }
@@ -55,7 +55,7 @@ async function expectAllSent(count: number): Promise<void> {
   // the oracle judges what is left when nobody is at work
   await Promise.all(drivers.map((driver) => driver.end()))
   await expectNoSessionLeft()
-  await proof.expectQuiet(40_000)
+  await proof.expectQuiet()
   const applied = [...mail.log.applications().values()]
   expect(applied).toHaveLength(count)
   expect(Math.max(...applied)).toBe(1)
@@ -73,7 +73,7 @@ async function expectNoSessionLeft(): Promise<void> {
           `select pid from pg_stat_activity
            where datname = current_database() and state like 'idle in transaction%'`,
         ),
-      { timeout: 20_000, interval: 250 },
+      { interval: 250 },
     )
     .toEqual([])
 }

@@ -101,7 +101,7 @@ it('retries and sends to other destinations while one does not answer', async ()
   await sell('hanging', ['email', 'hanging'])
   const running = run()
   onTestFinished(() => (release(), running.then(() => {})))
-  await expect.poll(() => mock.emails, { timeout: 8000 }).toHaveLength(1)
+  await expect.poll(() => mock.emails).toHaveLength(1)
   expect((await operations('hanging'))[1]).toMatchObject({ state: 'sending' })
 })
 

@@ -32,7 +32,7 @@ describe('concurrency', () => {
       }),
     )
     for (const each of dispatchers) each.start()
-    await expect.poll(() => narrow.arrived.length, { timeout: 15_000 }).toBe(30)
+    await expect.poll(() => narrow.arrived.length).toBe(30)
     await Promise.all(dispatchers.map((each) => each.stop(5000)))
     expect(narrow.peak()).toBeLessThanOrEqual(3)
     expect(narrow.peak()).toBeGreaterThan(1)
@@ -51,7 +51,7 @@ describe('rate', () => {
     const others = [bench.another(destinations), bench.another(destinations)]
     const until = Promise.all(others.map((each) => each.start()))
     await until
-    await expect.poll(() => rated.arrived.length, { timeout: 15_000 }).toBe(25)
+    await expect.poll(() => rated.arrived.length).toBe(25)
     await Promise.all(others.map((each) => each.stop()))
     const times = rated.arrived.map((call) => call.at)
     // in any second: a second's worth, and what had gathered
@@ -73,7 +73,7 @@ describe('the breaker', () => {
     for (let n = 0; n < 8; n++) await bench.add('fragile', `b:${n}`)
     const dispatcher = await bench.parts.dispatcher()
     dispatcher.start()
-    await expect.poll(() => fragile.arrived.length, { timeout: 15_000 }).toBe(8)
+    await expect.poll(() => fragile.arrived.length).toBe(8)
     await dispatcher.stop(5000)
     for (const stop of stops) stop()
     const times = fragile.arrived.map((call) => call.at)

@@ -124,7 +124,7 @@ describe('operations of one order on a destination that takes them in sequence',
     expect(parcel.arrived.map((call) => call.operationId).sort()).toEqual([a1, b1].sort())
     finish()
     // the next is due at once, not when the net would find it
-    await expect.poll(async () => (await bench.operation(a3)).state, { timeout: 5000 }).toBe('sent')
+    await expect.poll(async () => (await bench.operation(a3)).state).toBe('sent')
     await dispatcher.stop(5000)
     expect(parcel.arrived.map((call) => call.operationId).filter((id) => id !== b1)).toEqual([
       a1,

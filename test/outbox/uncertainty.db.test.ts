@@ -214,7 +214,7 @@ describe('a lease', () => {
     // another dispatcher finds the lease run out; the destination cannot say yet what came of it
     await bench.age(id, 3_600_000)
     plain.next(unknown)
-    await bench.another({ plain }).runOnce({ budgetMs: 5000 })
+    await bench.another({ plain }).runOnce({ budgetMs: 60_000 })
     await expect
       .poll(async () => [(await bench.operation(id)).state, plain.arrived.length])
       .toEqual(['uncertain', 2])
@@ -244,7 +244,7 @@ describe('a lease', () => {
     await expect.poll(() => plain.arrived.length).toBe(1)
     await bench.age(id, 3_600_000)
     plain.next({ kind: 'sent', receipt: { by: 'successor' } })
-    await bench.another({ plain }).runOnce({ budgetMs: 5000 })
+    await bench.another({ plain }).runOnce({ budgetMs: 60_000 })
     await expect.poll(async () => (await bench.operation(id)).state).toBe('sent')
     answer()
     await expect.poll(async () => (await bench.attempts(id))[0]?.outcome).toBe('refused')
@@ -275,7 +275,7 @@ describe('a lease', () => {
     zombie.start()
     await expect.poll(() => plain.arrived.length).toBe(1)
     await bench.age(id, 3_600_000)
-    const other = bench.another({ plain }).runOnce({ budgetMs: 5000 })
+    const other = bench.another({ plain }).runOnce({ budgetMs: 60_000 })
     await expect.poll(() => plain.arrived.length).toBe(2)
     first()
     await expect.poll(async () => (await bench.attempts(id))[0]?.late).toBe(true)
@@ -300,10 +300,8 @@ describe('a lease', () => {
     zombie.start()
     await expect.poll(() => replaying.arrived.length).toBe(1)
     await bench.age(id, windowMs + graceMs)
-    const other = bench.another({ replaying }).runOnce({ budgetMs: 5000 })
-    await expect
-      .poll(() => replaying.arrived.map((call) => call.key), { timeout: 10_000 })
-      .toEqual([id, id, `${id}:2`])
+    const other = bench.another({ replaying }).runOnce({ budgetMs: 60_000 })
+    await expect.poll(() => replaying.arrived.map((call) => call.key)).toEqual([id, id, `${id}:2`])
     for (const number of order) {
       answers.get(number)?.()
       await expect
@@ -329,7 +327,7 @@ describe('a lease', () => {
     for (let n = 0; n < 60; n++) ids.add(await bench.add('plain', `many:${n}`))
     const others = [1, 2, 3].map(() => bench.another({ plain }))
     await Promise.all(
-      [bench.hookledger, ...others].map((each) => each.runOnce({ budgetMs: 20_000 })),
+      [bench.hookledger, ...others].map((each) => each.runOnce({ budgetMs: 60_000 })),
     )
     expect(plain.arrived.map((call) => call.operationId).sort()).toEqual([...ids].sort())
     const [left] = await bench.rows<{ n: number }>(

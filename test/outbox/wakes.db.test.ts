@@ -77,7 +77,7 @@ describe('an event that waits for an operation', () => {
       { type: 'pay', state: 'processed' },
       { type: 'custom', state: 'deferred' },
     ])
-    const result = await bench.hookledger.runOnce({ budgetMs: 10_000 })
+    const result = await bench.hookledger.runOnce({ budgetMs: 60_000 })
     expect(result).toEqual({ events: 1, operations: 1, idle: true })
     expect(await states()).toEqual([
       { type: 'pay', state: 'processed' },
@@ -94,7 +94,7 @@ describe('an event that waits for an operation', () => {
   it('stays waiting while nobody knows', async () => {
     email.next(unknown)
     await bench.deliver(probe('pay', { order: '1' }), probe('custom', { order: '1' }))
-    await bench.hookledger.runOnce({ budgetMs: 10_000 })
+    await bench.hookledger.runOnce({ budgetMs: 60_000 })
     expect((await states())[1]).toEqual({ type: 'custom', state: 'deferred' })
   })
 
@@ -112,11 +112,8 @@ describe('an event that waits for an operation', () => {
         await bench.deliver(probe('custom', { order }))
       }
       await expect
-        .poll(
-          async () => bench.rows(`select event_id from webhook_inbox where state <> 'processed'`),
-          {
-            timeout: 20_000,
-          },
+        .poll(async () =>
+          bench.rows(`select event_id from webhook_inbox where state <> 'processed'`),
         )
         .toEqual([])
       expect(await bench.rows('select * from outbox_wakes')).toEqual([])
@@ -131,12 +128,12 @@ describe('an event that waits for an operation', () => {
     const client = await bench.pool.connect()
     await client.query('begin')
     await client.query(`select from orders where order_id = '9' for update`)
-    await bench.hookledger.runOnce({ budgetMs: 5000 })
+    await bench.hookledger.runOnce({ budgetMs: 60_000 })
     expect(await bench.rows('select order_id from outbox_wakes')).toEqual([{ order_id: '9' }])
     await client.query('rollback')
     client.release()
-    await bench.hookledger.runOnce({ budgetMs: 5000 })
-    await bench.hookledger.runOnce({ budgetMs: 5000 })
+    await bench.hookledger.runOnce({ budgetMs: 60_000 })
+    await bench.hookledger.runOnce({ budgetMs: 60_000 })
     expect((await states())[1]).toEqual({ type: 'custom', state: 'processed' })
   })
 })

@@ -144,7 +144,7 @@ describe('own SQL that the database refuses', () => {
     } as never)
     const answer = await deliver(event)
     expect(answer).toContain('"status":200')
-    await hookledger.runOnce({ budgetMs: 10_000 })
+    await hookledger.runOnce({ budgetMs: 60_000 })
     const { rows } = await pool.query(
       `select 1 from webhook_inbox where last_error like 'SQLSTATE ${state}%'`,
     )

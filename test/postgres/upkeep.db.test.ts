@@ -488,8 +488,7 @@ describe('upkeep on arrival', () => {
     const now = performance.now.bind(performance)
     vi.spyOn(performance, 'now').mockImplementation(() => now() + 3_600_000)
     await deliverOrder('1')
-    for (let tries = 0; tries < 200 && (await partitions()).length < 37; tries++) await sleep(20)
-    expect(await partitions()).toHaveLength(37)
+    await expect.poll(partitions).toHaveLength(37)
   })
 
   it('tells of a failure and goes on', async () => {

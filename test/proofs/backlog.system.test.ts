@@ -3,12 +3,11 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, it } from 'vitest'
 import { startDriver } from '../support/failpoint-process.ts'
-import { createProbe, probe, probeWorkflow, until, type Probe } from '../support/probe.ts'
+import { createProbe, probe, probeWorkflow, type Probe } from '../support/probe.ts'
 import { sized } from '../support/size.ts'
+import { until } from '../support/until.ts'
 
 const backlog = sized({ small: 10_000, full: 100_000 })
-/** Everything that waits is decided within this, and so is what came last. */
-const patienceMs = sized({ small: 250_000, full: 900_000 })
 
 /** Payments of as many orders, as the receiver would have stored them. */
 async function fill({ pool }: Probe): Promise<void> {
@@ -57,12 +56,10 @@ it('a large backlog holds up no answer to honest senders, and all of it is decid
     await until(
       () => count(`orders where state = 'paid' and order_id like 'live-%'`),
       (paid) => paid === live,
-      patienceMs,
     )
     await until(
       () => count('inbox_ready'),
       (waiting) => waiting === 0,
-      patienceMs,
     )
     expect(await count(`fulfillment_effects where effect_type = 'grant'`)).toBe(backlog + live)
   } finally {

@@ -2,9 +2,9 @@
 import { expect, it } from 'vitest'
 import { expectAllIsWell, workload } from '../support/fault-cases.ts'
 import { startDriver } from '../support/failpoint-process.ts'
-import { until } from '../support/probe.ts'
 import { createShop } from '../support/shop.ts'
 import { sent } from '../support/shop-history.ts'
+import { until } from '../support/until.ts'
 
 const hours = 3_600_000
 
@@ -29,7 +29,6 @@ it('workers whose clocks are two days ahead and an hour behind decide everything
           'select from inbox_ready union all select from inbox_delayed union all select from inbox_batches',
         ),
       (rows) => rows.length === 0,
-      60_000,
     )
     await expectAllIsWell(
       shop,

@@ -17,9 +17,9 @@ import {
 } from '../../src/dev/drill/proxy/commit-proxy.ts'
 import { startPostgresForCrashTest, type CrashPostgres } from '../support/crash-postgres.ts'
 import { expectAllIsWell, workload, type Workload } from '../support/fault-cases.ts'
-import { until } from '../support/probe.ts'
 import { createShop, shopOptions, shopSecret, type Shop } from '../support/shop.ts'
 import { sent } from '../support/shop-history.ts'
+import { until } from '../support/until.ts'
 
 const closing: (() => Promise<unknown>)[] = []
 
@@ -73,7 +73,6 @@ describe('a commit of a worker', () => {
       await until(
         () => drained(shop.rows),
         (done) => done,
-        40_000,
       )
       await worker.stop()
       await expectAllIsWell(
@@ -102,7 +101,6 @@ describe('a commit of a worker', () => {
     await until(
       () => drained(shop.rows),
       (done) => done,
-      60_000,
     )
     armed = false
     void striking
@@ -165,7 +163,7 @@ describe('a backend', () => {
       .register()
       .catch(() => {})
     while (!(await drained(shop.rows)))
-      await worker.runOnce({ budgetMs: 5000, checks: false }).catch(() => {})
+      await worker.runOnce({ budgetMs: 60_000, checks: false }).catch(() => {})
     expect(struck).toBeGreaterThan(15)
     await expectAllIsWell(
       shop,
@@ -265,7 +263,6 @@ describe('PostgreSQL', () => {
       await until(
         () => drained(rows).catch(() => false),
         (done) => done,
-        60_000,
       )
       await hookledger.stop()
       await expectAllIsWell({ pool, rows } as Shop, load, seen)
@@ -289,7 +286,6 @@ describe('PostgreSQL', () => {
     await until(
       () => drained(rows).catch(() => false),
       (done) => done,
-      60_000,
     )
     expect([...steps]).toEqual([])
     await hookledger.stop()

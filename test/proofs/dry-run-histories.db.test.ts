@@ -61,7 +61,7 @@ async function play(
       const rawBody = Buffer.from(stripeBody(events[index] as object))
       await hookledger.ingest({ source: 'stripe', headers: signStripe(rawBody, secret), rawBody })
     }
-    await hookledger.runOnce({ budgetMs: 5000 })
+    await hookledger.runOnce({ budgetMs: 60_000 })
   }
   await workOff(hookledger)
 }

@@ -4,8 +4,9 @@ import { afterEach, beforeEach, expect, it } from 'vitest'
 import { HookledgerError } from 'hookledger'
 import { applyErasure, planErasure } from '../../src/app/erase.ts'
 import { audit, defaultAuditLimits } from '../../src/operator/audit/audit.ts'
-import { createProbe, probe, until, type Probe } from '../support/probe.ts'
+import { createProbe, probe, type Probe } from '../support/probe.ts'
 import { subjectWorkflow } from '../support/subject-workflow.ts'
+import { until } from '../support/until.ts'
 
 let bench: Probe
 beforeEach(async () => {

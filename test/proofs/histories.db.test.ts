@@ -79,7 +79,7 @@ async function play(
     await Promise.all(batch.map(deliver))
     if (at % after !== 0) continue
     await running
-    running = Promise.all(hookledgers.map((each) => each.runOnce({ budgetMs: 5000 })))
+    running = Promise.all(hookledgers.map((each) => each.runOnce({ budgetMs: 60_000 })))
   }
   await running
   await workOff(door)

@@ -94,7 +94,7 @@ beforeAll(async () => {
   bench = await createOutboxProof(opponents)
   await bench.pay(orders)
   await bench.dispatch(2)
-  await bench.expectQuiet(40_000)
+  await bench.expectQuiet()
 })
 afterAll(async () => {
   await bench.close()

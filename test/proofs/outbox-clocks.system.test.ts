@@ -5,7 +5,7 @@ import { startAdversary, type AdversarialDestination } from '../support/adversar
 import type { Driver } from '../support/failpoint-process.ts'
 import { createOutboxProof, type Opponent, type OutboxProof } from '../support/outbox-proof.ts'
 import { startDispatcher } from '../support/outbox-process.ts'
-import { until } from '../support/probe.ts'
+import { until } from '../support/until.ts'
 
 const minutes = 60_000
 

@@ -8,7 +8,7 @@ import {
   type AdversaryOptions,
 } from '../support/adversarial-destination.ts'
 import { createOutboxProof, type Opponent, type OutboxProof } from '../support/outbox-proof.ts'
-import { until } from '../support/probe.ts'
+import { until } from '../support/until.ts'
 
 const hourMs = 3_600_000
 const orders = 3

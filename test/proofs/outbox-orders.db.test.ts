@@ -9,8 +9,9 @@ import {
   type AdversarialDestination,
 } from '../support/adversarial-destination.ts'
 import { createOutboxProof, type OutboxProof } from '../support/outbox-proof.ts'
-import { probe, probeWorkflow, until } from '../support/probe.ts'
+import { probe, probeWorkflow } from '../support/probe.ts'
 import { seededRandom } from '../support/seeded-random.ts'
+import { until } from '../support/until.ts'
 
 /** Letters that make sense only while the order is paid, parcels that always do, and what waits for a parcel. */
 function workflow(): Workflow {
@@ -79,7 +80,7 @@ beforeAll(async () => {
   await bench.probe.deliver(
     ...ids.filter((_, at) => at % 2 === 1).map((order) => probe('refund', { order })),
   )
-  await bench.expectQuiet(40_000)
+  await bench.expectQuiet()
   await until(
     () => bench.probe.rows(`select 1 from inbox_ready`),
     (rows) => rows.length === 0,

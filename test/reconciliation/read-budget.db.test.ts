@@ -25,7 +25,7 @@ async function start() {
       )
       const count = await finished()
       app.reconciler.start()
-      await expect.poll(finished, { interval: 10, timeout: 30_000 }).toBe(count + 1)
+      await expect.poll(finished, { interval: 10 }).toBe(count + 1)
       await app.reconciler.stop(30_000)
     }
     return scene.double.log

@@ -3,7 +3,7 @@
 import { afterEach, describe, expect, it } from 'vitest'
 import { installFailpoints } from '../../src/core/failpoints.ts'
 import type { RunOptions } from '../../src/reconciliation/report.ts'
-import { probe, until } from '../support/probe.ts'
+import { probe } from '../support/probe.ts'
 import {
   checkpointOf,
   createReconcileProbe,
@@ -12,6 +12,7 @@ import {
   type ReconcileProbeOptions,
 } from '../support/reconcile-probe.ts'
 import { listed } from '../support/scripted-records.ts'
+import { until } from '../support/until.ts'
 
 const closing: (() => Promise<unknown>)[] = []
 

@@ -12,7 +12,6 @@ import { startResendMock } from '../support/resend-mock.ts'
 
 const next = 'node_modules/next/dist/bin/next'
 const secret = 'whsec_0123456789abcdef'
-const patient = { timeout: 60_000, interval: 250 }
 
 async function buildShop() {
   const project = createProject()
@@ -90,7 +89,7 @@ it('sells, emails and revokes a download', { timeout: 400_000 }, async () => {
       })
   }
   const status = async (address) => (await fetch(address)).status
-  await expect.poll(() => status(`${url}/buy`), patient).toBe(200)
+  await expect.poll(() => status(`${url}/buy`), { interval: 250 }).toBe(200)
 
   // The first buyer returns before any webhook.
   const page = await browser.newPage()
@@ -100,12 +99,12 @@ it('sells, emails and revokes a download', { timeout: 400_000 }, async () => {
   await page.getByRole('button', { name: 'Buy' }).click()
   await page.locator('button[value=pay]').click()
   await page.getByText('3 × Workbook').waitFor()
-  await expect.poll(() => resend.emails, patient).toHaveLength(1)
+  await expect.poll(() => resend.emails, { interval: 250 }).toHaveLength(1)
   const [link] = /http\S+/.exec(resend.emails[0].text)
   expect(await (await fetch(link)).text()).toBe(project.read('private/workbook.txt'))
   double.refund({ paymentIntent: double.all('payment_intent')[0].id })
   await deliver()
-  await expect.poll(() => status(link), patient).toBe(404)
+  await expect.poll(() => status(link), { interval: 250 }).toBe(404)
 
   // The second never returns, and the first attempt to email them is refused.
   resend.faults.push('rate limit')
@@ -115,7 +114,7 @@ it('sells, emails and revokes a download', { timeout: 400_000 }, async () => {
   double.completeSession(double.all('checkout.session').at(-1).id, { email: 'bob@example.com' })
   await deliver()
   await expect
-    .poll(() => resend.emails.slice(1), patient)
+    .poll(() => resend.emails.slice(1), { interval: 250 })
     .toMatchObject([{ to: 'bob@example.com' }])
   expect((await order('constructor', '1')).status).toBe(400)
   expect((await order('price_ebook', '0.5')).status).toBe(400)

@@ -5,8 +5,9 @@ import { joinable } from 'hookledger'
 import { beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
 import { follow, reachOf } from '../../src/transaction/db/reach.ts'
 import { anyFunction, AppCode } from '../../src/postgres/app-code.ts'
-import { probe, until, workOff } from '../support/probe.ts'
+import { probe, workOff } from '../support/probe.ts'
 import { applyOnce, processed, useScene } from './conformance.ts'
+import { until } from '../support/until.ts'
 
 const scene = useScene()
 const [app, worker] = ['app', 'worker'].map((name) => `${name}_${process.pid}_${Date.now()}`)

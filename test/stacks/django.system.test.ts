@@ -64,7 +64,7 @@ async function serve(url, command, args, more) {
   running.add(server)
   void server.ended.then(() => running.delete(server))
   const isUp = () => fetch(url, { redirect: 'manual' }).then(Boolean, () => false)
-  await expect.poll(async () => !running.has(server) || isUp(), { timeout: 90_000 }).toBe(true)
+  await expect.poll(async () => !running.has(server) || isUp()).toBe(true)
   if (!running.has(server)) throw new Error(`${command} ended:\n${output}`)
   return server
 }

@@ -183,7 +183,7 @@ it('Heroku: three dynos and a release share 20 connections', async () => {
   for (const app of apps) await app.start()
   const [release] = await Promise.all([cli(commandOf('Heroku')), sell(...apps)])
   expect(release).toMatchObject(succeeds)
-  await expect.poll(() => invoices(url), { timeout: 60_000 }).toBe(30)
+  await expect.poll(() => invoices(url)).toBe(30)
   // The next release has migrated, and this one still runs.
   await query(url, `insert into hookledger.migrations values (9999, 'next')`)
   expect(await cli('doctor')).toMatchObject({
@@ -200,7 +200,7 @@ it('a container migrates without a configuration, and its database can move to a
   const app = await deploy({ DATABASE_URL: url + host.trusted }).open(url)
   await app.start()
   await sell(app, app)
-  await expect.poll(() => invoices(url), { timeout: 60_000 }).toBe(30)
+  await expect.poll(() => invoices(url)).toBe(30)
   await app.stop()
 
   const next = await ownDatabase('moved', 'createrole')

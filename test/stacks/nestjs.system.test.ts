@@ -36,7 +36,7 @@ async function start(args, env, ready) {
   const ended = once(child, 'exit')
   const stop = () => (child.kill(), ended.then(() => output))
   onTestFinished(stop)
-  await expect.poll(() => output, { timeout: 90_000 }).toContain(ready)
+  await expect.poll(() => output).toContain(ready)
   return stop
 }
 

@@ -87,7 +87,9 @@ async function serve(cwd: string, [command, ...args]: string[], variables: objec
     await ended
   })
   const url = `http://localhost:${PORT}`
-  await expect.poll(async () => child.exitCode ?? (await fetch(url)).status, patient).toBeDefined()
+  await expect
+    .poll(async () => child.exitCode ?? (await fetch(url)).status, { interval: 250 })
+    .toBeDefined()
   expect(child.exitCode).toBeNull()
   return url
 }
@@ -108,7 +110,7 @@ async function visit(url: string) {
     billing: () => page.goto(`${url}/billing`),
     /** Confirms the open dialog once it shows these terms. */
     async agree(terms: RegExp) {
-      await expect.poll(() => dialog.innerText(), patient).toMatch(terms)
+      await expect.poll(() => dialog.innerText(), { interval: 250 }).toMatch(terms)
       await dialog.getByRole('button').last().click()
       await dialog.waitFor({ state: 'hidden' })
     },
@@ -165,7 +167,7 @@ async function startBuild(cwd: string, command: string[]) {
       expect((await fetch(`${url}/api/webhooks/stripe`, request)).status).toBe(200)
     }
     const text = `select event_type, last_error from hookledger.webhook_inbox where state in ('pending', 'dead')`
-    await expect.poll(() => db.query({ text }), patient).toEqual([])
+    await expect.poll(() => db.query({ text }), { interval: 250 }).toEqual([])
   }
   const settle = () => deliver(events.splice(0))
   const advance = (days: number) => clock.advance({ stripe: double, db, settle }, days)
@@ -349,7 +351,7 @@ async function expectUsageToWork({ url, cron, double, settle, advance }: App) {
   await downgrade()
   await advance(1)
   await expect
-    .poll(async () => (await cron(), double.all('billing.meter_event')), patient)
+    .poll(async () => (await cron(), double.all('billing.meter_event')), { interval: 250 })
     .toHaveLength(1)
   await advance(31)
   await billing()
@@ -378,7 +380,7 @@ async function expectTopUpToWork({ url, cron, double, settle }: App) {
   }
   const afterCron = async () => (await cron(), await settle(), account())
   await spendDown(600)
-  await expect.poll(afterCron, patient).toContain('Balance: 550 credits')
+  await expect.poll(afterCron, { interval: 250 }).toContain('Balance: 550 credits')
   const { customer } = double.all('invoice').at(-1)
   double.setCard(customer, 'declines')
   await spendDown(550)
@@ -456,7 +458,7 @@ it('lets an ES module test the configuration of a project without "type": "modul
   await project.run(['node_modules/.bin/hookledger', 'migrate', '--environment', 'test'], env)
   const tsx = join(root, 'node_modules/.bin/tsx')
   expect(await project.run([tsx, 'plain/test.mts'], env)).toContain('balance 500')
-}, 120_000)
+})
 
 it('starts with one command, and keeps one pool across hot reloads', async () => {
   const config = project.read('hookledger.config.ts')
@@ -483,7 +485,7 @@ it('starts with one command, and keeps one pool across hot reloads', async () =>
   for (const edit of [0, 1, 2]) {
     project.write('hookledger.config.ts', `${config}\nexport const edit = ${edit}`)
     await expect
-      .poll(async () => (await fetch(`${url}/pools`)).json(), patient)
+      .poll(async () => (await fetch(`${url}/pools`)).json(), { interval: 250 })
       .toEqual({ edit, pools: 1 })
   }
   const { account, startCheckout } = await visit(url)
@@ -494,5 +496,5 @@ it('starts with one command, and keeps one pool across hot reloads', async () =>
     body: new URLSearchParams({ action: 'pay' }),
     redirect: 'manual',
   })
-  await expect.poll(account, patient).toContain('Balance: 600 credits')
+  await expect.poll(account, { interval: 250 }).toContain('Balance: 600 credits')
 }, 600_000)

@@ -19,7 +19,6 @@ import { expectInlineToWork } from './inline-route.ts'
 
 const secret = 'whsec_0123456789abcdef'
 const subject = 'user:1'
-const patience = { timeout: 120_000, interval: 200 }
 const tool = (path: string) => program([`${tools}/${path}`], 'what .ci/setup installs')
 
 let project: Project
@@ -105,7 +104,9 @@ async function openShop(runtime: keyof typeof commands, more = {}) {
       ({ ok }) => ok,
       () => false,
     )
-  await expect.poll(async () => child.exitCode !== null || (await isUp()), patience).toBe(true)
+  await expect
+    .poll(async () => child.exitCode !== null || (await isUp()), { interval: 200 })
+    .toBe(true)
   async function post(path: string, input: unknown) {
     const response = await fetch(url + path, { method: 'POST', body: JSON.stringify(input) })
     if (!response.ok) throw new Error(`${path}: ${(await response.text()).slice(0, 2000)}`)
@@ -127,8 +128,8 @@ async function expectSaleAndSpends({ url, double, billing, post }: Shop) {
   }
   expect(new Set(await Promise.all([...events, ...events].map(deliver)))).toEqual(new Set([200]))
   expect((await fetch(`${url}/webhooks/stripe`, { method: 'POST', body: '{}' })).status).toBe(400)
-  await expect.poll(() => billing('balance', subject, 'tokens'), patience).toBe(2000)
-  await expect.poll(() => billing('has', subject, 'pro'), patience).toBe(true)
+  await expect.poll(() => billing('balance', subject, 'tokens'), { interval: 200 }).toBe(2000)
+  await expect.poll(() => billing('has', subject, 'pro'), { interval: 200 }).toBe(true)
 
   const spend = (key: number) =>
     billing('spend', { subject, credit: 'tokens', amount: 150, key: `job ${key}` })
@@ -150,7 +151,7 @@ async function expectMerchantsApart({ url, database }: Shop) {
   expect(statuses).toEqual([200, 200, 400, 400])
   const counts = 'select customers from public.merchants order by id'
   await expect
-    .poll(async () => (await pool.query(counts)).rows, patience)
+    .poll(async () => (await pool.query(counts)).rows, { interval: 200 })
     .toEqual([{ customers: 1 }, { customers: 0 }])
   const states = `select state from hookledger.webhook_inbox where event_id = 'evt_1'`
   expect((await pool.query(states)).rows).toEqual([{ state: 'processed' }])
@@ -159,15 +160,15 @@ async function expectMerchantsApart({ url, database }: Shop) {
 async function expectActionAndCalls(shop: Shop, runBackgroundWork: () => Promise<unknown>) {
   const { double, mail, billing, post } = shop
   const cancel = () => billing('cancel', { subject, key: 'cancel' })
-  await expect.poll(cancel, patience).toMatchObject({ status: 'done' })
+  await expect.poll(cancel, { interval: 200 }).toMatchObject({ status: 'done' })
   expect(double.all('subscription')).toMatchObject([{ cancel_at_period_end: true }])
   const buyer = async (path, request?) => (await fetch(`${shop.url}/buyer/${path}`, request)).json()
   expect(await buyer('offers')).toMatchObject({ offers: [{ prices: [{ amount: 2000 }] }] })
-  await expect.poll(() => buyer('account'), patience).toMatchObject({ status: 'ending' })
+  await expect.poll(() => buyer('account'), { interval: 200 }).toMatchObject({ status: 'ending' })
   const headers = { origin: 'https://shop.example', 'content-type': 'application/json' }
   const body = JSON.stringify({ key: 'resume', revision: (await buyer('account')).revision })
   const resume = () => buyer('resume', { method: 'POST', headers, body })
-  await expect.poll(resume, patience).toMatchObject({ status: 'done' })
+  await expect.poll(resume, { interval: 200 }).toMatchObject({ status: 'done' })
 
   const email = 'outbox@example.com'
   await post('/outbox', { to: 'email', key: 'welcome', body: { text: 'Grüße' } })
@@ -176,7 +177,9 @@ async function expectActionAndCalls(shop: Shop, runBackgroundWork: () => Promise
   const pool = shop.database.pool({ max: 1 })
   const states = `select state from hookledger.outbox_operations where destination in ('email', 'stripe')`
   await expect
-    .poll(async () => (await runBackgroundWork(), (await pool.query(states)).rows), patience)
+    .poll(async () => (await runBackgroundWork(), (await pool.query(states)).rows), {
+      interval: 200,
+    })
     .toEqual([{ state: 'sent' }, { state: 'sent' }])
   expect(mail.seen.map(({ body }) => body.toString())).toEqual(['{"text":"Grüße"}'])
   expect(double.all('customer').filter((each) => each.email === email)).toHaveLength(1)
@@ -197,7 +200,7 @@ async function expectInlineRoutes({ url, database }: Shop) {
 async function expectNoConnection(shop: Shop) {
   const pool = shop.database.pool({ max: 1 })
   const open = `select from pg_stat_activity where datname = current_database() and application_name = 'hookledger'`
-  await expect.poll(async () => (await pool.query(open)).rowCount, patience).toBe(0)
+  await expect.poll(async () => (await pool.query(open)).rowCount, { interval: 200 }).toBe(0)
 }
 
 describe.each(['Bun', 'Deno'] as const)('on %s', (runtime) => {

@@ -34,7 +34,7 @@ export async function runUntilKilled(project, library) {
     const from = lines.length
     const { child, closed } = start('never')
     const open = `select last_error from hookledger.webhook_inbox where state <> 'processed'`
-    await expect.poll(async () => (await pool.query(open)).rows, { timeout: 60_000 }).toEqual([])
+    await expect.poll(async () => (await pool.query(open)).rows).toEqual([])
     const count = (field) => lines.slice(from).filter((line) => line[field]).length
     await expect.poll(() => count('began') - count('late')).toBe(0)
     child.kill('SIGKILL')

@@ -11,7 +11,6 @@ import { startResendMock } from '../support/resend-mock.ts'
 import { expectAppToWork, openDatabase, secret } from './installed-app.ts'
 import { ends, packagesOf, versionOf } from './supported-versions.ts'
 
-const patient = { timeout: 120_000, interval: 250 }
 const tsx = ['--import', join(root, 'node_modules/tsx/dist/loader.mjs')]
 const next = '../node_modules/next/dist/bin/next'
 /** What an app has beside the libraries of the table. */
@@ -56,7 +55,9 @@ async function startShop(project: Project, folder: string, args: string[]) {
     resend.close()
     await Promise.all([exited, stripe.close()])
   })
-  await expect.poll(async () => server.exitCode ?? (await fetch(url)).status, patient).toBeDefined()
+  await expect
+    .poll(async () => server.exitCode ?? (await fetch(url)).status, { interval: 250 })
+    .toBeDefined()
   const post = (path, body, headers = {}) =>
     fetch(url + path, { method: 'POST', body, headers, redirect: 'manual' })
   return { url, post, pool, double, stripe, resend }
@@ -73,12 +74,14 @@ async function expectSale({ post, pool, double, resend }, webhook: string) {
       expect((await post(webhook, body, { ...json, ...signStripe(body, secret) })).status).toBe(200)
     const text = 'select product, quantity::int, revoked from public.downloads'
     await expect
-      .poll(async () => (await pool.query(text)).rows, patient)
+      .poll(async () => (await pool.query(text)).rows, { interval: 250 })
       .toEqual([{ product: 'E-book', quantity: 2, revoked }])
   }
   double.completeSession(double.all('checkout.session')[0].id, { email: 'zoë@example.com' })
   await expectDownload(false)
-  await expect.poll(() => resend.emails, patient).toMatchObject([{ to: 'zoë@example.com' }])
+  await expect
+    .poll(() => resend.emails, { interval: 250 })
+    .toMatchObject([{ to: 'zoë@example.com' }])
   double.refund({ paymentIntent: double.all('payment_intent')[0].id })
   await expectDownload(true)
 }

@@ -1,7 +1,8 @@
 /** Events that end the worker that decides them, and a supervisor that starts it again each time. */
 import { expect } from 'vitest'
 import { startDriver, type Driver, type DriverSettings } from './failpoint-process.ts'
-import { createProbe, probe, probeWorkflow, until, type Probe } from './probe.ts'
+import { createProbe, probe, probeWorkflow, type Probe } from './probe.ts'
+import { until } from './until.ts'
 
 /** What a deadly event does, the options of the process that it does it to, and how that ends. */
 export interface Deadly {
@@ -80,19 +81,16 @@ export async function playDeadly({
     await until(
       () => stateOf(bench, 'evt_deadly'),
       (row) => row?.['state'] === (commits ? 'processed' : 'dead'),
-      60_000,
     )
     await until(
       () => bench.rows(`select 1 from orders where state = 'paid'`),
       (rows) => rows.length === (commits ? good + 1 : good),
-      20_000,
     )
     // what came later was never held up by it
     await bench.deliver(probe('pay', { order: 'later' }))
     await until(
       () => bench.rows(`select 1 from orders where order_id = 'later' and state = 'paid'`),
       (rows) => rows.length === 1,
-      20_000,
     )
   } finally {
     await worker.stop()

@@ -90,7 +90,7 @@ export async function createOutboxBench(
       return row?.id ?? ''
     },
     async run() {
-      await bench.hookledger.runOnce({ budgetMs: 15_000, checks: false })
+      await bench.hookledger.runOnce({ budgetMs: 60_000, checks: false })
     },
     async operation(id) {
       const [row] = await bench.rows<OperationRow>(

@@ -18,9 +18,9 @@ import type { FaultAction } from '../../src/dev/testing/fault-plan.ts'
 import { startDriver, type Driver, type DriverSettings } from './failpoint-process.ts'
 import { findViolations, type AskedEffect, type SentDelivery } from './oracle.ts'
 import { actualLicenses, askedEffects, expectedLicenses } from './oracle-license.ts'
-import { until } from './probe.ts'
 import { createShop, shopSecret, type Shop } from './shop.ts'
 import { sent } from './shop-history.ts'
+import { until } from './until.ts'
 
 /** What is sent in a case: licenses with refunds that come first, own SQL, a plain handler, duplicates. */
 export interface Workload {
@@ -112,14 +112,13 @@ async function isDrained(shop: Shop): Promise<boolean> {
 }
 
 /** Works in this process until everything is done, whatever a dead worker left behind. */
-async function takeOver(shop: Shop, withinMs = 30_000): Promise<void> {
+async function takeOver(shop: Shop): Promise<void> {
   await until(
     async () => {
       await shop.work()
       return isDrained(shop)
     },
     (done) => done,
-    withinMs,
   )
 }
 
@@ -160,7 +159,6 @@ export async function playWorkerFaults(
       await until(
         () => isDrained(shop),
         (done) => done,
-        40_000,
       )
       expect(driver.isRunning()).toBe(true)
     }
@@ -172,12 +170,10 @@ export async function playWorkerFaults(
         () =>
           shop.rows(`select 1 from orders where order_id = 'afterwards-0' and state = 'refunded'`),
         (rows) => rows.length === 1,
-        20_000,
       )
       await until(
         () => isDrained(shop),
         (done) => done,
-        20_000,
       )
       await driver.end()
       await expectAllIsWell(
@@ -206,7 +202,7 @@ async function outliveStopped(shop: Shop, driver: Driver, patient: boolean): Pro
     await shop.rows(
       `select pg_terminate_backend(pid) from pg_stat_activity where application_name = 'driver' and datname = current_database()`,
     )
-  await takeOver(shop, patient ? 60_000 : 30_000)
+  await takeOver(shop)
   const before = await shop.rows(`select count(*)::int as n from ledger_decisions where final`)
   driver.signal('SIGCONT')
   await sleep(300)

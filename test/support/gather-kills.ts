@@ -10,8 +10,8 @@ import type { Step } from '../../src/core/failpoints.ts'
 import type { GatherSettings } from '../../src/workflow/gathering.ts'
 import { startScript, type Driver } from './failpoint-process.ts'
 import { createGatherBench, type GatherBench } from './gather-bench.ts'
-import { until } from './probe.ts'
 import { seededRandom } from './seeded-random.ts'
+import { until } from './until.ts'
 
 /** What the driver is told; sent as JSON. */
 export interface GatherDriverSettings {
@@ -130,7 +130,6 @@ export async function playGatherKills(campaign: GatherCampaign): Promise<void> {
     await until(
       () => left(bench),
       (events) => events === 0,
-      360_000,
     )
     await expectAsProvided(bench, provider.plans, `seed ${seed}`)
   } finally {
@@ -153,7 +152,6 @@ async function idle(bench: GatherBench): Promise<null> {
   await until(
     () => left(bench),
     (events) => events === 0,
-    110_000,
   )
   await new Promise((resolve) => setTimeout(resolve, 2000))
   return null

@@ -2,12 +2,12 @@
  * An hour of a shop's traffic that meets an outage, and what comes of it once the outage is over: how long
  * until everything is decided, how long until the provider was gone through, and what was found.
  */
-import { setTimeout as sleep } from 'node:timers/promises'
 import { ledgerDifferences, ledgerOf, truthOf } from './ledger-truth.ts'
 import { expectedFindings, findingsOf, judgeFindings } from './reconcile-oracle.ts'
 import { providerTruth, type ReconcileProof } from './reconcile-proof.ts'
 import { reconcileViolations } from './reconcile-tables.ts'
 import { eventsOf, makeWorld, type Fate, type World } from './reconcile-world.ts'
+import { until } from './until.ts'
 
 /** Orders of the hour; about seven events each. */
 const ordersAnHour = 250
@@ -93,11 +93,7 @@ async function isReconciled({ pool }: ReconcileProof): Promise<boolean> {
 }
 
 async function within(endedAt: number, holds: () => Promise<boolean>): Promise<number> {
-  const deadline = performance.now() + 60_000
-  while (!(await holds())) {
-    if (performance.now() > deadline) throw new Error('the shop did not recover within a minute')
-    await sleep(50)
-  }
+  await until(holds)
   return Math.round(performance.now() - endedAt)
 }
 

@@ -63,7 +63,7 @@ export async function playKills({ seed, steps, orders }: KillCampaign): Promise<
     }
     // what the last of them left behind, and nothing more is killed
     await bench.dispatch(2)
-    await bench.expectQuiet(30_000)
+    await bench.expectQuiet()
     const all = orders * steps.length
     expect(await bench.states(), `seed ${seed}`).toEqual({ sent: 2 * all })
     expectApplied(mail, all, 1)

@@ -15,7 +15,8 @@ import { fulfill, type Decision } from '../../src/workflow/decision.ts'
 import type { Workflow } from '../../src/workflow/workflow.ts'
 import type { AdversarialDestination } from './adversarial-destination.ts'
 import { findOutboxViolations, type OutboxHistory } from './outbox-oracle.ts'
-import { createProbe, probe, probeWorkflow, until, type Probe } from './probe.ts'
+import { createProbe, probe, probeWorkflow, type Probe } from './probe.ts'
+import { until } from './until.ts'
 
 /** A contract under which everything that takes hours takes fractions of a second. */
 export const quickContract: DeclaredContract = {
@@ -108,7 +109,7 @@ export interface OutboxProof {
   /** Stops those. */
   rest(): Promise<void>
   /** Waits until nothing is left to do, stops all dispatchers, and asks the oracle. */
-  expectQuiet(withinMs?: number): Promise<void>
+  expectQuiet(): Promise<void>
   /** How many operations are in each state. */
   states(): Promise<Readonly<Record<string, number>>>
   close(): Promise<void>
@@ -154,8 +155,8 @@ export async function createOutboxProof(
         await bench.another({ workflows, destinations: destinations() }).start()
     },
     rest: () => rest(),
-    expectQuiet: async (withinMs = 60_000) => {
-      await untilQuiet(bench, withinMs)
+    expectQuiet: async () => {
+      await untilQuiet(bench)
       await rest()
       await sleep(50)
       expect(await findOutboxViolations(bench.pool, historyOf(opponents), true)).toEqual([])
@@ -198,7 +199,7 @@ async function workWithoutDispatch(bench: Probe): Promise<void> {
 }
 
 /** Waits until no operation is under way or due, now or later. */
-async function untilQuiet(bench: Probe, withinMs: number): Promise<void> {
+async function untilQuiet(bench: Probe): Promise<void> {
   await until(
     () =>
       bench.rows(
@@ -207,7 +208,6 @@ async function untilQuiet(bench: Probe, withinMs: number): Promise<void> {
          union all select null, 'wake', 0, null from outbox_wakes limit 5`,
       ),
     (rows) => rows.length === 0,
-    withinMs,
   )
 }
 

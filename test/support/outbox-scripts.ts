@@ -113,7 +113,7 @@ export async function playScripts(
   try {
     await bench.pay(orders)
     await bench.dispatch(2)
-    await bench.expectQuiet(60_000)
+    await bench.expectQuiet()
     const rows = await bench.probe.rows<{ what: string; name: string; n: number }>(
       `select 'states' as what, state as name, count(*)::int as n from outbox_operations group by 2
        union all select 'outcomes', coalesce(outcome, 'none'), count(*)::int from outbox_attempts left join outbox_answers using (attempt_id) group by 2

@@ -21,6 +21,7 @@ import { name, orderId, waitFor, type Resolution } from '../../src/workflow/reso
 import type { ApplyInput, DecideInput, Workflow } from '../../src/workflow/workflow.ts'
 import { createHookledgerDatabase } from './hookledger-database.ts'
 import type { TestDatabase } from './test-database.ts'
+import { until } from './until.ts'
 
 /** A body of the probe's events. */
 export interface ProbeBody {
@@ -310,20 +311,4 @@ export async function untilLocked(bench: {
   )
 }
 
-/** Waits until `holds` does, or fails with what it last saw. */
-export async function until<T>(
-  look: () => Promise<T>,
-  holds: (seen: T) => boolean,
-  withinMs = 45_000,
-): Promise<T> {
-  const deadline = performance.now() + withinMs
-  for (;;) {
-    const seen = await look()
-    if (holds(seen)) return seen
-    if (performance.now() > deadline)
-      throw new Error(
-        `waited ${withinMs} ms in vain; last seen: ${JSON.stringify(seen)?.slice(0, 500)}`,
-      )
-    await new Promise((resolve) => setTimeout(resolve, 20))
-  }
-}
+export { until }

@@ -59,7 +59,7 @@ export async function createShop(
     work: async () => {
       let events = 0
       for (;;) {
-        const done = await bench.hookledger.runOnce({ budgetMs: 10_000, checks: false })
+        const done = await bench.hookledger.runOnce({ budgetMs: 60_000, checks: false })
         events += done.events
         if (done.events === 0) return events
       }

@@ -91,7 +91,7 @@ async function deploy(source: Partial<StripeOptions>, options: Partial<Hookledge
   const { warnings } = await parts.register()
   const reconciler = await parts.reconciler({ decides: true })
   const work = async () => {
-    while ((await hookledger.runOnce({ budgetMs: 10_000, checks: false })).events > 0);
+    while ((await hookledger.runOnce({ budgetMs: 60_000, checks: false })).events > 0);
   }
   return {
     warnings,

@@ -22,6 +22,7 @@ import { subscriptionRecords } from './subscription-records.ts'
 import { goneVersion, traceAccess, type ToldEvent } from './subscription-tables.ts'
 import { subscriptionWorkflow } from './subscription-workflow.ts'
 import type { SubscriptionWorld, ToldBody } from './subscription-world.ts'
+import { until } from './until.ts'
 
 /** How a proof differs from the usual. */
 export interface SubscriptionProofOptions {
@@ -80,9 +81,6 @@ export const fastGather: NonNullable<HookledgerOptions['gather']> = {
   maxRetryMs: 100,
   breakerFailures: 1_000_000,
 }
-
-/** How long the machine may take until nothing is left to do, in milliseconds. */
-const quietWithinMs = 60_000
 
 /** Creates the shop. */
 export async function createSubscriptionProof({
@@ -221,17 +219,17 @@ async function live(
 
 /** Waits until nothing is ready, asked for or under way. */
 async function quiet(pool: pg.Pool): Promise<void> {
-  const until = performance.now() + quietWithinMs
-  for (;;) {
-    const { rows } = await pool.query(
-      `select 'ready' as list, to_jsonb(r) as row from inbox_ready r
+  await until(
+    async () =>
+      (
+        await pool.query(
+          `select 'ready' as list, to_jsonb(r) as row from inbox_ready r
        union all select 'delayed', to_jsonb(r) from inbox_delayed r
        union all select 'suspects', to_jsonb(r) from inbox_suspects r
        union all select 'gathers', to_jsonb(r) from inbox_gathers r where waiting
        union all select 'fetches', to_jsonb(r) from fetches r limit 5`,
-    )
-    if (rows.length === 0) return
-    if (performance.now() > until) throw new Error(`work is left: ${JSON.stringify(rows)}`)
-    await sleep(15)
-  }
+        )
+      ).rows,
+    (rows) => rows.length === 0,
+  )
 }

@@ -68,9 +68,9 @@ describe('names in a batch', () => {
     ]
     for (const [id, body] of events) {
       await deliver(hookledger, id, body)
-      if (oneByOne) await hookledger.runOnce({ budgetMs: 5000 })
+      if (oneByOne) await hookledger.runOnce({ budgetMs: 60_000 })
     }
-    await hookledger.runOnce({ budgetMs: 5000 })
+    await hookledger.runOnce({ budgetMs: 60_000 })
     expect(await rows(`select order_id, state from orders`)).toEqual([
       { order_id: 'Y', state: 'paid' },
     ])

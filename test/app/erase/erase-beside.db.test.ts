@@ -141,6 +141,6 @@ test('a request that spells the address in another case ends with its erasure', 
     await store.column(`select finish_erasure('email:Ada@Example.com')`)
     return store.column('select 1 from erasures')
   }
-  await expect.poll(step, { timeout: 60_000 }).toEqual([1])
+  await expect.poll(step).toEqual([1])
   expect(await store.column('select subject from erasure_requests')).toEqual([])
 })

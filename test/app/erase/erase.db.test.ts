@@ -380,12 +380,10 @@ describe('erasing a subject', () => {
     await client.query(`begin; select from orders for update`)
     const erasing = erase()
     await expect
-      .poll(
-        () =>
-          bench.rows(
-            `select from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'`,
-          ),
-        { timeout: 20_000 },
+      .poll(() =>
+        bench.rows(
+          `select from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'`,
+        ),
       )
       .toHaveLength(1)
     await bench.deliver(pay('o2', 'user:4'))
@@ -419,7 +417,6 @@ describe('erasing a subject', () => {
                   `select from pg_locks where relation = 'subject_merges'::regclass and not granted`,
                 )
               ).rows,
-            { timeout: 20_000 },
           )
           .toHaveLength(1)
       }

@@ -39,12 +39,10 @@ test('a pending erasure survives a kill during its search, and another during it
     return () => client.query('commit').finally(() => client.release())
   }
   const sessions = (where) =>
-    expect.poll(
-      () =>
-        bench.rows(
-          `select from pg_stat_activity where datname = current_database() and pid <> pg_backend_pid() and ${where}`,
-        ),
-      { timeout: 60_000 },
+    expect.poll(() =>
+      bench.rows(
+        `select from pg_stat_activity where datname = current_database() and pid <> pg_backend_pid() and ${where}`,
+      ),
     )
   const isErasing = `query like '%finish_erasure%'`
   const isBlocked = `${isErasing} and wait_event = 'relation' and query_start < now() - interval '500 ms'`
@@ -76,4 +74,4 @@ test('a pending erasure survives a kill during its search, and another during it
   expect(await store.column('select 1 from erasures')).toEqual([1])
   expect(await store.holdings('user:other')).toEqual({ tokens: 500 })
   expect(await store.failedChecks()).toEqual([])
-}, 180_000)
+})

@@ -28,7 +28,7 @@ const closed = <T extends { close(): Promise<void> }>(bench: T): T => {
 async function heardBy(hookledger: Hookledger): Promise<string[]> {
   const heard: EntitlementChange[] = []
   const stop = hookledger.onEntitlementsChanged((change) => heard.push(change))
-  for (let round = 0; round < 3; round += 1) await hookledger.runOnce({ budgetMs: 5000 })
+  for (let round = 0; round < 3; round += 1) await hookledger.runOnce({ budgetMs: 60_000 })
   // listeners are told beside the work
   await new Promise((resolve) => setTimeout(resolve, 30))
   stop()

@@ -43,7 +43,7 @@ async function whileLocked<T>(
 }
 
 it.each([1, 3])('serves other subjects while one is locked, with a pool of %i', async (max) => {
-  const app = billingOn({ max }, { statementTimeoutMs: 60_000 })
+  const app = billingOn({ max })
   const [locked, other] = [`locked${max}`, `other${max}`]
   await Promise.all([app.grant(locked), app.grant(other)])
   const { waiting } = await whileLocked(app, locked, async () => {

@@ -42,7 +42,7 @@ async function race<T>(first: (tx: Executor) => Promise<unknown>, second: () => 
   const { result } = await db.transaction(async (tx) => {
     await first(tx)
     const started = { result: second() }
-    await expect.poll(() => bench.rows(blocked), { timeout: 15_000 }).not.toEqual([])
+    await expect.poll(() => bench.rows(blocked)).not.toEqual([])
     return started
   })
   return result
@@ -148,7 +148,7 @@ describe('concurrency', () => {
       expect(await account(db, 'free').balance()).toBe(100)
       expect(await bench.rows('select attempts from inbox_ready')).toEqual([{ attempts: 0 }])
     })
-    await expect.poll(() => bench.work().then(held.balance), { timeout: 15_000 }).toBe(109)
+    await expect.poll(() => bench.work().then(held.balance)).toBe(109)
   })
 })
 

@@ -176,7 +176,7 @@ it.each([
     await shop.store
       .column(`update workflow_versions set seen_at = seen_at - interval '${minutes} minutes',
       last_registered_at = last_registered_at - interval '${minutes} minutes'`)
-    await old.runOnce({ budgetMs: 5000, checks: false })
+    await old.runOnce({ budgetMs: 60_000, checks: false })
     const made = shop.store.subscribe('solo', { more: [{ price: 'price_events' }] })
     await shop.store.link(String(made.customer), 'ada')
     await shop.store.receive(shop.store.take())

@@ -410,7 +410,7 @@ it('keeps a rule for a week, with a finding, while only the app has its product'
       (column) => `${column} = ${column} - interval '${time}'`,
     )
     await store.column(`update workflow_versions set ${moved.join(', ')}`)
-    await old.runOnce({ budgetMs: 5000, checks: false })
+    await old.runOnce({ budgetMs: 60_000, checks: false })
   }
   await wait('20 minutes')
   await spend(400)

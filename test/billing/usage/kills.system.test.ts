@@ -29,7 +29,7 @@ test('a process that dies around any request bills its usage once', async () => 
       first_attempt_at = first_attempt_at - interval '11 minutes' where state = 'sending'`)
     expect(await shop.report(17, { subject, key: 'job' })).toMatchObject({ replayed: true })
     const cancel = () => shop.billing.cancel({ subject, key: `cancel-${subject}`, when: 'now' })
-    await expect.poll(cancel, { timeout: 60_000 }).toMatchObject({ status: 'done' })
+    await expect.poll(cancel).toMatchObject({ status: 'done' })
     expect([step, shop.invoiced(customer)]).toEqual([step, 17])
     await shop.store.deliver()
   }

@@ -105,48 +105,44 @@ class History {
 
 const seeds = Array.from({ length: sized({ small: 1, full: 20 }) }, (_, n) => n + 1)
 
-test.each(seeds)(
-  'the invoiced units equal the committed billable ones (seed %i)',
-  async (seed) => {
-    const shop = await open()
-    shop.stripe.configure({ draftHour: true })
-    const history = new History(shop, seed)
-    const { teams, random } = history
-    for (const name of ['ada', 'bob', 'eve']) {
-      const customer = shop.stripe.createCustomer().id
-      teams.push({ names: [name], customer, keys: new Set(), plan: null, billable: 0 })
-      await history.toggle(teams.at(-1)!)
-    }
-    const steps = {
-      toggle: (team: Team) => history.toggle(team),
-      change: (team: Team) => history.change(team),
-      merge: (team: Team) => history.merge(team),
-      renew: () => history.wait(800 * hour),
-      wait: () => history.wait(random() * 3 * hour),
-    }
-    const names = Object.keys(steps) as (keyof typeof steps)[]
-    const rounds = [...names, ...names, ...names].map((name) => ({ name, rank: random() }))
-    for (const { name } of rounds.sort((one, other) => one.rank - other.rank)) {
-      const team = history.pick(teams)
-      const reporting = teams.filter((each) => name !== 'toggle' || each !== team)
-      await Promise.all([
-        steps[name](team),
-        shop.work(),
-        ...Array.from({ length: 8 }, () => history.report(history.pick(reporting))),
-      ])
-      await history.finalizeDrafts()
-    }
-    for (const team of teams) if (team.plan !== null) await history.toggle(team)
+test.each(seeds)('the invoiced units equal the committed billable ones (seed %i)', async (seed) => {
+  const shop = await open()
+  shop.stripe.configure({ draftHour: true })
+  const history = new History(shop, seed)
+  const { teams, random } = history
+  for (const name of ['ada', 'bob', 'eve']) {
+    const customer = shop.stripe.createCustomer().id
+    teams.push({ names: [name], customer, keys: new Set(), plan: null, billable: 0 })
+    await history.toggle(teams.at(-1)!)
+  }
+  const steps = {
+    toggle: (team: Team) => history.toggle(team),
+    change: (team: Team) => history.change(team),
+    merge: (team: Team) => history.merge(team),
+    renew: () => history.wait(800 * hour),
+    wait: () => history.wait(random() * 3 * hour),
+  }
+  const names = Object.keys(steps) as (keyof typeof steps)[]
+  const rounds = [...names, ...names, ...names].map((name) => ({ name, rank: random() }))
+  for (const { name } of rounds.sort((one, other) => one.rank - other.rank)) {
+    const team = history.pick(teams)
+    const reporting = teams.filter((each) => name !== 'toggle' || each !== team)
+    await Promise.all([
+      steps[name](team),
+      shop.work(),
+      ...Array.from({ length: 8 }, () => history.report(history.pick(reporting))),
+    ])
     await history.finalizeDrafts()
+  }
+  for (const team of teams) if (team.plan !== null) await history.toggle(team)
+  await history.finalizeDrafts()
 
-    expect(teams.map(({ customer }) => shop.invoiced(customer))).toEqual(
-      teams.map(({ billable }) => billable),
-    )
-    expect(Math.max(...teams.map(({ billable }) => billable))).toBeGreaterThan(0)
-    await shop.store.deliver()
-    await shop.skip(3 * hour)
-    expect(await shop.reconciled()).toEqual([])
-    expect(await shop.store.failedChecks()).toEqual([])
-  },
-  180_000,
-)
+  expect(teams.map(({ customer }) => shop.invoiced(customer))).toEqual(
+    teams.map(({ billable }) => billable),
+  )
+  expect(Math.max(...teams.map(({ billable }) => billable))).toBeGreaterThan(0)
+  await shop.store.deliver()
+  await shop.skip(3 * hour)
+  expect(await shop.reconciled()).toEqual([])
+  expect(await shop.store.failedChecks()).toEqual([])
+})

@@ -1,5 +1,5 @@
 // @module-tag slow
-import { describe, expect, test, vi, onTestFinished } from 'vitest'
+import { describe, expect, test, onTestFinished } from 'vitest'
 import { meterProblems, sendingProblems } from '../../../src/billing/calls/check-meters.ts'
 import { usageSealer } from '../../../src/billing/calls/usage-sending.ts'
 import { syncBilling } from '../../../src/billing/import/sync.ts'
@@ -54,10 +54,10 @@ describe('batches', () => {
     await shop.report(7, { tx })
     await shop.skip(hour)
     await shop.store.hookledger.start()
-    await vi.waitFor(() => expect(shop.sent()).toEqual([5]), 30_000)
+    await expect.poll(() => shop.sent()).toEqual([5])
     await tx.query('commit').finally(() => tx.release())
     await shop.skip(hour)
-    await vi.waitFor(() => expect(shop.sent()).toEqual([5, 7]), 30_000)
+    await expect.poll(() => shop.sent()).toEqual([5, 7])
   })
 
   test('a configuration without meters has no step for them', async () => {

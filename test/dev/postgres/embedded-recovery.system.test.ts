@@ -240,7 +240,7 @@ describe('the server and its parent', () => {
     const driver = await driverWithRow()
     const { pid } = await driver.report
     driver.child.stdin?.write('exit\n')
-    await expect.poll(() => isRunning(pid), { timeout: 20_000 }).toBe(false)
+    await expect.poll(() => isRunning(pid)).toBe(false)
     await expectRow(await start())
   })
 })

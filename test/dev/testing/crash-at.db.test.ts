@@ -102,7 +102,7 @@ async function recover(): Promise<void> {
         await next.runOnce({ budgetMs: 500 })
         return count(`hookledger.outbox where state = 'sent'`)
       },
-      { timeout: 15_000, interval: 100 },
+      { interval: 100 },
     )
     .toBe(1)
   await next.stop()
@@ -120,7 +120,7 @@ describe('a worker that crashes', () => {
     const door = start()
     await door.ingest(sold)
     await door.stop()
-    await crashAt(step, () => start().runOnce({ budgetMs: 5000 }))
+    await crashAt(step, () => start().runOnce({ budgetMs: 60_000 }))
     // W7 comes after the commit, and W6 sends it: the server may still do it
     if (step < 'W6') expect(await count('given')).toBe(0)
     await recover()
@@ -133,7 +133,7 @@ describe('a worker that crashes', () => {
       const door = start()
       await door.ingest(sold)
       await door.stop()
-      await crashAt(step, () => start().runOnce({ budgetMs: 5000 }))
+      await crashAt(step, () => start().runOnce({ budgetMs: 60_000 }))
       expect(await count(`hookledger.outbox where state = 'sent'`)).toBe(0)
       await recover()
       await expectOnce()
@@ -200,10 +200,10 @@ describe('a crash', () => {
     const other = start()
     await other.ingest(sold)
     const held = await rows.connect()
-    await crashAt('W3', () => start().runOnce({ budgetMs: 5000 }))
+    await crashAt('W3', () => start().runOnce({ budgetMs: 60_000 }))
     expect((await held.query('select 1 as one')).rows).toEqual([{ one: 1 }])
     held.release()
-    await other.runOnce({ budgetMs: 5000 })
+    await other.runOnce({ budgetMs: 60_000 })
     expect(await count('given')).toBe(1)
     await other.stop()
   })
@@ -216,7 +216,7 @@ describe('a crash', () => {
     await door.stop()
     await crashAt('W3', () => {
       const dying = start()
-      dead = dying.runOnce({ budgetMs: 5000 }).then(() => dying.runOnce({ budgetMs: 5000 }))
+      dead = dying.runOnce({ budgetMs: 60_000 }).then(() => dying.runOnce({ budgetMs: 60_000 }))
       const after = new pg.Client({ connectionString: database.url })
       after.on('error', () => {})
       // as a loop beside it would: it goes on trying

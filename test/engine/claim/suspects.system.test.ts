@@ -4,7 +4,8 @@ import { adoptDeadBatches } from '../../../src/engine/upkeep/crashed-batches.ts'
 import { partsOf } from '../../../src/hookledger.ts'
 import { playDeadly } from '../../support/deadly-events.ts'
 import { startDriver } from '../../support/failpoint-process.ts'
-import { createProbe, probe, probeWorkflow, until, workOff } from '../../support/probe.ts'
+import { createProbe, probe, probeWorkflow, workOff } from '../../support/probe.ts'
+import { until } from '../../support/until.ts'
 
 it('an event that exits the process is dead after three lone starts, and all others flow', async () => {
   await playDeadly({ deadly: 'exit', nodeOptions: [], ending: '3' })

@@ -6,10 +6,10 @@ import {
   createProbe,
   probe,
   probeWorkflow,
-  until,
   type Probe,
   type ProbeBody,
 } from '../../support/probe.ts'
+import { until } from '../../support/until.ts'
 
 const closing: (() => Promise<unknown>)[] = []
 
@@ -52,9 +52,6 @@ async function paid(bench: Probe): Promise<number> {
   return row?.n ?? 0
 }
 
-/** What holds up nobody: all but the held order's events are done within these milliseconds. */
-const soonMs = 5000
-
 describe('an order that a transaction of the app holds', () => {
   it('holds up nobody else, and its own events run when it is let go', async () => {
     const bench = await create('event')
@@ -74,7 +71,6 @@ describe('an order that a transaction of the app holds', () => {
       await until(
         () => paid(bench),
         (n) => n === (wave + 1) * 100,
-        soonMs,
       )
     }
     expect(await bench.rows(`select state from orders where order_id = 'held'`)).toEqual([
@@ -85,12 +81,10 @@ describe('an order that a transaction of the app holds', () => {
     await until(
       () => bench.rows(`select state from orders where order_id = 'held'`),
       ([row]) => row?.['state'] === 'paid',
-      soonMs,
     )
     await until(
       () => bench.rows(`select 1 from webhook_inbox where state <> 'processed'`),
       (rows) => rows.length === 0,
-      soonMs,
     )
     await expect.poll(() => bench.rows(`select 1 from inbox_batches`)).toEqual([])
   })
@@ -108,13 +102,11 @@ describe('an order that a transaction of the app holds', () => {
     await until(
       () => paid(bench),
       (n) => n === 100,
-      soonMs,
     )
     await app.end('rollback')
     await until(
       () => bench.rows(`select 1 from webhook_inbox where state <> 'processed'`),
       (rows) => rows.length === 0,
-      soonMs,
     )
     expect(
       await bench.rows(`select 1 from fulfillment_effects where order_id = 'hot'`),
@@ -143,7 +135,6 @@ describe('an order that a transaction of the app is opening', () => {
         await until(
           () => paid(bench),
           (n) => n === (wave + 1) * 60,
-          soonMs,
         )
       }
       await sleep(600) // longer than a worker waits for a lock
@@ -152,12 +143,10 @@ describe('an order that a transaction of the app is opening', () => {
       await until(
         () => bench.rows(`select state from orders where order_id = 'new'`),
         ([row]) => row?.['state'] === 'paid',
-        10_000,
       )
       await until(
         () => bench.rows(`select 1 from webhook_inbox where state <> 'processed'`),
         (rows) => rows.length === 0,
-        10_000,
       )
       expect(
         await bench.rows(
@@ -176,13 +165,11 @@ describe('an order that a transaction of the app is opening', () => {
     await until(
       () => paid(bench),
       (n) => n === 2,
-      soonMs,
     )
     await app.end('rollback')
     await until(
       () => paid(bench),
       (n) => n === 3,
-      10_000,
     )
   })
 

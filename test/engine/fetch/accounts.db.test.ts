@@ -5,7 +5,8 @@ import type { GatherContext } from '../../../src/engine/fetch/context.ts'
 import { leaseFetches } from '../../../src/engine/fetch/lease.ts'
 import { away, Refusal } from '../../support/asked-provider.ts'
 import { createGatherBench, type GatherBench } from '../../support/gather-bench.ts'
-import { until, type ProbeBody } from '../../support/probe.ts'
+import { type ProbeBody } from '../../support/probe.ts'
+import { until } from '../../support/until.ts'
 
 let bench: GatherBench
 let ctx: GatherContext

@@ -1,7 +1,8 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import { status } from '../../../src/operator/status/status.ts'
 import { createGatherBench, type GatherBench } from '../../support/gather-bench.ts'
-import { probeWorkflow, until } from '../../support/probe.ts'
+import { probeWorkflow } from '../../support/probe.ts'
+import { until } from '../../support/until.ts'
 
 let bench: GatherBench
 beforeAll(async () => {
@@ -57,7 +58,7 @@ describe('runOnce', () => {
   it('decides, asks and decides from the answers, until nothing more is due', async () => {
     bench.provider.plans.set('p1', { status: 'active' })
     await bench.deliver(bench.look('p1'))
-    expect(await bench.hookledger.runOnce({ budgetMs: 5000 })).toMatchObject({ idle: true })
+    expect(await bench.hookledger.runOnce({ budgetMs: 60_000 })).toMatchObject({ idle: true })
     expect(await bench.order('o_p1')).toMatchObject({ state: 'active' })
   })
 
@@ -68,7 +69,7 @@ describe('runOnce', () => {
     await bench.rows(`insert into fetch_budgets (budget, tokens) values ('source:probe', 0)`)
     expect(await slow.runOnce({ budgetMs: 300 })).toMatchObject({ events: 0, idle: false })
     expect(bench.provider.seen).toEqual([])
-    expect(await slow.runOnce({ budgetMs: 5000 })).toMatchObject({ events: 1, idle: true })
+    expect(await slow.runOnce({ budgetMs: 60_000 })).toMatchObject({ events: 1, idle: true })
   })
 
   it('waits for no provider that is away: what can be done is done', async () => {

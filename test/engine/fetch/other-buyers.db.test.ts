@@ -44,7 +44,7 @@ it.each([
   ['hangs', 'app', () => new Promise(() => {})],
 ])('does not take a creates that %s for an outage', async (_, origin, waits) => {
   const creates = ({ metadata }) => (metadata.waits ? waits() : true)
-  const callMs = _ === 'hangs' ? 2000 : 10_000
+  const callMs = _ === 'hangs' ? 2000 : undefined
   const shop = await openShop({ creates }, { gather: { ...gather, callMs } })
   shop.buy()
   await shop.deliver()

@@ -14,7 +14,8 @@ import { reportOverdue } from '../../../src/engine/fetch/overdue.ts'
 import { settleFetches } from '../../../src/engine/fetch/settle.ts'
 import { away, Refusal } from '../../support/asked-provider.ts'
 import { createGatherBench, type GatherBench } from '../../support/gather-bench.ts'
-import { until, untilLocked } from '../../support/probe.ts'
+import { untilLocked } from '../../support/probe.ts'
+import { until } from '../../support/until.ts'
 
 let bench: GatherBench
 let ctx: GatherContext

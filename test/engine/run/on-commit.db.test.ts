@@ -4,14 +4,8 @@ import { partsOf } from '../../../src/hookledger.ts'
 import { onTransactionEnd } from '../../../src/postgres/connection/guarded-client.ts'
 import { blockedNote, DecideAgain, NotYet } from '../../../src/workflow/built-in.ts'
 import { flaggedFinding } from '../../../src/workflow/finding-kinds.ts'
-import {
-  clearHooks,
-  createProbe,
-  probe,
-  probeWorkflow,
-  until,
-  workOff,
-} from '../../support/probe.ts'
+import { clearHooks, createProbe, probe, probeWorkflow, workOff } from '../../support/probe.ts'
+import { until } from '../../support/until.ts'
 
 const hooks = {}
 let run
@@ -56,7 +50,7 @@ describe('onCommit', () => {
       onCommit(async () => calls.push((await marks()).includes(order?.id ?? 'plain')))
     }
     await bench.deliver(probe('plain'), probe('pay', { order: '1' }))
-    await bench.hookledger.runOnce({ budgetMs: 20_000, checks: false })
+    await bench.hookledger.runOnce({ budgetMs: 60_000, checks: false })
     expect(calls).toEqual([true, true])
   })
 
@@ -230,7 +224,7 @@ describe('what built-in workflows can answer', () => {
     }
     run = ({ db }) => mark(db, 'plain')
     await bench.deliver(probe('pay', { order: '1' }), probe('plain'))
-    const result = await bench.hookledger.runOnce({ budgetMs: 20_000, checks: false })
+    const result = await bench.hookledger.runOnce({ budgetMs: 60_000, checks: false })
     expect(result).toMatchObject({ events: 1, failures: ['the query is broken'] })
     expect(await marks()).toEqual(['plain'])
     expect(await delayed()).toEqual([{ attempts: 0, last_error: 'the query is broken' }])

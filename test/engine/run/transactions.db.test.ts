@@ -1,10 +1,11 @@
-import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest'
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import { handle, PermanentError } from 'hookledger'
 import { runBatch } from '../../../src/engine/recover-batch.ts'
 import { partsOf } from '../../../src/hookledger.ts'
 import { defer } from '../../../src/workflow/decision.ts'
 import type { UserExecutor } from '../../../src/workflow/workflow.ts'
 import { createProbe, probe, probeWorkflow, workOff, type Probe } from '../../support/probe.ts'
+import { until } from '../../support/until.ts'
 
 let bench: Probe
 let runs: string[]
@@ -20,7 +21,6 @@ const limits = {
   firstRetryMs: 600_000,
   workBatchMs: 600_000,
   lockTimeoutMs: 30_000,
-  statementTimeoutMs: 30_000,
 }
 
 beforeAll(async () => {
@@ -95,7 +95,7 @@ it('fails only one event of a deadlock', async () => {
     if (id === 'c') return
     await db.query('select pg_advisory_xact_lock($1)', [id === 'a' ? 1 : 2])
     holders++
-    await vi.waitUntil(() => holders === 2, 8000)
+    await until(() => holders === 2)
     await db.query('select pg_advisory_xact_lock($1)', [id === 'a' ? 2 : 1])
   }
   await bench.deliver(...['a', 'b', 'c'].map((id) => probe('plain', { id })))
@@ -166,7 +166,7 @@ it('runs other orders while a function is blocked, and its own order in sequence
   let unblock = () => {}
   const blocked = new Promise<void>((resolve) => (unblock = resolve))
   afterWrite = (id) => (id === 'a1' ? blocked : undefined)
-  const worker = bench.another({ limits: { ...limits, watchdogMs: 60_000 } })
+  const worker = bench.another({ limits })
   await worker.start()
   await bench.deliver(probe('note', { id: 'a1', order: 'a' }))
   await expect.poll(() => runs).toEqual(['a1'])

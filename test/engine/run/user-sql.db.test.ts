@@ -233,12 +233,12 @@ describe("an effect's apply", () => {
       bench.another({ limits: { workBatch: 1, firstRetryMs: 600_000 } }),
     )
     // A worker that starts late or finds both events claimed returns without one, and the other would wait alone.
-    for (const worker of [first, second]) await worker.runOnce({ budgetMs: 5000 })
+    for (const worker of [first, second]) await worker.runOnce({ budgetMs: 60_000 })
     await bench.deliver(probe('pay', { order: 'there' }))
-    const running = first.runOnce({ budgetMs: 5000 })
+    const running = first.runOnce({ budgetMs: 60_000 })
     await expect.poll(() => waiting).toBe(1)
     await bench.deliver(probe('pay', { order: 'back' }))
-    await Promise.all([running, second.runOnce({ budgetMs: 5000 })])
+    await Promise.all([running, second.runOnce({ budgetMs: 60_000 })])
     expect(await bench.rows(`select last_error from webhook_inbox`)).toContainEqual({
       last_error: expect.stringMatching(/SQLSTATE (55P03|40P01)/) as unknown,
     })

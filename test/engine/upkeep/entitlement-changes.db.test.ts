@@ -10,9 +10,10 @@ import { takeChanges } from '../../../src/ledger/tell-changes.ts'
 import { partsOf } from '../../../src/hookledger.ts'
 import type { Database, Executor, Statement } from '../../../src/postgres/executor.ts'
 import { appTransaction } from '../../support/app-transaction.ts'
-import { createProbe, probe, until, type Probe } from '../../support/probe.ts'
+import { createProbe, probe, type Probe } from '../../support/probe.ts'
 import { scripted } from '../../support/scripted-destination.ts'
 import { subjectWorkflow } from '../../support/subject-workflow.ts'
+import { until } from '../../support/until.ts'
 
 const crm = scripted()
 let bench: Probe
@@ -123,7 +124,7 @@ describe('entitlementChanges: { to }', () => {
       crm.reset()
       await bench.rows(`select setval('entitlement_changes_change_id_seq', 5000)`)
       await set(order, subject)
-      await bench.hookledger.runOnce({ budgetMs: 5000 })
+      await bench.hookledger.runOnce({ budgetMs: 60_000 })
       return crm.arrived.map(({ key }) => key)
     }
     const [lost, later] = [await told('a', 'alice'), await told('b', 'bob')]
@@ -232,12 +233,10 @@ describe('the end of an entitlement by its date', () => {
       await until(
         async () => heard,
         (seen) => seen.includes('expiry'),
-        5000,
       )
       await until(
         async () => told(),
         (seen) => seen.some(({ because }) => because === 'expiry'),
-        5000,
       )
     } finally {
       await watcher.stop()
@@ -368,13 +367,13 @@ describe('onEntitlementsChanged', () => {
   it('is called after the commit of what events, grants, merges and the clock change', async () => {
     const heard = await heardOf(quiet, async () => {
       await set('o1', 'org:1')
-      await quiet.runOnce({ budgetMs: 5000 })
+      await quiet.runOnce({ budgetMs: 60_000 })
       await transaction(async (tx) => {
         await quiet.grant(tx, { id: 'g1', subject: 'user:1', entitlements: ['pro'], ...by })
         await quiet.mergeSubjects(tx, { from: 'user:1', into: 'user:2', ...by })
       })
       await past(await endIn('o1', 20))
-      await quiet.runOnce({ budgetMs: 5000 })
+      await quiet.runOnce({ budgetMs: 60_000 })
     })
     expect(heard).toEqual([
       'org:1 o1 event',
@@ -388,10 +387,10 @@ describe('onEntitlementsChanged', () => {
 
   it('names the subject that it is now, whatever the ledger calls it', async () => {
     await transaction((tx) => quiet.mergeSubjects(tx, { from: 'user:1', into: 'user:2', ...by }))
-    await quiet.runOnce({ budgetMs: 5000 })
+    await quiet.runOnce({ budgetMs: 60_000 })
     const heard = await heardOf(quiet, async () => {
       await set('o1', 'user:1')
-      await quiet.runOnce({ budgetMs: 5000 })
+      await quiet.runOnce({ budgetMs: 60_000 })
     })
     expect(heard).toEqual(['user:2 o1 event'])
   })
@@ -405,7 +404,7 @@ describe('onEntitlementsChanged', () => {
       },
     })
     await set('o1', 'org:1')
-    expect(await listening.runOnce({ budgetMs: 5000 })).toMatchObject({ events: 1 })
+    expect(await listening.runOnce({ budgetMs: 60_000 })).toMatchObject({ events: 1 })
     await until(
       async () => heard,
       (seen) => seen.length === 1,

@@ -1,5 +1,4 @@
 /** Small things that tests of infrastructure share: waiting, adding lives up, and what acknowledged events a cluster lacks. */
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { SimulationResult } from '../../../src/dev/demo/simulation/simulation-report.ts'
 import { isSuccess } from '../../../src/simulators/stripe/state/provider-log.ts'
 import type { Cluster } from './cluster.ts'
@@ -14,20 +13,6 @@ export function together(...lives: readonly SimulationResult[]): SimulationResul
     outcomes: new Map(lives.flatMap(({ outcomes }) => [...outcomes])),
     accounts: lives.flatMap(({ accounts }) => accounts),
     organizations: lives.flatMap(({ organizations }) => organizations),
-  }
-}
-
-/** Asks until the answer is right, or for as long as that; resolves with the last answer. */
-export async function until<T>(
-  ask: () => Promise<T>,
-  holds: (value: T) => boolean,
-  withinMs = 90_000,
-): Promise<T> {
-  const end = performance.now() + withinMs
-  for (;;) {
-    const value = await ask()
-    if (holds(value) || performance.now() > end) return value
-    await sleep(250)
   }
 }
 

@@ -52,7 +52,7 @@ it('fulfills each sale once if a worker is killed at any of its steps', async ()
       await shop.work()
       return shop.column(`select event_type from webhook_inbox where state = 'pending'`)
     }
-    await expect.poll(pending, { timeout: 60_000 }).toEqual([])
+    await expect.poll(pending).toEqual([])
   }
   const kept = (sale) =>
     intentsOf(sale).reduce(

@@ -73,4 +73,4 @@ it('makes one order of each paid invoice', async () => {
     ),
   ).toEqual([String(kept)])
   expect(await shop.rows('select kind from findings')).toEqual([])
-}, 120_000)
+})

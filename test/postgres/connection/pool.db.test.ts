@@ -8,6 +8,7 @@ import type { Database } from '../../../src/postgres/executor.ts'
 import { createCommitProxy, type CommitProxy } from '../../../src/dev/drill/proxy/commit-proxy.ts'
 import { startPostgresForCrashTest } from '../../support/crash-postgres.ts'
 import { createTestDatabase, type TestDatabase } from '../../support/test-database.ts'
+import { until } from '../../support/until.ts'
 
 let database: TestDatabase
 let admin: pg.Pool
@@ -152,7 +153,7 @@ describe('query', () => {
     await admin.query(
       `select pg_terminate_backend(pid) from pg_stat_activity where datname = current_database() and state = 'idle' and pid <> pg_backend_pid()`,
     )
-    for (let tries = 0; tries < 100 && pool.totalCount > 0; tries++) await sleep(20)
+    await until(() => pool.totalCount === 0)
     expect(await databases[0]?.query({ text: 'select 1 as one' })).toEqual([{ one: 1 }])
   })
 })

@@ -58,7 +58,6 @@ describe('a pass as the worker', () => {
                 `select how, state from reconciliation_runs where actor like 'reconciler:%' order by started_at limit 1`,
               )
             ).rows,
-          { timeout: 10_000 },
         )
         .toEqual([{ how: 'deep', state: 'complete' }])
     } finally {

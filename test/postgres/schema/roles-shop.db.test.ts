@@ -1,6 +1,5 @@
 // @module-tag slow
 /** The demo shop with its receiver and its worker as separate log-ins, each with its own rights only. */
-import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { createHookledger, type Hookledger } from 'hookledger'
 import { setupCredits } from '../../../examples/shop/credit-entries.ts'
@@ -27,6 +26,7 @@ import {
 } from '../../../src/simulators/stripe/builders/stripe-events.ts'
 import { shopOptions, shopSecret } from '../../support/shop.ts'
 import { createRoleBench, refusal, type RoleBench } from './role-logins.ts'
+import { until } from '../../support/until.ts'
 
 let bench: RoleBench
 let receiver: Hookledger
@@ -75,7 +75,7 @@ async function deliver(bytes: string, secret: string = shopSecret): Promise<numb
 }
 
 async function work(): Promise<void> {
-  while ((await worker.runOnce({ budgetMs: 10_000 })).events > 0);
+  while ((await worker.runOnce({ budgetMs: 60_000 })).events > 0);
 }
 
 async function rows<R extends object>(text: string): Promise<R[]> {
@@ -177,13 +177,13 @@ describe('the shop with separate roles', () => {
       insert into inbox_delayed (event_key, received_on, attempts, due_at, last_error) select event_key, received_on, 1, now(), 'made to wait' from gone`)
     await worker.start({ loops: 2 })
     try {
-      for (let tries = 0; tries < 400; tries++) {
-        const [left] = await rows<{ left: number }>(
-          `select ((select count(*) from inbox_ready) + (select count(*) from inbox_batches) + (select count(*) from inbox_deferred where not overdue) + (select count(*) from inbox_delayed))::int as left`,
-        )
-        if (left?.left === 0) break
-        await sleep(50)
-      }
+      await until(
+        () =>
+          rows<{ left: number }>(
+            `select ((select count(*) from inbox_ready) + (select count(*) from inbox_batches) + (select count(*) from inbox_deferred where not overdue) + (select count(*) from inbox_delayed))::int as left`,
+          ),
+        ([{ left }]) => left === 0,
+      )
       expect(await rows('select 1 from inbox_delayed')).toEqual([])
       expect(await rows('select 1 from inbox_batches')).toEqual([])
       expect(

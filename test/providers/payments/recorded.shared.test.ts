@@ -95,12 +95,10 @@ async function startApp() {
       expect(await Promise.all([post(), post()])).toEqual([200, 200])
     }
     await expect
-      .poll(
-        () =>
-          rows(
-            `select event_type, last_error from hookledger.webhook_inbox where state in ('pending', 'dead')`,
-          ),
-        { timeout: 60_000 },
+      .poll(() =>
+        rows(
+          `select event_type, last_error from hookledger.webhook_inbox where state in ('pending', 'dead')`,
+        ),
       )
       .toEqual([])
   }

@@ -101,7 +101,7 @@ describe('a finding that can be ended in several ways', () => {
     const report = await bench.repairs.apply(id, by, { choice: 'refund' })
     expect(report).toMatchObject({ outcome: 'applied', finding: 'waiting' })
     expect(await bench.finding(id)).toMatchObject({ state: 'repairing', verified: 0 })
-    await bench.hookledger.runOnce({ budgetMs: 5000, checks: false })
+    await bench.hookledger.runOnce({ budgetMs: 60_000, checks: false })
     expect(bench.sent).toContainEqual({ refund: second, amount: '4900' })
     await bench.repairs.automatic([])
     expect(await bench.finding(id)).toMatchObject({ state: 'repairing', verified: 0 })

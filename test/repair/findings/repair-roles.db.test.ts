@@ -31,7 +31,7 @@ beforeAll(async () => {
     rawBody: body,
   })
   await receiver.stop()
-  while ((await worker.runOnce({ budgetMs: 10_000, checks: false })).events > 0);
+  while ((await worker.runOnce({ budgetMs: 60_000, checks: false })).events > 0);
   provider.refund(payment)
   const { rows } = await bench.admin.query<{ id: string }>(
     `insert into findings (finding_id, kind, class, severity, owner, order_id, evidence, due_at, source_id, reference)

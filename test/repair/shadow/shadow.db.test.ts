@@ -299,7 +299,7 @@ describe('the end of a shadow', () => {
     const after = live()
     await partsOf(after).register()
     await pay('1001', 'ada@example.com')
-    await after.runOnce({ budgetMs: 10_000 })
+    await after.runOnce({ budgetMs: 60_000 })
     expect(await after.entitlements(ada)).toHaveLength(1)
     expect(await shop.rows(`select destination from outbox_operations`)).toEqual([
       { destination: 'email' },

@@ -255,7 +255,7 @@ class DrawnShop extends Shop {
   async reconcile() {
     // The worker's own run may be under way.
     const isComplete = async () => (await this.hookledger.reconcile()).complete
-    await expect.poll(isComplete, { timeout: 120_000 }).toBe(true)
+    await expect.poll(isComplete).toBe(true)
     if (this.isStarted) await this.idle()
   }
 }

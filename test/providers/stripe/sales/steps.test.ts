@@ -68,5 +68,4 @@ it.each(Array.from({ length: Number(process.env['HOOKLEDGER_LIVES'] ?? 6) }, (_,
       await served.close()
     }
   },
-  60_000,
 )
