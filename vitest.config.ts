@@ -62,6 +62,7 @@ export default defineConfig({
       'test/support/lengthen-deadlines.ts',
       'test/support/reset.ts',
       'test/support/warnings.ts',
+      'test/support/freeze.ts',
     ],
     experimental: { fsModuleCache: true, fsModuleCachePath: local('.build/cache') },
     // Timeouts only end a test that hangs. They are no measure of speed.
