@@ -2,6 +2,7 @@
 import { invalid } from '../core/config-problem.ts'
 import type { Limits } from '../core/limits.ts'
 import { checkAction } from '../core/unknown-options.ts'
+import { warnOnce } from '../core/warn-once.ts'
 import { fewestDays, pruneIds } from '../inbox/inline-table.ts'
 import { createRequestReceiver, type ReceiveOptions } from '../inbox/receive-request.ts'
 import type { IngestOutcome } from '../inbox/receiver.ts'
@@ -11,7 +12,13 @@ import { processWide } from '../runtime/process-wide.ts'
 import { within, withTimeout } from '../runtime/timeout.ts'
 import { isWorkerd } from '../runtime/workerd.ts'
 import { applyDelivery, failed, ingestDelivery } from './delivery.ts'
-import { checkOptions, openInline, type InlineOptions, type InlineParts } from './options.ts'
+import {
+  checkOptions,
+  openInline,
+  unreachableInline,
+  type InlineOptions,
+  type InlineParts,
+} from './options.ts'
 import { reporterOf } from './reporter.ts'
 import type { Call, InlineResult } from './run-event.ts'
 
@@ -40,6 +47,7 @@ export const optionsOfInline: WeakMap<object, InlineOptions> = processWide(
 /** Runs each event's handler once, inside the webhook's request. It needs one table and no worker. */
 export function createInline(options: InlineOptions): Inline {
   const { limits } = checkOptions(options)
+  for (const message of unreachableInline(options)) warnOnce(message)
   const reporter = reporterOf(options)
   const onIdle: (() => void)[] = []
   let opened: InlineParts | undefined

@@ -22,6 +22,7 @@ import {
   type ConfiguredSource,
   type SourceLookup,
 } from '../providers/known-source.ts'
+import { unreachableHandlers } from '../providers/unreachable-handlers.ts'
 import { inSlot } from '../runtime/slots.ts'
 import { userFunctionsOf, type UserFunctions } from '../runtime/user-functions.ts'
 import type { Environment } from '../workflow/event.ts'
@@ -100,6 +101,12 @@ export function checkOptions(options: InlineOptions): Settings {
     limits: resolveLimits(limits),
     registry: createRegistry([], handlers),
   }
+}
+
+/** A source that lacks its secrets, as in a build, is not judged. */
+export function unreachableInline({ handlers, sources }: InlineOptions): string[] {
+  const named = Object.entries(sources).map(([name, source]) => [name, { source }] as const)
+  return unreachableHandlers(handlers, new Map(named))
 }
 
 /** Checks the rest. It sends no query. */

@@ -24,6 +24,8 @@ import { load } from '../runtime/load.ts'
 import type { Workflow } from '../workflow/workflow.ts'
 import { requireApis } from '../providers/known-source.ts'
 import { refuseOldSdk } from '../providers/stripe/sdk.ts'
+import { unreachableHandlers } from '../providers/unreachable-handlers.ts'
+import { warnOnce } from '../core/warn-once.ts'
 import { retryOnLocks } from '../postgres/lock-retry.ts'
 import { sqlstateOf } from '../postgres/sqlstate.ts'
 import type { Job } from '../runtime/jobs.ts'
@@ -101,8 +103,16 @@ export class Registration {
    * @throws HookledgerError where a promise would not hold
    */
   async check(): Promise<Registered> {
-    const warnings = await this.#requireHealthy()
-    for (const message of warnings) this.#parts.signals.emit('config.warned', { message })
+    return this.#warn(await this.#requireHealthy())
+  }
+
+  #warn(warnings: readonly string[]): Registered {
+    const { config, signals } = this.#parts
+    for (const message of warnings) signals.emit('config.warned', { message })
+    // Such a handler loses its events without a trace, so it is reported even without the option `log`.
+    for (const message of unreachableHandlers(config.handlers, config.sources))
+      if (signals.has('config.warned')) signals.emit('config.warned', { message })
+      else warnOnce(message)
     return { warnings }
   }
 
@@ -193,8 +203,7 @@ export class Registration {
 
   #done(warnings: readonly string[]): Registered {
     this.#areStatesKnown = true
-    for (const message of warnings) this.#parts.signals.emit('config.warned', { message })
-    return { warnings }
+    return this.#warn(warnings)
   }
 
   #requireUsable(): void {

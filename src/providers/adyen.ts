@@ -10,6 +10,7 @@ import { hmacSigning } from './hmac.ts'
 import type { Source } from './provider.ts'
 import { warnUnknown } from '../core/unknown-options.ts'
 import { signedOptions } from './source-options.ts'
+import { adyenTypes } from './type-forms.ts'
 
 const header = 'hmacsignature'
 const signedFields = [
@@ -80,6 +81,7 @@ export function adyen(options: SignedSourceOptions): Source<'adyen'> {
         const live = textOf(fieldOf(body, 'live'))
         return itemsOf(body).map((item) => Buffer.from(JSON.stringify({ ...item, live })))
       },
+      misspelled: adyenTypes,
       describe: ({ field }) =>
         field('eventCode') === undefined
           ? {

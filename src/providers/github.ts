@@ -6,6 +6,7 @@ import { isForm } from './stored-body.ts'
 import { unsignedId, withEventHeaders, type UnsignedIdOptions } from './unsigned-id.ts'
 import { warnUnknown } from '../core/unknown-options.ts'
 import { signedOptions } from './source-options.ts'
+import { githubTypes } from './type-forms.ts'
 
 /** GitHub webhooks, as JSON or as a form. The type is `X-GitHub-Event`, such as `push`. */
 export function github(options: UnsignedIdOptions): Source<'github'> {
@@ -19,6 +20,7 @@ export function github(options: UnsignedIdOptions): Source<'github'> {
       verify,
       sign: withEventHeaders(sign, 'x-github-event', 'x-github-delivery'),
       unpack: ({ rawBody }) => payloadOf(rawBody),
+      misspelled: githubTypes,
       describe({ headers, rawBody }) {
         const type = headers('x-github-event')
         return { type, id: unsignedId(options, type, headers('x-github-delivery'), rawBody) }

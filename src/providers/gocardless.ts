@@ -10,6 +10,7 @@ import { hmacSigning } from './hmac.ts'
 import type { Source } from './provider.ts'
 import { warnUnknown } from '../core/unknown-options.ts'
 import { signedOptions } from './source-options.ts'
+import { dottedTypes } from './type-forms.ts'
 
 /** GoCardless webhooks. Each element of `events` is stored on its own, with a type such as `payments.confirmed`. */
 export function gocardless(options: SignedSourceOptions): Source<'gocardless'> {
@@ -20,6 +21,7 @@ export function gocardless(options: SignedSourceOptions): Source<'gocardless'> {
       const events = fieldOf(parseJson(rawBody), 'events')
       return Array.isArray(events) ? events.map((event) => Buffer.from(JSON.stringify(event))) : []
     },
+    misspelled: dottedTypes,
     describe: ({ field }) => ({
       id: field('id'),
       type: joinNames('.', field('resource_type'), field('action')),

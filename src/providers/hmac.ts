@@ -11,6 +11,7 @@ import type { Source, Verdict } from './provider.ts'
 import { equalDigest, judgeAge, parseTimestamp } from './signature.ts'
 import { invalid, signedOptions } from './source-options.ts'
 import { warnUnknown } from '../core/unknown-options.ts'
+import { noPatterns } from './type-forms.ts'
 
 /** How a sender signs. */
 export interface HmacScheme {
@@ -61,8 +62,20 @@ export function hmac(options: HmacOptions): Source<'hmac'> {
   return defineSource('hmac', options, (settings) => ({
     ...signing(settings, options),
     warning: () => (options.describe ? undefined : hashedBodies),
+    misspelled: (type) => (isMadeBy(options.describe, type) ? undefined : noPatterns(type)),
     describe: options.describe ?? (({ field }) => ({ type: field('type') ?? field('event') })),
   }))
+}
+
+/** The app's `describe` may give a type with a `*` on purpose, for example a constant for all its events. */
+function isMadeBy(describe: HmacOptions['describe'], type: string): boolean {
+  if (!type.includes('*')) return false
+  const read = (): string => type.replaceAll('*', 'any')
+  try {
+    return describe?.({ field: read, headers: read, rawBody: new Uint8Array() }).type === type
+  } catch {
+    return false
+  }
 }
 
 const hashedBodies =

@@ -8,6 +8,7 @@ import { hmacSigning } from './hmac.ts'
 import type { Source } from './provider.ts'
 import { warnUnknown } from '../core/unknown-options.ts'
 import { signedOptions } from './source-options.ts'
+import { dottedTypes } from './type-forms.ts'
 
 /** These happen once per object. Other types can repeat, so their bodies identify them. */
 const oncePerObject: readonly unknown[] = [
@@ -21,6 +22,7 @@ export function paystack(options: SignedSourceOptions): Source<'paystack'> {
   warnUnknown('paystack()', options, [...signedOptions])
   return defineSource('paystack', options, (settings) => ({
     ...hmacSigning(settings, { header: 'x-paystack-signature', algorithm: 'sha512' }),
+    misspelled: dottedTypes,
     describe({ field }) {
       const type = field('event')
       return {

@@ -91,6 +91,8 @@ export interface Source<Name extends string = string, Events = unknown> {
   readonly isThin?: ((eventType: string) => boolean) | undefined
   /** The event types that this provider is known to send, where that is known. */
   readonly sends?: readonly string[] | undefined
+  /** Why the provider can never send a type, with the right spelling. Undefined for a type of the right form. */
+  readonly misspelled?: ((eventType: string) => string | undefined) | undefined
   /** The provider's own records, where the provider can be asked for them; reconciliation needs them. */
   readonly records?: Records | undefined
   /** The provider's API, as mirrors and `gather` ask it; undefined where no key is given, or there is none. */

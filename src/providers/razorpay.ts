@@ -4,12 +4,14 @@ import type { Source } from './provider.ts'
 import { unsignedId, type UnsignedIdOptions } from './unsigned-id.ts'
 import { warnUnknown } from '../core/unknown-options.ts'
 import { signedOptions } from './source-options.ts'
+import { dottedTypes } from './type-forms.ts'
 
 /** Razorpay webhooks. */
 export function razorpay(options: UnsignedIdOptions): Source<'razorpay'> {
   warnUnknown('razorpay()', options, [...signedOptions, 'identity'])
   return defineSource('razorpay', options, (settings) => ({
     ...hmacSigning(settings, { header: 'x-razorpay-signature' }),
+    misspelled: dottedTypes,
     describe: ({ field, headers, rawBody }) => ({
       id: unsignedId(options, field('event'), headers('x-razorpay-event-id'), rawBody),
       type: field('event'),

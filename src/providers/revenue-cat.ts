@@ -3,6 +3,7 @@ import { hmacSigning, matchSignature } from './hmac.ts'
 import type { Source } from './provider.ts'
 import { warnUnknown } from '../core/unknown-options.ts'
 import { signedOptions } from './source-options.ts'
+import { revenueCatTypes } from './type-forms.ts'
 
 /** Options of `revenueCat()`. */
 export interface RevenueCatOptions extends SignedSourceOptions {
@@ -28,6 +29,7 @@ export function revenueCat(options: RevenueCatOptions): Source<'revenuecat'> {
         return signed.ok || !given ? signed : matchSignature([given], settings.secrets)
       },
       sign,
+      misspelled: revenueCatTypes,
       describe({ field }) {
         const ms = field('event.event_timestamp_ms')
         const environment = environmentOf(field('event.environment'), 'PRODUCTION', 'SANDBOX')

@@ -4,6 +4,7 @@ import type { Source } from './provider.ts'
 import { unsignedId, withEventHeaders, type UnsignedIdOptions } from './unsigned-id.ts'
 import { warnUnknown } from '../core/unknown-options.ts'
 import { signedOptions } from './source-options.ts'
+import { shopifyTypes } from './type-forms.ts'
 
 /** A second request of these topics can have the same bytes, for example after a second uninstall. */
 const complianceTopics = ['shop/redact', 'customers/redact', 'customers/data_request']
@@ -22,6 +23,7 @@ export function shopify(options: UnsignedIdOptions): Source<'shopify'> {
       invalidSignatureStatus: 401,
       sign: withEventHeaders(sign, 'x-shopify-topic', 'x-shopify-event-id'),
       allowsAccount: (shop) => shop === (options.account ?? shop),
+      misspelled: shopifyTypes,
       describe({ headers, rawBody, field }) {
         const type = headers('x-shopify-topic')
         const id = headers('x-shopify-event-id') ?? headers('x-shopify-webhook-id')

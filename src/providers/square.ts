@@ -3,6 +3,7 @@ import { hmacSigning } from './hmac.ts'
 import type { Source } from './provider.ts'
 import { invalid, signedOptions } from './source-options.ts'
 import { warnUnknown } from '../core/unknown-options.ts'
+import { dottedTypes } from './type-forms.ts'
 
 /** Options of `square()`. */
 export interface SquareOptions extends SignedSourceOptions {
@@ -22,6 +23,7 @@ export function square(options: SquareOptions): Source<'square'> {
         encoding: 'base64',
         signedPrefix: () => options.url,
       }),
+      misspelled: dottedTypes,
       describe: ({ field, headers }) => ({
         id: field('event_id'),
         type: field('type'),

@@ -30,6 +30,7 @@ import {
 } from './source-options.ts'
 import { readTopLevel } from './top-level.ts'
 import { warnUnknown } from '../core/unknown-options.ts'
+import { noPatterns } from './type-forms.ts'
 
 /** Options of `standardWebhooks()`. */
 export interface StandardWebhooksOptions extends SourceOptions {
@@ -108,6 +109,7 @@ function makeStandardWebhooks<Events>(
     allowsAccount: (other: string) => other === account,
     verify: (request: RawRequest, nowMs: number) =>
       verifyMessage(keys, request, nowMs, toleranceSeconds),
+    misspelled: noPatterns,
     name: (request: RawRequest) => [nameMessage(request)],
     ...(shared !== undefined && { sign: signer(shared) }),
     ...givenMembers(options),

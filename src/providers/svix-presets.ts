@@ -9,6 +9,7 @@ import type { Source } from './provider.ts'
 import { standardWebhooks, type StandardWebhooksOptions } from './standard-webhooks.ts'
 import { warnUnknown } from '../core/unknown-options.ts'
 import { signedOptions } from './source-options.ts'
+import { clerkTypes, dottedTypes } from './type-forms.ts'
 
 /** Standard Webhooks, with the event's time read from a field of the body where it has one. */
 export function standardDefinition(
@@ -41,11 +42,17 @@ export function standardDefinition(
 /** Clerk webhooks. */
 export function clerk(options: SignedSourceOptions): Source<'clerk'> {
   warnUnknown('clerk()', options, [...signedOptions])
-  return defineSource('clerk', options, (settings) => standardDefinition(settings, 'timestamp'))
+  return defineSource('clerk', options, (settings) => ({
+    ...standardDefinition(settings, 'timestamp'),
+    misspelled: clerkTypes,
+  }))
 }
 
 /** Resend webhooks. */
 export function resend(options: SignedSourceOptions): Source<'resend'> {
   warnUnknown('resend()', options, [...signedOptions])
-  return defineSource('resend', options, (settings) => standardDefinition(settings, 'created_at'))
+  return defineSource('resend', options, (settings) => ({
+    ...standardDefinition(settings, 'created_at'),
+    misspelled: dottedTypes,
+  }))
 }

@@ -17,20 +17,21 @@ it.each(Object.entries(sources))('signs a file for the source %s', async (name, 
   })
   await once(server.listen(0, '127.0.0.1'), 'listening')
   onTestFinished(() => void server.close())
+  const type = { code: 'push', cards: 'invoice.paid' }[name]
   const flags = {
-    body: writeTemporary('\ufeff{"id":"evt_1","type":"push"}'),
+    body: writeTemporary(`\ufeff{"id":"evt_1","type":"${type}"}`),
     url: `http://127.0.0.1:${server.address().port}`,
     config: join(import.meta.dirname, 'send.config.ts'),
   }
   const { stdout, stderr } = await run([
     'send',
     name,
-    'push',
+    type,
     '--json',
     ...Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`),
   ])
   expect(stderr).toBe('')
-  expect(JSON.parse(stdout)).toMatchObject({ accepted: 1, event_type: 'push' })
+  expect(JSON.parse(stdout)).toMatchObject({ accepted: 1, event_type: type })
 })
 
 it('sends as a merchant with its own secret, or as a connected account', async () => {

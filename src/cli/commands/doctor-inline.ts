@@ -1,9 +1,9 @@
 /** `doctor` for a configuration with `createInline`: its options, its connection and its table. */
 import { diagnoseOpenTables } from '../../health/setup/open-tables.ts'
 import { createTableSql } from '../../inbox/inline-table.ts'
-import { openInline, type InlineOptions } from '../../inline/options.ts'
+import { openInline, unreachableInline, type InlineOptions } from '../../inline/options.ts'
 import type { Database } from '../../postgres/executor.ts'
-import { fatal, type Diagnosis } from '../../postgres/schema/diagnosis.ts'
+import { advice, fatal, type Diagnosis } from '../../postgres/schema/diagnosis.ts'
 import type { ExitCode } from '../exit-codes.ts'
 import type { Output } from '../format/output.ts'
 import { joinLines, plural } from '../format/table.ts'
@@ -11,6 +11,7 @@ import { joinLines, plural } from '../format/table.ts'
 export async function doctorInline(options: InlineOptions, out: Output): Promise<ExitCode> {
   const { connected, table } = openInline(options)
   const all = await diagnoseTable(connected.database, table).finally(() => connected.close?.())
+  all.push(...unreachableInline(options).map(advice))
   const found = all.filter(({ isNote }) => !isNote)
   const notes = all.flatMap(({ isNote, message }) => (isNote ? message : []))
   // The fields have the names of the full report, whose notes are in `roles`.

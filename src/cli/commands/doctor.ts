@@ -5,8 +5,9 @@ import type { Facts } from '../../health/causes/facts.ts'
 import { checkDatabase, checkSetup } from '../../health/setup/checks.ts'
 import { sourceNeeds, type SourceNeeds } from '../../health/setup/source-needs.ts'
 import type { Database } from '../../postgres/executor.ts'
-import type { Diagnosis } from '../../postgres/schema/diagnosis.ts'
+import { advice, type Diagnosis } from '../../postgres/schema/diagnosis.ts'
 import { otherLedgerWarnings } from '../../postgres/schema/other-ledgers.ts'
+import { unreachableHandlers } from '../../providers/unreachable-handlers.ts'
 import { doctorInline } from './doctor-inline.ts'
 import { command } from '../command.ts'
 import type { Style } from '../format/output.ts'
@@ -42,6 +43,7 @@ type DoctorReport = Awaited<ReturnType<typeof examine>> & DiagnosisReport
 async function examine(db: Database, parts: Parts, facts: Facts | undefined) {
   const { config } = parts
   const diagnoses = await checkDatabase(db, config, facts)
+  diagnoses.push(...unreachableHandlers(config.handlers, config.sources).map(advice))
   const found = diagnoses.filter(({ isNote }) => !isNote)
   const notes = await checkSetup(db, parts, facts)
   const open = found.filter(

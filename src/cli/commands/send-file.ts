@@ -7,6 +7,7 @@ import { requireKnown } from '../../core/config-problem.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import { fingerprint } from '../../core/fingerprint.ts'
 import type { SignedRequest, Source } from '../../providers/provider.ts'
+import { unreachableHandlers, whyNeverSent } from '../../providers/unreachable-handlers.ts'
 import { eventsOf } from '../../dev/testing/source-conformance.ts'
 import { usageError, type CommandWorld } from '../command.ts'
 import { openAnyProject } from '../project.ts'
@@ -29,6 +30,28 @@ async function sourceOf(
       : project.parts.config.sources
   requireKnown('source', args.provider, sources.keys())
   return sources.get(args.provider)?.source as Source
+}
+
+/** What would make this test mislead: a type that the provider never sends, or a handler of such a type. */
+export async function typeWarnings(
+  world: CommandWorld,
+  args: Record<'provider' | 'type', string> & { config: string | undefined },
+): Promise<string[]> {
+  // A built-in event needs no configuration.
+  const project = await openAnyProject(world, args.config).catch(() => undefined)
+  if (project === undefined) return []
+  const { provider: name, type } = args
+  const { sources, handlers } =
+    'inline' in project
+      ? // `createInline` has just warned of its handlers.
+        { sources: configuredSources(project.options.sources, 'test'), handlers: [] }
+      : project.parts.config
+  const ofSource = handlers.filter(({ source }) => source === name)
+  const warnings = unreachableHandlers(ofSource, sources)
+  const why = whyNeverSent(name, sources.get(name)?.source, type)
+  return why === undefined || warnings.some((each) => each.endsWith(why))
+    ? warnings
+    : [why, ...warnings]
 }
 
 /** The source of the merchant that `--account` names. Undefined if it names a connected account, or is not given. */

@@ -7,11 +7,13 @@ import { nearest } from '../../core/nearest.ts'
 import { signStripe } from '../../simulators/sign.ts'
 import * as factories from '../../simulators/stripe/builders/stripe-events.ts'
 import type { Source } from '../../providers/provider.ts'
+import { stripeEventTypes } from '../../providers/stripe/stripe-event-types.ts'
+import { stripeTypes } from '../../providers/type-forms.ts'
 import { option, positional } from '../args.ts'
 import { command, usageError } from '../command.ts'
 import { developmentSecret, findRunningDev } from '../dev/dev-file.ts'
 import { plural } from '../format/table.ts'
-import { fileEvent, merchantOf, type TestEvent } from './send-file.ts'
+import { fileEvent, merchantOf, typeWarnings, type TestEvent } from './send-file.ts'
 import { notFound } from '../../operator/shared/errors.ts'
 
 /** What every factory takes. */
@@ -93,6 +95,7 @@ export const sendCommand: CommandDef = command(
     const report = await send(url, event, times)
     const isStored = findRunningDev(environment.dataDir)?.isInline !== true
     out.result(report, (safe) => sendText(safe, world.program, isStored))
+    for (const warning of await typeWarnings(world, args)) out.warn(warning)
     return report.accepted === times ? 0 : 1
   },
 )
@@ -106,6 +109,8 @@ function stripeEvent(type: string, sign: Signer, options: EventOptions): TestEve
     const signed = { id: event.id, type, body: factories.stripeBody(event) }
     return { id: event.id, type, sign: () => sign(signed, Date.now()) }
   }
+  const why = stripeTypes(stripeEventTypes)(type)
+  if (why !== undefined) throw usageError(`stripe never sends "${type}": ${why}`)
   const known = Object.keys(stripeEvents)
   const near = nearest(type, known)
   throw usageError(

@@ -2,6 +2,7 @@
 import { meterNames } from '../../billing/rules/usage/terms.ts'
 import type { ResolvedConfig } from '../../config/options.ts'
 import { overlappingSource } from '../../config/sources.ts'
+import { whyNeverSent } from '../../providers/unreachable-handlers.ts'
 
 /** The event types that a source's endpoint must send, and the permissions that its API key must have. */
 export interface SourceNeeds {
@@ -44,7 +45,10 @@ export function sourceNeeds({ sources, registry, billing, orders }: ResolvedConf
     const warning = [source.warning?.(use), overlap].filter(Boolean).join('; ')
     return {
       source: name,
-      event_types: types.filter((type) => !source.billing?.internalTypes?.includes(type)),
+      event_types: types.filter(
+        (type) =>
+          !source.billing?.internalTypes?.includes(type) && !whyNeverSent(name, source, type),
+      ),
       read_permissions: [...new Set([...permissions, ...(selling?.read ?? [])])],
       ...(selling && { write_permissions: selling.write }),
       ...(acting && { action_permissions: acting }),

@@ -6,6 +6,7 @@ import { lemonSqueezyBilling } from './billing.ts'
 import { listings } from './lists.ts'
 import { warnUnknown } from '../../core/unknown-options.ts'
 import { signedOptions, apiOptions } from '../source-options.ts'
+import { lemonSqueezyTypes } from '../type-forms.ts'
 
 /** Options of `lemonSqueezy()`. */
 export interface LemonSqueezyOptions extends SellerOptions {
@@ -22,6 +23,7 @@ export function lemonSqueezy(options: LemonSqueezyOptions): Source<'lemonsqueezy
     options,
     (settings) => ({
       ...hmacSigning(settings, { header: 'x-signature' }),
+      misspelled: lemonSqueezyTypes,
       describe: ({ field }) => ({
         type: field('meta.event_name'),
         time: field('data.attributes.updated_at'),

@@ -23,6 +23,7 @@ import { fetchPayment, molliePaymentEvents, molliePayments, type MollieEvent } f
 import type { MolliePayment } from './translate.ts'
 import { WebhookShare } from './webhook-share.ts'
 import { warnUnknown } from '../../core/unknown-options.ts'
+import { mollieTypes } from '../type-forms.ts'
 
 /** Options of `mollie()`. */
 export interface MollieOptions extends Omit<SourceOptions, 'toleranceSeconds'> {
@@ -80,6 +81,7 @@ function makeMollie(options: MollieOptions): MollieSource {
     provider: 'mollie',
     account,
     environment,
+    misspelled: mollieTypes,
     sends: molliePaymentEvents.types,
     allowsAccount: (other) => other === account,
     verify: (request) =>

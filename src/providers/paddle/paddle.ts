@@ -6,6 +6,7 @@ import { paddleBilling } from './billing.ts'
 import { listings } from './lists.ts'
 import { warnUnknown } from '../../core/unknown-options.ts'
 import { signedOptions, apiOptions } from '../source-options.ts'
+import { dottedTypes } from '../type-forms.ts'
 
 const fixes = {
   adjustment_pending_refund_request: 'wait until Paddle has decided the earlier refund',
@@ -35,6 +36,7 @@ export function paddle(options: SellerOptions): Source<'paddle'> {
         fields: { timestamp: 'ts', signature: 'h1', separator: ';' },
         signedPrefix: (time) => `${time}:`,
       }),
+      misspelled: dottedTypes,
       describe: ({ field }) => ({
         id: field('event_id'),
         type: field('event_type'),

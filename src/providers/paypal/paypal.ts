@@ -20,6 +20,7 @@ import { download, PayPalLogin } from './login.ts'
 import { paypalApi, paypalPaymentEvents } from './payments.ts'
 import type { PayPalEvent } from './translate.ts'
 import { warnUnknown } from '../../core/unknown-options.ts'
+import { paypalTypes } from '../type-forms.ts'
 
 /** Options of `paypal()`. `signingSecrets` holds the webhook's id. */
 export interface PayPalOptions extends SignedSourceOptions {
@@ -88,6 +89,7 @@ export function paypal(options: PayPalOptions): Source<'paypal'> {
         const completed = await addPayee(api, parseJson(event) as PayPalEvent | undefined)
         return [completed ? Buffer.from(JSON.stringify(completed)) : event]
       },
+      misspelled: paypalTypes,
       describe(delivery) {
         const { field } = delivery
         const environment = isSandbox(delivery) ? 'test' : 'live'

@@ -41,10 +41,11 @@ export function perAccount<Options extends object, S extends Source>(
   return withDeferredProblem<Source<string, never>>('per-account', () => {
     checkOptions(make, options)
     const setup = { make: make as unknown as Setup['make'], options }
-    const { provider, standIn } = templateOf(setup, 'test')
+    const { provider, standIn, misspelled } = templateOf(setup, 'test')
     return Object.freeze({
       ...shell(provider),
       standIn,
+      misspelled,
       configure: (name: string, environment: Environment) => configured(setup, name, environment),
     })
   })
@@ -110,12 +111,13 @@ function configured(setup: Setup, name: string, environment: Environment): Sourc
     (options) => checkingPayee(template, build(setup, environment, options)),
     cacheMs,
   )
-  const { sends, isThin, requestKey, invalidSignatureStatus, standIn, payments } = template
+  const { sends, misspelled, isThin, requestKey, invalidSignatureStatus, standIn, payments } =
+    template
   const unusable = template.problem ? unknownShape : template.unusable
   return Object.freeze<Source>({
     // The name is part of the namespace, so a merchant's id never meets the account of another source.
     ...shell(`${template.provider}@${name}`),
-    ...{ sends, isThin, requestKey, invalidSignatureStatus, standIn },
+    ...{ sends, misspelled, isThin, requestKey, invalidSignatureStatus, standIn },
     warning: () => (list ? undefined : 'a webhook that never arrives is not recovered: set list'),
     // Merchants choose their own API versions, so only a version that `make` sets is expected.
     otherVersion: (body) => template.otherVersion?.(body, true) ?? null,

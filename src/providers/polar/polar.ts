@@ -6,6 +6,7 @@ import { sellerApi, type SellerOptions } from '../seller/seller.ts'
 import { polarBilling } from './billing.ts'
 import { listings } from './lists.ts'
 import { warnUnknown } from '../../core/unknown-options.ts'
+import { dottedTypes } from '../type-forms.ts'
 
 /** Options of `polar()`. */
 export interface PolarOptions extends SellerOptions {
@@ -42,6 +43,7 @@ export function polar(options: PolarOptions): Source<'polar'> {
     options,
     (settings) => ({
       ...standardDefinition({ ...settings, textSecrets: true }, 'timestamp'),
+      misspelled: dottedTypes,
       ...sellerApi('polar', settings, listings, (isLive) => ({
         base: `https://${isLive ? '' : 'sandbox-'}api.polar.sh`,
         versionHeader: { header: 'polar-version', requested: versionOf(options) },

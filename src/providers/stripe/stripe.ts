@@ -41,6 +41,7 @@ import { stripeRecords } from './records/stripe-records.ts'
 import { knownRelease, sdkVersion } from './sdk.ts'
 import type { TopLevelValue } from '../top-level.ts'
 import { readTopLevel } from '../top-level.ts'
+import { stripeTypes } from '../type-forms.ts'
 
 /** Options of `stripe()`. */
 export interface StripeOptions extends SourceOptions {
@@ -142,6 +143,7 @@ function makeStripe(options: StripeOptions): StripeSource {
     provider: 'stripe',
     account,
     environment,
+    misspelled: stripeTypes(stripeEventTypes),
     sends: stripeEventTypes,
     billing: stripeBilling,
     standIn: standInOf(options),
