@@ -11,6 +11,7 @@ import {
   money,
   names,
   orderId,
+  skip,
   stripe,
   waitFor,
   type ApplyInput,
@@ -28,7 +29,9 @@ type Known = readonly Pick<Effect, 'type' | 'reference' | 'data'>[]
 
 /** What is known when a payment is decided. */
 export interface Paid {
-  readonly event: Stripe.CheckoutSessionCompletedEvent
+  readonly event:
+    | Stripe.CheckoutSessionCompletedEvent
+    | Stripe.CheckoutSessionAsyncPaymentSucceededEvent
   readonly order: { readonly id: string }
   readonly effects: Known
 }
@@ -110,10 +113,13 @@ export function sale(parts: SaleParts = {}): Workflow {
       { name: 'bought and paid back', events: [...bought, refundCreated({ order })] },
     ],
   })
-    .on('checkout.session.completed', {
+    .on(['checkout.session.completed', 'checkout.session.async_payment_succeeded'], {
       order: ({ event }) => orderId(event.data.object.client_reference_id),
       learn: ({ event }) => names({ payment_intent: event.data.object.payment_intent }),
-      decide: ({ event, order, effects }) => decide.paid({ event, order, effects }),
+      decide: ({ event, order, effects }) =>
+        event.data.object.payment_status === 'unpaid'
+          ? skip('not paid yet')
+          : decide.paid({ event, order, effects }),
     })
     .on('refund.created', {
       order: ({ event }) => waitFor(names({ payment_intent: event.data.object.payment_intent })),

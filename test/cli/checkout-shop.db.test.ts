@@ -106,6 +106,22 @@ it('delivers each item, holds a sale that it does not know, and tells the owner'
   )
 })
 
+it('delivers a long cart once its debit has succeeded, and nothing if it fails', async () => {
+  const { double } = simulated
+  const lines = Array(12).fill({ price: 'price_ebook' })
+  const [paid, failed] = [1, 2].map(() => double.createSession({ lines }).id)
+  const downloads = async () => (await db.query('select from public.downloads')).rowCount
+  const before = await downloads()
+  for (const id of [paid, failed])
+    double.completeSession(id, { email: 'ada@example.com', outcome: 'unpaid' })
+  await simulated.settle()
+  expect(await downloads()).toBe(before)
+  double.asyncPaymentSucceeded(paid)
+  double.asyncPaymentFailed(failed)
+  await simulated.settle()
+  expect(await downloads()).toBe(before + 12)
+})
+
 it('sells through the Express server', async () => {
   const [{ content: code }] = checkoutServer('.')
   const files = join(folder, 'private')

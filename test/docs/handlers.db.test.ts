@@ -23,10 +23,11 @@ const tables = {
   paid_invoices: 'id text, amount bigint',
   plans: 'id text primary key, status text, version bigint',
   purchases: 'id text, refunded boolean',
+  pull_requests: 'url text',
   pushes: 'payload text',
   refund_log: 'id text, amount bigint',
   renewals: 'payment text unique, subscription text',
-  sales: 'id text, items integer',
+  sales: 'id text primary key, items jsonb',
   versions: 'id text primary key, version bigint',
 }
 
@@ -56,7 +57,11 @@ const eventsOf = {
     { type: 'invoice.paid', data: { account: 'a1', invoice: 'in_1', amount: 100 } },
     { type: completed },
   ),
-  github: numbered({ type: 'push' }, { type: 'push' }),
+  github: numbered(
+    { type: 'push' },
+    { type: 'push' },
+    { type: 'pull_request', action: 'opened', pull_request: { html_url: 'url' } },
+  ),
   mollie: numbered({ ...renewal, data: { ...renewal.data, status: 'open' } }, renewal, renewal),
   paypal: numbered({
     type: 'PAYMENT.SALE.COMPLETED',
@@ -166,6 +171,51 @@ it.each(examples)('$page:$line gives one result in both directions', async (exam
   expect(handlers).toHaveLength(example.text.match(/\bhandle\(/g).length)
   for (const handler of handlers) await expectSafe(handler)
 })
+
+/** The events of one more checkout. Stripe's default page has ten items. */
+async function checkoutEvents(items, end) {
+  const { double } = simulated
+  const lines = Array.from({ length: items }, () => ({
+    price: double.createPrice({ unitAmount: 300 }).id,
+  }))
+  const before = eventsOf.stripe.length
+  await end(double, double.createSession({ lines }).id)
+  return eventsOf.stripe.splice(before)
+}
+
+const debit = (result) => (double, id) => {
+  double.completeSession(id, { email: 'ada@example.com', outcome: 'unpaid' })
+  double[result](id)
+}
+
+const ofStripe = examples.filter(({ text }) => /\bhandle\(\s*'stripe'/.test(text))
+
+it.each(ofStripe)(
+  '$page:$line records a debit only once it has succeeded, and every item of a cart',
+  async (example) => {
+    const failed = await checkoutEvents(12, debit('asyncPaymentFailed'))
+    const succeeded = await checkoutEvents(12, debit('asyncPaymentSucceeded'))
+    const expired = await checkoutEvents(12, (_, id) => api.checkout.sessions.expire(id))
+    for (const handler of await handlersOf(example)) {
+      // The tables that hold no money follow customers and subscriptions, which an unpaid checkout has too.
+      const sold = async (events) => {
+        const { accounts, gifts, operations, paid_invoices, sales } = await play(handler, events)
+        return [
+          accounts.filter(({ credits }) => credits > 0),
+          gifts,
+          operations,
+          paid_invoices,
+          sales,
+        ].flat()
+      }
+      expect(await sold(failed)).toEqual([])
+      if (handler.types.includes(completed))
+        expect((await sold(succeeded)).map(({ items }) => items.length)).toEqual([12])
+      if (handler.types.includes('checkout.session.expired'))
+        expect((await play(handler, expired)).abandoned).toMatchObject([{ items: 12 }])
+    }
+  },
+)
 
 it("credits the README's invoice in full, and rejects that handler without its check", async () => {
   const readme = examples.find(({ page }) => page === 'README.md')

@@ -284,12 +284,12 @@ it('runs the test and the SQL of docs/guides/inline.md', async () => {
     vi.unstubAllEnvs()
   })
   vi.stubEnv('DATABASE_URL', scene.database.url).stubEnv('HMAC_WEBHOOK_SECRET', 'x')
-  const [table, copy] = blocks(guide).filter(({ language }) => language === 'sql')
+  const [table, , copy] = blocks(guide).filter(({ language }) => language === 'sql')
   expect(table.text.trim()).toBe(createTableSql('hookledger_events'))
   await scene.pool.query(`create table accounts (id text, credits integer);
     create table processed_events as select 'old' as event_id; ${copy.text}`)
-  const { webhooks } = await project.load('webhooks.ts')
+  const { hookledger } = await project.load('credits/hookledger.config.ts')
   const old = { ...signed({ id: 'old', type: 'invoice.paid' }), source: 'payments' }
-  expect(await webhooks.apply(old)).toEqual(['duplicate'])
-  await project.load('credit.test.ts')
+  expect(await hookledger.apply(old)).toEqual(['duplicate'])
+  await project.load('credits/credit.test.ts')
 })

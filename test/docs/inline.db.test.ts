@@ -1,0 +1,128 @@
+// @module-tag slow
+// @module-tag isolated
+/** Follows the routes of docs/guides/inline.md with the files that it prints. */
+import { once } from 'node:events'
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { createServer } from 'node:http'
+import { dirname, join } from 'node:path'
+import { signStripe, simulateStripe } from 'hookledger/testing'
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest'
+import { createNodeHandler } from '../../src/http/node.ts'
+import { run } from '../cli/memory-world.ts'
+import { createTestDatabase } from '../support/test-database.ts'
+import { writeExamples } from './example-project.ts'
+import { blocks, page } from './pages.ts'
+
+const guide = page('docs/guides/inline.md')
+const printed = (text) => blocks(guide).find((block) => block.text.includes(text)).text
+let database, pool
+
+beforeAll(async () => {
+  database = await createTestDatabase()
+  pool = database.pool()
+  await pool.query(`${printed('create table if not exists')}; ${printed('create table sales')};
+    create table ${/`(pull_requests .*?)`/.exec(guide.text)[1]}`)
+})
+afterAll(() => database.drop())
+
+function open(variables) {
+  const project = writeExamples(guide)
+  for (const [name, value] of Object.entries({ DATABASE_URL: database.url, ...variables }))
+    vi.stubEnv(name, value)
+  const log = vi.spyOn(console, 'log').mockImplementation(() => {})
+  onTestFinished(async () => {
+    project.remove()
+    vi.unstubAllEnvs()
+    log.mockRestore()
+    await pool.query('delete from sales')
+  })
+  const write = (path, text) => {
+    mkdirSync(dirname(join(project.directory, path)), { recursive: true })
+    writeFileSync(join(project.directory, path), text)
+  }
+  return { ...project, write, emails: () => log.mock.calls.flat() }
+}
+
+async function serve(listener) {
+  const server = createServer(listener).listen(0, '127.0.0.1')
+  onTestFinished(() => server.close().closeAllConnections())
+  await once(server, 'listening')
+  return `http://127.0.0.1:${server.address().port}`
+}
+
+async function openShop() {
+  const { double, env, close } = await simulateStripe()
+  onTestFinished(close)
+  const sell = () => {
+    const { id } = double.createSession({ amount: 1900 })
+    const { events } = double.hold(() => double.completeSession(id, { email: 'ada@example.com' }))
+    const body = JSON.stringify(events.find(({ type }) => type === 'checkout.session.completed'))
+    const headers = { ...signStripe(body, env.STRIPE_WEBHOOK_SECRET) }
+    return { method: 'POST', body, headers }
+  }
+  return { ...open(env), sell }
+}
+
+const sales = async () => (await pool.query('select from sales')).rowCount
+const email = 'To ada@example.com: Thank you for your order'
+
+it('runs the test of the Stripe route', async () => {
+  const project = open({ STRIPE_WEBHOOK_SECRET: '', STRIPE_API_KEY: '', STRIPE_API_BASE: '' })
+  await project.load('sale.test.ts')
+  expect([await sales(), project.emails()]).toEqual([1, [email]])
+})
+
+it('has the route that init writes, in a layout that doctor accepts', async () => {
+  const shop = await openShop()
+  const path = 'app/api/webhooks/stripe/route.ts'
+  const fresh = join(shop.directory, 'fresh')
+  shop.write('fresh/package.json', '{"dependencies":{"next":"16"}}')
+  await run(['init', '--inline'], { cwd: fresh })
+  expect(guide.text).toContain(`\`${path}\``)
+  expect(printed('../../../../hookledger.config')).toBe(readFileSync(join(fresh, path), 'utf8'))
+  expect(await run(['doctor'], { cwd: shop.directory })).toMatchObject({ code: 0 })
+})
+
+it('serves a sale once through the Pages Router’s route', async () => {
+  const shop = await openShop()
+  shop.write('pages/api/webhooks/stripe.ts', printed('bodyParser: false'))
+  const url = await serve((await shop.load('pages/api/webhooks/stripe.ts')).default)
+  onTestFinished((await shop.load('hookledger.config.ts')).hookledger.stop)
+  const request = shop.sell()
+  const responses = await Promise.all([1, 2, 3].map(() => fetch(url, request)))
+  expect(responses.map(({ status }) => status)).toEqual([200, 200, 200])
+  expect([await sales(), shop.emails()]).toEqual([1, [email]])
+})
+
+it('keeps the sale and sends one email if the mail server outlasts the request', async () => {
+  const shop = await openShop()
+  const config = readFileSync(join(shop.directory, 'hookledger.config.ts'), 'utf8')
+  const limits = 'limits: { requestTimeoutMs: 8000, watchdogMs: 8000 }, handlers:'
+  shop.write('hookledger.config.ts', config.replace('handlers:', limits))
+  shop.write('mail.ts', `export const sendMail = (to) => (console.log(to), globalThis.mailServer)`)
+  const answered = new AbortController()
+  vi.stubGlobal('mailServer', once(answered.signal, 'abort'))
+  const { hookledger } = await shop.load('hookledger.config.ts')
+  onTestFinished(() => (answered.abort(), hookledger.stop()))
+  const request = shop.sell()
+  const deliver = () => hookledger.receive(new Request('http://a/', request), { source: 'stripe' })
+  expect([(await deliver()).status, (await deliver()).status]).toEqual([200, 200])
+  expect([await sales(), shop.emails()]).toEqual([1, ['ada@example.com']])
+}, 60_000)
+
+it('records a pull request that the printed command sends', async () => {
+  const project = open({ GITHUB_WEBHOOK_SECRET: 'a secret of 16 characters or more' })
+  const { hookledger } = await project.load('github/hookledger.config.ts')
+  onTestFinished(hookledger.stop)
+  const url = await serve(createNodeHandler({ ...hookledger, source: 'github' }))
+  const [, body, file, line] = /echo '(.*)' > (\S+)\nnpx hookledger (.*)/.exec(
+    printed('opened.json'),
+  )
+  project.write(`github/${file}`, body)
+  const cwd = join(project.directory, 'github')
+  const sent = await run(line.replace('http://localhost:3000', url).split(' '), { cwd })
+  expect(sent).toMatchObject({ code: 0, stderr: '' })
+  expect((await pool.query('table pull_requests')).rows).toEqual([
+    { url: expect.stringMatching(/pull\/1$/) },
+  ])
+})
