@@ -120,6 +120,7 @@ function startableWorker(options: ServeOptions, metrics: Metrics): WorkProcess {
       '--roles',
       workerRoles.filter((role) => roles.includes(role)).join(','),
       ...(pretty ? ['--pretty'] : []),
+      ...(project.parts.isDev ? ['--watch-writes'] : []),
       '--log-level',
       log.level,
     ],

@@ -129,7 +129,8 @@ describe('hookledger audit', () => {
     const { code, stdout } = await hookledger('audit')
     expect(code).toBe(0)
     expect(stdout).toContain('P2 holds  one effect')
-    expect(stdout).toContain('every guarantee holds')
+    expect(stdout).toContain("every guarantee holds in Hookledger's tables")
+    expect(stdout).toContain('not covered: your own tables')
   })
 
   it('exits 3 on a broken promise and names what broke it', async () => {

@@ -77,6 +77,19 @@ describe('hookledger reconcile', () => {
     expect(Object.keys(pass.runs[0]?.['coverage'] as object)).toContain('payment_intent')
   })
 
+  it('says when it has left out the last minutes', async () => {
+    const lagging = (...line: string[]) =>
+      run(['reconcile', ...line, '--config', config.replace('.config', '-lag.config')], {
+        variables: { DATABASE_URL: shop.database.url },
+      })
+    expect((await lagging()).stdout).toContain('left out: the last 2 min')
+    const closed = await lagging('--from', '2026-01-01', '--to', '2026-01-02')
+    for (const { stdout } of [closed, await hookledger('reconcile')]) {
+      expect(stdout).toContain('stripe: complete')
+      expect(stdout).not.toContain('left out')
+    }
+  })
+
   it('records who ran it and how', async () => {
     await hookledger('reconcile', '--deep', '--actor', 'ben')
     const rows = await shop.rows(

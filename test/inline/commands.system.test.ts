@@ -47,6 +47,27 @@ it.each(['--inline', '--inline --hmac X-Signature', '--handlers --hmac x-signatu
   },
 )
 
+it.each(['--inline', '--handlers'])(
+  'says which processes dev watches, and reports a second client there, after init %s',
+  async (flag) => {
+    const { config } = await init(flag)
+    const second = `import pg from 'pg'\nconst second = new pg.Pool({ connectionString: process.env.DATABASE_URL })\nsecond.on('error', () => {})\n`
+    const text = readFileSync(config[1], 'utf8').replace("db.query('insert", "second.query('insert")
+    writeFileSync(config[1], second + text)
+    const env = { HOOKLEDGER_DATA_DIR: folderIn(tmpdir()) }
+    const dev = new Spawned(['dev', '--no-console', ...config], env)
+    onTestFinished(async () => {
+      dev.child.kill()
+      await dev.ended
+    })
+    await dev.until(() => /watching .* not in your app/.test(dev.stdout))
+    await runProcess(['send', 'stripe', 'invoice.paid', ...config], env)
+    await dev.until(() =>
+      /insert into paid_invoices.* outside the event's/.test(dev.stdout + dev.stderr),
+    )
+  },
+)
+
 it('says that a command needs the engine', async () => {
   const { config } = await init('--inline')
   expect((await runProcess(['status', ...config], {})).stderr).toContain(

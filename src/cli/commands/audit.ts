@@ -10,6 +10,9 @@ import { duration, plural } from '../format/table.ts'
 import { findCauses } from '../../health/diagnose.ts'
 import { withNeverRun } from '../format/diagnosis-text.ts'
 
+const ownTables =
+  'your own tables, apart from orders.rows: audit cannot see the access or goods that your hooks and handlers record there'
+
 /** The command. */
 export const auditCommand: CommandDef = databaseCommand(
   'Run the integrity checks; exit 3 if one fails',
@@ -28,7 +31,10 @@ export const auditCommand: CommandDef = databaseCommand(
       out.progress(`audit: ${plural(++done, 'check')} run so far`),
     )
     const warnings = (await findCauses(db, parts.config)).unchecked.map(({ text }) => text)
-    out.result({ ...report, never_run: warnings }, withNeverRun(auditText))
+    out.result(
+      { ...report, not_covered: [ownTables], never_run: warnings },
+      withNeverRun(auditText),
+    )
     return report.holds ? 0 : 3
   },
 )
@@ -52,8 +58,9 @@ export function auditText(report: AuditReport, style: Style): string {
   const broken = report.checks.filter((each) => !each.holds).length
   return [
     ...lines,
+    `not covered: ${ownTables}`,
     report.holds
-      ? style.good('every guarantee holds')
+      ? style.good("every guarantee holds in Hookledger's tables")
       : style.bad(`${plural(broken, 'check')} failed`),
   ].join('\n')
 }

@@ -12,7 +12,7 @@ import { drillHtml } from '../../dev/drill/report/drill-html.ts'
 import { drillJunit } from '../../dev/drill/report/drill-junit.ts'
 import { partsOf } from '../../hookledger.ts'
 import { migrate } from '../../postgres/schema/migrate.ts'
-import { option } from '../args.ts'
+import { flag, option } from '../args.ts'
 import { command, requireAmong, usageError, type CommandWorld } from '../command.ts'
 import { withPool } from '../project.ts'
 import { readSetup } from './drill-setup.ts'
@@ -35,7 +35,13 @@ export const drillCommand: CommandDef = command(
       'TIME',
     ),
     seed: option('Seed the event orders and samples (default: 1)', 'N'),
-    case: option('Rerun cases by name (separate with commas)', 'NAME'),
+    case: option(
+      'Run cases by name, or by its start, such as kill/R8.kill (separate with commas)',
+      'NAME',
+    ),
+    'crash-points': flag(
+      'Run only the six basic failures: three kills, concurrent copies, an early refund and a stopped worker',
+    ),
     only: option(`Run only these kinds: ${kinds.join(', ')}`, 'KINDS'),
     setup: option(
       "Create the app's tables from this SQL file, such as the output of pg_dump",
@@ -53,6 +59,9 @@ export const drillCommand: CommandDef = command(
     const seed = args.seed === undefined ? 1 : wholeNumber(args.seed)
     requireAmong('only', 'kind', list('only'), kinds)
     const only = args.only === undefined ? null : (list('only') as (CaseKind | 'pure')[])
+    const hasCrashPoints = args['crash-points'] === true
+    if (hasCrashPoints && only !== null)
+      throw usageError('use only one of --crash-points and --only')
     const databaseUrl = args['database-url']
     if (databaseUrl !== undefined) requireDatabaseUrl(databaseUrl)
     const file = findConfigFile(world.cwd, args.config)
@@ -75,7 +84,8 @@ export const drillCommand: CommandDef = command(
         budgetMs,
         seed,
         only,
-        named: args.case === undefined ? null : list('case'),
+        named: args.case === undefined && !hasCrashPoints ? null : list('case'),
+        hasCrashPoints,
         databaseUrl,
         migrate: (url) =>
           withPool({ ...scratchPool, connectionString: url }, config.schemaName, async (db) => {

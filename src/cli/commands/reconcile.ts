@@ -53,7 +53,8 @@ export const reconcileCommand: CommandDef = command(
         signal,
         onProgress: (progress) => out.progress(progressText(progress)),
       })
-      out.result(reportView(report), reportText)
+      const leftOutMs = to === undefined ? parts.config.reconcileByHand.lagMs : 0
+      out.result(reportView(report, leftOutMs), reportText)
       if (signal.aborted) return 130
       return report.complete ? 0 : 1
     }).finally(() => parts.close())

@@ -4,6 +4,7 @@
  */
 import type { CommandDef } from 'citty'
 import type { Signals } from '../../core/signals.ts'
+import { watchOutsideWrites } from '../../dev/drill/outside-writes.ts'
 import { createLog } from '../../observe/create-log.ts'
 import { logLevels, logSignals } from '../../observe/log.ts'
 import { MeterBuffer } from '../../observe/meter-buffer.ts'
@@ -25,6 +26,7 @@ export const workCommand: CommandDef = command(
   {
     'log-level': { ...oneOf('Set the log level', logLevels), default: 'warn' },
     pretty: flag('Write human-readable logs'),
+    'watch-writes': flag('Report writes that a handler or hook makes outside its transaction'),
     roles: option('work, gather, dispatch, reconcile, with commas'),
   },
   async ({ args, list, world }) => {
@@ -49,6 +51,8 @@ export const workCommand: CommandDef = command(
     // The parent has already played the workflows' histories, which can take seconds.
     await parts.registration.ensure()
     logSignals(parts.signals, log)
+    if (args['watch-writes'] === true)
+      watchOutsideWrites(parts.config.schemaName, (text) => log.warn({}, text))
     // whatever this process remembers of what is gone: the next one remembers nothing
     parts.signals.on('database.went_back', ({ lost }) => {
       if (lost) end(orphanedMs)

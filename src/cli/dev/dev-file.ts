@@ -24,6 +24,10 @@ export interface DevFile {
   readonly isInline?: true
 }
 
+/** A line of what `dev` prints. The app's own process is not watched, although it gets `dev.env`. */
+export const watchingLine =
+  "  watching    for writes outside the transaction, only in dev's own processes and not in your app"
+
 /** The signing secret where STRIPE_WEBHOOK_SECRET is absent: known to everybody, for development only. */
 export const developmentSecret = 'whsec_development_only_0123456789'
 

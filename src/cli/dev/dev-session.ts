@@ -21,6 +21,7 @@ import {
   provideEmails,
   provideSimulated,
   removeDevFile,
+  watchingLine,
   writeDevEnv,
   writeDevFile,
 } from './dev-file.ts'
@@ -333,6 +334,7 @@ export class DevSession {
         `  provider    ${safe.provider_url} (simulated)`,
         safe.email_url !== undefined && `  emails      ${safe.email_url}`,
         `  variables   ${safe.env_file} (for your app)`,
+        watchingLine,
       ]),
     )
   }

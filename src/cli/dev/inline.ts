@@ -15,6 +15,7 @@ import {
   developmentSecret,
   hmacVariables,
   removeDevFile,
+  watchingLine,
   writeDevEnv,
   writeDevFile,
   type DevFile,
@@ -72,6 +73,7 @@ export async function serveInline(
       `  webhooks    POST ${safe.webhooks}`,
       `  database    ${safe.database_url}`,
       `  variables   ${safe.env_file} (for your app)`,
+      watchingLine,
     ].join('\n'),
   )
 }

@@ -25,7 +25,10 @@ export function drillText(report: DrillReport, style: Style): string {
       return `${id.padEnd(3)} ${word} ${title} ${style.faint(`(${why})`)}`
     }),
     ...(report.crash_points.length === 0 ? [] : ['', 'crash points:']),
-    ...report.crash_points.map(({ title, result }) => `  ${result.padEnd(7)} ${title}`),
+    ...report.crash_points.map(
+      ({ case: name, title, result }) =>
+        `  ${result.padEnd(7)} ${title} ${style.faint(`(${name.replace('/-', '')})`)}`,
+    ),
     ...faults.flatMap((fault) => faultLines(fault, style)),
     ...(recovery.length === 0
       ? []

@@ -18,12 +18,15 @@ export interface RunView extends Omit<RunReport, 'runId' | 'startedAt' | 'finish
 export interface PassView {
   readonly complete: boolean
   readonly runs: readonly RunView[]
+  /** How much of the newest time was not read. */
+  readonly left_out_ms: number
 }
 
 /** What `--json` prints. */
-export function reportView({ complete, runs }: ReconcileReport): PassView {
+export function reportView({ complete, runs }: ReconcileReport, leftOutMs: number): PassView {
   return {
     complete,
+    left_out_ms: leftOutMs,
     runs: runs.map(({ runId, startedAt, finishedAt, ...run }) => ({
       run_id: runId,
       ...run,
@@ -34,8 +37,13 @@ export function reportView({ complete, runs }: ReconcileReport): PassView {
 }
 
 /** A pass in words. */
-export function reportText({ runs }: PassView, style: Style): string {
-  return runs.map((run) => runText(run, style)).join('\n\n')
+export function reportText({ runs, left_out_ms: leftOutMs }: PassView, style: Style): string {
+  const texts = runs.map((run) => runText(run, style))
+  if (leftOutMs > 0)
+    texts.push(
+      `${style.warning('left out:')} the last ${duration(leftOutMs)}, because a provider's lists lag (reconcile.lagMs). To recover a webhook that was just lost, wait that long and run this again.`,
+    )
+  return texts.join('\n\n')
 }
 
 function runText(run: RunView, style: Style): string {

@@ -36,6 +36,8 @@ export interface FindingsOptions {
   readonly only: readonly (CaseKind | 'pure')[] | null
   /** Only these cases, by their names. Null: all. */
   readonly named: readonly string[] | null
+  /** Whether the crash points run beside the named cases. */
+  readonly hasCrashPoints?: boolean
   /** The command that plays a case again; null: what is played in memory. */
   readonly replay: (name: string | null) => string
   readonly signal: AbortSignal
@@ -177,7 +179,7 @@ export class DrillFindings {
       faults: [...this.#faults.values()].map(({ planned: _, ...told }): FaultReport => told),
       left_out: leftOut,
       crash_points: this.#crashPoints(planned),
-      not_covered: this.#options.notCovered ?? [],
+      not_covered: [...this.#missingCrashPoints(planned), ...(this.#options.notCovered ?? [])],
       recovery: this.#recoveries(),
       cases: this.#cases,
       in_memory: this.#inMemory,
@@ -189,9 +191,17 @@ export class DrillFindings {
       .filter(([family]) => planned.some(({ drillCase }) => familyOf(drillCase) === family))
       .map(([family, title]) => {
         if (this.#cases.some((each) => !each.holds && each.case.startsWith(`${family}/`)))
-          return { title, result: 'failed' }
-        return { title, result: this.#families.has(family) ? 'passed' : 'not run' }
+          return { case: family, title, result: 'failed' }
+        return { case: family, title, result: this.#families.has(family) ? 'passed' : 'not run' }
       })
+  }
+
+  /** Only a refund can be missing, because every history can have the other five. */
+  #missingCrashPoints(planned: readonly PlannedCase[]): string[] {
+    if (this.#options.hasCrashPoints !== true || planned.length === 0) return []
+    return [...crashPoints]
+      .filter(([family]) => !planned.some(({ drillCase }) => familyOf(drillCase) === family))
+      .map(([, title]) => `${title}, because no history ends with a refundable payment`)
   }
 
   /** Why it is no go: what nobody asked has not held. */
@@ -280,7 +290,11 @@ export function hasRecords({ sources }: ResolvedConfig): boolean {
   return [...sources.values()].some(({ source }) => source.records ?? source.billing?.simulate)
 }
 
-function whyPartial({ budgetMs, only, named }: FindingsOptions, left: number): string {
+function whyPartial(
+  { budgetMs, only, named, hasCrashPoints }: FindingsOptions,
+  left: number,
+): string {
+  if (hasCrashPoints && named?.length === 0) return 'only the crash points ran'
   if (named !== null) return 'only the named cases ran'
   if (only !== null) return `it ran only ${only.join(', ')}`
   if (budgetMs === null) return 'it was interrupted'

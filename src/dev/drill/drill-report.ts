@@ -66,6 +66,8 @@ export interface DrillReport {
   readonly left_out: readonly string[]
   /** The basic failures that apply to the configuration, and whether it survived them. */
   readonly crash_points: readonly {
+    /** A short name that `--case` takes. */
+    readonly case: string
     readonly title: string
     readonly result: 'passed' | 'failed' | 'not run'
   }[]

@@ -4,20 +4,20 @@
  * no pass.
  */
 import type { ResolvedConfig } from '../../config/options.ts'
-import { HookledgerError } from '../../core/errors.ts'
 import { catalogueHistories, type DrilledCatalogue } from './catalogue-histories.ts'
 import { ChildPool, type ChildProgram } from './child-process.ts'
-import { caseOf } from './drill-case.ts'
+import { caseOf, crashPoints } from './drill-case.ts'
 import type { DrillConfig } from './drill-config.ts'
 import { DrillFindings, hasRecords, type FindingsOptions } from './drill-findings.ts'
 import type { DrillReport } from './drill-report.ts'
 import { checkInTwoProcesses, DrillRun, type RunTold } from './drill-run.ts'
 import { handlerHistories } from './handler-histories.ts'
 import type { DrillWorld, RecordedHistories } from './messages.ts'
+import { firstFitting, namedCase } from './named-cases.ts'
 import { notCovered } from './not-covered.ts'
 import { orderHistories } from './order-histories.ts'
 import { planDrill, type PlannedCase } from './plan.ts'
-import { historiesOf, historyOf, withHistories, type PlayedHistory } from './played-history.ts'
+import { historiesOf, withHistories, type PlayedHistory } from './played-history.ts'
 import { sellerHistories } from './seller-histories.ts'
 import { createCommitProxy } from './proxy/commit-proxy.ts'
 import { startDestinationDouble } from './world/destination-double.ts'
@@ -81,7 +81,10 @@ export async function runDrill(options: DrillOptions): Promise<DrillReport> {
     if (checksInMemory) findings.addInMemory(inMemory)
     if (run === null) return findings.report(Math.round(performance.now() - from), [])
     const { faults } = findings
-    for (const [at, played] of options.named === null ? histories.entries() : [])
+    // The plan depends on what a history sends, which only a probe shows. A whole name needs no plan.
+    const needsPlan =
+      options.hasCrashPoints || (options.named?.some((name) => !caseOf(name)) ?? true)
+    for (const [at, played] of needsPlan ? histories.entries() : [])
       if (played.history.needsProbe && isTimeLeft(0) && findings.faults === faults)
         histories[at] = await run.probe(played, findings)
     // What fails without any fault would fail every case in the same way.
@@ -123,7 +126,7 @@ function requireHistories({ workflows }: ResolvedConfig, others: number): void {
 }
 
 function chosen(
-  { config, only, named }: DrillOptions,
+  { config, only, named, hasCrashPoints }: DrillOptions,
   all: readonly PlannedCase[],
   histories: ReturnType<typeof historiesOf>,
 ): readonly PlannedCase[] {
@@ -133,25 +136,13 @@ function chosen(
         only?.includes(kind) ?? (kind !== 'reconcile' || hasRecords(config)),
     )
   }
-  return named.map((name) => {
-    const drillCase = caseOf(name)
-    const played = histories.find(
-      ({ workflow, slug }) => workflow.name === drillCase?.workflow && slug === drillCase.history,
-    )
-    if (drillCase === null || played === undefined)
-      throw new HookledgerError(
-        'HKL_CLI_USAGE',
-        `--case: there is no case "${name}"; a name is KIND/DETAIL/WORKFLOW/HISTORY/STEPS, as printed in a report`,
-      )
-    const { length } = historyOf(played, drillCase).events
-    const beyond = drillCase.steps.find((step) => step >= length)
-    if (beyond !== undefined)
-      throw new HookledgerError(
-        'HKL_CLI_USAGE',
-        `--case: "${name}" plays event ${beyond}, and there are only 0 to ${length - 1}`,
-      )
-    return { played, drillCase }
-  })
+  const points = hasCrashPoints ? [...crashPoints.keys()] : []
+  return [
+    ...new Set([
+      ...points.flatMap((family) => firstFitting(family, all) ?? []),
+      ...named.map((name) => namedCase(name, all, histories)),
+    ]),
+  ]
 }
 
 /** Opens everything that cases need, and closes it whatever happens. Checks in memory alone get no database and no `run`. */

@@ -26,7 +26,11 @@ export function notCovered(config: ResolvedConfig, histories: readonly PlayedHis
       ...config.sources.values(),
     ].flatMap(({ name, source }) => (listsEvents(source) ? name : [])),
   }
-  return Object.entries(parts).flatMap(([what, names]) =>
+  const named = Object.entries(parts).flatMap(([what, names]) =>
     names.length === 0 ? [] : `${what} (${[...new Set(names)].join(', ')})`,
   )
+  return [...named, ownTables]
 }
+
+const ownTables =
+  'your own tables, apart from orders.rows: the drill compares them with a run without faults, but cannot see whether they are right, such as whether a refund ends access'

@@ -34,6 +34,24 @@ test('orders on a provider without a simulator fail only where a hook is wrong',
   expect(report.not_covered[0]).toMatch(/translation of payments.*\(razorpay\)/)
 })
 
+test('--crash-points runs the six basic failures, and --case takes the names that a report prints', async () => {
+  const report = await drill('orders', '', '--crash-points', '--case', 'R6.kill,kill/R8.kill,off')
+  expect(report.crash_points.map(({ result }) => result)).toEqual(Array(6).fill('passed'))
+  const families = report.cases.map((each) => each.case.split('/', 2).join('/'))
+  expect(families.filter((each) => each !== 'plain/-')).toEqual([
+    ...report.crash_points.map((each) => each.case),
+    'kill/R6.kill',
+  ])
+  expect(report.go).toBe(true)
+  expect(report.not_covered).toContainEqual(expect.stringMatching(/^your own tables/))
+})
+
+test('--crash-points says that plain handlers have no refund case', async () => {
+  const report = await drill('handlers', '', '--crash-points')
+  expect(report.crash_points.map(({ result }) => result)).toEqual(Array(5).fill('passed'))
+  expect(report.not_covered[0]).toMatch(/^a refund delivered before its payment, because/)
+})
+
 test("a platform's orders are paid by the row's merchant, and not by a copied tag", async () => {
   const expected = {
     'reconcile/lost/app-orders/paid/0': '',
