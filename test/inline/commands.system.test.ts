@@ -54,7 +54,9 @@ it.each(['--inline', '--handlers'])(
     const second = `import pg from 'pg'\nconst second = new pg.Pool({ connectionString: process.env.DATABASE_URL })\nsecond.on('error', () => {})\n`
     const text = readFileSync(config[1], 'utf8').replace("db.query('insert", "second.query('insert")
     writeFileSync(config[1], second + text)
-    const env = { HOOKLEDGER_DATA_DIR: folderIn(tmpdir()) }
+    const database = await createTestDatabase()
+    onTestFinished(() => database.drop())
+    const env = { HOOKLEDGER_DATA_DIR: folderIn(tmpdir()), DATABASE_URL: database.url }
     const dev = new Spawned(['dev', '--no-console', ...config], env)
     onTestFinished(async () => {
       dev.child.kill()
