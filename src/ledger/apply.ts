@@ -15,7 +15,7 @@ import { closedPart, findingsPart, type FindingPolicy } from './findings.ts'
 import { acceptedPart, effectsPart, paymentsPart } from './money-parts.ts'
 import { storable } from '../postgres/storable-text.ts'
 
-/** What applying needs to know of the installation. */
+/** The installation's settings that a write needs. */
 export interface ApplyContext {
   readonly installationId: string
   readonly policy: FindingPolicy

@@ -1,29 +1,27 @@
-/**
- * What one commit writes to the ledger.
- */
+/** The data that one commit writes to the ledger. */
 import type { OrderLedger } from '../workflow/order.ts'
 import type { Outcome } from '../workflow/outcome.ts'
 import type { FoundDiscrepancy } from './findings.ts'
 
 /**
- * How a decision is recorded that is an act: by a person, or by a rule. It is the final decision of an
- * event of the source `hookledger`; what it changes (payment, names) stays in the source of the outcome's event.
+ * Records a decision that an operator or a rule made. It becomes the final decision of an event of the source
+ * `hookledger`, but its payment and names stay with the source of the outcome's event.
  */
 export interface RecordedAs {
   readonly kind: 'redecided' | 'repaired'
   /** The event of the source `hookledger`. */
   readonly eventKey: bigint
-  /** The decision that it stands in the place of; null where there is none. */
+  /** The decision that it replaces, if any. */
   readonly supersedes: bigint | null
 }
 
-/** One decision to be recorded, with the attempts that its event took. */
+/** A decision to record, with its event's number of attempts. */
 export interface DecidedEvent {
   readonly outcome: Outcome
   readonly attempts: number
-  /** Left out: under the outcome's own event and kind. */
+  /** Default: the outcome's own event and kind. */
   readonly recordedAs?: RecordedAs | undefined
-  /** False for a deferral that waits for what it waited for before: nothing new to record. */
+  /** False for a deferral that still waits for the same thing, which is not recorded again. */
   readonly recorded: boolean
 }
 

@@ -1,6 +1,6 @@
-/** The order in which rows are inserted and locked: the database's own, so that no two writers cross. */
+/** Rows are inserted and locked in the database's own sort order, so that two writers cannot deadlock. */
 
-/** Sorted as PostgreSQL sorts under COLLATE "C": by UTF-8 bytes, which is by code points. */
+/** Sorts as COLLATE "C" does: by UTF-8 bytes, which is the order of code points. */
 export function byteOrder(a: string, b: string): number {
   if (a === b) return 0
   const length = Math.min(a.length, b.length)
@@ -12,7 +12,7 @@ export function byteOrder(a: string, b: string): number {
   return a.length - b.length
 }
 
-/** Halves of pairs stand for code points above all that one unit can hold. */
+/** Surrogates sort last, because they encode code points above U+FFFF. */
 function codePointRank(unit: number): number {
   return unit >= 0xd800 && unit <= 0xdfff ? unit + 0x10000 : unit
 }

@@ -1,20 +1,17 @@
-/** What a subject may use now: what the app asks on every request. */
+/** Reads a subject's current entitlements, as an app does on every request. */
 import type { Database, Executor } from '../postgres/executor.ts'
 import { presentSubject } from '../postgres/present-subject.ts'
 import { groupBy } from '../core/group-by.ts'
 
-/** One entitlement of a subject, combined over its orders as declared. */
+/** One entitlement of a subject, combined over its orders by the entitlement's rule. */
 export interface CurrentEntitlement {
   readonly entitlement: string
   readonly quantity: number
-  /** Null: without an end. */
+  /** Null if it does not expire. */
   readonly validUntil: Date | null
 }
 
-/**
- * Reads what a subject is entitled to at this moment of the database's clock; of one that was merged, what
- * the subject that it became is entitled to.
- */
+/** Uses the database's clock. For a merged subject, it reads the subject that it was merged into. */
 export async function currentEntitlements(
   db: Pick<Database, 'schema'> & Pick<Executor, 'query'>,
   subject: string,
@@ -38,7 +35,7 @@ export function entitlementOf(row: EntitlementRow): CurrentEntitlement {
   return { entitlement: row.entitlement, quantity: Number(row.quantity), validUntil }
 }
 
-/** The same for several subjects that were not merged into others; those without any are absent. */
+/** The same for several subjects, without following merges. A subject without entitlements is absent. */
 export async function entitlementsOf(
   schema: string,
   tx: Pick<Executor, 'query'>,

@@ -1,7 +1,7 @@
 /**
- * Changes of what subjects may use, noted in the commit that makes them, so that somebody is told of each:
- * a row goes only in the commit of its telling. What events change is noted only where an operation is to
- * tell of it; what persons, rules and the clock change always, since nothing else of this process sees it.
+ * Records changes of access in the commit that makes them. A row is deleted in the commit that announces it, so
+ * none is lost. A change by an event is recorded only if a destination receives it. A change by an operator, a
+ * rule or an expiry is always recorded, because this process has no other way to learn of it.
  */
 import { columnsOf } from '../postgres/columns.ts'
 import type { WritePart } from '../postgres/write-parts.ts'
@@ -9,7 +9,7 @@ import type { LedgerEntitlement } from '../workflow/order.ts'
 import type { LedgerBatch } from './batch.ts'
 import { byteOrder } from './byte-order.ts'
 
-/** Through which door what a subject may use changed. */
+/** What changed a subject's access. */
 export type ChangeReason =
   | 'event'
   | 'repair'
@@ -20,7 +20,7 @@ export type ChangeReason =
   | 'merge'
   | 'expiry'
 
-/** A row of an order that is or was active, before and after. */
+/** An order's entitlement before and after the batch. */
 export interface ChangedRow {
   readonly orderId: string
   readonly row: LedgerEntitlement
@@ -35,7 +35,7 @@ interface Change {
   readonly because: ChangeReason
 }
 
-/** The part that notes what a batch changes; null where nothing is to be told. */
+/** Records a batch's changes of access. Null if there is nothing to announce. */
 export function changesPart(
   s: string,
   batch: LedgerBatch,
@@ -54,7 +54,7 @@ export function changesPart(
   return changes.size === 0 ? null : notedPart(s, [...changes.values()])
 }
 
-/** Whether a subject sees the difference: a row that was dormant and stays so is none. */
+/** Whether the subject's access changes. A row that stays inactive changes nothing. */
 function isSeen(row: LedgerEntitlement, old: LedgerEntitlement | undefined): boolean {
   if (row.active !== (old?.active ?? false)) return true
   return (
@@ -63,7 +63,7 @@ function isSeen(row: LedgerEntitlement, old: LedgerEntitlement | undefined): boo
   )
 }
 
-/** The orders that persons or rules decided about. */
+/** The orders that an operator or a rule has decided in this batch. */
 function actsOf(batch: LedgerBatch): ReadonlyMap<string, ChangeReason> {
   const acts = new Map<string, ChangeReason>()
   for (const { outcome, recordedAs } of batch.decided) {

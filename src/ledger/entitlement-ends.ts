@@ -1,26 +1,26 @@
 /**
- * What ends by the database's clock, found and noted once: `valid_until` ends access without an event, in the
- * view that everybody reads; here somebody is told of it. One row is locked by whoever looks, and each end has a
- * row of its own, so that any number of watchers, and a commit that came late, tell it once.
+ * Finds expired entitlements and records each expiry once. `valid_until` ends access without an event, so nothing
+ * else would announce it. A watcher locks one shared row, and each expiry has a unique row, so neither several
+ * watchers nor a late commit can announce it twice.
  */
 import { withKeyedPlans } from '../postgres/transactions.ts'
 import type { Database, Executor } from '../postgres/executor.ts'
 
-/** Most orders of one look. */
+/** The most orders in one scan. */
 const most = 500
 
 /**
- * How far behind the mark ends are looked for, still: a transaction that took longer than it made may show
- * rows whose end had passed before anybody could see them.
+ * How far before the checkpoint a scan begins. A slow transaction can commit an entitlement that has already
+ * expired.
  */
 const overlap = `interval '1 hour'`
 
-/** So long a told end is remembered: longer than it could be found. */
+/** How long an announced expiry is kept. It must exceed the overlap, or a scan would find it again. */
 const remembered = `interval '1 day'`
 
 /**
- * Ends that nobody was told of, up to now. `e` is the entitlement, `w` the watch's row. A row whose decision
- * came when its end had passed already ended with that decision, which is told by itself.
+ * SQL for the expiries that have not been announced. `e` is the entitlement, and `w` the checkpoint. If it had
+ * already expired when it was decided, that decision announces it.
  */
 function untold(s: string): string {
   return `e.active and e.valid_until > w.through - ${overlap} and e.valid_until <= ${s}billing_time()
@@ -35,7 +35,10 @@ export function entitlementNewsCondition(s: string): string {
     or exists (select 1 from ${s}entitlement_watch w join ${s}entitlements e on ${untold(s)})`
 }
 
-/** Whether there is anything to be noted or told: one statement without a lock, for a loop that mostly idles. */
+/**
+ * Whether anything needs recording or announcing. It is one statement without a lock, because the loop is mostly
+ * idle.
+ */
 export async function anyEntitlementNews(db: Database): Promise<boolean> {
   const s = db.schema
   const [row] = await withKeyedPlans(db, (tx) =>
@@ -47,8 +50,8 @@ export async function anyEntitlementNews(db: Database): Promise<boolean> {
 }
 
 /**
- * Notes ends as changes to be told, in a transaction of its own; resolves with how many. An order that somebody
- * holds is looked at again: a decision that prolongs it comes first. Another watcher leaves nothing to do.
+ * Records expiries in its own transaction, and returns their number. A locked order is left for the next scan,
+ * because its decision may extend the entitlement. It does nothing while another watcher runs.
  */
 export async function noteEnds(db: Database): Promise<number> {
   const s = db.schema
@@ -88,7 +91,10 @@ async function note(s: string, tx: Executor, ids: readonly string[]): Promise<nu
   return row?.noted ?? 0
 }
 
-/** The mark stops before what is still to be noted: an order may be held for longer than the overlap. */
+/**
+ * The checkpoint stops before the first unrecorded expiry, because an order can stay locked for longer than the
+ * overlap.
+ */
 async function advance(s: string, tx: Executor): Promise<void> {
   await tx.query({
     text: `update ${s}entitlement_watch u set through = greatest(u.through, coalesce((

@@ -1,7 +1,7 @@
 /**
- * The difference between the entitlements that stood and those that should. The rows of an order are
- * written under its lock only, so that what was read is what there is: new rows are inserted without a
- * conflict clause, and one that somebody made past the lock fails the whole statement.
+ * Writes the difference between an order's entitlements before and after a batch. They are written only under the
+ * order's lock, so new rows need no conflict clause. A row that was inserted without that lock fails the whole
+ * statement.
  */
 import type { Value } from '../postgres/executor.ts'
 import type { WritePart } from '../postgres/write-parts.ts'
@@ -11,10 +11,13 @@ import type { LedgerBatch } from './batch.ts'
 import { byteOrder } from './byte-order.ts'
 import { changesPart, type ChangedRow } from './entitlement-changes.ts'
 
-/** Only these change what an order entitles to. */
+/** Only these outcomes change an order's entitlements. */
 const changing: ReadonlySet<OutcomeKind> = new Set(['fulfilled', 'moved', 'reversed'])
 
-/** Inserts what is new and updates what changed; `tellsEvents`: whoever is to be told of it is, too. */
+/**
+ * Inserts new rows and updates changed ones. With `tellsEvents`, changes by events are also queued for a
+ * destination.
+ */
 export function entitlementParts(s: string, batch: LedgerBatch, tellsEvents: boolean): WritePart[] {
   const { added, changed } = differences(batch)
   const parts: WritePart[] = []

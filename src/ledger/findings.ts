@@ -1,7 +1,7 @@
 /**
- * Findings made in the commit that found them. The id is computed from what is compared, so that the
- * same discrepancy seen again is the same row: it counts up, reopens when it was closed, and keeps its
- * owner and its due date.
+ * Writes findings in the commit that found them. The id is derived from what was compared, so the same discrepancy
+ * always has the same row. Seeing it again counts it, and reopens it if it was closed. An open one keeps its owner
+ * and due date.
  */
 import type { Database } from '../postgres/executor.ts'
 import { toJson } from '../core/json.ts'
@@ -12,7 +12,7 @@ import type { FindingDraft } from '../workflow/outcome.ts'
 import type { RecordReference } from '../workflow/records.ts'
 import { storable } from '../postgres/storable-text.ts'
 
-/** Who answers for findings, and how long they may stay open, in milliseconds. */
+/** Who owns findings, and how long they may stay open, in milliseconds. */
 export interface FindingPolicy {
   readonly owner: string
   readonly owners: Readonly<Record<string, string>>
@@ -26,13 +26,13 @@ export interface FindingsContext {
   readonly policy: FindingPolicy
 }
 
-/** A finding with where it was seen. */
+/** A finding and where it was found. */
 export interface FoundDiscrepancy {
   readonly draft: FindingDraft
   readonly source: string
   readonly orderId: string | null
   readonly eventKey: bigint | null
-  /** Where the provider's record stands that it compares, so that it can be looked at again. */
+  /** Identifies the provider's record, so that it can be fetched again. */
   readonly sourceId?: number | null
   readonly reference?: RecordReference | null
 }
@@ -48,9 +48,8 @@ export function findingId(
 }
 
 /**
- * The write of a batch's findings; rows are sorted by id, since other batches may write the same. What was
- * closed is open again; what was dismissed is once it says something else, or once the day has come until
- * which it was dismissed.
+ * Writes a batch's findings, sorted by id because other batches may write the same rows. A closed finding reopens.
+ * A dismissed one reopens if its evidence has changed or its dismissal has expired.
  */
 export function findingsPart(
   schema: string,
@@ -86,7 +85,7 @@ export function findingsPart(
   }
 }
 
-/** Whether a row that is found again opens: `f` is what is there, `excluded` what was found. */
+/** Whether a finding that is found again reopens. `f` is the stored row, and `excluded` the new one. */
 const opens = `(f.state = 'closed' or (f.state = 'dismissed'
           and (f.dismissed_until <= now() or f.dismissed_evidence is distinct from excluded.evidence)))`
 
@@ -121,7 +120,7 @@ export function conditionalFindings({ sql, values }: WritePart, condition: strin
   return { text: `with ${text} select`, values, repeated: true }
 }
 
-/** Closes findings that are over, and says why. */
+/** Closes findings, with the reason. */
 export function closedPart(
   schema: string,
   ids: readonly string[],

@@ -1,6 +1,6 @@
 /**
- * Gives away, and ends what was given, inside the caller's transaction: order, decision, entitlements and
- * the record of who did it and why become visible together or not at all.
+ * Creates and ends manual grants in the caller's transaction, so that the order, decision, entitlements and audit
+ * entry commit together.
  */
 import { HookledgerError } from '../core/errors.ts'
 import { groupBy } from '../core/group-by.ts'
@@ -20,9 +20,9 @@ import { registerStates } from './register.ts'
 export type GrantEnding = 'ended' | 'already_ended'
 
 /**
- * Writes a grant in the transaction that `tx` is in; the same grant under its id again changes nothing.
+ * Writes a grant in the transaction of `tx`. Repeating it with the same id changes nothing.
  *
- * @throws HookledgerError HKL_GRANT_INVALID where its end is past, or another order has its id
+ * @throws HookledgerError HKL_GRANT_INVALID if its end is in the past, or another order has its id
  */
 export async function writeGrant(db: Database, tx: Executor, grant: CheckedGrant): Promise<void> {
   const s = db.schema
@@ -39,9 +39,9 @@ export async function writeGrant(db: Database, tx: Executor, grant: CheckedGrant
 }
 
 /**
- * Ends a grant in the transaction that `tx` is in, waiting for whoever holds it.
+ * Ends a grant in the transaction of `tx`, and waits if its order is locked.
  *
- * @throws HookledgerError HKL_GRANT_INVALID where no grant has this id
+ * @throws HookledgerError HKL_GRANT_INVALID if no grant has this id
  */
 export async function endGrant(db: Database, tx: Executor, end: GrantEnd): Promise<GrantEnding> {
   const s = db.schema
@@ -54,7 +54,7 @@ export async function endGrant(db: Database, tx: Executor, end: GrantEnd): Promi
       `no grant has the id ${JSON.stringify(end.id)}: check it with "hookledger explain"`,
     )
   if (order.state === endedState) return 'already_ended'
-  // read under the order's lock, by a statement of its own: what it grants cannot change any more
+  // This is a separate statement after the lock, so the entitlements cannot change any more.
   const rows = await tx.query<{ subject: string; entitlement: string }>({
     text: `select subject, entitlement from ${s}entitlements where order_id = $1 and active
       order by subject, entitlement`,
@@ -75,7 +75,7 @@ async function requireFuture(tx: Executor, until: Date | null): Promise<void> {
     throw invalid(`until ${until.toISOString()} is in the past: use a future time`)
 }
 
-/** Asked again with the same terms it is the same grant; ended or with other terms it is a mistake. */
+/** A repeat must have the same terms, and the grant must not have ended. */
 async function requireSame(s: string, tx: Executor, grant: CheckedGrant): Promise<void> {
   const [order] = await tx.query<{ workflow: string; state: string; subject: string | null }>({
     text: `select o.workflow, o.state, ${subjectAsAsked(s, 'o.subject', '$2::text')} as subject
@@ -142,7 +142,7 @@ function grantedPart(s: string, grant: CheckedGrant): WritePart {
   }
 }
 
-/** How much and until when, where it is not simply one for ever: what tampering is found by. */
+/** Records quantities and end dates other than one and never, so that tampering can be detected. */
 function statedFigures({ subject, until, entitlements }: CheckedGrant): Record<string, unknown> {
   const told = entitlements.filter(({ quantity }) => until !== null || quantity !== 1)
   if (told.length === 0) return {}

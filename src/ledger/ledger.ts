@@ -1,6 +1,4 @@
-/**
- * The ledger as the rest of the product uses it: one object over one schema.
- */
+/** The ledger's interface for the rest of the code. */
 import { createHmac } from 'node:crypto'
 import { columnsOf } from '../postgres/columns.ts'
 import type { Database, Executor } from '../postgres/executor.ts'

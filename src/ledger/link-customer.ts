@@ -1,6 +1,6 @@
 /**
- * Says which subject a provider's customer is, in the caller's transaction. The row that a waiting event wrote
- * is the one that is written here: whoever is second waits for the first, and sees it then.
+ * Links a provider's customer to a subject, in the caller's transaction. A waiting event writes the same row, so
+ * whichever comes second waits for the first and then sees it.
  */
 import { HookledgerError } from '../core/errors.ts'
 import { isPseudonym } from '../core/recorded-text.ts'
@@ -16,21 +16,21 @@ import { insertActions } from './operator-actions.ts'
 /** The kind under which events wait for a customer to be linked. */
 export const customerKind = 'customer'
 
-/** What waits for a customer waits for this name. */
+/** The name that an event waits for until its customer is linked. */
 export function customerName({ sourceId, id }: Customer): SourceName {
   return { sourceId, kind: customerKind, value: id }
 }
 
-/** A checked link, with the namespace of its customer. */
+/** A validated link, with the namespace of its customer. */
 export interface CheckedLink
   extends Omit<CustomerLink, 'source' | 'account' | 'replace'>, SourceNamespace {
   readonly replace: boolean
 }
 
 /**
- * Links a customer in the transaction that `tx` is in, waiting for whoever links or awaits it.
+ * Links a customer in the transaction of `tx`. It waits for any transaction that links or waits for that customer.
  *
- * @throws HookledgerError HKL_SUBJECT_LINKED where it is linked with another subject and `replace` is false
+ * @throws HookledgerError HKL_SUBJECT_LINKED if it is linked to another subject and `replace` is false
  */
 export async function writeLink(
   db: Database,
@@ -39,7 +39,8 @@ export async function writeLink(
 ): Promise<LinkAnswer> {
   const s = db.schema
   const sourceId = await sourceOf(s, tx, link)
-  // the lock: who waits for this customer has committed now, or does so after this transaction
+  // This locks the row. An event that waits for the customer has either committed, or commits after this
+  // transaction.
   const [row] = await tx.query<{ subject: string | null }>({
     text: `insert into ${s}customer_links as l (source_id, customer_id) values ($1::integer, $2)
       on conflict (source_id, customer_id) do update set subject = l.subject returning subject`,
@@ -56,7 +57,7 @@ export async function writeLink(
       )
   }
   const customer = { sourceId, id: link.customer }
-  // a statement of its own: it sees the waits of whoever held the row before
+  // A separate statement sees the waits that the lock's previous holder has committed.
   await runParts(tx, [
     linkedPart(s, sourceId, link, known),
     ...wakeParts(s, [customerName(customer)]),
@@ -72,7 +73,7 @@ async function sourceOf(s: string, tx: Executor, link: CheckedLink): Promise<num
       on conflict (provider, provider_account, environment) do nothing`,
     values: [link.provider, link.account, link.environment],
   })
-  // whoever inserted the same meanwhile has committed
+  // A concurrent insert of the same source has committed by now.
   const made = await findSourceId(tx, s, link)
   if (made !== undefined) return made
   throw new HookledgerError(

@@ -1,8 +1,7 @@
 /**
- * Locks orders and reads them. Existing ones are locked sorted, FOR NO KEY UPDATE SKIP LOCKED: an
- * order that somebody else holds (another worker, the app's own checkout) is left for later, never
- * waited for. New ones are inserted sorted; only that insert can wait, and only for `lock_timeout`.
- * Rows are read after the locks, by a statement of their own inside the database's function.
+ * Locks and reads orders. Existing ones are locked in key order with SKIP LOCKED, so an order that another worker
+ * or the app has locked is left for later. New ones are inserted in key order, and only that insert can wait, for
+ * at most `lock_timeout`. The SQL function reads the rows in a separate statement after it has the locks.
  */
 import { columnsOf } from '../postgres/columns.ts'
 import type { Database, Executor } from '../postgres/executor.ts'
@@ -27,11 +26,11 @@ export interface NewOrder {
   readonly isExpected?: boolean
 }
 
-/** The orders of a batch, under lock. */
+/** The locked orders of a batch. */
 export interface LockedOrders {
-  /** Orders that this transaction holds now, by id. `stored` is false for those it has just inserted. */
+  /** The orders that this transaction has locked, by id. `stored` is false for those that it has just inserted. */
   readonly ledgers: ReadonlyMap<string, OrderLedger>
-  /** Ids that exist (or are being made) in somebody else's hands. */
+  /** The orders that another transaction has locked or is inserting. */
   readonly held: ReadonlySet<string>
 }
 
@@ -46,7 +45,7 @@ export class OrderHeld extends Error {
   }
 }
 
-/** Locks the orders of a batch. `openable` are those that may be opened where they do not exist. */
+/** Locks the orders of a batch, and inserts those of `openable` that do not exist. */
 export async function lockOrders(
   db: Database,
   tx: Executor,
@@ -64,7 +63,7 @@ export async function lockOrders(
   }
   const free = wanted.filter((id) => !ledgers.has(id))
   const held = free.length === 0 ? new Set<string>() : await existingAmong(db, tx, free)
-  // what can be opened and was neither locked nor inserted is being made by somebody else
+  // If an openable order was neither locked nor inserted, another transaction is inserting it.
   for (const order of openable)
     if (!ledgers.has(order.id) && wanted.includes(order.id)) held.add(order.id)
   return { ledgers, held }
@@ -75,7 +74,7 @@ export function lockedStatement(schema: string): string {
   return `select * from ${schema}locked_orders($1::text[])`
 }
 
-/** Locks what nobody else holds, with everything that hangs on it, then inserts what is missing. */
+/** Locks and reads the orders that are free, and then inserts the missing ones. */
 async function lockOrInsert(
   { schema }: Database,
   tx: Executor,
@@ -111,7 +110,7 @@ async function lockOrInsert(
   return ledgers
 }
 
-/** Orders out of rows, which must come with the order before all that hangs on it. */
+/** Builds orders from rows. Each order's own row must precede its payments, effects, entitlements and operations. */
 export function ledgersOf(rows: readonly LedgerRow[]): Map<string, OrderLedger> {
   const ledgers = new Map<string, OrderLedger>()
   for (const row of rows) {
@@ -160,14 +159,14 @@ function ledgerOf(row: LedgerRow): OrderLedger {
   }
 }
 
-/** A row of an order or of what hangs on it, in columns that all of them share. */
+/** An order, or one of its payments, effects, entitlements or operations. They share these columns. */
 export interface LedgerRow {
   /** `order`, `payment`, `entitlement`, `operation`, or `effect <type>`. Orders come first. */
   kind: string
   order_id: string
-  /** Of an order its subject. */
+  /** For an order, its subject. */
   name: string
-  /** Of an operation its destination. */
+  /** For an operation, its destination. */
   other: string | null
   source_id: number | null
   amount: string | null
@@ -177,10 +176,10 @@ export interface LedgerRow {
   data: Record<string, unknown> | null
   valid_until: Date | string | null
   decision_id: string | null
-  /** Of an operation the type of its effect. */
+  /** For an operation, the type of its effect. */
   workflow: string | null
   state: string | null
-  /** Of an operation the reference of its effect. */
+  /** For an operation, the reference of its effect. */
   provider: string | null
   provider_account: string | null
   version: string | null

@@ -1,7 +1,6 @@
 /**
- * Makes two subjects one, in the caller's transaction. The ledger keeps the subject that its decisions named;
- * whoever reads by subject reads it as what it became. So nothing that is granted to the old name meanwhile
- * is lost, whichever of the two commits first.
+ * Merges two subjects in the caller's transaction. The ledger keeps the names that its decisions used, and reads
+ * follow the merge. So a concurrent grant to the old name is not lost, whichever commits first.
  */
 import { HookledgerError } from '../core/errors.ts'
 import type { Database, Executor } from '../postgres/executor.ts'
@@ -9,7 +8,7 @@ import { presentSubject } from '../postgres/present-subject.ts'
 import type { MergeAnswer, SubjectMerge } from '../workflow/subject-acts.ts'
 import { insertActions } from './operator-actions.ts'
 
-/** What each of these subjects is now. */
+/** Maps each subject to the one that it was merged into, or to itself. */
 export async function presentSubjects(
   db: Pick<Database, 'schema'>,
   tx: Pick<Executor, 'query'>,
@@ -24,10 +23,9 @@ export async function presentSubjects(
 }
 
 /**
- * Merges in the transaction that `tx` is in. Merges happen one after the other: another one that is not
- * committed yet is waited for.
+ * Merges in the transaction of `tx`. It waits for any other merge to commit.
  *
- * @throws HookledgerError HKL_SUBJECT_INVALID where `from` became another one, or `into` became `from`
+ * @throws HookledgerError HKL_SUBJECT_INVALID if `from` was merged into another subject, or `into` into `from`
  */
 export async function writeMerge(
   db: Database,
@@ -35,7 +33,7 @@ export async function writeMerge(
   { from, into, reason, actor }: SubjectMerge,
 ): Promise<MergeAnswer> {
   const s = db.schema
-  // readers are not held up by it; without it, two merges that meet could leave a chain
+  // Two concurrent merges could leave a chain. This lock prevents that, and does not block reads.
   await tx.query({ text: `lock table ${s}subject_merges in share row exclusive mode` })
   const present = await presentSubjects(db, tx, [from, into])
   const target = present.get(into) ?? into

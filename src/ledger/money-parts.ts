@@ -1,6 +1,6 @@
 /**
- * Payments and effects of a batch. They are inserted sorted by their full key and without a conflict
- * clause: a key that somebody else recorded meanwhile fails the whole statement, and nothing stands.
+ * Writes a batch's payments and effects, sorted by their full key. There is no conflict clause, so a key that
+ * another transaction has recorded fails the whole statement.
  */
 import { toJson } from '../core/json.ts'
 import { columnsOf } from '../postgres/columns.ts'
@@ -18,9 +18,9 @@ interface Written {
 
 type Accepted = Pick<LedgerPayment & Written, 'sourceId' | 'id' | 'decisionId'>
 
-/** The payments that decisions name for the first time. */
+/** Inserts the payments that the batch records for the first time. */
 export function paymentsPart(s: string, batch: LedgerBatch): WritePart | null {
-  // a payment that is kept as not applied and accepted in the same batch is one row, of the decision that accepts it
+  // A payment that one batch both holds and accepts gets one row, with the accepting decision.
   const acceptedBy = acceptedPayments(batch)
   const rows: (LedgerPayment & Written)[] = []
   for (const { outcome } of batch.decided) {
@@ -58,7 +58,7 @@ export function paymentRows(s: string, rows: (LedgerPayment & Written)[]): Write
   }
 }
 
-/** Payments that were kept as not applied and are accepted now: by key, the decision that accepts. */
+/** The held payments that this batch accepts, by key. */
 function acceptedPayments(batch: LedgerBatch): Map<string, Accepted> {
   const accepted = new Map<string, Accepted>()
   for (const { outcome: o } of batch.decided) {
@@ -69,7 +69,7 @@ function acceptedPayments(batch: LedgerBatch): Map<string, Accepted> {
   return accepted
 }
 
-/** Those of them that an earlier batch recorded. Its figures stay; its order is under this batch's lock. */
+/** Applies the accepted payments that an earlier batch recorded. Their amounts do not change. */
 export function acceptedPart(s: string, batch: LedgerBatch): WritePart | null {
   const accepted = acceptedPayments(batch)
   if (accepted.size === 0) return null
@@ -81,7 +81,7 @@ export function acceptedPart(s: string, batch: LedgerBatch): WritePart | null {
   return { ...appliedRows(s, rows), expected: rows.length }
 }
 
-/** Payments that were kept aside count from now on. Their orders are locked. */
+/** Marks held payments as applied. The caller has locked their orders. */
 export function appliedRows(s: string, rows: readonly Accepted[]): WritePart {
   return {
     name: 'accepted',
@@ -93,7 +93,7 @@ export function appliedRows(s: string, rows: readonly Accepted[]): WritePart {
   }
 }
 
-/** The effects that decisions make. */
+/** Inserts the effects of the batch's decisions. */
 export function effectsPart(s: string, batch: LedgerBatch): WritePart | null {
   const rows = batch.decided.flatMap(({ outcome: { effects, decisionId, orderId } }) =>
     effects.map((effect) => ({ effect, decisionId, orderId: orderId ?? '' })),

@@ -1,6 +1,6 @@
 /**
- * Names of orders. Deferring upserts a placeholder and learning upserts the order id: both write the
- * same row, so that a wait and the name it waits for cannot miss each other.
+ * The names of orders. A deferral upserts a placeholder, and learning a name upserts the order's id. Both write
+ * the same row, so a waiting event cannot miss the name that it waits for.
  */
 import { columnsOf } from '../postgres/columns.ts'
 import type { Database, Executor } from '../postgres/executor.ts'
@@ -11,10 +11,10 @@ import type { NamedOrder } from '../workflow/resolve-event.ts'
 import { byteOrder } from './byte-order.ts'
 import type { SharedNames } from '../workflow/built-in.ts'
 
-/** The kind under which an order's own id stands in the table of names. */
+/** The kind of name that is an order's own id. */
 export const orderKind = 'order'
 
-/** Looks names up, without locking them. Names that are only waited for are absent. */
+/** Looks up names without locking them. Placeholders are left out. */
 export async function lookupNames(
   db: Database,
   tx: Pick<Executor, 'query'>,
@@ -48,7 +48,7 @@ export async function lookupNames(
   )
 }
 
-/** Waits for a deferral of this order that is being committed, and is waited for by the next one. */
+/** Locks the order's own name, so that opening the order and deferring an event for it take turns. */
 export async function writeOwnName(s: string, tx: Executor, orderId: string): Promise<void> {
   await tx.query({
     text: `insert into ${s}order_names as n (source_id, kind, name, order_id) values (0, '${orderKind}', $1, $1)
@@ -57,15 +57,15 @@ export async function writeOwnName(s: string, tx: Executor, orderId: string): Pr
   })
 }
 
-/** A name to be written: bound to an order, or a placeholder (null) that is waited for. */
+/** A name to write. Its `orderId` is null for the placeholder of a wait. */
 export interface NameWrite extends SourceName {
   readonly orderId: string | null
 }
 
 /**
- * Upserts names, sorted by the full key, and returns those whose row leads elsewhere than asked: to
- * another order, or to an order where only a placeholder was wanted. A name is never rebound.
- * With `isLater`, it returns none, and such a name fails the transaction.
+ * Upserts names, sorted by their full key. Returns those that belong to another order, or to any order if only a
+ * placeholder was wanted. A name never changes its order. With `isLater`, it returns none, and such a name fails
+ * the transaction.
  */
 export async function writeNames(
   db: Database,

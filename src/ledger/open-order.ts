@@ -1,7 +1,6 @@
 /**
- * Opens an order inside the app's own transaction. An upsert: it never fails on an order that exists,
- * it answers what it found. Both this and an event that waits for the order write the order's row in
- * the table of names, so that neither can miss the other.
+ * Opens an order in the app's own transaction. If the order exists, it reports that instead of failing. An event
+ * that waits for the order writes the same row of `order_names`, so neither can miss the other.
  */
 import { HookledgerError } from '../core/errors.ts'
 import { formatMoney } from '../core/money.ts'
@@ -22,7 +21,7 @@ import { recordedEntitles, type Workflow } from '../workflow/workflow.ts'
 import { findingsPart, type FindingsContext } from './findings.ts'
 import { writeOwnName } from './names.ts'
 
-/** Opens an order in the transaction that `tx` is in. */
+/** Opens an order in the transaction of `tx`. */
 export async function openOrder(
   { db, installationId, policy }: FindingsContext,
   tx: Executor,
@@ -64,7 +63,7 @@ export async function openOrder(
   return answer
 }
 
-/** Locks the order's row, waiting for whoever holds it, and reads what opening compares with. */
+/** Waits for the order's lock, and reads the fields that an opening is compared with. */
 async function lockAndRead(
   db: Database,
   tx: Executor,
@@ -140,7 +139,7 @@ function openedPart(s: string, ledger: OrderLedger, workflow: Workflow, order: O
   }
 }
 
-/** A subject that was merged since keeps the name under which it was recorded. */
+/** A subject that has since been merged keeps its recorded name. */
 function completedPart(s: string, ledger: OrderLedger): WritePart {
   return {
     name: 'completed',

@@ -1,6 +1,6 @@
 /**
- * Reads orders with all that hangs on them, without locking anything: one statement and so one snapshot, for
- * whoever looks and does not write. What it answers may be old by the time it is used.
+ * Reads whole orders in one statement, and so from one snapshot. It locks nothing, so the result may be outdated
+ * when it is used.
  */
 import type { Executor } from '../postgres/executor.ts'
 import type { OrderLedger } from '../workflow/order.ts'
@@ -19,7 +19,7 @@ export async function readOrders(
   )
 }
 
-/** Every row is looked up by its order. */
+/** Each part is an index lookup by the order's id. */
 function readStatement(s: string): string {
   return `select r.kind, r.order_id, r.name, r.other, r.source_id, r.amount, r.currency, r.active, r.stated, r.data,
     r.valid_until, r.decision_id, r.workflow, r.state, r.provider, r.provider_account, r.version

@@ -4,10 +4,11 @@ import type { Database } from '../postgres/executor.ts'
 import type { Workflow } from '../workflow/workflow.ts'
 
 /**
- * Notes which workflows are in shadow; what must still be done about those that are not any more.
+ * Records which workflows are in shadow mode, and returns a warning for each that has left it without `shadow
+ * end`.
  *
- * @throws HookledgerError HKL_CONFIG_INVALID for one that has granted already: the next event of a customer
- * would take away what was paid for
+ * @throws HookledgerError HKL_CONFIG_INVALID if one has already granted access, because a customer's next event
+ * would revoke what they paid for
  */
 export async function registerShadows(
   db: Pick<Database, 'schema' | 'query'>,

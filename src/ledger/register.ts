@@ -1,7 +1,7 @@
 /**
- * Registration at start: states (for the foreign keys of P4), versions (so that only the newest worker
- * ignores what it does not know), and how entitlements are combined. Refused where the ledger holds
- * a state or an effect that the workflow no longer declares.
+ * Registers a configuration at the start: its states, for the foreign keys of guarantee P4; its versions, so that
+ * only the newest worker ignores unknown events; and the rules that combine entitlements. It refuses a workflow
+ * that no longer declares a state or effect that the ledger has.
  */
 import { HookledgerError } from '../core/errors.ts'
 import { fingerprint } from '../core/fingerprint.ts'
@@ -14,16 +14,16 @@ import { entitles, type Workflow } from '../workflow/workflow.ts'
 export type Combine = 'any' | 'max' | 'sum'
 
 /**
- * One configuration as a whole: its workflows with their versions, its sources and plain handlers. A
- * process of an older one must not ignore what only a newer one knows.
+ * The version of a whole configuration: its workflows, sources and plain handlers. A process with an older one
+ * must not ignore an event that a newer one handles.
  */
 export interface ConfigurationVersion {
   readonly version: string
-  /** `license@3f…` for workflows, other words for the rest; sorted. */
+  /** Sorted texts such as `license@3f…` for a workflow, `source …` and `handler …`. */
   readonly members: readonly string[]
 }
 
-/** What a configuration consists of. `sources` and `handlers` are words that differ where they do. */
+/** Each text in `sources` must change whenever its source does. */
 export function configurationVersion(
   workflows: readonly Workflow[],
   sources: readonly string[],
@@ -37,7 +37,7 @@ export function configurationVersion(
   return { version: fingerprint(members), members }
 }
 
-/** Where configurations stand among the versions: no workflow can be named so. */
+/** Configurations are stored beside workflow versions under this name, which no workflow can have. */
 export const configurationName = '(configuration)'
 
 /** A newer version is retired once no worker has run it for this long. */
@@ -48,7 +48,7 @@ export function lockVersions(schema: string): string {
   return `select from ${schema}workflow_versions order by workflow, version for update`
 }
 
-/** What registering found. */
+/** The result of a registration. */
 export interface Registered {
   readonly warnings: readonly string[]
 }
@@ -56,8 +56,8 @@ export interface Registered {
 /**
  * Registers workflows and entitlement rules. The transaction must have run {@link lockVersions}.
  *
- * @throws HookledgerError HKL_WORKFLOW_STATE_RETIRED, or HKL_WORKFLOW_INVALID where a known state
- * changed whether it entitles.
+ * @throws HookledgerError HKL_WORKFLOW_STATE_RETIRED, or HKL_WORKFLOW_INVALID if a registered state has changed
+ * whether it entitles
  */
 export async function registerWorkflows(
   db: Database,
@@ -89,9 +89,9 @@ export async function registerWorkflows(
 }
 
 /**
- * Registers the states of one workflow, where decisions will name them.
+ * Registers a workflow's states, which its decisions reference.
  *
- * @throws HookledgerError HKL_WORKFLOW_INVALID where a known state changed whether it entitles
+ * @throws HookledgerError HKL_WORKFLOW_INVALID if a registered state has changed whether it entitles
  */
 export async function registerStates(
   db: Database,
@@ -99,7 +99,7 @@ export async function registerStates(
   workflow: Workflow,
 ): Promise<void> {
   const states = [...workflow.states.keys()].sort()
-  // under either of its keys: two processes that start at once meet at both
+  // There is no conflict target, because two processes that start together can conflict on either unique key.
   await tx.query({
     text: `insert into ${db.schema}workflow_states (workflow, state, entitles)
       select $1, * from unnest($2::text[], $3::boolean[]) on conflict do nothing`,
@@ -118,12 +118,12 @@ export async function registerStates(
   }
 }
 
-/** States with orders and effects with rows must still be declared, or renamed. */
+/** A state that has orders, or an effect that has rows, must still be declared or renamed. */
 async function refuseRetired(db: Database, tx: Executor, workflow: Workflow): Promise<void> {
   const renamedStates = new Set([...workflow.states.values()].map((state) => state.renamedFrom))
   const used = await tx.query<{ state: string }>({
-    // Asked only of states that are gone: no index knows the state of an order, and a start must not go
-    // through all of them.
+    // Only removed states are checked. No index covers an order's state, and a normal start must not scan all
+    // orders.
     text: `select w.state from ${db.schema}workflow_states w where w.workflow = $1 and not (w.state = any ($2::text[]))
       and exists (select 1 from ${db.schema}orders o where o.workflow = w.workflow and o.state = w.state)`,
     values: [workflow.name, [...workflow.states.keys()]],
@@ -153,7 +153,7 @@ async function refuseRetired(db: Database, tx: Executor, workflow: Workflow): Pr
   }
 }
 
-/** Registers a version; what it has that the newest before it had not. */
+/** Registers a version, and returns the event types that the previous newest one lacked. */
 async function register(
   db: Database,
   tx: Executor,
@@ -179,7 +179,7 @@ async function register(
     : types.filter((type) => !previous.event_types.includes(type))
 }
 
-/** Tells of events that were ignored when nothing handled their type. */
+/** Warns of events that were ignored before their type had a handler. */
 async function replayable(
   db: Database,
   tx: Executor,
@@ -189,7 +189,7 @@ async function replayable(
   const s = db.schema
   if (added.length === 0) return []
   const ignored = await tx.query<{ event_type: string; account: string; events: string }>({
-    // what was adopted has no body, and was handled by the app
+    // An adopted event has no body, and the app has handled it.
     text: `select i.event_type, n.provider || ':' || n.provider_account as account, count(*) as events
       from ${s}inbox_ignored i join ${s}inbox_events e using (event_key) join ${s}sources n using (source_id)
       where i.event_type = any ($1::text[]) and i.reason <> 'adopted' group by 1, 2 order by 1, 2`,
@@ -202,9 +202,9 @@ async function replayable(
 }
 
 /**
- * Whether a process may ignore what it does not know: whether its configuration and the versions of its
- * workflows are the newest, those whose first registration is latest. Registered rows are locked until
- * the transaction ends, so that nothing is ignored while something newer is being registered.
+ * Whether this configuration and its workflow versions are the newest, by their first registration. Only then may
+ * a process ignore unknown events. The rows stay locked until the transaction ends, so nothing is ignored while a
+ * newer version is being registered.
  */
 export async function areNewest(
   schema: string,
@@ -216,7 +216,7 @@ export async function areNewest(
   const versions = [...workflows.map((each) => each.version), configuration.version]
   const mine = `select v.* from unnest($1::text[], $2::text[]) as m(workflow, version)
     join ${schema}workflow_versions v on v.workflow = m.workflow and v.version = m.version`
-  // locked first, read in a second statement: one that waited would not see what it waited for
+  // The read is a second statement, because one that waited for a lock would not see its holder's inserts.
   await tx.query({
     text: `${mine} order by v.workflow, v.version for key share of v`,
     values: [names, versions],

@@ -1,4 +1,4 @@
-/** Where workflows in shadow differ from the app: as the last comparison left it. */
+/** Stores how workflows in shadow mode differed from the app at the last comparison. */
 import { toJson } from '../core/json.ts'
 import { columnsOf } from '../postgres/columns.ts'
 import type { Database } from '../postgres/executor.ts'
@@ -6,16 +6,19 @@ import { storable } from '../postgres/storable-text.ts'
 import type { ShadowDifference } from '../workflow/shadow-difference.ts'
 import { entitlementsWithOrders } from './shadow.ts'
 
-/** A stretch of subjects that was gone through: what it does not name any more is not in shadow. */
+/**
+ * A range of subjects that was compared. Stored differences of subjects that have left shadow mode are removed
+ * from it.
+ */
 export interface JudgedSubjects {
-  /** The stretch begins behind this one. */
+  /** The range begins after this subject. */
   readonly after: string
   readonly until: string
-  /** Those of it that were judged; the others keep what is stored. */
+  /** The subjects that were compared. The others keep their stored differences. */
   readonly judged: readonly string[]
 }
 
-/** Replaces what is stored about a stretch of subjects. What differs as before keeps its first time. */
+/** Replaces the stored differences of a range. One that persists keeps the time at which it was first seen. */
 export async function replaceDifferences(
   db: Database,
   { after, until, judged }: JudgedSubjects,
@@ -55,7 +58,7 @@ export async function replaceDifferences(
   })
 }
 
-/** Stores what a comparison over all subjects came to. */
+/** Stores the totals of a comparison of all subjects. */
 export async function storeComparison(
   db: Database,
   counts: { readonly subjects: number; readonly tooYoung: number },

@@ -1,6 +1,6 @@
 /**
- * Workflows in shadow, in the database: since when, what their orders state, and the end of it, when what
- * they state begins to count. Nothing of a workflow in shadow is ever active.
+ * Reads and ends shadow mode. A workflow in shadow mode records entitlements, but none is active until that mode
+ * ends.
  */
 import type { Database, Executor } from '../postgres/executor.ts'
 import { withKeyedPlans } from '../postgres/transactions.ts'
@@ -8,7 +8,7 @@ import { entitles, type Workflow } from '../workflow/workflow.ts'
 import { recordAction } from './operator-actions.ts'
 import { registerStates } from './register.ts'
 
-/** Which workflows are in shadow, by the database. */
+/** The workflows that the database has in shadow mode. */
 export async function openShadows(db: Database): Promise<string[]> {
   const rows = await db.query<{ workflow: string }>({
     text: `select workflow from ${db.schema}shadow_workflows where ended_at is null order by workflow`,
@@ -16,7 +16,7 @@ export async function openShadows(db: Database): Promise<string[]> {
   return rows.map((row) => row.workflow)
 }
 
-/** Subjects for whom orders of workflows in shadow state something, after one, in their order. */
+/** A sorted page of the subjects that have entitlements from a workflow in shadow mode. */
 export async function shadowSubjects(
   db: Database,
   after: string,
@@ -36,10 +36,10 @@ export function entitlementsWithOrders(s: string): string {
   return `${s}entitlements e cross join lateral (select * from ${s}orders where order_id = e.order_id offset 0) o`
 }
 
-/** So long after a change the app's own handler may not have come to its answer yet. */
+/** For this long after a change, the app's own handler may not have processed it yet. */
 const youngSeconds = 60
 
-/** What a subject would have, if what is in shadow counted; combined as declared. */
+/** An entitlement that a subject would have if shadow mode ended, combined by its rule. */
 export interface ShadowEntitlement {
   readonly subject: string
   readonly entitlement: string
@@ -48,7 +48,7 @@ export interface ShadowEntitlement {
   readonly orderIds: readonly string[]
 }
 
-/** What these subjects would have by the orders of workflows in shadow. */
+/** What these subjects would get from the workflows in shadow mode. */
 export async function shadowEntitlements(
   db: Database,
   subjects: readonly string[],
@@ -71,15 +71,15 @@ export async function shadowEntitlements(
   return rows.map((row) => ({ ...row, quantity: BigInt(row.quantity) }))
 }
 
-/** How many orders of a batch began to count; fewer than asked for: nothing is left. */
+/** What one batch has activated. Fewer orders than the limit mean that none is left. */
 export interface ShadowEnding {
   readonly orders: number
   readonly entitlements: number
 }
 
 /**
- * Lets what some orders state count from now on, each by a decision of kind `adopted`. Orders that somebody
- * holds are waited for, as long as the transaction's `lock_timeout` allows.
+ * Activates the entitlements of some orders, each with a decision of the kind `adopted`. It waits for a locked
+ * order up to the transaction's `lock_timeout`.
  */
 export async function endShadowBatch(
   db: Database,
@@ -100,7 +100,7 @@ export async function endShadowBatch(
   })
   const ids = found.map((row) => row.order_id)
   if (ids.length === 0) return { orders: 0, entitlements: 0 }
-  // locked first, read in a second statement: one that waited would not see what it waited for
+  // The read is a second statement, because one that waited for a lock would not see its holder's writes.
   await tx.query({
     text: `select 1 from ${s}orders where order_id = any ($1::text[]) order by order_id for no key update`,
     values: [ids],
@@ -130,7 +130,7 @@ export async function endShadowBatch(
   return { orders: ids.length, entitlements: counts?.entitlements ?? 0 }
 }
 
-/** Records who ends a shadow, and why: in the first commit of it. */
+/** Records the actor and reason, in the commit of the first batch. */
 export async function recordShadowEnd(
   db: Database,
   tx: Executor,
@@ -140,7 +140,7 @@ export async function recordShadowEnd(
   await recordAction(db.schema, tx, { action: 'shadow end', target: `workflow:${workflow}`, by })
 }
 
-/** Notes that a shadow is over. */
+/** Records that a workflow's shadow mode has ended. */
 export async function closeShadow(db: Database, workflow: string): Promise<void> {
   const s = db.schema
   await db.query({

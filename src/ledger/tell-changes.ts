@@ -1,37 +1,37 @@
 /**
- * Takes noted changes off their list, with what their subjects may use now, for whoever tells of them in the
- * same transaction. Of two tellings about a subject the one with the higher number has read the later state:
- * numbers are taken before reading, and every change was committed before it is told.
+ * Dequeues changes of access, with each subject's current entitlements, so that the same transaction can announce
+ * them. Of two announcements about a subject, the one with the higher version has the later state, because
+ * versions are taken before the read and after the change's commit.
  */
 import type { Database, Executor } from '../postgres/executor.ts'
 import type { ChangeReason } from './entitlement-changes.ts'
 import { entitlementsOf, type CurrentEntitlement } from './current-entitlements.ts'
 import { presentSubjects } from './merge-subjects.ts'
 
-/** A change of what a subject may use, as it is told. */
+/** A change of a subject's access, as it is announced. */
 export interface ToldChange {
-  /** What the subject is now; of one that was merged away by this very change, itself. */
+  /** The subject after merges. If this change is its own merge, it is the old name. */
   readonly subject: string
-  /** The subject that it became, where this change is its merge. */
+  /** The subject that it was merged into, if this change is that merge. */
   readonly mergedInto: string | null
   readonly because: ChangeReason
-  /** The order whose decision or end changed it; null for a merge. */
+  /** The order whose decision or expiry caused it. Null for a merge. */
   readonly orderId: string | null
   readonly decisionId: bigint | null
-  /** What ended, and when, where it ended by the clock. */
+  /** The entitlement and its end, if this change is an expiry. */
   readonly ended: { readonly entitlement: string; readonly at: Date } | null
-  /** All that the subject may use now. */
+  /** All of the subject's current entitlements. */
   readonly entitlements: readonly CurrentEntitlement[]
-  /** Of two tellings about one subject the higher one has the later state. */
+  /** Of two announcements about one subject, the higher one has the later state. */
   readonly version: bigint
 }
 
-/** Most changes of one telling. */
+/** The most changes in one transaction. */
 const most = 200
 
 /**
- * Takes changes in the transaction that `tx` is in; they are gone once that commits. Only those that were noted
- * before it began: what a subject may use is read by the moment at which the transaction began.
+ * Deletes and returns changes in the transaction of `tx`. It takes only those from before the transaction began,
+ * because entitlements are read as of that time.
  */
 export async function takeChanges(db: Database, tx: Executor): Promise<readonly ToldChange[]> {
   const s = db.schema

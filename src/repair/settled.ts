@@ -1,7 +1,7 @@
 import type { Settled } from '../engine/shared/batch-data.ts'
 import type { Outcome } from '../workflow/outcome.ts'
 
-/** An outcome as a batch would hold it, for an event that was not claimed from the ready list. */
+/** An outcome in a batch's form, for an event that was not claimed from the queue. */
 export function asSettled(outcome: Outcome): Settled {
   const { key, receivedAt } = outcome.event
   const receivedOn = receivedAt.toISOString().slice(0, 10)

@@ -1,6 +1,6 @@
 /**
- * `/metrics` in Prometheus' text format: counters fed by signals, gauges that are asked of the database when
- * somebody looks, at most every few seconds.
+ * Serves `/metrics` in Prometheus's text format. Signals feed the counters. Gauges are read from the database on
+ * request, at most every few seconds.
  */
 import { Counter, Gauge, Histogram, Registry, type CounterConfiguration } from 'prom-client'
 import type { Signals } from '../core/signals.ts'
@@ -14,24 +14,24 @@ import {
 } from '../observe/meters.ts'
 import type { GaugeFigures } from '../operator/status/gauges.ts'
 
-/** Figures that are asked for when metrics are read. */
+/** Reads the gauges for a request to `/metrics`. */
 export type Gauges = () => Promise<readonly GaugeFigures[]>
 
-/** Counts from now on; renders on demand. */
+/** Counts signals, and renders the metrics on request. */
 export interface Metrics {
   /** The text of `/metrics`. Gauges that cannot be read are left out, and `hookledger_gauges_up` is 0. */
   render(): Promise<string>
-  /** Counts what another process of ours tells. */
+  /** Adds the readings of another Hookledger process. */
   add(readings: MeterReadings): void
   /** Stops listening. */
   stop(): void
 }
 
-/** How long gauges are kept, in milliseconds: reading metrics often is no load on the database. */
+/** How long gauges are cached, in milliseconds, so that frequent scrapes do not load the database. */
 const keptMs = 5000
 const prefix = 'hookledger_'
 
-/** Starts to count what the signals tell. */
+/** Starts counting the signals. */
 export function createMetrics(signals: Signals, gauges?: Gauges): Metrics {
   const registry = new Registry()
   const meter = registryMeter(registry)
@@ -52,7 +52,7 @@ export function createMetrics(signals: Signals, gauges?: Gauges): Metrics {
   }
 }
 
-/** What counters, gauges and histograms are all created with. */
+/** The options that counters, gauges and histograms share. */
 function optionsOf(
   registry: Registry,
   name: string,
@@ -61,7 +61,7 @@ function optionsOf(
   return { name: `${prefix}${name}`, help, labelNames: [...labels], registers: [registry] }
 }
 
-/** Meters that are series of a registry; one without labels is there from the start, at zero. */
+/** A meter that writes to a registry. A series without labels exists from the start, at zero. */
 function registryMeter(registry: Registry): Meter {
   const counters = new Map<string, Counter>()
   for (const [name, family] of Object.entries(counterFamilies))

@@ -1,6 +1,6 @@
 /**
- * Which request goes where. Paths match exactly, byte for byte; a target that is not a plain path, or
- * a head that two parsers could read differently, is refused before any route sees it.
+ * Routes requests. Paths must match byte for byte, and a target that is not a plain path is refused before any
+ * route sees it.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 
@@ -11,7 +11,7 @@ export type Route =
   | { readonly kind: 'other'; readonly path: string }
   | { readonly kind: 'malformed' }
 
-/** Takes what no built-in route takes; false leaves it to 404. For the console and its API. */
+/** Handles other paths, such as the console and its API. If it returns false, the response is 404. */
 export type ExtraRoutes = (
   request: IncomingMessage,
   response: ServerResponse,
@@ -22,7 +22,7 @@ const webhookPath = /^\/webhooks\/([A-Za-z0-9_.~-]{1,100})(?:\/([^/]*))?$/
 
 /** Finds the route of a request's target (`request.url`); a query is ignored. */
 export function routeOf(target: string, hasAccounts?: (source: string) => boolean): Route {
-  // an absolute target names another host, which a proxy before us may have understood differently
+  // An absolute target names another host, which a proxy in front may have interpreted differently.
   if (!target.startsWith('/')) return { kind: 'malformed' }
   const query = target.indexOf('?')
   const path = query === -1 ? target : target.slice(0, query)

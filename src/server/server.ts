@@ -1,6 +1,6 @@
 /**
- * The stand-alone server: strict parsing, a bound on everything a sender can make grow, and a stop
- * that finishes what is in hand. Its answers tell whether the process is up, never what is inside.
+ * The standalone server. It parses strictly, limits everything that a sender can enlarge, and finishes its open
+ * requests when it stops. Its responses show whether the process is up, and reveal none of its data.
  */
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import { createServer } from 'node:http'
@@ -25,7 +25,7 @@ import { routeOf } from './router.ts'
 /** What the server serves. */
 export interface ServerOptions extends Omit<MountOptions, 'limits'> {
   readonly limits: Pick<Limits, 'bodyBytes' | 'headerBytes' | 'requestTimeoutMs'>
-  /** Whether the database answers and its schema is current. */
+  /** Whether the database responds and its schema is current. */
   readonly ready: ReadyCheck
   /** The text of `/metrics`; without it the path does not exist. */
   readonly metrics?: () => Promise<string>
@@ -33,19 +33,22 @@ export interface ServerOptions extends Omit<MountOptions, 'limits'> {
   readonly hasAccounts?: (source: string) => boolean
   /** Further routes. */
   readonly routes?: ExtraRoutes
-  /** Connections at once; more are closed as they come. Default 4096. */
+  /** The most simultaneous connections. Further ones are closed at once. Default: 4096. */
   readonly maxConnections?: number
-  /** How often connections are looked over for being late, in milliseconds. Default 500. */
+  /** How often connections are checked for timeouts, in milliseconds. Default: 500. */
   readonly checkEveryMs?: number
 }
 
 /** A sender may keep a connection for this long between requests; load balancers expect 60 s. */
 const keepAliveMs = 65_000
 
-/** Requests on one connection before it is closed, so that no connection lives for ever. */
+/** A connection is closed after this many requests, so that none stays open permanently. */
 const requestsPerConnection = 10_000
 
-/** Why it cannot listen, with the variable to change: what Node says would read like a lost database. */
+/**
+ * Explains a failure to listen, and names the variable to change. Node's own message would look like a database
+ * error.
+ */
 function cannotListen(error: NodeJS.ErrnoException, port: number, host?: string): Error {
   const failure = (code: ErrorCode, message: string): Error =>
     new HookledgerError(code, message, { cause: error })
@@ -88,11 +91,11 @@ export class HookledgerServer {
     await once(server.listen(port, host), 'listening').catch((error: NodeJS.ErrnoException) => {
       throw cannotListen(error, port, host)
     })
-    server.on('error', () => {}) // out of file descriptors, say: the next connection may succeed
+    server.on('error', () => {}) // After an error such as EMFILE, the next connection may succeed.
     return server.address() as AddressInfo
   }
 
-  /** Accepts nothing more, finishes what is in hand within `timeoutMs`, then cuts what is left. */
+  /** Stops accepting connections, waits up to `timeoutMs` for open requests, and then closes the rest. */
   stop(timeoutMs: number = deadlines.stop): Promise<void> {
     this.#stopping ??= this.#stop(timeoutMs)
     return this.#stopping
@@ -121,7 +124,7 @@ export class HookledgerServer {
       socket.once('close', () => this.#connections.delete(socket))
       void accepted(socket)
     })
-    // Node would ask for the body by itself before anything was judged
+    // By default, Node would request the body before the headers were checked.
     server.on('checkContinue', (request, response) => this.#refuseExpect(request, response))
     server.on('checkExpectation', (request, response) => this.#refuseExpect(request, response))
     return server
@@ -132,7 +135,7 @@ export class HookledgerServer {
     if (!server.listening) return
     const closed = new Promise((resolve) => server.close(resolve))
     for (const [socket, inHand] of this.#connections) {
-      // nothing was acknowledged on a connection without a whole head, so it may go at once
+      // A connection without a complete request has nothing to acknowledge, so it can close at once.
       if (inHand.size === 0) socket.destroy()
       for (const response of inHand) closeAfter(response)
     }
@@ -181,7 +184,7 @@ export class HookledgerServer {
     const known = this.#handlers.get(source)
     if (known !== undefined) return known
     const handler = createNodeHandler({ ...mountOf(this.#options), source })
-    // only names of the configuration are kept: the others are the sender's to invent
+    // Only configured names are cached, because a sender can invent any number of others.
     if (this.#options.hasSource?.(source) === true) this.#handlers.set(source, handler)
     return handler
   }
@@ -228,7 +231,7 @@ async function accepted(socket: Socket): Promise<void> {
   }
 }
 
-/** Makes a response that is not begun yet the last one of its connection. */
+/** Closes the connection after this response, unless its headers were already sent. */
 function closeAfter(response: ServerResponse): void {
   if (!response.headersSent) response.shouldKeepAlive = false
 }

@@ -1,6 +1,6 @@
 /**
- * What the provider answered when an event was decided, as it was kept: history is decided again from the same
- * answers, and nobody is asked. Where an answer is not kept, what was decided stands, and it is said.
+ * A dry run decides each event from the provider's stored response, and calls no provider. If that response is no
+ * longer stored, the recorded decision stands, and the report says so.
  */
 import { isRecord } from '../../core/json-values.ts'
 import { freezeJson } from '../../workflow/any-event.ts'
@@ -12,21 +12,21 @@ import { looks } from '../../workflow/resolve-event.ts'
 import type { RecordedStep } from './dry-run-compare.ts'
 import type { HistoryReader } from './dry-run-reads.ts'
 
-/** An answer as it is kept. */
+/** A stored response of the provider. */
 export interface KeptAnswer extends Answered {
   readonly kind: string
   readonly objectId: string
   readonly value: unknown
 }
 
-/** The number of the evidence that a decision was made from; null: none is recorded. */
+/** The id of the response that a decision used, if one is recorded. */
 export function evidenceOf({ evidence }: Pick<RecordedStep, 'evidence'>): string | null {
   const { fetch } = evidence
   const id = isRecord(fetch) ? fetch['evidence'] : null
   return typeof id === 'string' && /^[0-9]{1,19}$/.test(id) ? id : null
 }
 
-/** The answers of these numbers that are kept whole, by number. */
+/** The responses with these ids that are still stored and readable. */
 export async function readKept(
   { db, tx, reading }: HistoryReader,
   ids: readonly string[],
@@ -65,8 +65,8 @@ export async function readKept(
 }
 
 /**
- * The claim with the answer that its decision was made from; null: it is decided from one, and none that fits is
- * kept. `object` that throws is no matter of answers: deciding says it.
+ * Adds the response that the claim's decision used. Null if it needs one and no stored one matches, which includes
+ * an `object` function that throws.
  */
 export function withKept(claim: Claim, answer: KeptAnswer | undefined): Claim | null {
   if (!looks(claim)) return claim
@@ -89,11 +89,11 @@ function lookedAt(claim: Claim): ReturnType<typeof targetOfClaim> | null {
   }
 }
 
-/** Answers in the order in which an order's history was decided from them. */
+/** Tracks which responses an order's history has used so far. */
 export class AppliedAnswers {
   readonly #applied = new Map<string, bigint>()
 
-  /** The claim as it is decided about the order as it is at its place in history. */
+  /** The claim with the inputs that it has at this point of the order's history. */
   at(claim: Claim, order: OrderLedger): Claim {
     const { mirror, gather } = claim.inputs ?? {}
     if (mirror !== undefined) {
@@ -105,7 +105,7 @@ export class AppliedAnswers {
     return { ...claim, inputs: { ...claim.inputs, gather: { ...gather, orderVersion } } }
   }
 
-  /** It was decided from its answer. */
+  /** Records that the claim was decided from its response. */
   decided({ inputs }: Claim): void {
     if (inputs?.mirror === undefined) return
     const { object, number } = inputs.mirror

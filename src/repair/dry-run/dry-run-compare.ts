@@ -1,6 +1,6 @@
 /**
- * What a dry run compares: what a decision recorded with what the present code decides. Reasons are
- * words, and words may change; what counts is what was done. Pure.
+ * Compares a recorded decision with what the current code decides. It ignores reasons, because their wording may
+ * change. Pure.
  */
 import { differences } from '../../workflow/difference.ts'
 import type { LedgerEffect, LedgerEntitlement } from '../../workflow/order.ts'
@@ -8,30 +8,30 @@ import type { Outcome } from '../../workflow/outcome.ts'
 import type { Resolved } from '../../workflow/resolve-event.ts'
 import { changing, pairOf } from '../findings/draft.ts'
 
-/** Something that the present code decides otherwise; the keys are what `--json` prints. */
+/** Something that the current code decides differently. `--json` prints these keys. */
 export interface DryRunDifference {
   readonly order_id: string | null
-  /** Null: the end of the order's history, not one event of it. */
+  /** Null if the difference is in the order's final state. */
   readonly event: { readonly id: string; readonly type: string; readonly source: string } | null
   readonly decision_id: string | null
-  /** What is recorded, and what would be. */
+  /** What was recorded. `now` is what the current code would record. */
   readonly recorded: string
   readonly now: string
-  /** What differs in them, where both did something. */
+  /** How the two differ, if both changed the order. */
   readonly details: readonly string[]
 }
 
-/** A decision as history has it. */
+/** A recorded decision. */
 export interface RecordedStep {
   readonly decisionId: string
-  /** What was decided of the event; of a new decision what that one said. */
+  /** The decision's kind. For a re-evaluation, it is the kind of its result. */
   readonly kind: string
   readonly from: string | null
   readonly to: string | null
   readonly evidence: Readonly<Record<string, unknown>>
 }
 
-/** What differs between a recorded decision and an outcome; null: nothing that counts. */
+/** The differences between a recorded decision and an outcome. Null if none matters. */
 export function outcomeDifference(
   step: RecordedStep,
   effects: readonly LedgerEffect[],
@@ -51,8 +51,8 @@ export function outcomeDifference(
 }
 
 /**
- * Whether nothing was done but, at most, a set stated anew that was not in force: which set that was before is
- * not recorded, so that one that is the same and one that is not cannot be told apart.
+ * Whether it changed nothing, except perhaps inactive entitlements. Their earlier values are not recorded, so a
+ * change of them cannot be compared.
  */
 function isSilentMove(
   { kind, from, to, evidence }: Omit<RecordedStep, 'decisionId'>,
@@ -67,7 +67,7 @@ function isSilentMove(
   )
 }
 
-/** A recorded decision in a few words. */
+/** A short description of a recorded decision. */
 export function stepText({ kind, from, to }: Pick<RecordedStep, 'kind' | 'from' | 'to'>): string {
   if (to === null) return kind
   return from === null || from === to ? `${kind}, ${to}` : `${kind}, ${from} → ${to}`
@@ -99,7 +99,7 @@ function sorted(values: unknown): string {
   return Array.isArray(values) ? values.map(String).sort().join(', ') : ''
 }
 
-/** Data as the database gives it back: dates are texts, and what is undefined is not there. */
+/** The data as the database returns it: dates become strings, and undefined values are dropped. */
 function jsonOf(data: Readonly<Record<string, unknown>>): unknown {
   return JSON.parse(
     JSON.stringify(data, (_, value: unknown) =>
@@ -108,16 +108,16 @@ function jsonOf(data: Readonly<Record<string, unknown>>): unknown {
   )
 }
 
-/** How an order's history ends. */
+/** An order's final state and entitlements. */
 export interface HistoryEnd {
-  /** Null: there is no order. */
+  /** Null if the order does not exist. */
   readonly state: string | null
   readonly entitlements: readonly LedgerEntitlement[]
 }
 
 /**
- * What differs at the end: the order's state, and what of these pairs it entitles to (null: of all of
- * them). Null: nothing.
+ * Compares the final state and the entitlements in `pairs`, or all of them if that is null. Null if nothing
+ * differs.
  */
 export function endDifference(
   recorded: HistoryEnd,
@@ -167,7 +167,7 @@ const decisionKinds: Partial<Record<Resolved['kind'], string>> = {
   failed: 'dead',
 }
 
-/** What an event without an order is now, in words. */
+/** Describes what the current code does with an event that has no order. */
 export function resolvedText(resolved: Resolved): string {
   switch (resolved.kind) {
     case 'failed':

@@ -1,6 +1,6 @@
 /**
- * What the ledger holds of orders with the decision and the moment behind each row, and the order as it
- * was at a moment. Where a row was changed since and its earlier figures are not kept, they count as they are now.
+ * Reads orders with the decision and time of each row, so that an order can be rebuilt as it was at the window's
+ * start. If a row's earlier values are not stored, its current ones are used.
  */
 import type {
   LedgerEffect,
@@ -12,41 +12,41 @@ import type {
 import { figuresOf, type StatedFigures } from '../findings/standing.ts'
 import type { HistoryReader } from './dry-run-reads.ts'
 
-/** A row of the ledger, and when it was made by which decision. */
+/** A ledger row, the decision that wrote it, and whether that was before the window. */
 export interface Dated<T> {
   readonly row: T
   readonly decisionId: string
   readonly isBefore: boolean
 }
 
-/** An operation, and when it ended. */
+/** An operation, and when it finished. */
 export interface DatedOperation {
   readonly row: Operation
   readonly isBefore: boolean
   readonly finishedMs: number | null
 }
 
-/** An entitlement, whether it was there before the window, and whether it was active then. */
+/** An entitlement, and whether it existed and was active before the window. */
 export interface DatedEntitlement {
   readonly row: LedgerEntitlement
-  /** How much, and until when, just before the window. */
+  /** Its quantity and end just before the window. */
   readonly before: StatedFigures
   readonly changedBy: string
   readonly wasThere: boolean
   readonly wasActive: boolean
 }
 
-/** Everything that is recorded of one order. */
+/** Everything that is recorded about one order. */
 export interface OrderFacts {
   readonly id: string
-  /** The order as it is now, without what hangs on it; null where there is none. */
+  /** The order's own row as it is now. Null if it does not exist. */
   now: Pick<
     OrderLedger,
     'workflow' | 'sourceId' | 'provider' | 'providerAccount' | 'subject' | 'expected'
   > | null
-  /** Its state just before the window; null: it did not exist. */
+  /** Its state just before the window. Null if it did not exist yet. */
   stateBefore: string | null
-  /** What the app's opening added to the order within the window: before it was not there. */
+  /** The fields that the app's opening added within the window. */
   openedLater: { readonly subject: boolean; readonly expected: boolean }
   readonly payments: Dated<LedgerPayment>[]
   readonly effects: Dated<LedgerEffect>[]
@@ -89,7 +89,7 @@ type DatedRow<T extends { readonly amount: bigint | null }> = Omit<T, 'amount'> 
     readonly amount: T['amount'] extends bigint ? string : string | null
   }
 
-/** What is read, and the facts that each reader adds to. */
+/** The orders to read, and the facts that each reader adds to. */
 interface FactsRead extends HistoryReader {
   readonly ids: readonly string[]
   readonly facts: ReadonlyMap<string, OrderFacts>
@@ -106,7 +106,7 @@ interface OrderRow extends Omit<NonNullable<OrderFacts['now']>, 'expected'> {
 
 async function readOrders({ db, tx, ids, window, facts }: FactsRead): Promise<void> {
   const s = db.schema
-  // an opening names the state that it found, and moves nothing
+  // An opening records the state that it found, and does not change it.
   const before = (kinds: string): string =>
     `(select d.to_state from ${s}ledger_decisions d where d.order_id = o.order_id and d.to_state is not null
           and d.decided_at < $2::timestamptz and ${kinds} order by d.decision_id desc limit 1)`

@@ -1,6 +1,6 @@
 /**
- * The histories of a group of orders, one after the other: their decisions come in pages, and the bodies
- * of their events in slices, so that an order with a long history takes no more room than a short one.
+ * Re-evaluates the histories of a group of orders. Decisions are read in pages and bodies in slices, so a long
+ * history needs no more memory than a short one.
  */
 import type { Workflow } from '../../workflow/workflow.ts'
 import { resolvedText, stepText, resolvedKind } from './dry-run-compare.ts'
@@ -19,19 +19,19 @@ import {
 import type { HistoryResolver, DryRunScope, ResolvedEvent } from './dry-run-resolve.ts'
 import { groupBy } from '../../core/group-by.ts'
 
-/** An event that belongs to an order under the present code only. */
+/** An event that only the current code routes to this order. */
 export interface MovedEvent {
   readonly key: string
-  /** When it arrived: its place among what was decided. */
+  /** When it arrived, which gives it its place among the decisions. */
   readonly at: number
-  /** What is recorded of it, in words. */
+  /** A description of its recorded decision. */
   readonly recorded: string
 }
 
-/** One thing to be done, at its place in the history of an order. */
+/** One step in an order's history. */
 interface Item {
   readonly run: OrderRun
-  /** Null: its end. */
+  /** Null for the end of the history. */
   readonly recorded: RecordedStep | null
   readonly at: number
   readonly eventKey: string | null
@@ -39,15 +39,15 @@ interface Item {
 
 const stepsAtOnce = 100
 
-/** A dry run's scope, with where its results go. */
+/** A dry run's scope, with the callbacks for its results. */
 export interface HistoryScope extends DryRunScope {
   readonly resolver: HistoryResolver
   readonly tell: (difference: DryRunDifference) => void
-  /** Called for every event that is decided from an answer which is not kept. */
+  /** Called for each event whose provider response is no longer stored. */
   readonly untold: (event: HistoricEvent) => void
 }
 
-/** Decides a group, each with the events that only the present code leads to it. */
+/** Re-evaluates a group of orders, including the events that only the current code routes to them. */
 export async function decideHistories(
   scope: HistoryScope,
   ids: readonly string[],
@@ -74,7 +74,7 @@ export async function decideHistories(
   for (const each of long) await each()
 }
 
-/** The rest of an order whose history does not fit into one page. */
+/** Continues an order whose history does not fit into one page. */
 async function decideRest(scope: HistoryScope, begun: Begun, from: string): Promise<void> {
   for (let after: string | undefined = from; after !== undefined;) {
     const id = begun.run.orderId
@@ -90,7 +90,7 @@ async function decideItems(scope: HistoryScope, items: readonly Item[]): Promise
   const known = new Map(events.map((each) => [each.event.key.toString(), each]))
   const evidence = items.flatMap(({ recorded }) => (recorded && evidenceOf(recorded)) ?? [])
   const kept = await readKept(scope, evidence)
-  // in the order of the items, so that each slice is used before the next one is read
+  // The queue follows the items, so that each slice is used before the next is read.
   const queue = keys.flatMap((key) => known.get(key) ?? [])
   const slices = withBodies(scope, queue)
   let slice = new Map<string, ResolvedEvent | undefined>()
@@ -122,11 +122,11 @@ async function decideItem(
   historic: ResolvedEvent | undefined,
   kept: ReadonlyMap<string, KeptAnswer>,
 ): Promise<void> {
-  // a body that is gone cannot be decided: what was decided stands
+  // Without its body, an event keeps its recorded decision.
   if (historic === undefined) return run.act(recorded)
   const { event, source, now } = historic
   if (now.kind === 'claim') {
-    // what belongs to another order now is told where that one is decided
+    // If it now belongs to another order, that order's history reports it.
     if (now.orderId !== run.orderId) return run.differs()
     // The app's row as it was then is gone, so only the routing can be compared.
     if (now.candidate.workflow.builtIn?.feature === 'orders') return run.act(recorded)
@@ -151,24 +151,24 @@ async function decideItem(
   })
 }
 
-/** An order whose history is under way. */
+/** An order whose history is being re-evaluated. */
 interface Begun {
   readonly run: OrderRun
   readonly workflow: Workflow | undefined
-  /** Where the recorded history stands. */
+  /** The state that the recorded decisions have reached so far. */
   state: string | null
-  /** What has not found its place yet. */
+  /** The rerouted events that have not been placed yet. */
   moved: MovedEvent[]
 }
 
-/** A page of decisions in the order in which they followed one another. Moved events go where they arrived. */
+/** Puts a page of decisions into the order in which they happened. A rerouted event is placed by its arrival. */
 function placed(begun: Begun, page: readonly HistoricStep[], isMoreToCome: boolean): Item[] {
   const items: Item[] = []
   const rest = page.map((step) => presentStep(begun.workflow, step))
   while (rest.length > 0) {
     const [step] = rest.splice(nextOf(begun, rest), 1)
     if (step === undefined) break
-    // where the present code has not opened the order by then, the app opens it as it opens any
+    // If the current code has not opened the order by then, the app's opening creates it in the initial state.
     const isLate = step.kind === 'opened' && !step.creates
     const to = isLate ? (begun.workflow?.initial ?? step.to) : step.to
     begun.state = stateAfter(begun.state, step.kind, to)
@@ -182,9 +182,9 @@ function placed(begun: Begun, page: readonly HistoricStep[], isMoreToCome: boole
 }
 
 /**
- * Which of the decisions that are left was next. Events get their ids before they lock the order, so that
- * each is looked for that begins where the one before it ended; an opening gets its own under the lock, and
- * names the state that it found.
+ * The index of the decision that came next. Events get their decision ids before they lock the order, so ids do
+ * not give the sequence. The next one is the one that starts in the current state. An opening gets its id under
+ * the lock, and records the state that it found.
  */
 function nextOf({ state, workflow }: Begun, rest: readonly HistoricStep[]): number {
   const creating = rest.findIndex(({ creates }) => creates)
@@ -196,7 +196,8 @@ function nextOf({ state, workflow }: Begun, rest: readonly HistoricStep[]): numb
   const step = rest[found]
   if (step === undefined) return 0
   if (step.kind === 'opened' || step.to === null || step.to === is) return found
-  // the order leaves a state in which an opening found it: unless it comes back before, that was now
+  // The order leaves a state that an opening found. That opening comes first, unless the order returns to the
+  // state before it.
   const opening = rest.findIndex(({ kind, to }) => kind === 'opened' && to === is)
   const comesBack = rest.some(
     ({ kind, from, to }, at) =>

@@ -1,4 +1,4 @@
-/** States and effects under the names that the present code has for them: a new name is no difference. */
+/** Gives states and effects their current names, so that a rename is not reported as a difference. */
 import { presentName } from '../../reconciliation/checks/judge-order.ts'
 import type { Workflow } from '../../workflow/workflow.ts'
 import type { OrderFacts } from './dry-run-facts.ts'
@@ -11,13 +11,13 @@ function presentEffect(workflow: Workflow, type: string): string {
   return type
 }
 
-/** A recorded decision under present names. */
+/** A recorded decision with current names. */
 export function presentStep(workflow: Workflow | undefined, step: HistoricStep): HistoricStep {
   if (workflow === undefined) return step
   return { ...step, from: presentName(workflow, step.from), to: presentName(workflow, step.to) }
 }
 
-/** What is recorded of an order, under present names. */
+/** An order's facts with current names. */
 export function presentFacts(workflow: Workflow | undefined, facts: OrderFacts): OrderFacts {
   if (workflow === undefined) return facts
   return {

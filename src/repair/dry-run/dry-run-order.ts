@@ -1,6 +1,6 @@
 /**
- * One order's history decided again in memory: it starts as it was at a moment, each event is decided in
- * the order in which it was decided then, and acts of persons happen again as they are recorded.
+ * Re-evaluates one order's history in memory. It starts from the order at the window's start, decides the events
+ * in their recorded sequence, and repeats operators' actions as they were recorded.
  */
 import type { OrderLedger } from '../../workflow/order.ts'
 import type { Outcome } from '../../workflow/outcome.ts'
@@ -13,7 +13,7 @@ import type { OrderFacts } from './dry-run-facts.ts'
 import { textsOf } from '../../core/json-values.ts'
 import { grants, type Workflow } from '../../workflow/workflow.ts'
 
-/** What is decided of a claim, changing `ledger`; an error that the user's code threw comes back as its text. */
+/** Decides a claim and changes `ledger`. If the user's code throws, it returns the error's text. */
 export type Fold = (claim: Claim, ledger: OrderLedger) => Promise<Outcome | string>
 
 /** An event at its place in the order's history. */
@@ -24,7 +24,7 @@ export interface EventStep {
   readonly source: string
 }
 
-/** The history of one order, as the present code decides it. */
+/** One order's history under the current code. */
 export class OrderRun {
   readonly orderId: string
   readonly #facts: OrderFacts
@@ -32,9 +32,9 @@ export class OrderRun {
   readonly #tell: (difference: DryRunDifference) => void
   readonly #ledger: OrderLedger
   #waiting: EventStep[] = []
-  /** The state to which the recorded decisions lead. */
+  /** The state that the recorded decisions lead to. */
   #recordedState: string | null
-  /** Entitlements whose figures were stated, then or now. */
+  /** The entitlements whose quantity or end was set, either then or now. */
   readonly #stated = new Set<string>()
   #isOther = false
 
@@ -52,7 +52,7 @@ export class OrderRun {
     this.#recordedState = facts.stateBefore
   }
 
-  /** A decision of the recorded history, whatever becomes of its event now. */
+  /** Follows a recorded decision, whatever the current code does with its event. */
   pass({ kind, to, evidence }: RecordedStep): void {
     this.#recordedState = stateAfter(this.#recordedState, kind, to)
     this.#note(evidence)
@@ -62,13 +62,13 @@ export class OrderRun {
     for (const pair of statedIn(evidence['stated']).keys()) this.#stated.add(pair)
   }
 
-  /** Its history is another one now: tells it, or only says that it is so, where another order tells it. */
+  /** Marks the history as different. Without an argument, another order reports the difference. */
   differs(difference?: DryRunDifference): void {
     this.#isOther = true
     if (difference !== undefined) this.#tell(difference)
   }
 
-  /** What a person, the app or a body that is gone did: it happens as it is recorded. */
+  /** Repeats a step as it was recorded: an action of an operator or the app, or an event whose body is gone. */
   async act(step: RecordedStep): Promise<void> {
     const { now, effects, payments } = this.#facts
     const ledger = this.#ledger
@@ -78,7 +78,7 @@ export class OrderRun {
       Object.assign(ledger, { stored: true, workflow, sourceId, provider, providerAccount })
     }
     ledger.version += 1n
-    // an opening tells what it was asked with: what it did not name, another one may have added
+    // An opening records its arguments. A field that it did not name may come from another opening.
     const says = (figure: string): boolean =>
       step.kind === 'adopted' || (step.kind === 'opened' && step.evidence[figure] !== null)
     if (says('subject')) ledger.subject ??= now?.subject ?? null
@@ -94,7 +94,7 @@ export class OrderRun {
     await this.#retry()
   }
 
-  /** What such a step granted and revoked, with the figures that stand now. */
+  /** Applies the grants and revocations of such a step, with their current quantities and ends. */
   #entitle({ evidence, decisionId }: RecordedStep): void {
     const ledger = this.#ledger
     const changed = new Map<string, boolean>()
@@ -126,7 +126,7 @@ export class OrderRun {
     ]
   }
 
-  /** Decides an event, and looks again at what waits for a change of the order. */
+  /** Decides an event, and retries the waiting ones if the order has changed. */
   async decide(step: EventStep): Promise<void> {
     const { version } = this.#ledger
     if (await this.#attempt(step)) this.#waiting.push(step)
@@ -143,7 +143,7 @@ export class OrderRun {
     }
   }
 
-  /** One try; resolves whether the event waits. */
+  /** Makes one attempt, and returns whether the event must wait. */
   async #attempt(step: EventStep): Promise<boolean> {
     this.#showOperations(step.at)
     const outcome = await this.#fold(step.claim, this.#ledger)
@@ -163,7 +163,7 @@ export class OrderRun {
     return false
   }
 
-  /** Operations as they stood at a moment: what ended later was still under way. */
+  /** Shows operations as they were at that time. One that finished later is pending. */
   #showOperations(at: number): void {
     const ledger = this.#ledger
     if (ledger.operations.length === 0) return
@@ -181,8 +181,8 @@ export class OrderRun {
   }
 
   /**
-   * Tells what still waits, and how the order ends otherwise than its decisions say. What somebody changed
-   * behind them is not the code's doing: where nothing was decided otherwise, rows are looked at only for figures.
+   * Reports the events that still wait, and any difference in the final state. A manual change of the rows is not
+   * the code's fault, so if no decision differed, only the entitlements whose values a decision set are compared.
    */
   finish(): void {
     const { id, now, entitlements } = this.#facts
@@ -230,7 +230,7 @@ function ledgerBefore(
     stored: existed,
     payments: payments.filter(({ isBefore }) => isBefore).map(({ row }) => row),
     effects: effects.filter(({ isBefore }) => isBefore).map(({ row }) => row),
-    // what was not active although the state entitled did not belong to the set any more
+    // A row that was inactive although the state entitled had been removed from the order's entitlements.
     entitlements: entitlements
       .filter(({ wasThere }) => wasThere)
       .map(({ row, before, wasActive }) => ({
@@ -243,7 +243,7 @@ function ledgerBefore(
   }
 }
 
-/** The state after a recorded decision. Opening an order that exists adds figures, and moves nothing. */
+/** The state after a recorded decision. Opening an existing order only adds fields. */
 export function stateAfter(state: string | null, kind: string, to: string | null): string | null {
   return to === null || (kind === 'opened' && state !== null) ? state : to
 }

@@ -1,6 +1,6 @@
 /**
- * What a dry run reads of history, page by page and never all of it. Decisions are history's order: an
- * event that none was made about yet is not history. Nothing here writes or locks.
+ * Reads history for a dry run, page by page, without writing or locking. It follows the decisions, so an undecided
+ * event is not part of it.
  */
 import type { PaymentKey } from '../../ledger/ledger.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
@@ -11,7 +11,7 @@ import type { Payers } from '../../workflow/plan-batch.ts'
 import type { RecordedStep } from './dry-run-compare.ts'
 import type { SourceRow } from '../findings/finding.ts'
 
-/** The decisions that were made since a moment, as they stood when the dry run began. */
+/** The decisions from a given time until the dry run began. */
 export interface HistoryWindow {
   readonly since: string
   readonly first: string
@@ -26,7 +26,7 @@ export interface HistoryReader {
   readonly window: HistoryWindow
 }
 
-/** The window since a moment; null where nothing was decided. */
+/** Null if nothing was decided since that time. */
 export async function windowSince(
   db: Database,
   tx: Executor,
@@ -42,8 +42,8 @@ export async function windowSince(
 }
 
 /**
- * Pages of events (or orders) in the order of the window's first decision about each: every one comes
- * once, and nobody has to remember which came.
+ * Pages of events or orders, sorted by their first decision in the window. Each therefore comes once, and the
+ * caller need not remember them.
  */
 export async function* pagesOf(
   { db, tx, window }: HistoryReader,
@@ -55,7 +55,7 @@ export async function* pagesOf(
   const earlier = (final: string): string =>
     `not exists (select 1 from ${s}ledger_decisions e where e.${what} = d.${what} ${final}
         and e.decision_id >= $1::bigint and e.decision_id < d.decision_id and e.decided_at >= $2::timestamptz)`
-  // the two indexes of decisions by event each hold one half of them
+  // Final and other decisions have separate indexes by event.
   const isFirst =
     what === 'event_key'
       ? `${earlier('and e.final')} and ${earlier('and not e.final')}`
@@ -77,16 +77,16 @@ export async function* pagesOf(
   }
 }
 
-/** An event as history has it, without its body. */
+/** A decided event. Its body is read separately. */
 export interface HistoricEvent {
   readonly event: InboxEvent
   /** `provider:account`. */
   readonly source: string
-  /** Made by an act of a person: not decided by a workflow. */
+  /** An operator's action created it, so no workflow decided it. */
   readonly isOwn: boolean
-  /** The order of the last word about it. */
+  /** The order of its latest decision. */
   readonly orderId: string | null
-  /** The kind of the last word about it. */
+  /** The kind of its latest decision. */
   readonly kind: string
   readonly bodyBytes: number
 }
@@ -100,7 +100,7 @@ interface HistoricRow extends StoredEvent, Omit<SourceRow, 'sourceId'> {
 
 const unread = Object.freeze({ readable: false, reason: 'payload expired' } as const)
 
-/** Events by key, in that order, with the last word about each; their bodies are not read yet. */
+/** Reads events with their latest decisions, sorted by key and without bodies. */
 export async function readEvents(
   { db, tx, reading }: HistoryReader,
   keys: readonly string[],
@@ -138,13 +138,10 @@ export async function readEvents(
   }))
 }
 
-/** How much of bodies is held at once, in bytes. */
+/** The most bytes of bodies that are in memory at once. */
 const bodiesAtOnce = 8 * 1024 * 1024
 
-/**
- * The same events with their bodies, in slices whose bodies are no more than can be held at once. Where
- * a body is gone, `event.content` says so.
- */
+/** The same events with their bodies, in slices of limited size. If a body is gone, `event.content` says so. */
 export async function* withBodies(
   reader: HistoryReader,
   events: readonly HistoricEvent[],
@@ -188,24 +185,24 @@ async function readBodies(
   })
 }
 
-/** Whether a body is no longer kept. */
+/** Whether the body is no longer stored. */
 export function isExpired({ event }: HistoricEvent): boolean {
   return event.content === unread
 }
 
-/** A decision about an order, with the event that it decided. */
+/** A decision about an order, with its event. */
 export interface HistoricStep extends RecordedStep {
   readonly order_id: string
   readonly at_ms: string
-  /** Null: an act of a person, or of the app. */
+  /** Null for an action of an operator or the app. */
   readonly event_key: string | null
-  /** Whether the app made the order by it: any other opening came to an order that an event had opened. */
+  /** Whether this opening created the order. Any other opening found an order that an event had created. */
   readonly creates: boolean
 }
 
 /**
- * The next decisions about orders within the window, at most `limit` of each after a decision. Left out is
- * what was not the last word about its event.
+ * The orders' next decisions in the window, at most `limit` for each. A decision that a later one of the same
+ * event has replaced is left out.
  */
 export async function readSteps(
   { db, tx, window }: HistoryReader,
@@ -250,7 +247,7 @@ export async function readSteps(
   return { steps: rows.filter(({ isDropped }) => !isDropped), read }
 }
 
-/** The orders that payments are recorded for, except those payments that this event recorded. */
+/** The orders that own these payments, except for the payments that this event recorded. */
 export async function payersOf(
   { db, tx }: HistoryReader,
   payments: readonly PaymentKey[],
@@ -264,7 +261,7 @@ export async function payersOf(
       left join ${db.schema}ledger_decisions d on d.decision_id = p.decision_id`,
     values: [payments.map(({ sourceId }) => sourceId), payments.map(({ id }) => id)],
   })
-  // what this very event recorded for another order would be this one's under the present code
+  // If this event recorded a payment for another order, the current code would record it for this one.
   const others = rows.filter((row) => row.event_key !== key.toString())
   return new Map(others.map((row) => [`${row.sourceId}\n${row.id}`, row.order_id]))
 }

@@ -1,6 +1,6 @@
 /**
- * Which order each event of history belongs to under the present code, and what deciding it there comes
- * to. Names that only the present code teaches are remembered from slice to slice.
+ * Routes and decides historic events under the current code. Names that only the current code learns are
+ * remembered between slices.
  */
 import { customersFor } from '../../engine/decide/customer-links.ts'
 import { foldClaims, isBeyond, routeEvents } from '../../engine/decide/route-and-fold.ts'
@@ -17,7 +17,7 @@ import type { BoundNames } from '../../workflow/plan-batch.ts'
 import type { EventReading } from '../../engine/shared/stored-events.ts'
 import { printableMessage } from '../../observe/printable.ts'
 
-/** What a dry run needs of the other parts. Nothing of it writes. */
+/** The dependencies of a dry run. None of them writes. */
 export interface DryRunContext extends DecideContext {
   readonly db: Database
   readonly reading: EventReading
@@ -26,23 +26,23 @@ export interface DryRunContext extends DecideContext {
 /** The context within the dry run's transaction. */
 export type DryRunScope = DryRunContext & HistoryReader
 
-/** An event with what the present code makes of it. */
+/** An event and its route under the current code. */
 export interface ResolvedEvent extends HistoricEvent {
   readonly now: Resolved
 }
 
-/** Resolves events of one dry run. */
+/** Routes the events of one dry run. */
 export class HistoryResolver {
   readonly #scope: DryRunScope
   readonly #taught = new Map<string, { readonly orderId: string; readonly workflow: string }>()
-  /** The names of the slice that was resolved last. */
+  /** The names of the latest slice. */
   #names: BoundNames = new Map()
 
   constructor(scope: DryRunScope) {
     this.#scope = scope
   }
 
-  /** How many names only the present code teaches. */
+  /** How many names only the current code has learned. */
   get taught(): number {
     return this.#taught.size
   }
@@ -65,7 +65,7 @@ export class HistoryResolver {
     })
   }
 
-  /** Decides a claim of a slice about an order, changing the order in memory. */
+  /** Returns a function that decides a claim of the latest slice, and changes its order in memory. */
   fold(facts: OrderFacts): Fold {
     const { db, tx } = this.#scope
     const isForeign = ({ id, sourceId }: PaymentKey): boolean =>

@@ -1,7 +1,7 @@
 /**
- * History decided again under the present code, without writing: everything runs in one read-only
- * transaction at one snapshot. Memory is bounded by a page, not by history: events are read in slices,
- * orders in groups, and only what belongs to another order than it did is remembered, up to a limit.
+ * Re-evaluates history under the current code, in one read-only transaction and snapshot. Events are read in
+ * slices and orders in groups, so memory does not grow with history. Only rerouted and waiting events are
+ * remembered, up to a limit.
  */
 import { HookledgerError } from '../../core/errors.ts'
 import type { Executor } from '../../postgres/executor.ts'
@@ -24,7 +24,7 @@ import {
   type ResolvedEvent,
 } from './dry-run-resolve.ts'
 
-/** What a dry run came to; the keys are what `--json` prints. */
+/** The result of a dry run. `--json` prints these keys. */
 export interface DryRunReport {
   readonly since: string
   events: number
@@ -32,18 +32,18 @@ export interface DryRunReport {
   differences: number
   /** Events of plain handlers, whose functions are not run. */
   not_run: number
-  /** Events whose body is no longer kept: they count as they were decided. */
+  /** Events whose body is no longer stored. They keep their recorded decisions. */
   readonly expired: { events: number; readonly examples: string[] }
-  /** Events that are decided from an answer of their provider which is not kept: they count as they were decided. */
+  /** Events whose provider response is no longer stored. They keep their recorded decisions. */
   readonly unanswered: { events: number; readonly examples: string[] }
 }
 
-/** How a dry run tells what it finds, as it finds it. */
+/** Callbacks and limits of a dry run. */
 export interface DryRunControl {
   readonly onDifference: (difference: DryRunDifference) => void
   readonly onProgress?: ((report: DryRunReport) => void) | undefined
   readonly signal?: AbortSignal | undefined
-  /** Events that belong to another order than they did: the most that are remembered. Default 100,000. */
+  /** The most rerouted events that are remembered. Default: 100,000. */
   readonly mostMoved?: number | undefined
 }
 
@@ -52,10 +52,10 @@ const ordersAtOnce = 25
 const shownExpired = 20
 
 /**
- * Decides again what was decided since a moment.
+ * Re-evaluates the decisions since a given time.
  *
- * @throws HookledgerError HKL_CONFIG_INVALID where this role may not read bodies, HKL_CLI_USAGE where
- * more belongs to other orders than can be remembered
+ * @throws HookledgerError HKL_CONFIG_INVALID if this role may not read bodies, or HKL_CLI_USAGE if too many events
+ * are rerouted
  */
 export async function dryRun(
   ctx: DryRunContext,
@@ -65,7 +65,7 @@ export async function dryRun(
   const setup = [
     'set transaction isolation level repeatable read, read only',
     'set local statement_timeout = 600000',
-    // a page is always found by keys, whatever the statistics say
+    // Pages must use their indexes, whatever the statistics say.
     'set local enable_seqscan = off; set local enable_hashjoin = off; set local enable_mergejoin = off; set local jit = off',
   ].join('; ')
   const run = async (tx: Executor): Promise<DryRunReport> => {
@@ -121,7 +121,7 @@ class DryRun {
     await this.#eachOrder()
   }
 
-  /** First every event: which order it belongs to now decides whose history it is a part of. */
+  /** Events are routed first, because their current order decides which history they belong to. */
   async #eachEvent(): Promise<void> {
     const { signal } = this.#control
     for await (const keys of pagesOf(this.#scope, 'event_key', eventsAtOnce, signal)) {
@@ -173,14 +173,14 @@ class DryRun {
     )
   }
 
-  /** An event without an order then and now. */
+  /** Compares an event that had no order, and still has none. */
   #withoutOrder({ event, source, kind, now }: ResolvedEvent): void {
     if (now.kind === 'plain') {
       this.#report.not_run += 1
       if (['handled', 'ignored', 'dead'].includes(kind)) return
     }
     if (kind === resolvedKind(now)) return
-    // a wait that ended as its types say
+    // The wait ended with `ignored`, as its handlers specify.
     if (kind === 'ignored' && now.kind === 'waiting') {
       if (now.waits.every(({ candidate }) => candidate.handler.unclaimed === 'ignore')) return
     }
@@ -194,7 +194,7 @@ class DryRun {
     })
   }
 
-  /** Waiting events again, once every name is known that the present code teaches. */
+  /** Routes the waiting events again, now that the current code has learned every name. */
   async #lookAgain(): Promise<void> {
     for (const keys of inSlices(this.#waiting, eventsAtOnce)) {
       const events = await readEvents(this.#scope, keys)
@@ -207,7 +207,7 @@ class DryRun {
     }
   }
 
-  /** Then every order with a decision in the window, and those that only the present code leads to. */
+  /** Re-evaluates each order with a decision in the window, and then those that only the current code routes to. */
   async #eachOrder(): Promise<void> {
     for await (const ids of pagesOf(this.#scope, 'order_id', ordersAtOnce, this.#control.signal))
       await this.#group(ids)
@@ -222,7 +222,7 @@ class DryRun {
   }
 }
 
-/** Counts an event, and shows the first of them. */
+/** Counts an event, and keeps the first few as examples. */
 function note(counted: { events: number; examples: string[] }, eventId: string): void {
   counted.events += 1
   if (counted.examples.length < shownExpired) counted.examples.push(eventId)

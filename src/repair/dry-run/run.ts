@@ -1,4 +1,4 @@
-/** A dry run, wired. Nothing is registered: a process that only looks must not become the newest. */
+/** Sets up a dry run. It registers nothing, because a process that only reads must not become the newest version. */
 import { dryRun, type DryRunControl, type DryRunReport } from './dry-run.ts'
 import { Ledger } from '../../ledger/ledger.ts'
 import { createOutboxPort } from '../../outbox/outbox-port.ts'
@@ -13,7 +13,7 @@ interface DryRunConfig extends ReconcileConfig {
   readonly orders: { readonly rows: { shape(db: Database): Promise<unknown> } } | null
 }
 
-/** Decides history again under this configuration, and tells what would differ. */
+/** Re-evaluates history under this configuration, and reports the differences. */
 export async function runConfiguredDryRun(
   db: Database,
   config: DryRunConfig,

@@ -1,7 +1,6 @@
 /**
- * Applies a plan in one transaction: the event, its decision, what changes, the row of the repair, who and
- * why become visible together or not at all. The plan is made again under the order's lock, and applied only
- * where it is the very same one.
+ * Applies a plan in one transaction, so that its event, decision, changes and audit entry commit together. The
+ * plan is made again under the order's lock, and is applied only if it is identical.
  */
 import { HookledgerError } from '../../core/errors.ts'
 import { reach } from '../../core/failpoints.ts'
@@ -31,13 +30,13 @@ import { outcomeOf, type RepairDecision } from './repair-decision.ts'
 import { recordedRepair, recordRepair, type RecordedRepair } from './record.ts'
 import { columnsOf } from '../../postgres/columns.ts'
 
-/** What a transaction came to. */
+/** The result of the transaction. */
 export type Applied =
   | { readonly kind: 'applied'; readonly repair: RecordedRepair; readonly outcome: Outcome }
-  /** It was applied before, by whomever: nothing was changed now. */
+  /** It had been applied already, so nothing changed. */
   | { readonly kind: 'recorded'; readonly repair: RecordedRepair }
 
-/** What is applied. */
+/** A plan, and what it was made from. */
 export interface ApplyInput {
   readonly plan: RepairPlan
   readonly asked: RepairChoice
@@ -46,10 +45,8 @@ export interface ApplyInput {
 }
 
 /**
- * Applies.
- *
- * @throws OrderHeld when somebody else holds the order: to be tried again
- * @throws HookledgerError HKL_REPAIR_CHANGED when anything differs from the plan, HKL_FINDING_NOT_OPEN
+ * @throws OrderHeld if another transaction has locked the order, in which case the caller retries
+ * @throws HookledgerError HKL_REPAIR_CHANGED if anything differs from the plan, or HKL_FINDING_NOT_OPEN
  */
 export async function applyInTransaction(
   context: RepairContext,
@@ -66,7 +63,7 @@ export async function applyInTransaction(
   const draft = await makeDraft(context, tx, given).catch((error: unknown) => {
     throw error instanceof NothingToDo ? changed(plan, ['no repair is needed now']) : error
   })
-  // orders first and findings after them, as a worker does
+  // The order is locked before the finding, as in a worker.
   const finding = await readFinding(s, tx, plan.findingId, true)
   const meanwhile = await recordedRepair(s, tx, plan.id)
   if (meanwhile !== null) return { kind: 'recorded', repair: meanwhile }
@@ -100,14 +97,14 @@ export function repairSetup({ limits }: RepairContext): string {
   ].join('; ')
 }
 
-/** @throws HookledgerError HKL_FINDING_NOT_OPEN saying why, and who did something about it last */
+/** @throws HookledgerError HKL_FINDING_NOT_OPEN with the reason and the last actor */
 export async function requireOpen(
   schema: string,
   tx: Pick<Executor, 'query'>,
   finding: FindingRow,
 ): Promise<void> {
   if (finding.state === 'open' || finding.state === 'repairing') return
-  // What a person, or a rule, did last that could end the finding.
+  // The latest action of an operator or rule that could have ended the finding.
   const [act] = await tx.query<{ act: string; actor: string; at: Date | string }>({
     text: `select act, actor, acted_at as at from ${schema}operator_acts
       where target = 'finding:' || $1::text and act in ('repair apply', 'findings dismiss')
@@ -121,13 +118,13 @@ export async function requireOpen(
   )
 }
 
-/** What differs between what would be done now and what was planned, a line each. */
+/** The differences between a new plan and an earlier one, one per line. */
 export function planDifferences(now: RepairPlan, planned: RepairPlan): string[] {
   const told = ({ id: _, summary: __, choices: ___, ...content }: RepairPlan): object => content
   return differences(told(now), told(planned))
 }
 
-/** @returns HKL_REPAIR_CHANGED saying what differs */
+/** @returns HKL_REPAIR_CHANGED with the differences */
 export function changed({ findingId }: RepairPlan, what: readonly string[]): HookledgerError {
   const why =
     what.length === 0
@@ -181,7 +178,10 @@ async function write(
   if (added === 'existed') throw changed(draft.plan, ['the payment is already being refunded'])
 }
 
-/** The effects' own SQL; what it throws undoes all of the repair, except that `DecideAgain` repeats the effects. */
+/**
+ * Runs the effects' `apply` functions. An error undoes the whole repair, except that `DecideAgain` repeats the
+ * effects.
+ */
 async function runEffects(
   context: RepairContext,
   tx: Executor,
@@ -222,7 +222,7 @@ async function writeExpected(s: string, tx: Executor, { order }: RepairPlan): Pr
   })
 }
 
-/** Payments that no longer count. Their order is locked, so that what was read is what there is. */
+/** Marks payments as not applied. Their order is locked, so they cannot have changed since they were read. */
 function voidedPart(s: string, { voided, before }: OrderChange, decisionId: bigint): WritePart {
   return {
     name: 'voided',
@@ -236,7 +236,7 @@ function voidedPart(s: string, { voided, before }: OrderChange, decisionId: bigi
   }
 }
 
-/** One decision can record several payments; each is a row of its own. */
+/** One decision can record several payments, and each needs its own row. */
 function furtherPayments(change: OrderChange | null, outcome: Outcome): Outcome[] {
   return (change?.payments ?? []).slice(1).map(({ sourceId, row, applies }) => ({
     ...outcome,
@@ -259,7 +259,7 @@ function foundBesides(change: OrderChange | null, { source, id }: FindingRow): F
 async function learn(context: RepairContext, tx: Executor, change: OrderChange): Promise<void> {
   const orderId = change.before.id
   const names = change.learned.map((name) => ({ ...name, orderId }))
-  // an order that the repair opens is found by its own id from now on
+  // An order that the repair opens also needs its id as a name.
   const own = change.before.stored ? [] : [{ sourceId: 0, kind: 'order', value: orderId, orderId }]
   const [conflict] = await context.ledger.writeNames(tx, [...own, ...names])
   if (conflict === undefined) return

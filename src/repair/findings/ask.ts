@@ -1,6 +1,6 @@
 /**
- * Asks the provider about what a finding compares, before any transaction begins: the record that it
- * names, the payments that its figures name, and whatever the order's names stand for.
+ * Fetches what a finding compares, before any transaction begins: its record, the payments in its evidence, and
+ * the records behind its order's names.
  */
 import { HookledgerError } from '../../core/errors.ts'
 import { formatMoney } from '../../core/money.ts'
@@ -15,13 +15,13 @@ import {
 import { paymentsNamed, type FindingRow } from './finding.ts'
 import type { Answers, AskedSource, RepairContext, Unrecorded } from './ports.ts'
 
-/** More names of one order are not asked about. */
+/** The most names of one order that are fetched. */
 const mostNames = 20
 
 /**
- * Asks. Without a source that can be asked the answer is empty.
+ * The result is empty if the source has no API access.
  *
- * @throws HookledgerError HKL_RECONCILE_UNAVAILABLE when the provider does not answer
+ * @throws HookledgerError HKL_RECONCILE_UNAVAILABLE if the provider does not respond
  */
 export async function askAbout(context: RepairContext, finding: FindingRow): Promise<Answers> {
   const source = finding.source === null ? null : context.source(finding.source)
@@ -50,7 +50,7 @@ export async function askAbout(context: RepairContext, finding: FindingRow): Pro
   }
 }
 
-/** The same event can be made from two records. */
+/** Removes duplicates, because two records can yield the same event. */
 function madeOnce(events: readonly MadeEvent[]): MadeEvent[] {
   return [...new Map(events.map((event) => [event.eventId, event])).values()]
 }
@@ -91,7 +91,7 @@ export async function referencesOf(
   references.push(
     ...paymentsNamed(finding).flatMap((id) => records.referenceOf('payment', id, account) ?? []),
   )
-  // one fact seldom comes alone: what else the order's names stand for may be missing just as well
+  // If one fact is missing, those behind the order's other names may be missing too.
   if (finding.orderId !== null) {
     const names = await namesOf(context, finding)
     references.push(...names.flatMap((name) => records.namedBy(name, account) ?? []))
@@ -100,7 +100,7 @@ export async function referencesOf(
   return [...distinct.values()].slice(0, mostNames)
 }
 
-/** Kinds of findings about an order that somebody changed past its decisions. */
+/** The kinds of finding about an order whose rows were changed outside Hookledger. */
 const isChanged: ReadonlySet<string> = new Set(['tampered', 'entitlement_without_state'])
 
 /** The names of an order at one source. */
@@ -111,8 +111,7 @@ async function namesOf({ db }: RepairContext, finding: FindingRow): Promise<Name
     values: [finding.orderId, finding.source?.sourceId ?? 0],
   })
   if (!isChanged.has(finding.kind)) return names
-  // What an order is put back to is judged by all that is recorded of it.
-  // Effects mostly carry the id of what made them: a refund, a dispute.
+  // Restoring an order needs all of its records. An effect's reference is usually the id of its refund or dispute.
   const effects = await db.query<Name>({
     text: `select effect_type as kind, effect_reference as value from ${db.schema}fulfillment_effects
       where order_id = $1 and effect_reference <> '' order by 1, 2 limit ${mostNames}`,
@@ -121,7 +120,7 @@ async function namesOf({ db }: RepairContext, finding: FindingRow): Promise<Name
   return [...names, ...effects]
 }
 
-/** What facts say, as one line that is the same as long as they are. */
+/** Describes facts in one line. It is part of a plan's id, so the same facts must give the same text. */
 export function factsText(facts: readonly Fact[]): string {
   if (facts.length === 0) return 'no claim about money'
   return facts.map(factText).sort().join('; ')

@@ -1,4 +1,4 @@
-/** The change of an order that each choice means. Each is made under the order's lock, and writes nothing. */
+/** Computes how each choice changes an order. Nothing here writes. */
 import { OrderHeld } from '../../ledger/lock-orders.ts'
 import type { Executor } from '../../postgres/executor.ts'
 import type { LedgerEffect, OrderLedger } from '../../workflow/order.ts'
@@ -8,11 +8,11 @@ import { changing, impossible, unchanged, isSameEffect, type OrderChange } from 
 import type { FindingRow } from './finding.ts'
 import type { DraftInput, Folded, FoldedOrder, RepairContext } from './ports.ts'
 
-/** What folding the provider's records came to for the finding's order. */
+/** The result of folding the provider's records over the finding's order. */
 export interface ProviderChange {
-  /** Null: it changes nothing here. */
+  /** Null if they change nothing. */
   readonly change: OrderChange | null
-  /** Whether all that the records say is recorded here already. */
+  /** Whether the ledger already has everything that the records say. */
   readonly isRecorded: boolean
   readonly notes: readonly string[]
 }
@@ -20,8 +20,8 @@ export interface ProviderChange {
 /**
  * Folds the provider's records over the finding's order.
  *
- * @throws OrderHeld when somebody else holds it
- * @throws HookledgerError HKL_REPAIR_IMPOSSIBLE where they lead to several orders
+ * @throws OrderHeld if another transaction has locked it
+ * @throws HookledgerError HKL_REPAIR_IMPOSSIBLE if they lead to several orders
  */
 export async function providerChange(
   context: RepairContext,
@@ -92,8 +92,8 @@ function outcomeText({ event, kind, reason }: Outcome): string {
 }
 
 /**
- * What one decision ends with. On its way it may have granted what it revoked again: such a grant would name
- * a decision that does not entitle.
+ * The entitlements at the end of the one decision. The fold may have granted and then revoked something, and that
+ * grant would reference a decision that does not entitle.
  */
 function ownGrants(
   before: OrderLedger,
@@ -113,10 +113,10 @@ function ownGrants(
 }
 
 /**
- * The finding's order, under its lock where something is written; null where it does not exist.
+ * Reads the finding's order, and locks it if `writes` is set. Null if it does not exist.
  *
- * @throws OrderHeld when somebody else holds it
- * @throws HookledgerError HKL_REPAIR_IMPOSSIBLE for a workflow that is not configured
+ * @throws OrderHeld if another transaction has locked it
+ * @throws HookledgerError HKL_REPAIR_IMPOSSIBLE if its workflow is not configured
  */
 export async function orderAsItIs(
   context: RepairContext,
@@ -139,9 +139,9 @@ export async function orderAsItIs(
 }
 
 /**
- * A compensating effect: once for a finding, whatever its type was recorded for before.
+ * Adds a compensating effect. It happens once per finding, even if the order already has an effect of this type.
  *
- * @throws HookledgerError HKL_REPAIR_CHOICE without a type, HKL_REPAIR_IMPOSSIBLE when it is recorded already
+ * @throws HookledgerError HKL_REPAIR_IMPOSSIBLE if this finding already has it
  */
 export function compensation(
   held: OrderChange,
@@ -154,7 +154,7 @@ export function compensation(
     reference: `finding:${finding.id}`,
     amount: payment?.amount ?? null,
     currency: payment?.currency ?? null,
-    // it compensates: it does not count against the payment as a refund does
+    // Unlike a refund, a compensation does not count against the payment.
     payment: null,
     data: Object.freeze({
       finding: finding.id,

@@ -1,4 +1,4 @@
-/** What can be done about each kind of finding, and what is done where nobody says otherwise. */
+/** The repairs that each kind of finding offers, and its default. */
 import { HookledgerError } from '../../core/errors.ts'
 import { suggestion } from '../../core/unknown-options.ts'
 import {
@@ -24,21 +24,21 @@ export function choicesOf(
   throw impossible(`a problem of kind ${kind} has no repair. ${adviceOf(record, evidence)}`)
 }
 
-/** What offers are made of. */
+/** What the offered choices depend on. */
 export interface OfferContext {
   readonly repairs: KindRepairs
   readonly finding: FindingRow
   readonly workflow: Workflow | null
-  /** The ids of payments that could be given back. */
+  /** The ids of the payments that could be refunded. */
   readonly payments: readonly string[]
-  /** Whether the source says how, and a destination can do it. */
+  /** Whether the source can build a refund, and a destination can send it. */
   readonly canRefund: boolean
-  /** Whether the provider's records say what an order is whose own decisions may not. */
+  /** Whether the provider's records determine an order whose own decisions are in doubt. */
   readonly saysProvider?: boolean | undefined
   readonly limits?: RepairLimits | null | undefined
 }
 
-/** Every choice that there is for a finding, as it would be typed. */
+/** Every choice for a finding, as an operator would type it. */
 export function offersOf(offers: OfferContext): ChoiceOffer[] {
   const { plain, others } = offers.repairs
   const offered: ChoiceOffer[] = []
@@ -77,9 +77,9 @@ function offerOf(name: ChoiceName, offers: OfferContext): ChoiceOffer | ChoiceOf
 }
 
 /**
- * The choice that was typed, held to what is offered; `from` is what the offers were made of.
+ * Checks a typed choice against the offers. `from` lets the error say why it is not offered.
  *
- * @throws HookledgerError HKL_REPAIR_CHOICE listing what can be chosen
+ * @throws HookledgerError HKL_REPAIR_CHOICE with the possible choices
  */
 export function checkedChoice(
   typed: string,
@@ -96,7 +96,7 @@ export function checkedChoice(
   throw new ChoiceNeeded(`"${typed.slice(0, 80)}" cannot be chosen here${hint}`, offered)
 }
 
-/** Why a choice that there is otherwise is not offered; null for one that there never is. */
+/** Why a valid choice is not offered here. Null if there is no such choice at all. */
 function whyNot(name: string, from: OfferContext): string | null {
   const { finding, workflow, canRefund, limits } = from
   const { plain, others } = from.repairs
@@ -125,7 +125,7 @@ function whyNot(name: string, from: OfferContext): string | null {
   }
 }
 
-/** Every choice that there is for one kind or another. */
+/** The choices of all kinds. */
 const choiceNames = [
   'provider',
   'restore',
@@ -137,7 +137,7 @@ const choiceNames = [
   'keep',
 ]
 
-/** Somebody must choose: the message lists everything, `offers` have it one by one. */
+/** The operator must choose. The message lists the choices, and `offers` has them as data. */
 export class ChoiceNeeded extends HookledgerError {
   readonly why: string
   readonly offers: readonly ChoiceOffer[]

@@ -1,4 +1,4 @@
-/** Wires repairs to the ledger, the inbox, the outbox and the sources that can be asked. */
+/** Connects repairs to the ledger, the inbox, the outbox and the providers' APIs. */
 import { deadlines } from '../../core/deadlines.ts'
 import type { Signals } from '../../core/signals.ts'
 import { createOutboxPort } from '../../outbox/outbox-port.ts'
@@ -21,7 +21,7 @@ export { differences } from '../../workflow/difference.ts'
 export type { ChoiceOffer, RepairPlan } from './plan.ts'
 export type { GivenPlan, RepairReport, Repairs } from './repairs.ts'
 
-/** What repairs are made of. */
+/** The dependencies of repairs. */
 export interface RepairParts {
   readonly db: Database
   readonly config: ReconcileConfig & { readonly prepare: (() => unknown) | undefined }

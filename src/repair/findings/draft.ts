@@ -1,4 +1,4 @@
-/** A plan with what carrying it out needs besides: the order before and after, and exact operations. */
+/** A draft is a plan with what applying it needs: the order before and after, and the exact operations. */
 import { HookledgerError } from '../../core/errors.ts'
 import type { Entitlement, LedgerEffect, OrderLedger, SourceName } from '../../workflow/order.ts'
 import type { OperationDraft } from '../../workflow/outbox-port.ts'
@@ -9,11 +9,11 @@ import type { RepairPlan } from './plan.ts'
 /** Kinds of decision that change an order. */
 export const changing: ReadonlySet<string> = new Set(['fulfilled', 'moved', 'reversed'])
 
-/** A payment as the ledger's statement takes it. */
+/** A payment in the form that the ledger writes. */
 export interface DraftPayment {
   readonly sourceId: number
   readonly row: PaymentOutcome | null
-  /** The id of one that was known as not applied. */
+  /** The id of a held payment that is now applied. */
   readonly applies: string | null
 }
 
@@ -27,13 +27,13 @@ export interface OrderChange {
   readonly effects: readonly LedgerEffect[]
   readonly operations: readonly OperationDraft[]
   readonly learned: readonly SourceName[]
-  /** What the workflow's decisions found besides. */
+  /** Further findings from the workflow's decisions. */
   readonly findings: readonly FindingDraft[]
-  /** Lines for a person: what the provider's records hold that is no part of it. */
+  /** Lines for the operator about the provider's records that are left out. */
   readonly notes: readonly string[]
 }
 
-/** A change of nothing: the order is held and stays as it is. */
+/** A change that leaves the order as it is. */
 export function unchanged(workflow: Workflow, before: OrderLedger): OrderChange {
   return {
     workflow,
@@ -49,7 +49,7 @@ export function unchanged(workflow: Workflow, before: OrderLedger): OrderChange 
   }
 }
 
-/** The change in which these payments of the order no longer count. */
+/** A change that marks these payments as not applied. */
 export function voiding(held: OrderChange, voided: OrderLedger['payments']): OrderChange {
   const payments = held.before.payments.map((each) =>
     voided.includes(each) ? { ...each, applied: false } : each,
@@ -58,7 +58,7 @@ export function voiding(held: OrderChange, voided: OrderLedger['payments']): Ord
   return { ...held, after: { ...held.before, payments }, voided: keys }
 }
 
-/** An operation of the repair's own. */
+/** A refund that the repair itself adds to the outbox. */
 export interface RefundCall {
   readonly to: string
   readonly key: string
@@ -68,19 +68,19 @@ export interface RefundCall {
   readonly isAddedByEffect?: true
 }
 
-/** A plan, ready to be carried out in the transaction in which it was made. */
+/** A plan that is ready to be applied in the transaction that made it. */
 export interface RepairDraft {
   readonly plan: RepairPlan
   readonly change: OrderChange | null
   /** The state that the order's decisions lead to. */
   readonly decided: string | null
   readonly refund: RefundCall | null
-  /** Pairs that become active or cease to be so, as the decision says it for whoever counts them later. */
+  /** The entitlements that the decision records as granted and revoked, as `subject entitlement`. */
   readonly granted: readonly string[]
   readonly revoked: readonly string[]
 }
 
-/** The whole set after a change, where any of it differs from before; null: nothing does. */
+/** All entitlements after a change. Null if none has changed. */
 export function entitlementsAfter({ before, after }: OrderChange): Entitlement[] | null {
   const text = (ledger: OrderLedger): string =>
     JSON.stringify(
@@ -108,7 +108,7 @@ export function entitlementsAfter({ before, after }: OrderChange): Entitlement[]
     .sort((a, b) => (pairOf(a) < pairOf(b) ? -1 : 1))
 }
 
-/** Pairs that become active, and pairs that cease to be. */
+/** The entitlements that become active, and those that become inactive. */
 export function pairDifference(
   earlier: readonly string[],
   later: readonly string[],
@@ -130,17 +130,17 @@ export function isSameEffect(a: EffectKey, b: EffectKey): boolean {
   return a.type === b.type && a.reference === b.reference
 }
 
-/** `subject entitlement`, as decisions name it. */
+/** `subject entitlement`, as decisions record it. */
 export function pairOf(row: { readonly subject: string; readonly entitlement: string }): string {
   return `${row.subject} ${row.entitlement}`
 }
 
 /**
- * Nothing is to be done by what was chosen: both sides agree by now, or `otherwise` says what else there is.
- * Which of the two is known only after the provider was asked again, outside of the transaction.
+ * The choice changes nothing. Either the ledger and the provider now agree, or `otherwise` is the error to report.
+ * Deciding which needs another fetch, outside the transaction.
  */
 export class NothingToDo extends Error {
-  /** Whether all that the provider's records say is recorded, or all that decisions say is in the rows. */
+  /** Whether the ledger has everything in the provider's records, or the rows match the decisions. */
   readonly isRecorded: boolean
   readonly otherwise: Error
 

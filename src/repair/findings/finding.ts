@@ -1,4 +1,4 @@
-/** The finding that is to be repaired, read with everything that says how: nothing is interpreted here. */
+/** Reads a finding and its earlier repairs, without interpreting them. */
 import type { Executor } from '../../postgres/executor.ts'
 import { unknownFinding } from '../../reconciliation/findings/actions.ts'
 import type { RecordReference } from '../../workflow/records.ts'
@@ -19,14 +19,14 @@ export interface FindingRow {
   readonly state: string
   readonly orderId: string | null
   readonly evidence: Readonly<Record<string, unknown>>
-  /** What is compared; null: what only this database can tell, or what an event told. */
+  /** The provider's record that it compares. Null if it comes from the database alone, or from an event. */
   readonly reference: RecordReference | null
-  /** The provider's account that it is about: its own, else its event's, else its order's. */
+  /** Its own source, or else that of its event or order. */
   readonly source: SourceRow | null
   readonly closedBecause: string | null
 }
 
-/** What was done about a finding. */
+/** An earlier repair of a finding. */
 export interface EarlierRepair {
   readonly repairId: string
   readonly choice: string
@@ -39,7 +39,7 @@ interface Row extends Omit<FindingRow, 'evidence' | 'reference'> {
 }
 
 /**
- * Reads a finding; `lock` holds its row until the transaction ends.
+ * Reads a finding. With `lock`, its row stays locked until the transaction ends.
  *
  * @throws HookledgerError HKL_FINDING_UNKNOWN
  */
@@ -50,7 +50,7 @@ export async function readFinding(
   lock: boolean,
 ): Promise<FindingRow> {
   if (lock) {
-    // locked first and read in a second statement: what it waited for is seen then
+    // The read is a second statement, so that it sees what the lock's previous holder wrote.
     await tx.query({
       text: `select 1 from ${schema}findings where finding_id = $1::uuid for update`,
       values: [id],
@@ -83,7 +83,7 @@ function referenceOf(row: Row): RecordReference | null {
   return { kind, id, account: typeof account === 'string' ? account : (row.source?.account ?? '') }
 }
 
-/** What was done about a finding before, the newest first. */
+/** The finding's earlier repairs, newest first. */
 export async function earlierRepairs(
   schema: string,
   tx: Pick<Executor, 'query'>,
@@ -97,7 +97,7 @@ export async function earlierRepairs(
   })
 }
 
-/** The ids of payments that a finding's figures name (`payment`, `payments: 'pi_1, pi_2'`). */
+/** The payment ids in a finding's evidence, such as `payment: 'pi_1'` or `payments: 'pi_1, pi_2'`. */
 export function paymentsNamed({ evidence }: FindingRow): string[] {
   const named = ['payment', 'payments'].flatMap((key) => {
     const value = evidence[key]

@@ -1,6 +1,6 @@
 /**
- * The plan for a finding as both sides are now: the provider is asked before any transaction begins, and nothing
- * is locked, so that planning is in nobody's way.
+ * Plans a repair from the current ledger and the provider's current records. The fetch precedes the transaction
+ * and nothing is locked, so planning blocks no other work.
  */
 import { askAbout, unrecordedOf } from './ask.ts'
 import { NothingToDo } from './draft.ts'
@@ -11,18 +11,14 @@ import type { RepairPlan } from './plan.ts'
 import type { Answers, RepairChoice, RepairContext } from './ports.ts'
 import { inSnapshot } from '../../postgres/transactions.ts'
 
-/** A plan with what the provider said for it. */
+/** A plan with the provider's responses. */
 export interface FreshPlan {
-  /** Null: both sides agree by now. */
+  /** Null if the ledger and the provider now agree. */
   readonly plan: RepairPlan | null
   readonly answers: Answers
 }
 
-/**
- * Plans.
- *
- * @throws HookledgerError HKL_REPAIR_CHOICE, HKL_REPAIR_IMPOSSIBLE, HKL_RECONCILE_UNAVAILABLE
- */
+/** @throws HookledgerError HKL_REPAIR_CHOICE, HKL_REPAIR_IMPOSSIBLE, HKL_RECONCILE_UNAVAILABLE */
 export async function freshPlan(
   context: RepairContext,
   finding: FindingRow,
@@ -31,13 +27,13 @@ export async function freshPlan(
   const { db } = context
   const answers = await askAbout(context, finding)
   try {
-    // what a plan says does not name the decision that it would be
+    // A plan does not contain its decision's id, so any value will do.
     const given = { finding, answers, asked, decisionId: 0n, writes: false }
     const { plan } = await patiently(() => inSnapshot(db, (tx) => makeDraft(context, tx, given)))
     return { plan, answers }
   } catch (error) {
     if (!(error instanceof NothingToDo)) throw error
-    // Where the comparison cannot tell, an event that was missing is over once what it tells is recorded.
+    // If the check cannot tell, a missing event counts as resolved once its facts are recorded.
     const isResolved = await context.isResolved(finding)
     if (isResolved ?? (error.isRecorded && endsWhenRecorded(context, finding)))
       return { plan: null, answers }

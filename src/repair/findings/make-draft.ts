@@ -1,6 +1,6 @@
 /**
- * Makes a plan, and all that carrying it out needs. Planning and applying go through this one function, the
- * latter under the order's lock, so that what is applied is what was shown.
+ * Makes a draft. Planning and applying both call this function, the latter under the order's lock, so what is
+ * applied is what was shown.
  */
 import { HookledgerError } from '../../core/errors.ts'
 import type { Executor } from '../../postgres/executor.ts'
@@ -23,10 +23,8 @@ import { isBilling } from '../../workflow/workflow.ts'
 type Chosen = Pick<PlannedFrom, 'choice' | 'change' | 'refund'>
 
 /**
- * Makes the draft.
- *
- * @throws OrderHeld when somebody else holds the order
- * @throws NothingToDo where what was chosen changes nothing
+ * @throws OrderHeld if another transaction has locked the order
+ * @throws NothingToDo if the choice changes nothing
  * @throws HookledgerError HKL_REPAIR_CHOICE, HKL_REPAIR_IMPOSSIBLE, HKL_CONFIG_UNKNOWN_NAME
  */
 export async function makeDraft(
@@ -73,10 +71,10 @@ export async function makeDraft(
 }
 
 /**
- * What is done where nobody chose. What its decisions say may take away what was paid for, where they went on
- * from what somebody had changed: then the provider's records say it, or a person does.
+ * The default choice. If later decisions built on a manual change, restoring the order from them could revoke paid
+ * access. The provider's records then decide, or else the operator must.
  *
- * @throws HookledgerError HKL_REPAIR_CHOICE where somebody must choose
+ * @throws HookledgerError HKL_REPAIR_CHOICE if the operator must choose
  */
 function plainName({ finding, repairs, offers, restoring, limits }: Choosing): ChoiceName {
   const { kind } = finding
@@ -93,7 +91,7 @@ function plainName({ finding, repairs, offers, restoring, limits }: Choosing): C
   throw new ChoiceNeeded(`${restoring.doubt}, ${restoring.unsaid}`, offers)
 }
 
-/** What the decisions of an order say; null for one that does not exist yet. */
+/** What an order's decisions add up to. Null if it does not exist yet. */
 export async function standingOf(
   { db }: RepairContext,
   tx: Executor,
@@ -104,7 +102,7 @@ export async function standingOf(
 }
 
 /**
- * What is built on a row that somebody changed past its decisions would be wrong: that is repaired first.
+ * Refuses to build on an order whose row was changed outside Hookledger, because that must be repaired first.
  *
  * @throws HookledgerError HKL_REPAIR_IMPOSSIBLE
  */
@@ -119,7 +117,7 @@ function requireTold(
   if (name === 'target') return
   const { id, state } = change.before
   if (plain === 'restore' && name !== 'keep') return
-  // that the row is right is as good an answer as its state by name
+  // Keeping the changed row means the same as naming its state.
   if (kind === 'tampered' && change.workflow.states.has(state)) return
   throw impossible(
     `order ${id} is ${state}, and its decisions lead to ${decided}: its row was changed outside Hookledger; repair that first (its problem is of kind tampered)${isBilling(change.workflow) ? '' : ', or name the state with --to'}`,
@@ -132,7 +130,7 @@ interface Choosing extends OfferContext {
   readonly input: DraftInput
   readonly held: OrderChange | null
   readonly offers: readonly ChoiceOffer[]
-  /** Of findings about an order that somebody changed. */
+  /** Set for a finding about an order that was changed outside Hookledger. */
   readonly restoring: Restoring | null
   readonly limits: RepairLimits | null
 }
@@ -218,7 +216,7 @@ function chosenAmong(
 ): string {
   if (about !== null && possible.includes(about)) return about
   const [first] = possible
-  // the payment that came last; of several effects nobody can guess the one that is meant
+  // A refund defaults to the latest payment. Among several effects, there is no safe default.
   if (about === null && first !== undefined && (what === 'refund' || possible.length === 1))
     return first
   if (about === null && possible.includes('compensation')) return 'compensation'
@@ -228,7 +226,7 @@ function chosenAmong(
   )
 }
 
-/** The payment that a compensation is about, as the provider has it, else as it is recorded. */
+/** The payment of a compensation, from the provider or else from the ledger. */
 function moneyOf(
   { input, payments }: Choosing,
   ledger: OrderLedger,

@@ -1,4 +1,4 @@
-/** Runs a transaction again while it cannot be: the order is in other hands, or the database was not there. */
+/** Retries a transaction while its order is locked or the database is unavailable. */
 import { deadlines } from '../../core/deadlines.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import { OrderHeld } from '../../ledger/lock-orders.ts'
@@ -7,9 +7,9 @@ import { retry } from '../../runtime/retry.ts'
 import { MalformedRecord, RecordsError } from '../../workflow/records.ts'
 
 /**
- * Runs until it has ended otherwise than by something that passes.
+ * Retries after transient errors.
  *
- * @throws HookledgerError HKL_REPAIR_CHANGED when somebody else never let go of the order
+ * @throws HookledgerError HKL_REPAIR_CHANGED if the order stays locked
  */
 export async function patiently<T>(run: () => Promise<T>): Promise<T> {
   try {
@@ -31,14 +31,14 @@ function isPassing(error: unknown): boolean {
   return verdict === 'retry' || verdict === 'reconnect' || sqlstateOf(error) === '55P03'
 }
 
-/** So many in a row that could not be asked about. */
+/** The loop stops after this many fetches in a row without a response. */
 const mostUnanswered = 3
 
 /**
- * Works through many findings, and goes on after the failure of a single one. It ends early where the provider
- * does not answer any more: each of them would wait in vain.
+ * Processes many findings, and continues if one fails. It stops early if the provider no longer responds, because
+ * each further one would only time out.
  *
- * @throws what is no failure of a single finding
+ * @throws any error that is not a HookledgerError
  */
 export async function eachWhileAnswered<T>(
   items: readonly T[],
@@ -59,7 +59,10 @@ export async function eachWhileAnswered<T>(
   }
 }
 
-/** A refusal or a malformed record is an answer. Otherwise one disconnected account would block all the others. */
+/**
+ * A refusal or a malformed record counts as a response. Otherwise one disconnected account would block all the
+ * others.
+ */
 function isUnanswered({ code, cause }: HookledgerError): boolean {
   const isRefused = cause instanceof RecordsError && cause.trouble === 'refused'
   return code === 'HKL_RECONCILE_UNAVAILABLE' && !isRefused && !(cause instanceof MalformedRecord)

@@ -1,7 +1,6 @@
 /**
- * What a repair would change, before it changes anything. A plan is named by what it says: the same
- * finding in the same state gives the same id, and any difference gives another one, so that a plan that
- * somebody has read can be told from what would be done now.
+ * A plan describes what a repair would change. Its id is a hash of its content, so any change of the finding or
+ * the order gives another id. That shows whether the plan that an operator has read is still current.
  */
 import type { Money } from '../../core/money.ts'
 import { permanentId } from '../../postgres/permanent-id.ts'
@@ -11,7 +10,7 @@ import type { RecordReference } from '../../workflow/records.ts'
 
 export type { ChoiceName } from '../../workflow/kinds/kind.ts'
 
-/** A choice as a person types it (`refund:pi_1`), and what it does. */
+/** A choice as an operator types it, such as `refund:pi_1`, and what it does. */
 export interface ChoiceOffer {
   readonly choice: string
   readonly does: string
@@ -21,38 +20,41 @@ export interface ChoiceOffer {
 export interface PlannedOrder {
   readonly id: string
   readonly workflow: string
-  /** The state that the order's row says; null: the repair opens the order. */
+  /** The state in the order's row. Null if the repair opens the order. */
   readonly from: string | null
   readonly to: string
-  /** The state that the order's decisions lead to: another than `from` where somebody changed the row. */
+  /**
+   * The state that the order's decisions lead to. It differs from `from` if the row was changed outside
+   * Hookledger.
+   */
   readonly decided: string | null
   readonly version: bigint
-  /** Whose it is, where that changes. */
+  /** Null unless its subject changes. */
   readonly subject: { readonly from: string | null; readonly to: string | null } | null
-  /** What is to be paid for it, where that changes. */
+  /** Null unless its expected amount changes. */
   readonly expected: { readonly from: Money | null; readonly to: Money | null } | null
 }
 
-/** A payment that is recorded. Minor units. */
+/** A payment that the repair records, in minor units. */
 export interface PlannedPayment {
   readonly sourceId: number
   readonly id: string
   readonly amount: bigint
   readonly currency: string
-  /** True where it was known already, as one that was not applied. */
+  /** True if it was already recorded as held. */
   readonly known: boolean
 }
 
-/** A call to the outside that the repair records. */
+/** An operation that the repair adds to the outbox. */
 export interface PlannedOperation {
   readonly operationId: string
   readonly destination: string
   readonly name: string
-  /** The effect that asks for it; null: the repair itself. */
+  /** The effect that adds it. Null if the repair itself does. */
   readonly effect: { readonly type: string; readonly reference: string } | null
 }
 
-/** Money that is given back. */
+/** A refund that the repair requests. */
 export interface PlannedRefund {
   readonly payment: string
   readonly account: string
@@ -60,40 +62,40 @@ export interface PlannedRefund {
   readonly currency: string
 }
 
-/** A plan: everything that applying it changes, and nothing else changes. */
+/** Everything that applying a repair changes. */
 export interface RepairPlan {
   readonly id: string
   readonly findingId: string
   readonly kind: string
-  /** As it was chosen: `provider`, `refund:pi_1`. */
+  /** The operator's choice, such as `provider` or `refund:pi_1`. */
   readonly choice: string
   readonly order: PlannedOrder | null
   readonly payments: readonly PlannedPayment[]
-  /** Payments that count here and that the provider knows nothing of: they no longer count. */
+  /** Applied payments that the provider does not know. They will no longer count. */
   readonly voided: readonly { readonly sourceId: number; readonly id: string }[]
-  /** Missing ones only. */
+  /** Only the effects that are missing. */
   readonly effects: readonly LedgerEffect[]
-  /** The whole set, where anything of it changes; null: entitlements stay as they are. */
+  /** All entitlements of the order, or null if none changes. */
   readonly entitle: readonly Entitlement[] | null
   readonly granted: readonly string[]
   readonly revoked: readonly string[]
   readonly learned: readonly (Name & { readonly sourceId: number })[]
   readonly operations: readonly PlannedOperation[]
   readonly refund: PlannedRefund | null
-  /** The provider's records that it was made from, with what they claim. */
+  /** The provider's records that it was made from, with their facts. */
   readonly records: readonly { readonly reference: RecordReference; readonly says: string }[]
   /** How often this finding was repaired before. */
   readonly earlier: number
-  /** For a person, a line each. */
+  /** A description for the operator, line by line. */
   readonly summary: readonly string[]
-  /** What else can be chosen. */
+  /** The other possible choices. */
   readonly choices: readonly ChoiceOffer[]
 }
 
-/** A plan without what only tells of it. */
+/** The part of a plan from which its id is derived. */
 export type PlanContent = Omit<RepairPlan, 'id' | 'summary' | 'choices'>
 
-/** The id of a plan: what it says, in the namespace of the installation. */
+/** Derives a plan's id from its content and the installation. */
 export function planId(installationId: string, content: PlanContent): string {
   return permanentId(installationId, ['repair', stableText(content)])
 }
@@ -114,7 +116,7 @@ export function changesLedger(plan: PlanContent): boolean {
   )
 }
 
-/** Splits what was typed: `refund:pi_1` into the choice and what it is about. */
+/** Splits a typed choice such as `refund:pi_1` into its name and its argument. */
 export function readChoice(text: string): { readonly name: string; readonly about: string | null } {
   const at = text.indexOf(':')
   if (at === -1) return { name: text, about: null }

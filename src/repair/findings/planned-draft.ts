@@ -1,4 +1,4 @@
-/** Puts a plan together from what was chosen: what it says, its id, and the words for a person. */
+/** Builds a plan from a choice, with its content, id and summary. */
 import { HookledgerError } from '../../core/errors.ts'
 import type { LedgerEffect } from '../../workflow/order.ts'
 import { grants } from '../../workflow/workflow.ts'
@@ -25,7 +25,7 @@ import type { MadeRefund } from './refund.ts'
 import type { Standing } from './standing.ts'
 import { summaryOf } from './summary.ts'
 
-/** What a plan is put together from. */
+/** The inputs of a plan. */
 export interface PlannedFrom extends DraftInput {
   readonly choice: string
   readonly isRestore: boolean
@@ -35,7 +35,7 @@ export interface PlannedFrom extends DraftInput {
   readonly choices: readonly ChoiceOffer[]
 }
 
-/** The draft. @throws NothingToDo where restoring finds nothing to restore */
+/** @throws NothingToDo if there is nothing to restore */
 export function plannedDraft(installationId: string, given: PlannedFrom): RepairDraft {
   const content = contentOf(given)
   if (given.isRestore && !changesLedger(content)) {
@@ -55,7 +55,7 @@ export function plannedDraft(installationId: string, given: PlannedFrom): Repair
   }
 }
 
-/** A repair is one change of the order, whatever it consists of; what changes nothing is none. */
+/** A repair raises the order's version by one, unless it changes nothing. */
 function numbered(change: OrderChange, content: PlanContent): OrderChange {
   const { version } = change.before
   if (!changesLedger(content)) return { ...change, after: change.before }
@@ -63,8 +63,8 @@ function numbered(change: OrderChange, content: PlanContent): OrderChange {
 }
 
 /**
- * Every active row names the decision that says it was granted: an earlier one where that was never revoked,
- * else this repair's.
+ * Each active entitlement references the decision that granted it: an earlier one if it was never revoked, and
+ * otherwise this repair's.
  */
 function attributed(change: OrderChange, { standing, decisionId }: PlannedFrom): OrderChange {
   if (change.after === change.before) return change
@@ -149,7 +149,7 @@ function newNames(change: OrderChange | null): PlanContent['learned'] {
   return [...names.values()]
 }
 
-/** Whether the workflow itself could go that way. */
+/** Whether the workflow permits this transition. */
 function isPermitted(change: OrderChange | null): boolean {
   if (change === null || change.before.state === change.after.state) return true
   const { workflow, before, after } = change
@@ -157,8 +157,8 @@ function isPermitted(change: OrderChange | null): boolean {
 }
 
 /**
- * What the repair's decision says was granted and revoked: whoever adds up all decisions of the order must
- * come to what is active afterwards, whatever stood in the rows before.
+ * What the repair's decision records as granted and revoked. All of the order's decisions must add up to what is
+ * active afterwards, whatever the rows held before.
  */
 function toldPairs({ change, standing }: PlannedFrom): Pick<RepairDraft, 'granted' | 'revoked'> {
   if (change === null) return { granted: [], revoked: [] }

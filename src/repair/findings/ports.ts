@@ -22,30 +22,30 @@ import type { Environment } from '../../workflow/event.ts'
 import type { RepairDraft } from './draft.ts'
 import type { FindingRow, SourceRow } from './finding.ts'
 
-/** A configured source, as far as it can be asked. */
+/** A configured source and its API. */
 export interface AskedSource {
   readonly name: string
   readonly provider: string
-  /** Its own account; records may be of others (Connect). */
+  /** Its own account. With Connect, records can belong to others. */
   readonly account: string
   readonly records: Records | null
 }
 
-/** Events as the provider's records give them, to be folded over the orders that they lead to. */
+/** Events made from the provider's records, to be folded over their orders. */
 export interface FoldInput {
   readonly source: SourceRow
   readonly events: readonly MadeEvent[]
-  /** The one decision that all of it will be of. */
+  /** The id of the one decision that records them all. */
   readonly decisionId: bigint
-  /** Checks of money and of transitions let everything pass: a person accepts it. */
+  /** Skips the checks of money and transitions, because an operator accepts the result. */
   readonly lenient: boolean
-  /** Whether orders are locked, and one that no row stands for is inserted to hold its key; else they are read. */
+  /** Locks the orders, and inserts a missing one to reserve its id. Otherwise they are only read. */
   readonly writes: boolean
-  /** Folds over an order as if nothing of it were recorded, instead of over what is. */
+  /** Folds over this order as if it had no history. */
   readonly fromNothing?: OrderLedger | undefined
   /**
-   * The records that the events were made of. What mirrors follow is folded from them only where nothing comes of
-   * it but a comparison: what is decided of it is decided from an answer of its own.
+   * The records that the events were made from. A mirror is folded from them only for a comparison, because its
+   * real decisions need a fetch of their own.
    */
   readonly records?: readonly ProviderRecord[] | undefined
 }
@@ -58,37 +58,37 @@ export interface FoldedOrder {
   readonly outcomes: readonly Outcome[]
 }
 
-/** What folding came to. */
+/** The result of a fold. */
 export interface Folded {
   readonly orders: readonly FoldedOrder[]
-  /** Orders that somebody else holds at this moment. */
+  /** The orders that another transaction has locked. */
   readonly held: readonly string[]
-  /** Events that lead to no order, with why. */
+  /** The events that lead to no order, each with the reason. */
   readonly loose: readonly string[]
-  /** Events that nothing handles or claims, with why. */
+  /** The events that nothing handles or claims, each with the reason. */
   readonly ignored: readonly string[]
-  /** Events whose `decide` threw, with what it said. */
+  /** The events whose `decide` threw, each with the error. */
   readonly failures: readonly string[]
 }
 
-/** What the provider says now. */
+/** The provider's current records. */
 export interface Answers {
-  /** The source that was asked; null: none is configured that can be. */
+  /** The source that was queried. Null if none is configured. */
   readonly source: AskedSource | null
   readonly records: readonly ProviderRecord[]
   readonly facts: readonly Fact[]
   readonly events: readonly MadeEvent[]
   /** Set if a feature plans the repair by its own rules. */
   readonly draft?: (tx: Executor, input: DraftInput) => Promise<RepairDraft>
-  /** What was asked for, with what it says; `gone`: the provider says that there is none. */
+  /** Each requested record with its facts, or with `gone` if the provider has no such record. */
   readonly asked: readonly { readonly reference: RecordReference; readonly says: string }[]
 }
 
-/** What somebody asks a repair to do. */
+/** The repair that an operator requests. */
 export interface RepairChoice {
-  /** `provider`, `refund:pi_1`; without it what the kind of finding suggests. */
+  /** Such as `provider` or `refund:pi_1`. The default depends on the kind of finding. */
   readonly choice?: string | undefined
-  /** The state that the order is to be in: the choice `target`. */
+  /** The order's new state, for the choice `target`. */
   readonly to?: string | undefined
   /** The given plan may be one that an earlier release made. */
   readonly isOlderPlan?: true
@@ -101,7 +101,7 @@ export interface DraftInput {
   readonly earlier: number
   readonly asked: RepairChoice
   readonly decisionId: bigint
-  /** Whether it is carried out: the order is locked, and one that does not exist is inserted to hold its key. */
+  /** Set when the repair is applied. The order is then locked, and a missing one is inserted to reserve its id. */
   readonly writes: boolean
 }
 
@@ -160,15 +160,15 @@ export interface RepairContext {
   readonly kinds: KindTable
   readonly ledger: Ledger
   readonly destinations: Destinations
-  /** The configured source of a row; null where none is configured. */
+  /** The configured source of a row, if there is one. */
   source(row: Omit<SourceRow, 'sourceId'>): AskedSource | null
   /** Folds events over the orders that they lead to. */
   fold(tx: Executor, input: FoldInput): Promise<Folded>
-  /** The order that a payment is recorded for. */
+  /** The order that owns a payment. */
   payer(tx: Executor, sourceId: number, paymentId: string): Promise<string | null>
   readonly addOperation: AddOperation
   readonly functions: UserFunctions
-  /** Records a restore that nobody has noticed yet, so that the repair's decision knows of it. */
+  /** Records a restore that has not been detected yet, so that the repair's decision takes it into account. */
   readonly checkRestore: () => Promise<void>
   readonly signals: Signals
   /**

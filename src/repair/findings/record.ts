@@ -1,4 +1,4 @@
-/** The row of a repair, the act of whoever did it, and the finding that waits to be verified. */
+/** Stores and reads repairs, with their audit entries and the state of their findings. */
 import { toJson } from '../../core/json.ts'
 import { insertActions } from '../../ledger/operator-actions.ts'
 import type { Executor } from '../../postgres/executor.ts'
@@ -7,7 +7,7 @@ import type { OrderLedger } from '../../workflow/order.ts'
 import { activePairs } from './draft.ts'
 import type { RepairDecision } from './repair-decision.ts'
 
-/** A repair as it is recorded. */
+/** A stored repair. */
 export interface RecordedRepair {
   /** The plan's id. */
   readonly repairId: string
@@ -18,7 +18,7 @@ export interface RecordedRepair {
   readonly decisionId: bigint | null
   readonly reason: string
   readonly actor: string
-  /** The order's state before and after; null without an order. */
+  /** The order's state before and after. Null without an order. */
   readonly from: string | null
   readonly to: string | null
   readonly appliedAt: Date
@@ -54,7 +54,7 @@ export async function recordedRepair(
   }
 }
 
-/** Writes the row, the act and the finding's state. The finding is locked by the caller. */
+/** Writes the repair, its audit entry and the finding's state. The caller has locked the finding. */
 export async function recordRepair(
   schema: string,
   tx: Executor,
@@ -85,7 +85,7 @@ export async function recordRepair(
   })
 }
 
-/** An order as the row of a repair keeps it: before, and after. */
+/** The snapshot of an order that a repair stores before and after its change. */
 function stateOf(ledger: OrderLedger | undefined): Readonly<Record<string, unknown>> {
   if (ledger === undefined || !ledger.stored) return {}
   const { id: order, state, version } = ledger
@@ -97,16 +97,16 @@ export interface FindingEnd {
   readonly findingId: string
   readonly because: string
   /**
-   * `closed`: both sides agree. `dismissed`: a person said that it is as it should be, which covers its
-   * evidence as it is; other figures open it again.
+   * `closed` means that the ledger and the provider agree. `dismissed` means that an operator accepts this
+   * evidence, and other evidence reopens it.
    */
   readonly as: 'closed' | 'dismissed'
 }
 
-/** How long what a person accepted stays accepted, as long as the figures stay. */
+/** How long an accepted finding stays dismissed if its evidence does not change. */
 const acceptedYears = 10
 
-/** Ends a finding, and marks its repairs as verified, in one statement. False when it was ended already. */
+/** Ends a finding and marks its repairs as verified, in one statement. Returns false if it had already ended. */
 export async function endFinding(
   schema: string,
   tx: Pick<Executor, 'query'>,

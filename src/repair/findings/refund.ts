@@ -1,6 +1,6 @@
 /**
- * Giving a payment back: by an operation of the outbox, once for ever, whichever finding asked for it. What
- * was given back already is the provider's to say.
+ * Refunds a payment through the outbox. Each payment has one such operation, whichever finding requests it. The
+ * provider's record says how much was already refunded.
  */
 import { formatMoney } from '../../core/money.ts'
 import type { Executor } from '../../postgres/executor.ts'
@@ -12,7 +12,7 @@ import { paymentsNamed, type FindingRow } from './finding.ts'
 import type { PlannedRefund } from './plan.ts'
 import type { Answers, AskedSource, RepairContext } from './ports.ts'
 
-/** Payments that a finding may be about, the one that came last first. */
+/** The payments that a finding may be about, latest first. */
 export function paymentCandidates(
   finding: FindingRow,
   facts: readonly Fact[],
@@ -26,7 +26,7 @@ export function paymentCandidates(
   return [...new Set([...named.filter((id) => !known.includes(id)), ...byTime])]
 }
 
-/** Where a source's refunds go: the destination of its name, else the only one of its kind. */
+/** The destination for a source's refunds: the one with its name, or else the only one of its kind. */
 export function refundDestination(
   { destinations }: Pick<RepairContext, 'destinations'>,
   source: AskedSource | null,
@@ -42,16 +42,16 @@ export function refundDestination(
   return others.length === 0 ? (only ?? null) : null
 }
 
-/** A refund as it is planned, and as it is recorded. */
+/** A refund as the plan shows it, and as the outbox stores it. */
 export interface MadeRefund {
   readonly planned: PlannedRefund
   readonly call: RefundCall
 }
 
 /**
- * The refund of a payment: all of it that was not given back yet.
+ * Refunds the part of a payment that has not been refunded yet.
  *
- * @throws HookledgerError HKL_REPAIR_IMPOSSIBLE saying why it cannot be given back
+ * @throws HookledgerError HKL_REPAIR_IMPOSSIBLE with the reason if it cannot be refunded
  */
 export async function makeRefund(
   context: RepairContext,
@@ -91,7 +91,7 @@ export async function makeRefund(
     )
   }
   const { currency } = fact
-  // a connected account's payment is given back there
+  // A connected account's payment is refunded in that account.
   const elsewhere = account === source?.account ? {} : { account }
   const body = refundCall({ id: payment, amount, currency, ...elsewhere })
   if (body === null || body === undefined)

@@ -1,4 +1,4 @@
-/** The decision of a repair: its event of the source `hookledger`, what it says, and its evidence. */
+/** Builds a repair's decision, with its evidence and its event of the source `hookledger`. */
 import type { ActReason } from '../../core/recorded-text.ts'
 import type { InboxEvent } from '../../workflow/event.ts'
 import { emptyOutcome, type Outcome } from '../../workflow/outcome.ts'
@@ -16,7 +16,7 @@ export interface RepairDecision {
   readonly by: ActReason
 }
 
-/** The decision of a repair, as the ledger's statement takes it. */
+/** A repair's decision in the form that the ledger writes. */
 export function outcomeOf(context: RepairContext, from: RepairDecision): Outcome {
   const { draft, decisionId, by } = from
   const { change, plan } = draft
@@ -36,7 +36,8 @@ export function outcomeOf(context: RepairContext, from: RepairDecision): Outcome
     orderId: after.id,
     workflow: after.workflow,
     workflowVersion: workflow.version,
-    // the decisions of an order are one walk: where a row was changed past them, they go on where they were
+    // An order's decisions form an unbroken chain. After a manual change of its row, this one continues from the
+    // last decided state.
     from: before.stored ? (draft.decided ?? before.state) : workflow.initial,
     to: after.state,
     entitles: recordedEntitles(workflow, after.state),
@@ -49,7 +50,7 @@ export function outcomeOf(context: RepairContext, from: RepairDecision): Outcome
   }
 }
 
-/** The event of the source `hookledger`; payments of its decision are of the provider's source. */
+/** The event has the source `hookledger`, but the payments of its decision belong to the provider's source. */
 function repairEvent(
   { environment }: RepairContext,
   { finding, draft, eventKey }: RepairDecision,
@@ -103,7 +104,7 @@ function evidenceOf({ plan, change, granted, revoked }: RepairDraft): Record<str
   return evidence
 }
 
-/** How much and until when, of rows that are not simply one for ever: what they can be held against later. */
+/** Records quantities and end dates other than one and never, so that later checks can compare the rows with them. */
 function statedFigures(change: OrderChange | null): Record<string, unknown> | null {
   if (change === null || change.after === change.before) return null
   const rows = change.after.entitlements.filter(

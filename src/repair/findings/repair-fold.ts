@@ -1,7 +1,6 @@
 /**
- * Events of a provider's records, folded over the orders that they lead to: the same resolving and the same
- * fold as a worker's, and under the same locks where a repair is carried out. Nothing is written but the key
- * of an order that is opened.
+ * Folds the events of a provider's records over their orders, with a worker's routing and fold. When a repair is
+ * applied, it also takes the same locks. It writes nothing except the id of a new order.
  */
 import {
   foldClaims,
@@ -36,13 +35,13 @@ export interface RepairFoldParts extends Omit<DecideContext, 'registry'> {
 export function createRepairFold(
   parts: RepairFoldParts,
 ): (tx: Executor, input: FoldInput) => Promise<Folded> {
-  // plain handlers are no part of it: they act once, on the event itself
+  // Plain handlers are left out, because they run only once, for the real event.
   const strict = createRegistry(parts.workflows, [])
   const lenient = createRegistry(parts.workflows.map(acceptingAll), [])
   return (tx, input) => fold(parts, input.lenient ? lenient : strict, tx, input)
 }
 
-/** The workflow with the checks of money and of transitions taken out: a person accepts what they refused. */
+/** The workflow without its checks of money and transitions, for an operator who accepts what they refused. */
 function acceptingAll(workflow: Workflow): Workflow {
   const states = [...workflow.states.keys()]
   return {
@@ -95,9 +94,8 @@ async function fold(
 }
 
 /**
- * What a repair may decide of these claims. What needs an answer of the provider's does not belong here: a look,
- * or a gathering, is fenced and recorded, and a record that somebody read a moment ago is neither.
- * Adds the others to `ignored` and `failures`.
+ * The claims that a repair may decide. One that needs a fetch is left out, because a fetch is numbered and stored,
+ * and the record that the repair has just read is not. Adds those to `ignored` and `failures`.
  */
 async function foldable(
   { db }: RepairFoldParts,
@@ -135,7 +133,7 @@ async function foldable(
   return given.claims
 }
 
-/** Made of a record as it is now: when it arrived would differ with every reading. */
+/** Its time of arrival comes from the record, because the real time would change the plan at every read. */
 function inboxEvent(
   { environment, sources }: RepairFoldParts,
   { source }: FoldInput,
@@ -144,7 +142,7 @@ function inboxEvent(
 ): InboxEvent {
   const { identity, accountAllowed } = sourceLookup(sources).identify(source)
   return {
-    // no event of the inbox has such a number
+    // Stored events never have a negative key.
     key: BigInt(-1 - index),
     sourceId: source.sourceId,
     source: { ...identity, environment },

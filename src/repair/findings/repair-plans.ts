@@ -1,6 +1,6 @@
 /**
- * Repairs as they are planned on one page and applied by the next request: nothing of a plan comes back from the
- * browser but its id, and whatever is applied comes out of a plan made anew with that very id.
+ * Repairs that the console plans in one request and applies in the next. The browser sends back only the plan's
+ * id. The plan is then made again, and applied only if it has that id.
  */
 import { HookledgerError } from '../../core/errors.ts'
 import type { KindTable } from '../../workflow/kinds/kind.ts'
@@ -15,12 +15,12 @@ export type { RepairReport } from './repairs.ts'
 /** A plan, or why there is none. */
 export type PlannedRepair =
   | { readonly kind: 'plan'; readonly plan: RepairPlan }
-  /** Both sides agree by now: applying closes the finding. */
+  /** The ledger and the provider now agree, so applying closes the finding. */
   | { readonly kind: 'agreed' }
-  /** Somebody has to choose. */
+  /** The operator must choose. */
   | { readonly kind: 'choose'; readonly why: string; readonly choices: readonly ChoiceOffer[] }
 
-/** The id in the place of a plan's where both sides agree: no plan has it. */
+/** Stands for "nothing to repair". No plan has this id. */
 const noPlan = '00000000-0000-0000-0000-000000000000'
 
 /** @throws HookledgerError HKL_FINDING_UNKNOWN, HKL_FINDING_NOT_OPEN, HKL_REPAIR_IMPOSSIBLE, HKL_RECONCILE_UNAVAILABLE */
@@ -39,9 +39,9 @@ export async function planRepair(
 }
 
 /**
- * Applies exactly the plan of this id; null: what was read is that both sides agree.
+ * Applies only the plan with this id. A null id means that the operator saw that nothing differs.
  *
- * @throws HookledgerError HKL_REPAIR_CHANGED where a plan made now has another id, and what `planRepair` throws
+ * @throws HookledgerError HKL_REPAIR_CHANGED if a new plan has another id, and whatever `planRepair` throws
  */
 export async function applyPlanned(
   repairs: Repairs,
@@ -62,7 +62,7 @@ export async function applyPlanned(
   try {
     return await apply()
   } catch (error) {
-    // somebody else may have applied this very plan a moment ago: asked again, that is the answer
+    // Another request may have just applied this same plan. A second call then returns that repair.
     if (given.planId === null || !isOvertaken(error)) throw error
     return apply()
   }

@@ -1,6 +1,6 @@
 /**
- * Repairs: what a person (or a rule) does about a finding. Planned, applied in one commit with who and why,
- * verified by asking the provider again. A plan is applied once, however often it is asked for.
+ * A repair is what an operator or a rule does about a finding. It is planned, applied in one commit with its actor
+ * and reason, and verified by another fetch. A plan is applied once, however often it is requested.
  */
 import { HookledgerError } from '../../core/errors.ts'
 import { reach } from '../../core/failpoints.ts'
@@ -27,43 +27,44 @@ import { applyRules } from './rules.ts'
 import { endFinding, recordedRepair, type RecordedRepair } from './record.ts'
 import { reopenAfterRefund, verifyAll, verifyRepair, type Verified } from './verify.ts'
 
-/** A plan that somebody has read and wants applied as it is: its id says all of it. */
+/** A plan that an operator has read, and wants applied unchanged. Its id covers its whole content. */
 export interface GivenPlan {
   readonly id: string
   readonly choice: string
-  /** What differs from it in a plan that is made now, a line each; absent: the given one is a plan itself. */
+  /** Lists how a new plan differs from it. If it is absent, the given object is itself a whole plan. */
   readonly differences?: ((now: RepairPlan) => readonly string[]) | undefined
 }
 
 /** What to apply. */
 export interface ApplyOptions extends RepairChoice {
-  /** Refuses anything else than exactly this. */
+  /** Refuses any plan but this one. */
   readonly given?: GivenPlan | undefined
 }
 
-/** What applying came to. */
+/** The result of applying a repair. */
 export interface RepairReport {
   /**
-   * `applied` now; `recorded`: it was applied before, and nothing was changed; `agreed`: both sides agree by
-   * now, nothing was to be done and the finding is closed.
+   * `applied`: this call applied it.
+   * `recorded`: it had been applied already, so nothing changed.
+   * `agreed`: nothing needed repair, and the finding is closed.
    */
   readonly outcome: 'applied' | 'recorded' | 'agreed'
   readonly findingId: string
   readonly plan: RepairPlan | null
   readonly repair: RecordedRepair | null
-  /** How the finding stands: `waiting` until the provider is seen to agree. */
+  /** The finding's state. It is `waiting` until a fetch shows that the provider agrees. */
   readonly finding: Verified
-  /** Why it is not verified yet, where that was an error. */
+  /** The error that prevented its verification, if any. */
   readonly problem: string | null
 }
 
 /** Repairs of one configuration. */
 export interface Repairs {
   /**
-   * The plan for a finding; null: both sides agree by now.
+   * Plans a repair. Null if the ledger and the provider now agree.
    *
-   * @throws HookledgerError HKL_FINDING_UNKNOWN, HKL_FINDING_NOT_OPEN, HKL_REPAIR_CHOICE,
-   * HKL_REPAIR_IMPOSSIBLE, HKL_RECONCILE_UNAVAILABLE
+   * @throws HookledgerError HKL_FINDING_UNKNOWN, HKL_FINDING_NOT_OPEN, HKL_REPAIR_CHOICE, HKL_REPAIR_IMPOSSIBLE,
+   * HKL_RECONCILE_UNAVAILABLE
    */
   plan(findingId: string, asked?: RepairChoice): Promise<RepairPlan | null>
   /**
@@ -72,11 +73,14 @@ export interface Repairs {
    * @throws HookledgerError as `plan`, and HKL_REPAIR_CHANGED when anything differs from the given plan
    */
   apply(findingId: string, by: ActReason, options?: ApplyOptions): Promise<RepairReport>
-  /** Repairs open findings of these kinds, with the rule as actor; answers how many. Then verifies. */
+  /**
+   * Repairs the open findings of these kinds with the rule as actor, and verifies all repairs. Returns how many it
+   * applied.
+   */
   automatic(kinds: readonly string[], signal?: AbortSignal): Promise<number>
 }
 
-/** A plan that was overtaken is made again so many times. */
+/** The most plans that one call makes while concurrent changes keep invalidating them. */
 const mostPlans = 4
 
 /** Creates repairs. */
@@ -116,7 +120,7 @@ async function apply(
   }
   await reopenAfterRefund(context, findingId)
   const [before] = await earlierRepairs(db.schema, db, findingId)
-  /** What somebody else who asked for the same has done since: whoever comes second is answered with it. */
+  /** The repair that a concurrent, identical request has applied meanwhile. The second request returns it. */
   const overtaking = async (): Promise<RecordedRepair | null> => {
     const [latest] = await earlierRepairs(db.schema, db, findingId)
     if (latest === undefined || latest.repairId === before?.repairId) return null
@@ -132,7 +136,7 @@ async function apply(
       if (repair !== null) return reported(context, 'recorded', repair, null)
     }
     await requireOpen(db.schema, db, finding)
-    // Null: what was asked was done already, and what is left of the finding would have to be chosen.
+    // Null if the requested repair was already applied, and the rest of the finding needs another choice.
     const fresh = await freshPlan(context, finding, asked).catch(async (error: unknown) => {
       if (running !== null && error instanceof ChoiceNeeded) return null
       const isRefused = error instanceof ChoiceNeeded || isOf(error, 'HKL_REPAIR_IMPOSSIBLE')
@@ -141,7 +145,7 @@ async function apply(
     })
     await reach('P0')
     if (fresh === null || fresh.plan === null) {
-      // the given plan may have been applied between the looks above: then it is what both sides agree by
+      // The given plan may have been applied between the reads above, which would explain the agreement.
       const repair =
         running?.repair ??
         (await overtaking()) ??
@@ -162,14 +166,14 @@ async function apply(
       const applied = await commit(context, { plan, asked, answers, by })
       return await reported(context, applied.kind, applied.repair, plan)
     } catch (error) {
-      // nobody has read a fresh plan: where it was overtaken, the next one is as good
+      // No operator has read this plan, so a new one can replace it.
       const isOvertaken = isOf(error, 'HKL_REPAIR_CHANGED') || isOf(error, 'HKL_FINDING_NOT_OPEN')
       if (given !== undefined || plans >= mostPlans || !isOvertaken) throw error
     }
   }
 }
 
-/** Whether a recorded choice is the one that is asked for; what nobody chose is done by the plain ones. */
+/** Whether a recorded choice is the requested one. A request without a choice matches the two defaults. */
 function isAsked(choice: string, asked: RepairChoice): boolean {
   const wanted = asked.to === undefined ? asked.choice : `target:${asked.to}`
   const { name } = readChoice(choice)
@@ -183,7 +187,7 @@ function askedOf({ choice, to, given }: ApplyOptions): RepairChoice {
   return name === 'target' && about !== null ? { to: about } : { choice: given.choice }
 }
 
-/** @throws HookledgerError HKL_CLI_USAGE: an act that nobody can explain later is none */
+/** @throws HookledgerError HKL_CLI_USAGE because the audit log needs both */
 function requireReason({ reason, actor }: ActReason): void {
   requireRecordable({ reason, actor })
   if (reason.trim() !== '' && actor.trim() !== '') return
@@ -194,8 +198,8 @@ function requireReason({ reason, actor }: ActReason): void {
 }
 
 /**
- * A repair that was applied and waits to be verified, where the same is asked again (somebody pressed twice).
- * What can be done only once is over; what can differ by now is planned anew, and found to change nothing.
+ * An unverified repair that is requested again, as after a double click. A choice that works only once is over.
+ * Any other is planned again, because the records may have changed.
  */
 async function runningRepair(
   context: RepairContext,
@@ -214,7 +218,7 @@ async function runningRepair(
   return { repair, isOver: name !== 'provider' && name !== 'restore' && name !== 'accept' }
 }
 
-/** Runs the transaction until it is known to have come to its end. */
+/** Retries the transaction until its outcome is known. */
 async function commit(context: RepairContext, input: ApplyInput): Promise<Applied> {
   const { db, signals } = context
   if (input.plan.effects.length > 0) await context.functions.prepared()
@@ -227,7 +231,7 @@ async function commit(context: RepairContext, input: ApplyInput): Promise<Applie
       })
     } catch (error) {
       if (!isOf(error, 'HKL_TRANSACTION_UNKNOWN')) throw error
-      // the tables know what became of it
+      // The stored repair shows whether the commit succeeded.
       const repair = await recordedRepair(db.schema, db, input.plan.id)
       if (repair !== null) return { kind: 'recorded', repair }
       throw error
@@ -260,7 +264,7 @@ async function agreed({ db }: RepairContext, { id: findingId }: FindingRow): Pro
   }
 }
 
-/** What was done stands, whether the provider can be asked now or not. */
+/** The repair has committed, so a failed verification is reported instead of thrown. */
 async function reported(
   context: RepairContext,
   outcome: 'applied' | 'recorded',

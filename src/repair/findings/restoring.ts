@@ -1,7 +1,6 @@
 /**
- * An order that somebody changed past its decisions, put back. Where later decisions were made on what had been
- * changed, what the decisions say may be less than what was paid for: nothing is taken away then without the
- * provider's word or a person's.
+ * Restores an order whose rows were changed outside Hookledger. If later decisions built on that change, they may
+ * give less than was paid for. Access is then revoked only if the provider's records or an operator confirm it.
  */
 import type { Executor } from '../../postgres/executor.ts'
 import type { OrderLedger, LedgerEffect, LedgerPayment } from '../../workflow/order.ts'
@@ -19,29 +18,29 @@ import {
 import type { DraftInput, RepairContext } from './ports.ts'
 import { readStanding, restored, type Standing } from './standing.ts'
 
-/** What restoring an order comes to. */
+/** The possible results of restoring an order. */
 export interface Restoring {
-  /** The order as its decisions say. */
+  /** The order according to its decisions. */
   readonly change: OrderChange
-  /** Why that may take away what was paid for; null: it does not. */
+  /** Why that might revoke paid access. Null if it is safe. */
   readonly doubt: string | null
-  /** Where there is a doubt: the order as the provider's records make it; null: they do not say. */
+  /** If there is a doubt, the order according to the provider's records. Null if they do not determine it. */
   readonly provided: OrderChange | null
-  /** Why they do not. */
+  /** Why the provider's records do not determine it. */
   readonly unsaid: string
 }
 
-/** What the provider's records make of the order, folded from nothing. */
+/** The order that results from folding only the provider's records. */
 interface Truth {
   readonly ledger: OrderLedger
   readonly outcomes: readonly Outcome[]
-  /** Whether they account for every payment that counts here, and nothing in them was refused. */
+  /** Whether they explain every applied payment, and the workflow refused none of them. */
   readonly isPaidFor: boolean
-  /** Whether they do for all else that is recorded here, too. */
+  /** Whether they also explain every recorded effect. */
   readonly isWhole: boolean
 }
 
-/** Reads what the decisions say of an order, and what the provider does. */
+/** Compares the order according to its decisions with the order according to the provider. */
 export async function restoringOf(
   context: RepairContext,
   tx: Executor,
@@ -54,7 +53,7 @@ export async function restoringOf(
   const after = restored(before, standing, workflow, truth?.ledger ?? null)
   const change = { ...order, after }
   const found = doubtOf(change, standing)
-  // whoever paid would have no more by what the provider has
+  // There is no doubt if the provider's records give the buyer no more than the decisions do.
   const doubt = truth?.isPaidFor === true && lessIn(truth.ledger, after).length === 0 ? null : found
   const unsaid = unsaidOf(input, standing, truth)
   if (doubt === null) return { change, doubt, provided: null, unsaid }
@@ -69,14 +68,14 @@ export async function restoringOf(
   return { change: noted, doubt, provided, unsaid }
 }
 
-/** Decisions that may have been made on what somebody had changed, in words. */
+/** Describes the decisions that may have built on a manual change. */
 function doubtOf(change: OrderChange, { strayed, changes, grants: told }: Standing): string | null {
   if (isSame(change)) return null
   const { before, after, workflow } = change
   if (strayed !== null)
     return `later decisions started from the manually set state ${strayed}, so restoring them may revoke paid access`
   const open = grants(workflow, after.state)
-  // a decision of an order that did not entitle would have granted nothing
+  // A decision that found the order in a state without entitlements would have granted nothing.
   const lost = lessIn(before, after).find(
     (pair) => mayHaveFound(changes, pair) || (!open && told.get(pair)?.active === true),
   )
@@ -84,7 +83,7 @@ function doubtOf(change: OrderChange, { strayed, changes, grants: told }: Standi
   return `a decision may have relied on a manual change to ${lost}, so restoring it may revoke paid access`
 }
 
-/** Pairs that are active now, and are not, or are less or for a shorter time, afterwards. */
+/** The active entitlements that would end, shrink or expire sooner. */
 function lessIn(before: OrderLedger, after: OrderLedger): string[] {
   const later = new Map(after.entitlements.map((row) => [pairOf(row), row]))
   return before.entitlements.flatMap((row) => {
@@ -117,7 +116,7 @@ function unsaidOf({ answers }: DraftInput, { isSaid }: Standing, truth: Truth | 
   return "and the provider's records do not account for all that is recorded here"
 }
 
-/** The order as the provider's records alone make it, opened as its decisions say. */
+/** Folds only the provider's records, starting from the subject and amount with which the app opened the order. */
 async function truthOf(
   context: RepairContext,
   tx: Executor,
@@ -161,12 +160,12 @@ function hasEffect({ effects }: OrderLedger, effect: LedgerEffect): boolean {
   return effects.some((each) => isSameEffect(each, effect))
 }
 
-/** What the provider's records say, in the place of what decisions do. */
+/** Replaces what the decisions add up to with the provider's result. */
 function standingIn(ledger: OrderLedger, standing: Standing): Standing {
   return {
     ...standing,
     decided: ledger.state,
-    // of nobody's opening, it may be for whom the records say it is
+    // If no opening named a subject, the records supply it.
     subject: standing.subject ?? ledger.subject,
     grants: new Map(
       ledger.entitlements.map((row) => [
@@ -177,7 +176,10 @@ function standingIn(ledger: OrderLedger, standing: Standing): Standing {
   }
 }
 
-/** With what the records have and this ledger lacks; null where a payment of theirs is another order's here. */
+/**
+ * Adds the payments and effects that the records have and the ledger lacks. Null if another order owns one of
+ * those payments.
+ */
 async function providedChange(
   context: RepairContext,
   tx: Executor,

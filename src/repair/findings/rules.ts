@@ -1,12 +1,15 @@
-/** Repairs by rule: what the configuration says repairs itself, recorded with the rule as actor. */
+/** Applies the repairs of `autoRepair`, with the rule as actor. */
 import type { ActReason } from '../../core/recorded-text.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { eachWhileAnswered } from './patience.ts'
 
-/** Findings that one pass repairs at most. It picks them at random, or those that no rule can repair would block the rest. */
+/**
+ * The most findings in one run. They are picked at random, because those that no rule can repair would otherwise
+ * block the rest.
+ */
 const atOnce = 500
 
-/** Repairs open findings of these kinds; what a rule cannot repair waits for a person. Answers how many it did. */
+/** Repairs the open findings of these kinds, and returns how many. The others are left for an operator. */
 export async function applyRules(
   db: Database,
   kinds: readonly string[],

@@ -1,4 +1,4 @@
-/** The order of a finding as it stands, and as its decisions say it should, read under its lock. */
+/** Computes what an order should be according to its decisions. */
 import { isRecord } from '../../core/json-values.ts'
 import { parseFormattedMoney, type Money } from '../../core/money.ts'
 import type { Executor } from '../../postgres/executor.ts'
@@ -15,25 +15,28 @@ import {
 } from '../../reconciliation/checks/decided.ts'
 import { presentMoves } from '../../reconciliation/checks/judge-order.ts'
 
-/** Where an order stands. */
+/** What an order's decisions add up to. */
 export interface Standing {
-  /** What its decisions lead to; null where they do not say. */
+  /** The state that they lead to. Null if they name none. */
   readonly decided: string | null
   readonly grants: ReadonlyMap<string, DecidedGrant>
-  /** How much and until when, as decisions stated it, the latest first; one for ever where none did. */
+  /**
+   * The quantities and ends that they set, latest first. An entitlement without an entry has the quantity one and
+   * no end.
+   */
   readonly figures: ReadonlyMap<string, readonly StatedFigures[]>
-  /** For whom, and for how much, the app opened it; null where it did not say. */
+  /** The subject and amount with which the app opened it, if it gave them. */
   readonly subject: string | null
   readonly expected: Money | null
-  /** Those of its decisions that grant only what is not active yet. */
+  /** The decisions that record a grant only for what was not active yet. */
   readonly changes: readonly DecidedMove[]
-  /** A state that a decision went on from, and that none led to; null: there is none. */
+  /** A state that a decision started from although none led to it. Null if there is none. */
   readonly strayed: string | null
-  /** Whether a person said once how it is to be, whatever the provider says. */
+  /** Whether an operator has overridden the order, regardless of the provider. */
   readonly isSaid: boolean
 }
 
-/** How much of an entitlement, and until when. */
+/** An entitlement's quantity and end. */
 export interface StatedFigures {
   readonly quantity: number
   readonly validUntil: Date | null
@@ -55,7 +58,7 @@ export async function readStanding(
   const openings = moves.flatMap(({ opening }) => opening ?? [])
   const [subject = null] = openings.flatMap((each) => each.subject ?? [])
   const [expected = null] = openings.flatMap((each) => parseFormattedMoney(each.expected) ?? [])
-  // opening names a state and moves nothing: it can come after the first events, and names where they had come
+  // An opening changes no state. It can follow the first events, and then records the state that they reached.
   const walked = moves.filter(({ kind }) => kind !== 'opened')
   const opened = moves.find(({ kind }) => kind === 'opened')
   const isMoved = walked.some(({ to }) => to !== null)
@@ -73,17 +76,17 @@ export async function readStanding(
 
 const changing: ReadonlySet<string> = new Set(['fulfilled', 'moved', 'reversed', 'redecided'])
 
-/** Choices by which a person says how an order is to be. */
+/** The choices with which an operator overrides an order. */
 const said = /^(?:target|accept|compensate|keep)\b/
 
-/** The figures that a decision stated, by subject and entitlement. */
+/** The quantities and ends that a decision set, by subject and entitlement. */
 export function statedIn(stated: unknown): ReadonlyMap<string, StatedFigures> {
   return new Map(
     Object.entries(isRecord(stated) ? stated : {}).map(([pair, each]) => [pair, figuresOf(each)]),
   )
 }
 
-/** Figures that a decision stated; it states them unless they are plain. */
+/** A decision omits the defaults, which are the quantity one and no end. */
 export function figuresOf(stated: unknown): StatedFigures {
   const { quantity, valid_until: until } = isRecord(stated) ? stated : {}
   return {
@@ -93,8 +96,8 @@ export function figuresOf(stated: unknown): StatedFigures {
 }
 
 /**
- * The order as its decisions say: its state, whose it is, what is active, how much of it and until when. Where
- * they state several figures, `truth` (the same order, folded from the provider's records) tells which holds.
+ * The order's state, subject and entitlements according to its decisions. If they set several quantities or ends,
+ * `truth` decides. It is the same order, folded from the provider's records.
  */
 export function restored(
   ledger: OrderLedger,
@@ -117,7 +120,8 @@ export function restored(
       quantity,
       validUntil,
       active,
-      // what an entitling order states is active: what is not, is stated no more
+      // While an order entitles, all of its stated entitlements are active. So an inactive one is no longer
+      // stated.
       stated: active || (!open && (known.get(pair)?.stated ?? row.stated)),
       grantedBy: active ? (grant.grantedBy ?? row.grantedBy) : row.grantedBy,
     })
@@ -133,7 +137,7 @@ export function restored(
   }
 }
 
-/** Its own figures where any decision stated them, else those that the latest did. */
+/** Keeps the row's values if any decision set them, and otherwise takes those of the latest decision. */
 function statedOf(row: StatedFigures, stated: readonly StatedFigures[]): StatedFigures {
   const fits = stated.some(
     (each) =>
@@ -142,7 +146,7 @@ function statedOf(row: StatedFigures, stated: readonly StatedFigures[]): StatedF
   return fits ? row : (stated[0] ?? { quantity: 1, validUntil: null })
 }
 
-/** A row that somebody removed; subjects and entitlements have no spaces that could be told apart otherwise. */
+/** Rebuilds a row that was deleted. The last space separates the subject from the entitlement. */
 function missingRow(pair: string): OrderLedger['entitlements'][number] | undefined {
   const at = pair.lastIndexOf(' ')
   if (at <= 0) return undefined

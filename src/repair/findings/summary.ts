@@ -1,4 +1,4 @@
-/** A plan in words, a line each: what would change, from which to which, and what it does not touch. */
+/** Describes a plan for the operator, one change per line. */
 import { formatMoney, type Money } from '../../core/money.ts'
 import type { LedgerEffect } from '../../workflow/order.ts'
 import { changesLedger, type PlanContent } from './plan.ts'

@@ -1,4 +1,4 @@
-/** An order moved to the state that a person names, with the payments that both sides then agree about. */
+/** Moves an order to the state that an operator names, and makes its payments match the provider's. */
 import { HookledgerError } from '../../core/errors.ts'
 import { suggestion } from '../../core/unknown-options.ts'
 import type { Executor } from '../../postgres/executor.ts'
@@ -9,10 +9,10 @@ import { voiding, type DraftPayment, type OrderChange } from './draft.ts'
 import type { DraftInput, RepairContext } from './ports.ts'
 
 /**
- * The order in the state that a person names. Where that entitles, payments that the provider's records show
- * are recorded with it, else both sides would still differ.
+ * If the new state entitles, the provider's paid payments are recorded too, because the two would otherwise still
+ * differ.
  *
- * @throws HookledgerError HKL_CONFIG_UNKNOWN_NAME for a state that the workflow does not have
+ * @throws HookledgerError HKL_CONFIG_UNKNOWN_NAME if the workflow has no such state
  */
 export async function targetChange(
   context: RepairContext,
@@ -39,8 +39,8 @@ export async function targetChange(
 }
 
 /**
- * Of an order that nobody paid there: the payments that count here. Left as they are, the next event would find
- * the order paid, and entitle again.
+ * The applied payments that the provider does not show as paid. If they stayed applied, the next event would find
+ * the order paid and grant access again.
  */
 function unpaidPayments(
   { payments }: OrderLedger,

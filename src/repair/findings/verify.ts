@@ -1,6 +1,6 @@
 /**
- * After a repair the provider is asked again; only then does the finding end. What does not agree yet stays
- * `repairing`, and the next pass asks again.
+ * A repaired finding ends only after another fetch confirms it. Until then it stays `repairing`, and each
+ * reconciliation run checks it again.
  */
 import type { PaymentFact } from '../../workflow/records.ts'
 import { HookledgerError } from '../../core/errors.ts'
@@ -12,10 +12,10 @@ import { readChoice } from './plan.ts'
 import type { RepairContext } from './ports.ts'
 import { endFinding, type RecordedRepair } from './record.ts'
 
-/** A repair that waits. */
+/** A repair that has not been verified yet. */
 export type UnverifiedRepair = Pick<RecordedRepair, 'findingId' | 'choice' | 'actor'>
 
-/** How a finding stands after it was looked at again. */
+/** A finding's state after verification. */
 export type Verified = 'closed' | 'dismissed' | 'waiting'
 
 /** Unverified repairs, the oldest first. They are picked at random, or those that keep waiting would block newer ones. */
@@ -32,9 +32,9 @@ export async function unverifiedRepairs(
 }
 
 /**
- * Looks at a repaired finding again.
+ * Checks a repaired finding again.
  *
- * @throws HookledgerError HKL_RECONCILE_UNAVAILABLE when the provider does not answer
+ * @throws HookledgerError HKL_RECONCILE_UNAVAILABLE if the provider does not respond
  */
 export async function verifyRepair(
   context: RepairContext,
@@ -43,7 +43,7 @@ export async function verifyRepair(
   const { db } = context
   const finding = await readFinding(db.schema, db, findingId, false)
   if (finding.state === 'closed' || finding.state === 'dismissed') {
-    // a pass saw by itself that both sides agree
+    // Reconciliation or an operator has already ended it.
     await db.query({
       text: `update ${db.schema}repairs set verified_at = now() where finding_id = $1::uuid and verified_at is null`,
       values: [findingId],
@@ -61,7 +61,7 @@ export async function verifyRepair(
     await reopenAfterRefund(context, findingId)
     return 'waiting'
   }
-  // what a person says is right stays so as long as the figures do, whatever is compared
+  // What an operator has accepted stays dismissed until its evidence changes, whatever the comparison says.
   const as = isOver && !lasting.has(name) ? 'closed' : 'dismissed'
   const because =
     as === 'closed' ? `repaired by ${actor}, and both sides agree` : `accepted by ${actor}`
@@ -88,9 +88,9 @@ export async function reopenAfterRefund(context: RepairContext, findingId: strin
       })
 }
 
-/** Choices by which a person says how it is to be, whether the other side agrees or not. */
+/** The choices that end a finding even if the provider still disagrees. */
 const accepting: ReadonlySet<string> = new Set(['target', 'accept', 'compensate', 'keep'])
-/** Of those, the ones that leave what differed as it is. */
+/** Those of them that leave the difference in place. */
 const lasting: ReadonlySet<string> = new Set(['compensate', 'keep'])
 
 /** Null unless a feature judges the finding. */
@@ -113,7 +113,7 @@ async function isAgreed(context: RepairContext, finding: FindingRow): Promise<bo
   }
 }
 
-/** Whether the provider says that all of a payment was given back. */
+/** Whether the provider shows the payment as fully refunded. */
 async function isGivenBack(
   context: RepairContext,
   finding: FindingRow,
@@ -131,10 +131,10 @@ async function isGivenBack(
   return fact !== undefined && fact.refunded >= fact.amount
 }
 
-/** Repairs that one pass verifies at most. */
+/** The most repairs that one run verifies. */
 const atOnce = 200
 
-/** Looks again at everything that was repaired and not verified. */
+/** Checks the unverified repairs. */
 export async function verifyAll(context: RepairContext, signal?: AbortSignal): Promise<void> {
   for (const feature of context.features) await feature.beforeVerifying?.(context)
   await eachWhileAnswered(await unverifiedRepairs(context, atOnce), signal, async (repair) => {

@@ -1,7 +1,6 @@
 /**
- * An event that is decided already asks its provider anew, as one that is not does: it waits for a request that
- * is numbered from now on, which the gatherer's own code makes at once. What it waited by goes when it was decided
- * or given up, so that nothing of it is left on any list.
+ * Fetches fresh provider data for an event that is re-evaluated. As for an undecided event, it waits for a newly
+ * numbered request, which the gatherer sends at once. Its rows are removed when it is decided or abandoned.
  */
 import { deadlines } from '../../core/deadlines.ts'
 import { HookledgerError } from '../../core/errors.ts'
@@ -14,7 +13,7 @@ import type { FetchState } from '../../engine/shared/fetch-targets.ts'
 import type { WorkContext } from '../../engine/batch.ts'
 import { withLockTimeout } from '../../postgres/transactions.ts'
 
-/** Asks at once for what these events wait for; resolves whether none of them waits any more. */
+/** Runs the fetches that these events wait for, and returns whether all have finished. */
 export type GatherNow = (keys: readonly bigint[], budgetMs: number) => Promise<boolean>
 
 /** The provider's response cannot be used: the order changed, or another command asked about the same event. */
@@ -31,10 +30,7 @@ export class OutdatedResponse extends HookledgerError {
   }
 }
 
-/**
- * Asks, in the transaction that holds the order's lock. A gathering that is done anew goes on with the numbers
- * of the one before it.
- */
+/** Requests a fetch, in the transaction that has locked the order. Its number follows those of the earlier fetches. */
 export async function askAnew(ctx: WorkContext, tx: Executor, claim: Claim): Promise<void> {
   const s = ctx.db.schema
   const { event, candidate } = claim
@@ -70,7 +66,7 @@ export async function askAnew(ctx: WorkContext, tx: Executor, claim: Claim): Pro
   })
 }
 
-/** @throws HookledgerError HKL_RECONCILE_UNAVAILABLE where the provider does not answer in time */
+/** @throws HookledgerError HKL_RECONCILE_UNAVAILABLE if the provider does not respond in time */
 export async function answered(gatherNow: GatherNow | undefined, event: InboxEvent): Promise<void> {
   if (gatherNow !== undefined && (await gatherNow([event.key], deadlines.refetch))) return
   throw new HookledgerError(
@@ -79,14 +75,14 @@ export async function answered(gatherNow: GatherNow | undefined, event: InboxEve
   )
 }
 
-/** Takes away what an event of this kind waited by: it has a final decision, and is on no list. */
+/** Removes the rows through which the event waited. It has a final decision, so it belongs in no queue. */
 export async function forgetAsking(ctx: WorkContext, claim: Claim): Promise<void> {
   const { db } = ctx
   const at = targetOfClaim(claim)
   await withLockTimeout(db, ctx.limits.lockTimeoutMs, async (tx) => {
     const s = db.schema
     const key = [at.orderId, at.sourceId, at.kind, at.objectId]
-    // what is looked at comes before requests, as everywhere
+    // The lock order is `looked_at` before `fetches`.
     await tx.query({
       text: `select 1 from ${s}looked_at where order_id = $1 and source_id = $2 and kind = $3 and object_id = $4 for update`,
       values: key,
@@ -107,7 +103,7 @@ export async function forgetAsking(ctx: WorkContext, claim: Claim): Promise<void
             and g.kind = f.kind and g.object_id = f.object_id and g.waiting)`,
       values: key,
     })
-    // A gathering is looked at until it is decided, and not longer.
+    // A `gather` needs its row in `looked_at` only until it is decided.
     if (at.kind === gatheredEvent)
       await tx.query({
         text: `delete from ${s}looked_at where order_id = $1 and source_id = $2 and kind = $3 and object_id = $4`,

@@ -1,6 +1,6 @@
 /**
- * The transaction in which an event is decided anew: of the worker's kind, tried again for a while where somebody
- * else has the order in hand.
+ * The transaction of a re-evaluation. It has a worker's settings, and is retried for a while if the order is
+ * locked.
  */
 import { HookledgerError } from '../../core/errors.ts'
 import { OrderHeld } from '../../ledger/lock-orders.ts'
@@ -12,7 +12,7 @@ import { claimSettings } from '../../engine/claim/claim.ts'
 import type { WorkContext } from '../../engine/batch.ts'
 import { retry } from '../../runtime/retry.ts'
 
-/** Rolls a transaction back that was only to look. */
+/** Rolls back a transaction that was only a preview, and carries its result. */
 export class Undone<T> extends Error {
   readonly seen: T
 
@@ -22,11 +22,11 @@ export class Undone<T> extends Error {
   }
 }
 
-/** How often an order that somebody else holds is tried, and how long it is waited for in between. */
+/** The most attempts for a locked order, and the longest pause between them. */
 const tries = 20
 const maxPauseMs = 150
 
-/** Runs in a transaction of the worker's kind; what is in somebody else's hands is tried again for a while. */
+/** Runs `work` with a worker's settings, and retries it after lock conflicts. */
 export async function underLock<T>(
   ctx: WorkContext,
   work: (tx: Executor) => Promise<T>,

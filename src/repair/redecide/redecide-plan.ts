@@ -1,6 +1,6 @@
 /**
- * One event decided by the present code under its order's lock, as a plan that says what would change.
- * What would do something twice, or nothing at all, is refused.
+ * Decides one event with the current code under its order's lock, and returns the changes as a plan. It refuses a
+ * plan that would repeat something or change nothing.
  */
 import { HookledgerError, PermanentError } from '../../core/errors.ts'
 import { customersFor } from '../../engine/decide/customer-links.ts'
@@ -23,7 +23,7 @@ import type { WorkContext } from '../../engine/batch.ts'
 import { printableMessage } from '../../observe/printable.ts'
 import { sourceText } from '../../engine/write/ledger-parts.ts'
 
-/** What deciding anew would change; the keys are what `--json` prints, and what is stored. */
+/** What a re-evaluation would change. `--json` prints these keys, and they are stored. */
 export interface RedecisionPlan {
   readonly event: { readonly id: string; readonly type: string; readonly source: string }
   readonly supersedes: {
@@ -31,7 +31,7 @@ export interface RedecisionPlan {
     readonly kind: string
     readonly reason: string
   }
-  /** What the present code decides, and why. */
+  /** What the current code decides, and why. */
   readonly kind: string
   readonly because: string
   readonly workflow_version: string | null
@@ -40,7 +40,7 @@ export interface RedecisionPlan {
     readonly workflow: string | null
     readonly from: string | null
     readonly to: string | null
-    /** The order's version that this was decided on. */
+    /** The version of the order that the plan is based on. */
     readonly version: string
   }
   readonly payment: PaymentOutcome | null
@@ -52,27 +52,27 @@ export interface RedecisionPlan {
     readonly destination: string
     readonly name: string
   }[]
-  /** Kinds of finding that it makes, and ids of findings that it closes. */
+  /** The kinds of finding that it opens, and the ids of those that it closes. */
   readonly findings: readonly string[]
   readonly closes: readonly string[]
 }
 
-/** The plan, with what writing it takes. */
+/** The plan, with the data needed to write it. */
 export interface DecidedAnew {
   readonly plan: RedecisionPlan
   readonly outcome: Outcome
   readonly bound: BoundNames
   readonly before: ReadonlyMap<string, OrderLedger>
   readonly after: ReadonlyMap<string, OrderLedger>
-  /** What the event looks at, where it is decided from an answer of its provider. */
+  /** The state of the event's fetch, if it is decided from provider data. */
   readonly fetches: ReadonlyMap<bigint, FetchState>
 }
 
 /**
- * Where the present code decides the event from an answer of its provider: asks anew, under the order's lock, and
- * answers the claim that waits then. Null: nothing is asked.
+ * If the current code needs provider data for the event, this requests a fetch under the order's lock, and returns
+ * the waiting claim. Otherwise it returns null.
  *
- * @throws OrderHeld; HookledgerError HKL_REPAIR_IMPOSSIBLE saying why it is not to be decided anew
+ * @throws OrderHeld, or HookledgerError HKL_REPAIR_IMPOSSIBLE with the reason for refusing
  */
 export async function askingClaim(
   ctx: WorkContext,
@@ -92,9 +92,9 @@ export async function askingClaim(
 }
 
 /**
- * Decides under the lock of the order, which `tx` holds from here on.
+ * Locks the order for the rest of `tx`, and decides the event.
  *
- * @throws OrderHeld; HookledgerError HKL_REPAIR_IMPOSSIBLE saying why it is not to be decided anew
+ * @throws OrderHeld, or HookledgerError HKL_REPAIR_IMPOSSIBLE with the reason for refusing
  */
 export async function decideAnew(
   ctx: WorkContext,
@@ -164,7 +164,7 @@ function unclaimedText(resolved: Exclude<Resolved, Claim> | undefined): string {
   }
 }
 
-/** What would do something twice, wait, or do nothing that is not recorded already. */
+/** Refuses an outcome that would repeat something, wait, or add nothing new. */
 function refuse(target: RedecisionTarget, outcome: Outcome, isRepaired: boolean): void {
   const { supersedes } = target
   if (isRepaired) {
@@ -192,7 +192,7 @@ async function aboutEvent(
   const ids = Object.keys(genericKinds).map((kind) =>
     ledger.findingId(kind, sourceText(event), `event:${event.key}`),
   )
-  // by their ids where it has no order
+  // The ids also find the findings of an event without an order.
   const found = await tx.query<{ finding_id: string; is_open: boolean; is_repaired: boolean }>({
     text: `select f.finding_id::text as finding_id, f.state in ('open', 'repairing') as is_open,
         exists (select 1 from ${db.schema}repairs r where r.finding_id = f.finding_id) as is_repaired

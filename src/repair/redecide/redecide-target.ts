@@ -1,6 +1,6 @@
 /**
- * What is to be decided anew: an event with its final decision, and the last word about it, which may be
- * a decision that superseded that one. Only what changed nothing can be decided anew.
+ * Finds an event and its latest decision, which is its final one or a re-evaluation of that. Only a decision that
+ * changed nothing can be re-evaluated.
  */
 import { HookledgerError } from '../../core/errors.ts'
 import type { ActReason } from '../../core/recorded-text.ts'
@@ -11,41 +11,41 @@ import { eventOf, type EventReading, type StoredEvent } from '../../engine/share
 import { ownSource } from '../../inbox/own-event.ts'
 import type { SourceRow } from '../findings/finding.ts'
 
-/** An event that can be decided anew. */
+/** An event that can be re-evaluated. */
 export interface RedecisionTarget {
   readonly event: InboxEvent
   /** `provider:account`. */
   readonly source: string
-  /** The last word about it, which the new decision stands in the place of. */
+  /** Its latest decision, which the new one replaces. */
   readonly supersedes: LastWord
 }
 
-/** A decision that changed nothing, and what it said of its event. */
+/** A decision that changed nothing, with its kind and reason. */
 export interface LastWord {
   readonly decision: RecordedDecision
   readonly kind: string
   readonly reason: string
 }
 
-/** It was decided anew already, and that changed something (or did what there was to do). */
+/** An earlier re-evaluation has already taken effect. */
 export interface AlreadyRedecided {
   readonly kind: 'recorded'
   readonly decision: RecordedDecision
 }
 
-/** The id under which the event of a new decision is stored: one for each decision that it supersedes. */
+/** The event id of a re-evaluation. It is unique, so each decision is replaced at most once. */
 export function redecisionId(decisionId: string): string {
   return `redecide:${decisionId}`
 }
 
-/** Kinds that changed nothing of their order. */
+/** The kinds of decision that do not change their order. */
 const changedNothing: ReadonlySet<string> = new Set(['skipped', 'contradicted'])
 
 /**
- * Finds an event and the last word about it.
+ * Finds an event and its latest decision.
  *
- * @throws HookledgerError HKL_INBOX_EVENT_UNKNOWN, or HKL_INBOX_NOT_REPLAYABLE when it has no final
- * decision, or one that changed something
+ * @throws HookledgerError HKL_INBOX_EVENT_UNKNOWN, or HKL_INBOX_NOT_REPLAYABLE if it has no final decision or one
+ * that changed something
  */
 export async function findLastWord(
   db: Database,
@@ -75,7 +75,7 @@ export async function findLastWord(
   }
 }
 
-/** The decision that superseded this one, found by the id of its event. */
+/** The decision that replaced this one, found by its event's id. */
 export async function supersedingOf(db: Database, decisionId: string): Promise<LastWord | null> {
   const s = db.schema
   const [row] = await db.query<
@@ -95,7 +95,7 @@ export async function supersedingOf(db: Database, decisionId: string): Promise<L
 }
 
 /**
- * The event with its body, whose reading is recorded.
+ * Reads the event with its body, and records that access in the audit log.
  *
  * @throws HookledgerError HKL_INBOX_PAYLOAD_EXPIRED
  */

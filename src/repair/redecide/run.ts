@@ -1,7 +1,7 @@
 /**
- * Deciding anew what was skipped or contradicted, under the present code and by a person's will. The new
- * decision is the final one of an event of the source `hookledger` and names the one that it supersedes,
- * which stays final for its own event. Everything is one commit, and each decision is superseded once.
+ * Re-evaluates a skipped or contradicted event with the current code, at an operator's request. The new decision
+ * belongs to an event of the source `hookledger`, and names the decision that it replaces, which stays final for
+ * its own event. It is one commit, and each decision is replaced at most once.
  */
 import { HookledgerError } from '../../core/errors.ts'
 import { toJson } from '../../core/json.ts'
@@ -35,47 +35,46 @@ import { underLock, Undone } from './redecide-lock.ts'
 import { runEffectSql } from '../../engine/run/effects.ts'
 import type { WorkContext } from '../../engine/batch.ts'
 
-/** What would be decided, to be applied as it is. */
+/** A plan that can be applied unchanged. */
 export interface PlannedRedecision {
   readonly kind: 'planned'
   readonly target: RedecisionTarget
   readonly plan: RedecisionPlan
 }
 
-/** What applying a plan came to. */
+/** The result of applying a plan. */
 export type AppliedRedecision =
   | {
       readonly kind: 'redecided'
       readonly decisionId: string
       readonly eventId: string
-      /** What was decided, for whoever listens. */
+      /** The outcome, for listeners. */
       readonly settled: Settled
     }
-  /** Somebody else was first: that is the answer. */
+  /** Another request has applied it first. */
   | AlreadyRedecided
 
-/** Decides anew what was skipped or contradicted. */
+/** Re-evaluates skipped and contradicted events. */
 export interface Redecider {
   /**
-   * Says what deciding an event anew would change, and changes nothing. The reading of its body is
-   * recorded with reason and actor.
+   * Returns what a re-evaluation would change. It writes only an audit entry for reading the event's body.
    *
-   * @throws HookledgerError HKL_INBOX_EVENT_UNKNOWN, HKL_INBOX_NOT_REPLAYABLE, HKL_INBOX_PAYLOAD_EXPIRED,
-   * or HKL_REPAIR_IMPOSSIBLE saying why it is not to be decided anew
+   * @throws HookledgerError HKL_INBOX_EVENT_UNKNOWN, HKL_INBOX_NOT_REPLAYABLE, HKL_INBOX_PAYLOAD_EXPIRED, or
+   * HKL_REPAIR_IMPOSSIBLE with the reason for refusing
    */
   plan(
     event: { readonly id: string; readonly source?: string | undefined },
     by: ActReason,
   ): Promise<PlannedRedecision | AlreadyRedecided>
   /**
-   * Applies a plan in one commit, and tells the listeners of this process.
+   * Applies a plan in one commit, and notifies this process's listeners.
    *
-   * @throws HookledgerError HKL_REPAIR_CHANGED when anything differs from the plan by now
+   * @throws HookledgerError HKL_REPAIR_CHANGED if anything now differs from the plan
    */
   apply(planned: PlannedRedecision, by: ActReason): Promise<AppliedRedecision>
 }
 
-/** Without `gatherNow`, events that are decided from answers of their provider cannot be decided anew. */
+/** Without `gatherNow`, an event that needs provider data cannot be re-evaluated. */
 export function createRedecider(
   ctx: WorkContext,
   signals: Signals,
@@ -110,7 +109,7 @@ export function createRedecider(
   }
 }
 
-/** Runs `work` under the lock when the provider was asked anew, where the present code decides the event from its answer. */
+/** Runs `work` under the order's lock, after a new fetch if the current code needs one. */
 async function withAnswer<T>(
   ctx: WorkContext,
   gatherNow: GatherNow | undefined,
@@ -146,7 +145,7 @@ async function write(
   const { event } = target
   const supersedes = target.supersedes.decision.decision_id
   const eventId = redecisionId(supersedes)
-  // first: of two that do the same at once, the second waits here and finds it done
+  // This comes first, so that the second of two concurrent requests waits here and finds the work done.
   const ownKey = await storeOwnEvent(db, tx, environment, {
     eventId,
     eventType: 'replay.redecide',
@@ -197,7 +196,7 @@ async function write(
   return { kind: 'redecided', decisionId, eventId, settled }
 }
 
-/** What is told of it later: the event's outcome, by a decision that says whose it is. */
+/** The event's outcome, with evidence that names the event and the replaced decision. */
 function settledOf({ event }: RedecisionTarget, { outcome, plan }: DecidedAnew): Settled {
   const evidence = {
     ...outcome.evidence,

@@ -1,4 +1,4 @@
-/** Finds the events that a replay asks for, by id or by what they have in common. Read-only. */
+/** Finds the events of a replay, by id or by a filter. It only reads. */
 import { HookledgerError } from '../../core/errors.ts'
 import { isSettledEventSql } from '../../core/settled.ts'
 import type { Database, Value } from '../../postgres/executor.ts'
@@ -38,10 +38,10 @@ export interface ReplayableEvent {
 }
 
 /**
- * The event of this id (or `event:<number>`).
+ * Finds an event by its id, or by `event:<number>`.
  *
- * @throws HookledgerError HKL_INBOX_EVENT_UNKNOWN when there is none, HKL_INBOX_NOT_REPLAYABLE when
- * several sources have one.
+ * @throws HookledgerError HKL_INBOX_EVENT_UNKNOWN if there is none, or HKL_INBOX_NOT_REPLAYABLE if several sources
+ * have one
  */
 export async function findReplayable(
   db: Database,
@@ -80,7 +80,7 @@ export async function findReplayable(
   return { event_key, decision: decision.decision_id === null ? null : decision }
 }
 
-/** What events have in common; all that is given must fit. */
+/** An event must match every field that is given. */
 export interface ReplayFilter {
   readonly types?: readonly string[] | undefined
   /** Provider, account, or both, with or without the environment. */
@@ -96,7 +96,7 @@ export interface ReplayFilter {
   readonly withSettled?: boolean | undefined
 }
 
-/** The events `t` of a table or subquery that fit a filter, from the FROM clause on. It binds six values. */
+/** SQL from the FROM clause on, for the events `t` of a table or subquery that match a filter. It binds six values. */
 function matching(
   s: string,
   table: string,
@@ -128,26 +128,26 @@ function matching(
   }
 }
 
-/** How many events of a table or subquery fit. */
+/** Counts the matching events of a table or subquery. */
 export async function countIn(db: Database, table: string, filter: ReplayFilter): Promise<number> {
   const { sql, values } = matching(db.schema, table, filter)
   const [row] = await db.query<{ count: string }>({ text: `select count(*) ${sql}`, values })
   return Number(row?.count ?? 0)
 }
 
-/** How many dead events fit, and are left out because they are settled. */
+/** Counts the matching dead events that are left out because they are settled. */
 export async function countSettled(db: Database, filter: ReplayFilter): Promise<number> {
   const s = db.schema
   const settled = `(select event_key from ${s}inbox_dead x where ${isSettledEventSql(s, 'x.event_key')})`
   return filter.withSettled ? 0 : countIn(db, settled, filter)
 }
 
-/** How many events that fit have their final decision. */
+/** Counts the matching events that have a final decision. */
 export function countFinal(db: Database, filter: ReplayFilter): Promise<number> {
   return countIn(db, `(select event_key from ${db.schema}ledger_decisions where final)`, filter)
 }
 
-/** The next keys of a state that fit, after a key, in order of arrival. */
+/** The next matching keys of one state after a given key, in order of arrival. */
 export async function nextKeys(
   db: Database,
   table: string,

@@ -1,30 +1,30 @@
 /**
- * Replay of many: the number that matches comes first, then chunks, each a transaction of its own, so
- * that workers go on beside it and an interruption leaves nothing half done.
+ * Replays many events. It counts them first, and then replays them in chunks. Each chunk is one transaction, so
+ * workers continue meanwhile, and an interruption leaves nothing half done.
  */
 import type { ActReason } from '../../core/recorded-text.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { countFinal, countIn, countSettled, nextKeys, type ReplayFilter } from './replay-lookup.ts'
 import { replayableTables, replayKeys, type ReplayableState } from './replay.ts'
 
-/** How many events match, by where they are. */
+/** How many events match, by state. */
 export interface ReplayPlan {
   readonly states: readonly ReplayableState[]
   readonly matched: Readonly<Partial<Record<ReplayableState, number>>>
-  /** Events that fit and have their final decision: nothing will be done about them. */
+  /** The matching events that have a final decision, and so are not replayed. */
   readonly recorded: number
-  /** Dead events that fit, and are skipped because their problem is settled. */
+  /** The matching dead events that are skipped because their problem is settled. */
   readonly settled: number
 }
 
-/** What a replay of many did; the keys are what `--json` prints. */
+/** The result of a replay. `--json` prints these keys. */
 export interface ReplayReport {
   readonly replayed: number
   readonly recorded: number
   readonly settled: number
-  /** Without a body: `payload expired`. */
+  /** Their bodies are no longer stored. */
   readonly expired: number
-  /** In a worker's hands, or finished meanwhile. */
+  /** A worker has locked them, or has finished them meanwhile. */
   readonly busy: number
 }
 
@@ -44,7 +44,7 @@ export async function planReplay(
   return { states, matched, recorded, settled }
 }
 
-/** Replays what matches. `signal` stops it between two chunks; `onProgress` is told after each. */
+/** Replays the matching events. `signal` stops it between chunks, and `onProgress` is called after each. */
 export async function replayMany(
   db: Database,
   filter: ReplayFilter,

@@ -1,7 +1,7 @@
 /**
- * Replay: the same path again for what has no final decision. Deleting an event's row from the table
- * of its state is the token, so that a replay and a worker can never both have it; an event with a
- * final decision answers with it and nothing changes. Every event put back is recorded as an act.
+ * A replay queues an event again that has no final decision. It deletes the event's row from the table of its
+ * state, so a replay and a worker can never both have it. For an event with a final decision, it returns that and
+ * changes nothing. Each replayed event gets an audit entry.
  */
 import { HookledgerError } from '../../core/errors.ts'
 import type { ActReason } from '../../core/recorded-text.ts'
@@ -10,22 +10,22 @@ import { insertActions } from '../../ledger/operator-actions.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
 import { findReplayable, type RecordedDecision } from './replay-lookup.ts'
 
-/** A state from which an event can be put back. */
+/** A state from which an event can be replayed. */
 export type ReplayableState = 'dead' | 'ignored' | 'deferred' | 'delayed'
 
-/** What a replay of one event came to. */
+/** The result of replaying one event. */
 export type ReplayAnswer =
   | { readonly outcome: 'replayed'; readonly event_key: string; readonly from: ReplayableState }
-  /** It has its final decision: that is the answer. */
+  /** It already has a final decision. */
   | {
       readonly outcome: 'recorded'
       readonly event_key: string
       readonly decision: RecordedDecision
     }
-  /** It is on the ready list, or in a worker's hands, already. */
+  /** It is already queued, or a worker has it. */
   | { readonly outcome: 'pending'; readonly event_key: string }
 
-/** The tables that hold what can be replayed, in the order in which a replay looks at them. */
+/** The table of each state, in the order in which a replay searches them. */
 export const replayableTables: Readonly<Record<ReplayableState, string>> = {
   dead: 'inbox_dead',
   ignored: 'inbox_ignored',
@@ -34,10 +34,10 @@ export const replayableTables: Readonly<Record<ReplayableState, string>> = {
 }
 
 /**
- * Replays one event. `source` (`provider:account`) tells events of one id apart.
+ * Replays one event. `source`, such as `provider:account`, chooses among events with the same id.
  *
- * @throws HookledgerError HKL_INBOX_EVENT_UNKNOWN, HKL_INBOX_PAYLOAD_EXPIRED when its body is gone,
- * HKL_INBOX_NOT_REPLAYABLE when several sources have an event of this id.
+ * @throws HookledgerError HKL_INBOX_EVENT_UNKNOWN, HKL_INBOX_PAYLOAD_EXPIRED if its body is gone, or
+ * HKL_INBOX_NOT_REPLAYABLE if several sources have this id
  */
 export async function replayEvent(
   db: Database,
@@ -60,18 +60,18 @@ export async function replayEvent(
   return { outcome: 'pending', event_key: found.event_key }
 }
 
-/** What became of some events of one state. */
+/** The result of replaying some events of one state. */
 export interface ReplayedKeys {
-  /** Keys that are on the ready list now. */
+  /** The keys that are now queued. */
   readonly replayed: readonly string[]
-  /** Events whose body is gone; they stay as they are. */
+  /** The events whose body is gone. They stay as they are. */
   readonly expired: number
-  /** Events in a worker's hands at this moment, or gone from this state meanwhile. */
+  /** The events that a worker has locked, or that have left this state meanwhile. */
   readonly busy: number
 }
 
 /**
- * Puts events of one state back on the ready list, in one transaction with the record of the act. One that was settled
+ * Queues events of one state again, in one transaction with their audit entries. One that was settled
  * since it was selected stays dead, unless `withSettled` is set.
  */
 export async function replayKeys(
@@ -84,7 +84,7 @@ export async function replayKeys(
   const s = db.schema
   const skipped = from === 'dead' && !withSettled ? isSettledEventSql(s, 't.event_key') : 'false'
   return db.transaction(async (tx) => {
-    // Sorted, and never waiting: what a worker holds is in work already.
+    // The locks are taken in key order and never wait, because a locked event is already being processed.
     const locked = await tx.query<{ event_key: string; has_body: boolean }>({
       text: `with locked as materialized (
           select event_key, received_on from ${s}${replayableTables[from]} t where event_key = any ($1::bigint[]) and not ${skipped}
@@ -106,8 +106,8 @@ export async function replayKeys(
 }
 
 /**
- * Attempts start anew. A dead event keeps the mark that its finding is open, so that the decision that
- * ends it closes the finding; one that waits keeps its deadline: looking again must not prolong it.
+ * Resets the attempts. A dead event stays marked as having an open finding, so that its decision closes that
+ * finding. A waiting event keeps its deadline, because a replay must not extend it.
  */
 async function moveToReady(
   db: Database,

@@ -12,15 +12,15 @@ export interface ShadowConfig {
 export interface AppEntitlement {
   readonly subject: string
   readonly entitlement: string
-  /** Compared where it is given. */
+  /** It is compared only if it is given. */
   readonly quantity?: number | bigint | string | null | undefined
-  /** Compared where it is given; null: without an end. */
+  /** It is compared only if it is given. Null means that it does not expire. */
   readonly validUntil?: Date | null | undefined
 }
 
 /**
- * Answers what the app's own handlers give these subjects, for the workflows in shadow and nothing else. `db`
- * is read-only.
+ * Returns what the app's own handlers give these subjects, limited to what the workflows in shadow mode cover.
+ * `db` is read-only.
  *
  * @example async ({ db, subjects }) => (await db.query('select subject, plan as entitlement from app.plans where subject = any ($1)', [subjects])).rows
  */

@@ -1,6 +1,6 @@
 /**
- * Keeps the list of differences fresh while something is in shadow: a worker compares now and then, whichever
- * of several comes first. A failure of the app's function never stops a worker.
+ * Keeps the list of differences current during shadow mode. Whichever worker comes first runs the periodic
+ * comparison. An error in the app's function never stops a worker.
  */
 import type { Signals } from '../../core/signals.ts'
 import type { Database } from '../../postgres/executor.ts'
@@ -11,10 +11,10 @@ import type { ShadowConfig } from './shadow-config.ts'
 import type { ShadowComparison } from './shadow.ts'
 import { storedValues } from '../../postgres/stored-values.ts'
 
-/** Minutes between two comparisons, whoever makes them. */
+/** The minutes between two comparisons, across all workers. */
 const everyMinutes = 10
 
-/** Compares where the last comparison is long enough ago; resolves whether it did. The next call continues an unfinished one. */
+/** Runs a comparison if one is due, and returns whether it did. The next call continues an unfinished one. */
 export async function watchShadow(
   db: Database,
   config: ShadowConfig,

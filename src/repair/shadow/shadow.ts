@@ -1,6 +1,6 @@
 /**
- * Compares what workflows in shadow would give with what the app itself gives, and ends a shadow. The app's
- * answer comes from a function of the configuration, run in a read-only transaction.
+ * Compares what workflows in shadow mode would grant with what the app grants, and ends shadow mode. The app's
+ * side comes from `appEntitlements`, which runs in a read-only transaction.
  */
 import { withLockTimeout } from '../../postgres/transactions.ts'
 import { HookledgerError } from '../../core/errors.ts'
@@ -21,19 +21,20 @@ import { shadowDifferences, type ShadowAnswer } from '../../workflow/shadow-diff
 import type { AppEntitlement, AppEntitlements, ShadowConfig } from './shadow-config.ts'
 import { invalid } from '../../core/config-problem.ts'
 
-/** What a comparison came to. */
+/** The totals of a comparison. */
 export interface ShadowComparison {
   readonly subjects: number
-  /** Subjects whose orders changed a moment ago: left to the next comparison. */
+  /** The subjects whose orders have just changed. The next comparison covers them. */
   readonly tooYoung: number
 }
 
 const atOnce = 500
 
 /**
- * Compares all subjects of workflows in shadow, page by page, and stores where the two differ.
+ * Compares all subjects in shadow mode, page by page, and stores the differences.
  *
- * @throws HookledgerError HKL_CONFIG_INVALID where nothing is in shadow or the app does not answer what it should
+ * @throws HookledgerError HKL_CONFIG_INVALID if no workflow is in shadow mode, or `appEntitlements` returns
+ * invalid rows
  */
 export async function compareShadow(
   db: Database,
@@ -80,7 +81,7 @@ export async function* comparePages(
     yield counts
     after = last
   }
-  // what is stored about subjects behind the last one is about nothing in shadow any more
+  // Any stored difference after the last subject belongs to one that has left shadow mode.
   await replaceDifferences(db, { after, until: '\u{10ffff}', judged: [] }, [])
   await storeComparison(db, counts)
 }
@@ -131,7 +132,7 @@ function exact(quantity: number | bigint | string): bigint {
   }
 }
 
-/** What ending a shadow did; the keys are what `--json` prints. */
+/** The result of ending shadow mode. `--json` prints these keys. */
 export interface ShadowEndReport {
   readonly workflow: string
   readonly orders: number
@@ -140,11 +141,11 @@ export interface ShadowEndReport {
 }
 
 /**
- * Lets what a workflow stated in shadow count from now on, in batches. It can be repeated: also after an
- * interruption, and for what an older process still decided in shadow.
+ * Activates the entitlements that a workflow recorded in shadow mode, in batches. It can be repeated after an
+ * interruption, or after an older process has decided more events in shadow mode.
  *
- * @throws HookledgerError HKL_CONFIG_INVALID while the configuration names it in shadow, HKL_NOT_FOUND where it
- * never was
+ * @throws HookledgerError HKL_CONFIG_INVALID while the configuration lists it in `shadow`, or HKL_NOT_FOUND if it
+ * never was in shadow mode
  */
 export async function endShadow(
   db: Database,
@@ -185,7 +186,7 @@ export async function endShadow(
   return { workflow: name, ...counts, complete: true }
 }
 
-/** How long somebody may hold an order before the end is given up, in milliseconds. */
+/** How long it retries a locked order, in milliseconds. */
 const patienceMs = 30_000
 
 function patiently<T>(work: () => Promise<T>): Promise<T> {

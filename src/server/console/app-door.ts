@@ -1,6 +1,6 @@
 /**
- * The door of a console inside somebody's app: the app says who asks. Whatever goes wrong there is a no. The
- * token of an act is made from the installation's secret, so that any process of the app knows it.
+ * Authenticates requests to a console that is mounted in an app, through the app's `authorize`. Any error there
+ * denies access. The CSRF token is derived from the installation's secret, so every process of the app accepts it.
  */
 import { createHmac } from 'node:crypto'
 import { roles } from '../../operator/shared/access.ts'
@@ -9,7 +9,7 @@ import type { Authorize, Identity } from '../../config/console-options.ts'
 import type { Signals } from '../../core/signals.ts'
 import { unknownVisitor } from './sessions.ts'
 
-/** What the door is made of. */
+/** The options of {@link appDoor}. */
 export interface AppDoorOptions {
   readonly authorize: Authorize
   readonly publicUrl: string | null
@@ -17,7 +17,6 @@ export interface AppDoorOptions {
   readonly signals: Signals
 }
 
-/** Creates the door. */
 export function appDoor({ authorize, publicUrl, secret, signals }: AppDoorOptions): Door {
   return {
     kind: 'app',
@@ -46,7 +45,7 @@ async function asked(
   }
   let answer: unknown
   try {
-    // a body that authorize reads must not be gone for whoever comes after it
+    // `authorize` gets a request without the body, so that it cannot consume it.
     answer = await authorize(new Request(request.url, { headers: request.headers }))
   } catch (error) {
     return failed(`console.authorize threw a ${error instanceof Error ? error.name : 'value'}`)
@@ -57,7 +56,7 @@ async function asked(
   return failed(`console.authorize must return { actor, roles } or null: ${problem}`)
 }
 
-/** What is wrong with an identity; null where nothing is. */
+/** Why an identity is invalid. Null if it is valid. */
 export function identityProblem(value: unknown): string | null {
   const { actor, roles: given } = (value ?? {}) as Readonly<Record<string, unknown>>
   if (typeof actor !== 'string' || actor.trim() === '' || actor.length > 200)

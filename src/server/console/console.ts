@@ -1,6 +1,6 @@
 /**
- * The console: its page, its API and the way in, mounted below any prefix of an app or of the stand-alone
- * server. Without somebody who says who may come in it is not made at all.
+ * The console's page, API and sign-in, mounted under any prefix of an app or of the standalone server. It cannot
+ * be created without a way to authenticate users.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { nodeMount } from '../../http/node-mount.ts'
@@ -24,7 +24,7 @@ import { createSessions } from './sessions.ts'
 
 /** A mounted console. */
 export interface Console {
-  /** Answers whatever is below its prefix; anything else 404. Never rejects. */
+  /** Handles the requests under its prefix, and responds 404 to others. It never rejects. */
   fetch(request: Request): Promise<Response>
   /**
    * The same for `node:http` and Express: calls `next` for what is not the console's; without it that is 404.
@@ -36,15 +36,15 @@ export interface Console {
     response: ServerResponse,
     next?: (error?: unknown) => void,
   ) => void
-  /** Whether a path is the console's. */
+  /** Whether a path belongs to the console. */
   isOwn(path: string): boolean
 }
 
 /** How a console is mounted. */
 export interface ConsoleMountOptions {
-  /** Where: the page is at `{prefix}/console`, the API at `{prefix}/api`. Default: the root. */
+  /** The page is served at `{prefix}/console`, and the API at `{prefix}/api`. Default: the root. */
   readonly prefix?: string | undefined
-  /** Who asks; in the place of what the configuration says. */
+  /** Identifies the user. It overrides the configuration's `authorize`. */
   readonly authorize?: Authorize | undefined
   /**
    * Instead of `authorize`: the browser asks for this password, and signs the user in as `owner` with the role `admin`.
@@ -56,7 +56,7 @@ export interface ConsoleMountOptions {
 /**
  * Mounts the console in an app of your own.
  *
- * @throws HookledgerError HKL_CONSOLE_OPEN where nothing says who may come in, HKL_CONFIG_INVALID
+ * @throws HookledgerError HKL_CONSOLE_OPEN if no authentication is configured, or HKL_CONFIG_INVALID
  * @example
  * const ops = createConsole(hookledger, { prefix: '/ops', authorize: async (request) => {
  *   const user = await userOf(request)
@@ -77,10 +77,13 @@ export function createConsole(hookledger: Hookledger, options: ConsoleMountOptio
   return { fetch, isOwn, node: nodeMount(fetch, isOwn) }
 }
 
-/** For a console that only this machine can reach: whoever is on it may do everything, `open`, or with the `key`. */
+/** For a console that only this machine can reach. Every local user is an admin, either freely or with the `key`. */
 export type LocalAccess = 'open' | 'key'
 
-/** As `createConsole`, and `local` where nobody says who may come in; null: then there is no console. */
+/**
+ * Like `createConsole`, but it falls back to `local` if no authentication is configured. If that is null too, it
+ * throws.
+ */
 export function mountConsole(
   parts: HookledgerParts,
   {
@@ -120,7 +123,7 @@ export function mountConsole(
   return { fetch, isOwn, node: nodeMount(fetch, isOwn) }
 }
 
-/** The same request as it would be without the prefix. */
+/** The same request without the prefix. */
 function below(request: Request, prefix: string): Request {
   if (prefix === '') return request
   const url = new URL(request.url)
@@ -147,7 +150,7 @@ function doorOf(
   )
 }
 
-/** The door of a console that people sign in to: a cookie of this host, a session in the database. */
+/** Authenticates by OpenID Connect, with a cookie for this host and a session in the database. */
 function signedIn(
   parts: HookledgerParts,
   prefix: string,

@@ -1,20 +1,20 @@
-/** The cookies of the console: never readable by a script, never sent from another site's page. */
+/** The console's cookies. Scripts cannot read them, and other sites' pages cannot send them. */
 
-/** How cookies of this console are made. */
+/** The name and attributes of one cookie. */
 export interface CookieKind {
   /** Whether the browser reaches it over https. */
   readonly isSecure: boolean
   readonly name: string
-  /** `Lax` only for what must come back from the provider of identities. */
+  /** `Lax` is only for the cookie that must return from the identity provider. */
   readonly sameSite: 'Strict' | 'Lax'
 }
 
-/** The full name: a browser takes `__Host-` only from a secure page, for this host alone, and for all paths. */
+/** With the prefix `__Host-`, a browser accepts it only from a secure page, for this host alone and for all paths. */
 export function cookieName({ isSecure, name }: Pick<CookieKind, 'isSecure' | 'name'>): string {
   return isSecure ? `__Host-${name}` : name
 }
 
-/** Sets one; without a value the browser forgets it. */
+/** The header that sets a cookie. A null value deletes it. */
 export function setCookie(kind: CookieKind, value: string | null, maxAgeSeconds?: number): string {
   const parts = [
     `${cookieName(kind)}=${value ?? ''}`,
@@ -28,7 +28,7 @@ export function setCookie(kind: CookieKind, value: string | null, maxAgeSeconds?
   return parts.join('; ')
 }
 
-/** The value of one in a request; null where it is missing, there twice, or no token of ours. */
+/** Null if the cookie is missing, repeated, or not in the form of our tokens. */
 export function readCookie(request: Request, kind: CookieKind): string | null {
   const wanted = cookieName(kind)
   const found = (request.headers.get('cookie') ?? '')

@@ -1,4 +1,4 @@
-/** `hookledger/console`: the console in an app of your own, and signing in. */
+/** `hookledger/console`: mounts the console in your own app, and signs users in. */
 export { createConsole } from './console.ts'
 export type { Console, ConsoleMountOptions } from './console.ts'
 export { oidc } from './oidc.ts'

@@ -1,7 +1,7 @@
 /**
- * The door of a console that only this machine can reach: whoever is on it and has the key may do everything. A page of
- * another site that a name leads here (DNS rebinding) is told from it by the host that its browser asked for. Many proxies
- * say that they are one, and some do not: without a key, as `dev` has it, nothing may stand in front.
+ * Authenticates requests to a console that only this machine can reach. Any local user with the key is an admin.
+ * The Host header is checked against DNS rebinding. Not every proxy identifies itself, so a console without a key,
+ * as in `dev`, must never be behind one.
  */
 import { randomBytes } from 'node:crypto'
 import { userInfo } from 'node:os'
@@ -11,7 +11,7 @@ import { unknownVisitor } from './sessions.ts'
 
 const ownNames = /^(localhost|127\.0\.0\.1|\[::1\])(:\d{1,5})?$/i
 
-/** What a proxy adds: whoever is behind it is not on this machine. */
+/** A proxy adds these headers, and its client is not on this machine. */
 const added = ['forwarded', 'via', 'x-forwarded-for', 'x-forwarded-host', 'x-real-ip']
 
 /** Whether an address is this machine's own. */
@@ -19,7 +19,7 @@ export function isLoopback(host: string): boolean {
   return host === 'localhost' || host === '::1' || /^127\.\d{1,3}\.\d{1,3}\.\d{1,3}$/.test(host)
 }
 
-/** Creates the door. `secret`: what the key is made of; null: no key is asked for. */
+/** The key is derived from `secret`. If that is null, no key is required. */
 export function localDoor(secret: (() => Promise<Uint8Array>) | null): Door {
   const identity = Object.freeze({ actor: userName(), roles: ['admin'] as const })
   const csrf = randomBytes(32).toString('base64url')
@@ -43,7 +43,7 @@ function userName(): string {
   try {
     return userInfo().username || 'local'
   } catch {
-    // a container's user without a name
+    // A container's user may have no name.
     return 'local'
   }
 }

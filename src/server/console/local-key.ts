@@ -1,6 +1,6 @@
 /**
- * The key to a console that only this machine can reach. Whatever a proxy on this machine passes on looks like somebody on
- * it, so being here is not enough: the key is made of a secret that only the database tells.
+ * The key of a console that only this machine can reach. Requests through a local proxy look local too, so the
+ * address is not enough. The key is derived from a secret in the database.
  */
 import { createHash, createHmac } from 'node:crypto'
 import { isEqual } from '../../api/cross-site.ts'
@@ -9,10 +9,10 @@ import { readCookie, setCookie, type CookieKind } from './cookies.ts'
 
 const sessionSeconds = 12 * 3600
 
-/** Where it is handed in, below the console's own path. */
+/** The path, under the console's own, that accepts the key. */
 export const keyPath = 'auth/key'
 
-/** The installation's secret of the console. Rejects where the database does, or the role may not know it. */
+/** Reads the installation's console secret. It rejects if the database fails, or the role may not read it. */
 export async function consoleSecret(db: Database): Promise<Uint8Array> {
   const [row] = await db.query<{ readonly secret: string }>({
     text: `select encode(${db.schema}console_secret(), 'hex') as secret`,
@@ -20,7 +20,7 @@ export async function consoleSecret(db: Database): Promise<Uint8Array> {
   return Buffer.from(row?.secret ?? '', 'hex')
 }
 
-/** The key: the same for every process of an installation, and after every start. */
+/** The key is the same in every process of an installation, and survives restarts. */
 export function localKey(secret: Uint8Array): string {
   return createHmac('sha256', secret).update('the console of this machine').digest('base64url')
 }
@@ -31,7 +31,7 @@ export function hasKey(request: Request, secret: Uint8Array): boolean {
   return isEqual(bearer ?? readCookie(request, cookieOf(secret)), localKey(secret))
 }
 
-/** Takes the key out of the address, where others could read it, and leaves it with the browser. */
+/** Moves the key from the URL, where others could read it, into a cookie. */
 export function enterWithKey(request: Request, secret: Uint8Array, home: string): Response {
   const given = new URL(request.url).searchParams.get('key') ?? ''
   const headers = new Headers({ 'cache-control': 'no-store', 'referrer-policy': 'no-referrer' })
@@ -41,12 +41,12 @@ export function enterWithKey(request: Request, secret: Uint8Array, home: string)
   return new Response(null, { status: 303, headers })
 }
 
-/** What makes the browser forget the key. */
+/** The headers that delete the key's cookie. */
 export function withoutKey(secret: Uint8Array): Headers {
   return new Headers({ 'set-cookie': setCookie(cookieOf(secret), null) })
 }
 
-/** Cookies know no ports: each installation on this machine has a name of its own. */
+/** Cookies are shared between ports, so each installation on this machine uses its own name. */
 function cookieOf(secret: Uint8Array): CookieKind {
   const own = createHash('sha256').update(localKey(secret)).digest('hex').slice(0, 8)
   return { isSecure: false, name: `hookledger-local-${own}`, sameSite: 'Strict' }

@@ -1,6 +1,6 @@
 /**
- * Signing in by OpenID Connect: authorization code with PKCE, state and nonce, of which the browser holds one
- * random text and the database the rest. A session begins with a new id, and only for somebody with a role.
+ * Sign-in by OpenID Connect, using the authorization code flow with PKCE, state and nonce. The browser holds one
+ * random token, and the database the rest. Each session gets a new id, and only a user with a role gets one.
  */
 import { randomBytes } from 'node:crypto'
 import type { Configuration } from 'openid-client'
@@ -19,20 +19,20 @@ export interface OidcOptions {
   /** `https://login.example.com/realms/ours`. */
   readonly issuer: string
   readonly clientId: string
-  /** Without one the client is public, and PKCE alone proves it. */
+  /** Without it, the client is public and relies on PKCE alone. */
   readonly clientSecret?: string | undefined
-  /** Which claims are asked for; default `openid profile email`. */
+  /** The scopes to request. Default: `openid profile email`. */
   readonly scope?: string | undefined
-  /** Which roles somebody has here; none: they may not come in. */
+  /** The user's roles in the console. A user without one is refused. */
   readonly roles: (claims: Readonly<Record<string, unknown>>) => readonly Role[]
-  /** The name that acts are recorded under; default the verified email, else the subject. */
+  /** The name in the audit log. Default: the verified email address, or else the claim `sub`. */
   readonly actor?: ((claims: Readonly<Record<string, unknown>>) => string) | undefined
 }
 
 /**
  * Signs console users in with OpenID Connect.
  *
- * @throws HookledgerError HKL_CONFIG_INVALID naming the option that cannot be
+ * @throws HookledgerError HKL_CONFIG_INVALID with the name of the invalid option
  * @example
  * console: {
  *   publicUrl: 'https://ops.example.com',
@@ -68,24 +68,24 @@ export interface OidcFlowOptions {
   readonly parts: HookledgerParts
   readonly signIn: SignIn
   readonly sessions: Sessions
-  /** Where people go after signing in, and where a failure is shown. */
+  /** The page that follows a sign-in, and shows its failure. */
   readonly home: string
   readonly session: CookieKind
 }
 
-/** The two halves of signing in. */
+/** The two steps of a sign-in. */
 export interface OidcFlow {
   /** Sends the browser to the provider. */
   begin(): Promise<Response>
-  /** It comes back. */
+  /** Handles the browser's return from the provider. */
   finish(request: Request): Promise<Response>
 }
 
-/** Somebody who takes longer begins anew, in seconds. */
+/** A sign-in expires after this many seconds. */
 const patienceSeconds = 600
-/** So many may be on their way at once. Anybody can begin, so the oldest are forgotten, and nobody is kept out. */
+/** The most unfinished sign-ins. Anyone can begin one, so the oldest are deleted instead of refusing new ones. */
 const mostOnTheWay = 10_000
-/** So many are asked about at the provider at once; more are asked to try again. */
+/** The most concurrent token requests to the provider. Further users are asked to try again. */
 const mostAsked = 20
 
 type Rejection = 'provider' | 'throttled' | 'expired' | 'refused'
@@ -96,7 +96,7 @@ interface OnTheWay {
   readonly verifier: string
 }
 
-/** Creates the flow; the provider is asked for its addresses when somebody signs in first. */
+/** Creates the flow. The provider's endpoints are discovered at the first sign-in. */
 export function createOidcFlow(options: OidcFlowOptions): OidcFlow {
   const { parts, signIn, sessions, home, session } = options
   const { publicUrl, sessionMs } = parts.config.console
@@ -104,7 +104,7 @@ export function createOidcFlow(options: OidcFlowOptions): OidcFlow {
   const browser: CookieKind = { ...session, name: 'hookledger-sign-in', sameSite: 'Lax' }
   let asked = 0
   const configuration = keptOnSuccess(() => discover(signIn))
-  // Back to the page, which says in its own words what went wrong.
+  // Redirects to the page, which has its own text for each failure.
   const reject = (why: Rejection, reason: string, cookies?: readonly string[]): Response => {
     const outcome = why === 'provider' || why === 'expired' ? 'failed' : why
     parts.signals.emit('console.sign_in.ended', { actor: null, outcome, reason })
@@ -158,7 +158,7 @@ export function createOidcFlow(options: OidcFlowOptions): OidcFlow {
     }
     const identity = identityOf(signIn, claims)
     if (typeof identity === 'string') return reject('refused', identity, [forget])
-    // whoever was signed in here before is not any more
+    // A new sign-in ends the browser's previous session.
     const before = readCookie(request, session)
     if (before !== null) await sessions.endOf(before)
     const own = await sessions.begin(identity)
@@ -171,7 +171,7 @@ export function createOidcFlow(options: OidcFlowOptions): OidcFlow {
 
 type Claims = Readonly<Record<string, unknown>>
 
-/** Who the provider says it is, for what came back to `current`. */
+/** Exchanges the code in the URL `current` for the user's claims. */
 async function claimsOf(config: Configuration, current: URL, way: OnTheWay): Promise<Claims> {
   const client = await import('openid-client')
   const tokens = await client.authorizationCodeGrant(config, current, {
@@ -202,7 +202,7 @@ async function discover(signIn: SignIn): Promise<Configuration> {
     signIn.clientSecret === null ? client.None() : client.ClientSecretPost(signIn.clientSecret)
   return client.discovery(url, signIn.clientId, undefined, method, {
     timeout: 10,
-    // only `oidc()` lets such an issuer through, and only of this machine
+    // `oidc()` accepts plain HTTP only for an issuer on this machine.
     ...(url.protocol === 'http:' && { execute: [client.allowInsecureRequests] }),
   })
 }
@@ -217,7 +217,7 @@ async function store(db: Database, token: string, way: OnTheWay): Promise<void> 
   })
 }
 
-/** Once only: whoever comes second finds nothing. */
+/** Deletes the sign-in, so that it can be used only once. */
 async function take(db: Database, token: string): Promise<OnTheWay | null> {
   const rows = await db.query<OnTheWay & { readonly is_late: boolean }>({
     text: `delete from ${db.schema}console_sign_ins where browser_sha256 = $1::text::bytea
@@ -228,7 +228,7 @@ async function take(db: Database, token: string): Promise<OnTheWay | null> {
   return row === undefined || row.is_late ? null : row
 }
 
-/** Who it is, or why they may not come in. */
+/** The user's identity, or the reason for refusing them. */
 function identityOf(signIn: SignIn, claims: Claims): Identity | string {
   let identity: Identity
   try {

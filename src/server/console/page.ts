@@ -1,11 +1,14 @@
 /**
- * The console's own files, read once and served from memory: a name that is not among them does not exist. The
- * page may load nothing but these, and talk to nobody but its own host.
+ * Serves the console's files from memory, so no other file can be requested. The page may load only these files,
+ * and connect only to its own host.
  */
 import { extname } from 'node:path'
 import { pageFiles } from './page-files.ts'
 
-/** Serves the page and its files. `name` is the path below `/console/`; anything that is no file of it is the page. */
+/**
+ * Serves the page and its files. `name` is the path under `/console/`, and any name that is not a file gets the
+ * page.
+ */
 export type ConsolePage = (name: string) => Response
 
 const token = '/__hookledger_prefix__'
@@ -38,7 +41,7 @@ const types: Readonly<Record<string, string>> = {
   '.woff2': 'font/woff2',
 }
 
-/** The page, mounted below a prefix. */
+/** Serves the page under a prefix. */
 export function consolePage(prefix: string): ConsolePage {
   const files = pageFiles()
   const page = files.get('index.html')?.toString().replaceAll(token, prefix) ?? null
@@ -47,7 +50,7 @@ export function consolePage(prefix: string): ConsolePage {
     const file = files.get(name)
     if (file !== undefined) {
       const type = types[extname(name)] ?? 'application/octet-stream'
-      // their names change with what is in them
+      // A file's name contains a hash of its content.
       return answered(Buffer.from(file), type, 'public, max-age=31536000, immutable')
     }
     if (name.startsWith('assets/')) return answered('not found', 'text/plain', 'no-store', 404)

@@ -1,6 +1,6 @@
 /**
- * Sessions in the database: each ends by the database's clock, idle or not, and at once where it is ended. What
- * the browser holds is 32 random bytes, of which only the hash is stored.
+ * Stores sessions in the database, whose clock decides when they expire or become idle. Ending one takes effect at
+ * once. The browser holds 32 random bytes, and only their hash is stored.
  */
 import { createHash, randomBytes } from 'node:crypto'
 import type { DoorSessions, SessionView, Visitor } from '../../operator/shared/door.ts'
@@ -13,11 +13,11 @@ export interface SessionLimits {
   readonly sessionMs: number
 }
 
-/** Sessions. */
+/** Begins, reads and ends sessions. */
 export interface Sessions extends DoorSessions {
-  /** Begins one; answers what the browser is to hold. */
+  /** Begins a session, and returns the browser's token. */
   begin(identity: Identity): Promise<string>
-  /** Whose it is; nobody's where it has ended. */
+  /** The session's user, or an unknown visitor if it has ended. */
   visitor(token: string | null): Promise<Visitor>
   /** Ends the session of a token. */
   endOf(token: string): Promise<void>
@@ -25,12 +25,12 @@ export interface Sessions extends DoorSessions {
 
 type Times = 'began_at' | 'last_seen_at' | 'expires_at'
 
-/** A session is written as seen at most so often, in milliseconds: looking is no write. */
+/** The least time between two updates of `last_seen_at`, in milliseconds, so that most requests write nothing. */
 const seenEveryMs = 30_000
-/** Ended ones are kept for so many days, for whoever asks who was here. */
+/** Ended sessions are kept for this many days, for audits. */
 const keptDays = 90
 
-/** Whom nobody knows. */
+/** A visitor who is not signed in. */
 export const unknownVisitor: Visitor = Object.freeze({ identity: null, csrf: null })
 
 /** Creates the sessions of a schema. */
@@ -102,7 +102,7 @@ export function createSessions(db: () => Database, limits: SessionLimits): Sessi
   }
 }
 
-/** What acts of this session carry: known to the page, and of no use without the cookie. */
+/** The session's CSRF token. The page knows it, but it is useless without the cookie. */
 function csrfOf(token: string): string {
   return createHash('sha256').update(`csrf:${token}`).digest('base64url')
 }
