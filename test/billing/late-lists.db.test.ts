@@ -139,7 +139,7 @@ describe("a Payment Link's subscription", () => {
     const events = store.take()
     await store.deliver(events.filter((each) => !isSession(each)))
     await store.deliver(events.filter(isSession))
-    const notes = readFileSync('docs/operations/upgrades/0.8.0.md', 'utf8')
+    const notes = readFileSync('docs/operations/upgrades/earlier.md', 'utf8')
     const [, query] = /```sql\n(with checkouts[^`]+)```/.exec(notes)!
     expect(await store.bench.rows(query)).toEqual([
       {

@@ -3,6 +3,7 @@ import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { expect, it, onTestFinished } from 'vitest'
+import { section } from '../docs/pages.ts'
 import { createTestDatabase } from '../support/test-database.ts'
 import { secret } from './app.ts'
 import { checkOutRelease, current, runCliIn } from './released.ts'
@@ -14,7 +15,10 @@ const products = {
   events: { ids: { stripe: 'events_monthly' }, meter: 'events' },
   pack: { ids: { stripe: 'pack' }, credits: { tokens: 500 } },
 }
-const guide = readFileSync('docs/operations/upgrades/0.5.0.md', 'utf8')
+const guide = section(
+  readFileSync('docs/operations/upgrades/earlier.md', 'utf8'),
+  'Queries for 0.4.0 and earlier',
+)
 
 it('finds each of them', async () => {
   const { released } = await checkOutRelease('0.4.0')

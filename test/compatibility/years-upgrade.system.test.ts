@@ -52,7 +52,9 @@ it('finds and recovers swallowed events, drops leftovers and finishes an erasure
       ({ check }) => check === 'event_key_reused',
     ).violations
   expect(await reused()).toBe(2)
-  const [, recover] = /```sql\n([^`]*)```/.exec(page('docs/operations/upgrades/0.7.0.md').text)
+  const [, recover] = /```sql\n(with reused[^`]*)```/.exec(
+    page('docs/operations/upgrades/earlier.md').text,
+  )
   expect(await column(recover)).toEqual([expired.id])
   await rewind()
   await work(expired, paid(5))
