@@ -1,16 +1,15 @@
-/** Writes sql/tables.md from a freshly migrated database. With --check, fails if it is out of date. */
+/** Writes the two pages about tables from a freshly migrated database. With --check, fails if one is out of date. */
 import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { startEmbeddedPostgres } from '../src/dev/postgres/start.ts'
 import { migrate } from '../src/postgres/schema/migrate.ts'
 import { createDatabase, createPool } from '../src/postgres/connection/pool.ts'
-
-const target = join(import.meta.dirname, '../sql/tables.md')
+import { tableParts } from './table-parts.ts'
 
 /** PostgreSQL 18 also lists "not null" as constraints, which would make the text depend on the version. */
 const listing = `
-  select format(E'## %s\\n\\n\`\`\`\\n%s\\n\`\`\`\\n', c.relname, string_agg(l.line, E'\\n' order by l.part, l.place, l.line collate "C")) as text
+  select c.relname as name, string_agg(l.line, E'\\n' order by l.part, l.place, l.line collate "C") as text
   from pg_class c, lateral (
     select 1 as part, a.attnum as place, concat_ws(' ', a.attname, format_type(a.atttypid, a.atttypmod),
       case when a.attnotnull then 'not null' end, case when a.attidentity <> '' then 'identity' end,
@@ -24,7 +23,7 @@ const listing = `
   where c.relnamespace = 'hookledger'::regnamespace and c.relkind in ('r', 'p') and not c.relispartition
   group by c.relname order by c.relname`
 
-async function tables(): Promise<string[]> {
+async function tables(): Promise<Map<string, string>> {
   const dataDir = mkdtempSync(join(tmpdir(), 'hookledger-tables-'))
   // The server's own account must be able to enter it.
   chmodSync(dataDir, 0o755)
@@ -33,8 +32,8 @@ async function tables(): Promise<string[]> {
   try {
     const db = createDatabase(pool, 'hookledger')
     await migrate(db, { environment: 'test', partitionsAheadDays: 1 })
-    const rows = await db.query<{ text: string }>({ text: listing })
-    return rows.map(({ text }) => text.replaceAll('hookledger.', ''))
+    const rows = await db.query<{ name: string; text: string }>({ text: listing })
+    return new Map(rows.map(({ name, text }) => [name, text.replaceAll('hookledger.', '')]))
   } finally {
     await pool.end()
     await server.stop('immediate')
@@ -42,11 +41,46 @@ async function tables(): Promise<string[]> {
   }
 }
 
-const heading =
-  '# Tables\n\n`npm run generate` writes this file from a migrated database. The migrations that add a column explain it.\n'
-const text = [heading, ...(await tables())].join('\n')
-if (!process.argv.includes('--check')) writeFileSync(target, text)
-else if (readFileSync(target, 'utf8') !== text) {
-  console.error('sql/tables.md is stale: run npm run generate')
-  process.exitCode = 1
+const definitions = await tables()
+const described = Object.values(tableParts).flatMap((part) => Object.keys(part))
+const unmatched = [
+  ...[...definitions.keys()].filter((name) => !described.includes(name)),
+  ...described.filter((name) => !definitions.has(name)),
+]
+if (unmatched.length > 0)
+  throw new Error(`scripts/table-parts.ts needs one line for each table: ${unmatched.join(', ')}`)
+
+function byPart(head: string, write: (name: string, purpose: string) => string): string {
+  return Object.entries(tableParts)
+    .map(([title, part]) => {
+      const entries = Object.entries(part).map(([name, purpose]) => write(name, purpose))
+      return `## ${title}\n${head}${entries.join('')}`
+    })
+    .join('\n')
+}
+
+const pages = {
+  'sql/tables.md': `# Tables
+
+\`npm run generate\` writes this file from a migrated database. The migrations that add a column explain it.
+
+${byPart('', (name, purpose) => `\n### ${name}\n\n${purpose}\n\n\`\`\`\n${definitions.get(name)}\n\`\`\`\n`)}`,
+  'docs/reference/tables.md': `# Tables
+
+\`hookledger migrate\` creates these ${described.length} tables in a schema of its own, whichever features you use. An app of handlers with an outbox writes the first ${Object.keys(Object.values(tableParts)[0] ?? {}).length} in its normal work. The others stay empty or nearly so until something fails or you use their feature.
+
+Only [the documented ones](database.md) are stable. In the repository, \`sql/tables.md\` has every column, constraint and index.
+
+Hookledger also runs DDL after the migration: each day, retention creates one partition of \`payloads\` and drops an old one. That matters for [a blue/green upgrade](../operations/hosts.md#amazon-rds-and-aurora) and [logical replication](../operations/database.md#move-with-logical-replication).
+
+${byPart('\n| Table | Holds |\n|-|-|\n', (name, purpose) => `| \`${name}\` | ${purpose} |\n`)}`,
+}
+
+for (const [path, text] of Object.entries(pages)) {
+  const target = join(import.meta.dirname, '..', path)
+  if (!process.argv.includes('--check')) writeFileSync(target, text)
+  else if (readFileSync(target, 'utf8') !== text) {
+    console.error(`${path} is stale: run npm run generate`)
+    process.exitCode = 1
+  }
 }
