@@ -105,7 +105,7 @@ it('sets the environment in every configuration file, because the first migratio
 
 it('prints the same changed hook for rows as init writes', () => {
   const hookIn = (text) =>
-    /^( +)async changed\(.*\n +const set = 'update public.orders [^]*?^\1\}/m
+    /^( +)async changed\(.*\n +const set = 'update public.orders [^]*?(?=^\1\}|^ +\/\/ Access follows)/m
       .exec(text)?.[0]
       .replace(/^ +/gm, '') ?? []
   const printed = new Set(examples.flatMap(({ text }) => hookIn(text)))

@@ -1,0 +1,154 @@
+// @module-tag crash
+// @module-tag core
+/** Follows docs/getting-started.md from top to bottom: its files, commands and clicks, and the output that it shows. */
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { createServer } from 'node:net'
+import { basename, join } from 'node:path'
+import { expect, it, onTestFinished, vi } from 'vitest'
+import { compiled } from '../support/compiled.ts'
+import { createTestDatabase } from '../support/test-database.ts'
+import { page, root } from './pages.ts'
+
+const { text } = page('docs/getting-started.md')
+const patiently = { timeout: 120_000, interval: 100 }
+
+/** A block, or an instruction in a sentence. */
+const step =
+  /(?:^<!-- file: (?<file>\S+) -->\n)?^```(?<language>\w+)\n(?<body>[^]*?)^```$|Open `(?<url>http\S+)`|Open \*\*(?<link>.+?)\*\*|click \*\*(?<button>.+?)\*\*|(?<stop>stop the app)/gm
+
+async function freePort() {
+  const server = createServer().listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  const { port } = server.address()
+  await once(server.close(), 'close')
+  return port
+}
+
+class Reader {
+  /** The processes that keep a terminal. */
+  running = {}
+  /** What every `dev` has printed. */
+  printedByDev = []
+
+  constructor(cwd, databaseUrl, port) {
+    Object.assign(this, { cwd, databaseUrl, port })
+  }
+
+  local = (line) => line.replaceAll('localhost:3000', `127.0.0.1:${this.port}`)
+
+  spawn(line, env = {}) {
+    const command = this.local(line)
+      .replace('npx hookledger', `node ${compiled('src/cli/main.ts')}`)
+      .replace('npx tsx', 'node --import=tsx')
+      .replace(/\bID\b/, this.problem)
+    const { PATH, HOME } = process.env
+    const child = spawn('sh', ['-c', `exec ${command}`], {
+      cwd: this.cwd,
+      env: { PATH, HOME, ...env },
+    })
+    const started = { child, output: '', ended: once(child, 'close') }
+    for (const stream of [child.stdout, child.stderr])
+      stream.on('data', (chunk) => (started.output += chunk))
+    return started
+  }
+
+  async keep(name, line, env, ready) {
+    await this.stop(name)
+    const started = (this.running[name] = this.spawn(line, env))
+    await vi.waitUntil(
+      () => ready.test(started.output) || started.child.exitCode !== null,
+      patiently,
+    )
+    expect(started.output).toMatch(ready)
+    return started
+  }
+
+  async stop(name) {
+    this.running[name]?.child.kill('SIGINT')
+    await this.running[name]?.ended
+  }
+
+  async type(line) {
+    if (line.startsWith('npx hookledger dev')) {
+      const env = { PORT: '0', DATABASE_URL: this.databaseUrl }
+      return void this.printedByDev.push(await this.keep('dev', line, env, /watching/))
+    }
+    if (line.endsWith('app.ts')) return this.keep('app', line, { PORT: this.port }, /^Open /m)
+    // Stripe lists whole seconds, and a person needs longer than one to reach the terminal.
+    if (line.endsWith('reconcile'))
+      await vi.waitUntil(() => Date.now() > this.clickedAt + 1000, patiently)
+    const attempt = async () => {
+      const started = this.spawn(line)
+      expect((await started.ended)[0], `${line}\n${started.output}`).toBe(0)
+      this.output = started.output
+      return started.output
+    }
+    // These two read what the worker is about to write.
+    if (line.includes('problems list'))
+      this.problem = await vi.waitUntil(
+        async () => /^[0-9a-f]{8}/m.exec(await attempt())?.[0],
+        patiently,
+      )
+    else if (line.includes('explain'))
+      await expect.poll(attempt, patiently).toMatch(/handled invoice\.paid/)
+    else await attempt()
+  }
+
+  async open(url) {
+    const response = await fetch(url)
+    this.page = { url: response.url, html: await response.text() }
+  }
+
+  async click(label) {
+    const [, action] = new RegExp(`value="(\\w+)"[^>]*>\\s*${label}\\s*<`).exec(this.page.html)
+    const body = new URLSearchParams({ action })
+    const { status } = await fetch(this.page.url, { method: 'POST', body, redirect: 'manual' })
+    expect(status).toBe(303)
+    this.clickedAt = Date.now()
+  }
+
+  async follow({ file, language, body, url, link, button, stop }) {
+    if (file) writeFileSync(join(this.cwd, basename(file)), body)
+    else if (language === 'sh') for (const line of body.trim().split('\n')) await this.type(line)
+    else if (language === 'json') {
+      const orders = async () => (await fetch(this.local('http://localhost:3000/orders'))).json()
+      await expect.poll(orders, patiently).toEqual(JSON.parse(body))
+    } else if (body?.startsWith('Email'))
+      await expect.poll(() => this.running.dev.output, patiently).toContain(body.trim())
+    else if (language) expect(this.output).toContain(body)
+    else if (url) await this.open(this.local(url))
+    else if (link) {
+      await this.open(/store +(\S+)/.exec(this.running.dev.output)[1])
+      const [, path] = new RegExp(`href="([^"]+)"\\s*>${link}<`).exec(this.page.html)
+      await this.open(new URL(path, this.page.url))
+    } else if (button) await this.click(button)
+    else if (stop) await this.stop('app')
+  }
+}
+
+it('has at most 3,000 words', () => {
+  expect(text.match(/\S+/g).length).toBeLessThanOrEqual(3000)
+})
+
+it('builds a shop that sends each buyer one email', async () => {
+  // In this folder, without the checkout's path aliases, "hookledger" is the compiled source.
+  const cwd = mkdtempSync(join(root, '.build', 'started-'))
+  const database = await createTestDatabase()
+  const reader = new Reader(cwd, database.url, await freePort())
+  onTestFinished(async () => {
+    await Promise.all([reader.stop('app'), reader.stop('dev')])
+    await database.drop()
+    rmSync(cwd, { recursive: true })
+  })
+  writeFileSync(join(cwd, 'tsconfig.json'), '{}')
+
+  // The installation needs a registry, and has its tests in test/stacks.
+  const path = text.slice(text.indexOf('## Configure and run'))
+  for (const { groups } of path.matchAll(step)) await reader.follow(groups)
+
+  expect(reader.output).toContain('GO: every case that ran passed')
+  const emailed = () => reader.running.dev.output.match(/(?<=^Email: .*"order":")\d+/gm)
+  await expect.poll(emailed, patiently).toEqual(['1', '2', '3'])
+}, 900_000)
