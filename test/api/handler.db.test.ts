@@ -1,7 +1,7 @@
 // @module-tag slow
 // @module-tag core
 /** What the API answers to what it does not expect, with routes of the test's own beside those of the table. */
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { z } from 'zod'
 import type { Door } from '../../src/operator/shared/door.ts'
 import { createApi, type Api } from '../../src/api/handler.ts'
@@ -57,7 +57,7 @@ let own: Api
 const failures: { readonly route: string; readonly message: string; readonly requestId: string }[] =
   []
 beforeAll(async () => {
-  history = await createConsoleHistory({ limits: { statementTimeoutMs: 2000 } })
+  history = await createConsoleHistory()
   api = await startApi(history.hookledger)
   const parts = partsOf(history.hookledger)
   own = createApi({ parts, door, routes: [...apiRoutes, ...ownRoutes] })
@@ -250,8 +250,10 @@ describe('a failure', () => {
   })
 
   it('of the database by its statement timeout says to ask for less', async () => {
-    const { pool } = history
-    const holder = await pool.connect()
+    const impatient = await createConsoleHistory({ limits: { statementTimeoutMs: 2000 } })
+    onTestFinished(() => impatient.close())
+    const api = await startApi(impatient.hookledger)
+    const holder = await impatient.pool.connect()
     try {
       await holder.query('begin; lock table hookledger.orders in access exclusive mode')
       const answer = await api.ask('GET', '/orders')

@@ -50,7 +50,7 @@ beforeAll(async () => {
     workflows: [probeWorkflow(hooks)],
     handlers: [handle('probe', 'plain', (input) => runPlain(input as never) as Promise<void>)],
     destinations: { email: remembering(calls) },
-    limits: { firstRetryMs: 600_000, watchdogMs: 8000 },
+    limits: { firstRetryMs: 600_000 },
   })
   const [row] = await bench.rows<{ id: string }>(
     `select installation_id::text as id from installation`,

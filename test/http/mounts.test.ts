@@ -7,8 +7,9 @@ import { afterEach, describe, expect, it } from 'vitest'
 import { createExpressHandler } from '../../src/http/express.ts'
 import { createFastifyPlugin } from '../../src/http/fastify.ts'
 import { hostileBytes, recordedIngest } from './recorded-ingest.ts'
+import { deadlines } from '../../src/core/deadlines.ts'
 
-const limits = { bodyBytes: 1024 * 1024, requestTimeoutMs: 5000 }
+const limits = { bodyBytes: 1024 * 1024, requestTimeoutMs: deadlines.request }
 const closing: (() => unknown)[] = []
 
 afterEach(async () => {

@@ -6,6 +6,7 @@ import type { NodeHandlerOptions } from '../../src/http/node.ts'
 import { createNodeHandler } from '../../src/http/node.ts'
 import { openRaw, post, sendRaw } from './raw-request.ts'
 import { hostileBytes, recordedIngest } from './recorded-ingest.ts'
+import { deadlines } from '../../src/core/deadlines.ts'
 
 const servers: Server[] = []
 
@@ -21,7 +22,7 @@ async function serve(options: Partial<NodeHandlerOptions> = {}) {
   const refused: string[] = []
   const handler = createNodeHandler({
     ingest,
-    limits: { bodyBytes: 1024, requestTimeoutMs: 300 },
+    limits: { bodyBytes: 1024, requestTimeoutMs: deadlines.request },
     source: 'stripe',
     onRefused: (source, reason, status) => refused.push(`${source} ${reason} ${status}`),
     ...options,
@@ -120,7 +121,9 @@ describe('createNodeHandler', () => {
   })
 
   it('answers 408 to a body that does not come in time, and does not ingest what came', async () => {
-    const { port, received, refused } = await serve()
+    const { port, received, refused } = await serve({
+      limits: { bodyBytes: 1024, requestTimeoutMs: 300 },
+    })
     const answer = await sendRaw(
       port,
       'POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 100\r\n\r\n{"a":',

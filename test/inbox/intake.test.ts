@@ -5,6 +5,7 @@ import type { IncomingDelivery } from '../../src/inbox/intake-statement.ts'
 import type { IntakeOptions, IntakeResult } from '../../src/inbox/intake.ts'
 import { Intake } from '../../src/inbox/intake.ts'
 import type { Database, Statement } from '../../src/postgres/executor.ts'
+import { deadlines } from '../../src/core/deadlines.ts'
 
 /** A database that answers each intake statement by a function; every id is new. */
 function fakeDatabase(
@@ -35,7 +36,7 @@ function createIntake(database: Database, options: Partial<IntakeOptions> = {}):
     database,
     limits: { intakeBatch: 200, intakeQueue: 5000, lockTimeoutMs: 500 },
     signals: createSignals(),
-    answerWithinMs: 5000,
+    answerWithinMs: deadlines.request / 2,
     ...options,
   })
 }

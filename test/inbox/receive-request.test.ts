@@ -1,9 +1,11 @@
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished } from 'vitest'
 import type { RequestReceiverOptions } from '../../src/inbox/receive-request.ts'
 import { createRequestReceiver } from '../../src/inbox/receive-request.ts'
 import type { IngestOutcome } from '../../src/inbox/receiver.ts'
 import type { IngestRequest } from '../../src/inbox/verify.ts'
 import { hostileBytes } from '../http/recorded-ingest.ts'
+import { deadlines } from '../../src/core/deadlines.ts'
+import { setDeadlines } from '../support/deadlines.ts'
 
 const url = 'https://shop.example/webhooks/stripe'
 
@@ -37,7 +39,7 @@ function create(outcome?: IngestOutcome, workOff?: RequestReceiverOptions['workO
         return refusal
       },
     },
-    limits: { bodyBytes: 1024, requestTimeoutMs: 200 },
+    limits: { bodyBytes: 1024, requestTimeoutMs: deadlines.request },
     workOff:
       workOff ??
       ((keys) => {
@@ -177,6 +179,7 @@ describe('receive', () => {
   })
 
   it('answers 408 to a body that does not end, and 400 to one that breaks off', async () => {
+    onTestFinished(setDeadlines({ request: 200 }))
     const { receive, received, refused } = create()
     expect((await receive(post(stream(new Uint8Array(5))), { source: 'stripe' })).status).toBe(408)
     const broken = new ReadableStream<Uint8Array>({

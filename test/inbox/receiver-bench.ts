@@ -13,6 +13,7 @@ import { stripe } from '../../src/providers/stripe/stripe.ts'
 import { signStripe } from '../../src/simulators/sign.ts'
 import { createHookledgerDatabase } from '../support/hookledger-database.ts'
 import type { TestDatabase } from '../support/test-database.ts'
+import { deadlines } from '../../src/core/deadlines.ts'
 
 /** The source's signing secret. */
 export const secret: string = `whsec_${'k'.repeat(32)}`
@@ -52,7 +53,7 @@ export async function createReceiverBench(options: BenchOptions = {}): Promise<R
   const admin = database.pool({ max: 3 })
   const pool = database.pool({
     connectionString: options.through?.(database) ?? database.url,
-    connectionTimeoutMillis: 2000,
+    connectionTimeoutMillis: deadlines.connect,
     ...options.pool,
   })
   const signals = createSignals()

@@ -1,7 +1,8 @@
 import type { Socket } from 'node:net'
-import { afterEach, describe, expect, it } from 'vitest'
+import { afterEach, describe, expect, it, onTestFinished } from 'vitest'
 import { collect, openRaw, post, sendRaw } from '../http/raw-request.ts'
 import { serve, stopServers } from './serve.ts'
+import { setDeadlines } from '../support/deadlines.ts'
 
 const sockets: Socket[] = []
 
@@ -102,6 +103,7 @@ describe('what is too much', () => {
 
 describe('what is too slow', () => {
   it('is 408 for headers that do not end, and for a body that does not', async () => {
+    onTestFinished(setDeadlines({ request: 600 }))
     const { port, received } = await serve()
     expect((await sendRaw(port, 'POST / HTTP/1.1\r\nHost:')).status).toBe(408)
     expect((await sendRaw(port, `${head}Content-Length: 100\r\n\r\n{`)).status).toBe(408)
@@ -109,6 +111,7 @@ describe('what is too slow', () => {
   })
 
   it('ends for a sender that drips a byte now and then', async () => {
+    onTestFinished(setDeadlines({ request: 600 }))
     const { port, received } = await serve()
     const socket = await openRaw(port)
     sockets.push(socket)
@@ -121,15 +124,14 @@ describe('what is too slow', () => {
   })
 
   it('ends for a connection that never says a word', async () => {
+    onTestFinished(setDeadlines({ request: 600 }))
     const { port } = await serve()
     const socket = await openRaw(port)
     expect((await collect(socket)).status).toBe(408)
   })
 
   it('does not keep an honest sender waiting, however many are slow', async () => {
-    const { port, received } = await serve({
-      limits: { bodyBytes: 4096, headerBytes: 16 * 1024, requestTimeoutMs: 5000 },
-    })
+    const { port, received } = await serve()
     const slow = await Promise.all(Array.from({ length: 400 }, () => openRaw(port)))
     sockets.push(...slow)
     slow.forEach((socket, n) =>

@@ -3,6 +3,7 @@ import type { ServerOptions } from '../../src/server/server.ts'
 import { HookledgerServer } from '../../src/server/server.ts'
 import type { Recorded } from '../http/recorded-ingest.ts'
 import { recordedIngest } from '../http/recorded-ingest.ts'
+import { deadlines } from '../../src/core/deadlines.ts'
 
 /** A running server and what it was asked to ingest. */
 export interface Served {
@@ -21,7 +22,7 @@ export async function serve(options: Partial<ServerOptions> = {}): Promise<Serve
   const refused: string[] = []
   const server = new HookledgerServer({
     ingest,
-    limits: { bodyBytes: 4096, headerBytes: 16 * 1024, requestTimeoutMs: 600 },
+    limits: { bodyBytes: 4096, headerBytes: 16 * 1024, requestTimeoutMs: deadlines.request },
     hasSource: (name) => name === 'stripe',
     onRefused: (source, reason, status) => refused.push(`${source} ${reason} ${status}`),
     ready: () => Promise.resolve(true),

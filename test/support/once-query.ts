@@ -7,7 +7,7 @@ export async function queryOnce<Row extends pg.QueryResultRow = pg.QueryResultRo
   text: string,
   values?: unknown[],
 ): Promise<Row[]> {
-  const client = new pg.Client({ connectionString: url, connectionTimeoutMillis: 10_000 })
+  const client = new pg.Client({ connectionString: url })
   client.on('error', () => {})
   try {
     await client.connect()

@@ -16,6 +16,7 @@ import { away, Refusal } from '../../support/asked-provider.ts'
 import { createGatherBench, type GatherBench } from '../../support/gather-bench.ts'
 import { untilLocked } from '../../support/probe.ts'
 import { until } from '../../support/until.ts'
+import { deadlines } from '../../../src/core/deadlines.ts'
 
 let bench: GatherBench
 let ctx: GatherContext
@@ -27,8 +28,6 @@ beforeAll(async () => {
       callsPerSecond: 10_000,
       callsPerSecondPerAccount: 10_000,
       breakerFailures: 1000,
-      callMs: 300,
-      leaseMs: 1000,
     },
   })
   ctx = await bench.parts.gatherContext()
@@ -99,7 +98,9 @@ describe('a request that fails', () => {
     bench.provider.answer = () =>
       new Promise((resolve) => (release = () => resolve({ status: 'active' })))
     await bench.ask(bench.look('p1'))
-    await once()
+    await createGatherer({ ...ctx, settings: { ...ctx.settings, callMs: 300 } }).drain(
+      performance.now(),
+    )
     expect(told).toMatchObject([
       { detail: { kind: 'later', error: 'timed out after 300 ms', attempts: 1 } },
     ])
@@ -198,7 +199,7 @@ describe('who comes too late', () => {
     }
     await bench.ask(bench.look('p1'))
     const old = await request(await take())
-    await bench.later(1000)
+    await bench.later(deadlines.lease)
     bench.provider.answer = () => ({ status: 'active' })
     await settleFetches(ctx, [await request(await take())])
     await settleFetches(ctx, [old])
@@ -399,10 +400,7 @@ describe('stopping', () => {
   it('ends what would take longer, and leaves it due as if nothing had been asked', async () => {
     bench.provider.answer = () => new Promise(() => {})
     await bench.ask(bench.look('p1'))
-    const running = createGatherer({
-      ...ctx,
-      settings: { ...ctx.settings, callMs: 10_000, leaseMs: 30_000 },
-    })
+    const running = createGatherer(ctx)
     running.start()
     await until(
       () => Promise.resolve(bench.provider.seen.length),

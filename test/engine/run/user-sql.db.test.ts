@@ -10,6 +10,7 @@ import {
   probeWorkflow,
   type Probe,
   type ProbeHooks,
+  workOff,
 } from '../../support/probe.ts'
 
 const hooks: ProbeHooks = {}
@@ -20,7 +21,7 @@ beforeAll(async () => {
   bench = await createProbe({
     workflows: [probeWorkflow(hooks)],
     handlers: [handle('probe', 'plain', (input) => runPlain(input as never) as Promise<void>)],
-    limits: { firstRetryMs: 600_000, watchdogMs: 400 },
+    limits: { firstRetryMs: 600_000 },
   })
 })
 
@@ -297,7 +298,7 @@ describe("an effect's apply", () => {
       probe('pay', { id: 'evt_stuck', order: 'stuck' }),
       ...Array.from({ length: 20 }, (_, at) => probe('pay', { order: `${at}` })),
     )
-    await bench.work()
+    await workOff(bench.another({ limits: { firstRetryMs: 600_000, watchdogMs: 400 } }))
     expect(await stateOf('evt_stuck')).toMatchObject({
       state: 'pending',
       last_error: 'its function did not return within 400 ms',

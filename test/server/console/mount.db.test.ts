@@ -15,6 +15,7 @@ import { sendRaw } from '../../http/raw-request.ts'
 import { builtConsole } from '../../support/built-console.ts'
 import { createShop, shopOptions, type Shop } from '../../support/shop.ts'
 import { createHookledger } from 'hookledger'
+import { deadlines } from '../../../src/core/deadlines.ts'
 
 let shop: Shop
 beforeAll(async () => {
@@ -161,7 +162,7 @@ describe('beside webhooks', () => {
     const own = mountConsole(partsOf(shop.hookledger), { local: 'open' })
     const server = new HookledgerServer({
       ingest: (request) => shop.hookledger.ingest(request),
-      limits: { bodyBytes: 4096, headerBytes: 16_384, requestTimeoutMs: 2000 },
+      limits: { bodyBytes: 4096, headerBytes: 16_384, requestTimeoutMs: deadlines.request },
       ready: async () => true,
       routes(request, response, path) {
         if (!own.isOwn(path)) return false
