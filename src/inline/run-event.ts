@@ -23,6 +23,7 @@ import { readUnadmitted } from '../workflow/unadmitted.ts'
 import { gatherFor } from './gather.ts'
 import { needsEngine, type InlineParts } from './options.ts'
 import { beforeClaim } from './reporter.ts'
+import { requireSnapshots } from './thin-event.ts'
 
 /** What became of an event. Only the id of an `ignored` one is not in the table. */
 export type InlineResult = 'processed' | 'duplicate' | 'ignored'
@@ -45,7 +46,7 @@ export async function runEvent(
   rawBody: Uint8Array,
 ): Promise<InlineResult> {
   const matched = match(parts, call, named, rawBody)
-  if (matched === null) return 'ignored'
+  if (matched === null) return requireSnapshots(parts, call.source, named).then(() => 'ignored')
   await parts.functions.prepared()
   const requireTime = (): void => {
     if (call.isOverdue) throw new Error('the request timed out before its handler could start')
@@ -170,11 +171,6 @@ function match(
   if (problem !== undefined) throw new PermanentError(problem)
   const handler = registry.candidates(source.name ?? '', eventType)?.plain
   if (!handler) {
-    const snapshot = source.provider === 'stripe' && /^v1\.(.+)/.exec(eventType)?.[1]
-    if (snapshot && [source.name ?? '', route].some((name) => registry.candidates(name, snapshot)))
-      throw invalid(
-        `${eventType} is a thin event, which lacks the object that the handler of ${snapshot} needs: create an event destination with the snapshot payload style, or if you receive both styles, add an empty handler for ${eventType}`,
-      )
     // An account belongs to the first source that allows it, which may not be the one with the handler.
     const isWanted = registry.candidates(route, eventType) !== null
     if (!isWanted || !configured.get(route)?.source.allowsAccount(source.account)) return null
