@@ -1,8 +1,9 @@
 /** Configured sources, and the one rule for which of them a stored event belongs to. */
 import { HookledgerError } from '../core/errors.ts'
+import { handlersWorkflowName } from '../workflow/handler-fetches.ts'
 import { lookedForTypes, type Registry } from '../workflow/registry.ts'
 import { readUnadmitted } from '../workflow/unadmitted.ts'
-import { isBilling, isBuiltIn } from '../workflow/workflow.ts'
+import { isBilling, isBuiltIn, type Workflow } from '../workflow/workflow.ts'
 import type { Environment, SourceIdentity } from '../workflow/event.ts'
 import type { Source } from './provider.ts'
 import { isSourceName } from '../workflow/own-accounts.ts'
@@ -125,10 +126,21 @@ export function requireApis(
         )
       if (configured?.source.provider !== 'stripe' || configured.source.calls !== undefined)
         continue
+      const user = apiUserIn(registry, workflow, name)
+      if (user === undefined) continue
       throw new HookledgerError(
         'HKL_GATHER_NO_API',
-        `workflow "${workflow.name}" fetches from the source "${name}", which has no API key: set its apiKey to a secret or restricted key`,
+        `${user} fetches from the source "${name}", which has no API key: set its apiKey to a secret or restricted key`,
       )
     }
   }
+}
+
+/** A handler's `gather` may call the app's own SDK client, so it needs the key only if its parameters name `api`. */
+function apiUserIn(registry: Registry, workflow: Workflow, source: string): string | undefined {
+  if (workflow.name !== handlersWorkflowName) return `workflow "${workflow.name}"`
+  const type = [...workflow.handlers.keys()].find((each) =>
+    /^[^()]*\(\s*\{[^)]*\bapi\b/.test(String(registry.candidates(source, each)?.plain?.gather)),
+  )
+  return type && `the gather of ${type}`
 }

@@ -98,3 +98,33 @@ it.each(Object.keys(cases))('credits an event of %s once, also after the move up
   const states = `select state from hookledger.webhook_inbox join hookledger_events using (provider, event_id)`
   expect([await scene.credits(), await scene.column(states)]).toEqual([[name], ['ignored']])
 })
+
+const ofStripeAlone = (handler) => ({ sources: { pay: stripe(ofStripe) }, handlers: [handler] })
+const fromStripe = (fields) => signed({ livemode: false, ...fields }, stripe(ofStripe))
+
+it('accepts a thin event only while snapshots of its type arrive too', async () => {
+  const handler = handle('pay', 'invoice.paid', ({ db }) => add(db, 'paid'))
+  const app = scene.inline(undefined, ofStripeAlone(handler))
+  const created = new Date().toISOString()
+  const thin = fromStripe({ type: 'v1.invoice.paid', object: 'v2.core.event', created })
+  const statuses = []
+  for (const request of [thin, fromStripe({ type: 'invoice.paid' }), thin])
+    statuses.push((await app.ingest(request)).status)
+  await scene.column(`update hookledger_events set received_at = now() - interval '1 hour'`)
+  statuses.push((await app.ingest(thin)).status)
+  expect([statuses, await scene.credits()]).toEqual([[503, 200, 200, 503], ['paid']])
+  expect(scene.errors).toEqual(Array(2).fill(expect.stringContaining('snapshot payload style')))
+})
+
+it('moves a Stripe gather up without an API key, unless it takes api', async () => {
+  const run = ({ db, evidence }) => add(db, evidence)
+  const open = (gather) =>
+    scene.engine(undefined, ofStripeAlone(handle('pay', 'invoice.paid', run, { gather })))
+  await expect(open(({ api }) => api.invoices.retrieve('in_1')).start()).rejects.toThrow(
+    'the gather of invoice.paid fetches from the source "pay", which has no API key',
+  )
+  const app = open(({ event }) => event.type)
+  await app.ingest(fromStripe({ type: 'invoice.paid' }))
+  await workOff(app)
+  expect(await scene.credits()).toEqual(['invoice.paid'])
+})
