@@ -16,6 +16,8 @@ const defaults = {
   idleUpkeep: 2000,
   /** A joinable client's set-up of a new connection. */
   joinableConnection: 30_000,
+  /** How long a first event waits for that set-up before it is claimed. */
+  earlyReading: 3000,
   /** The check behind the readiness route. */
   readiness: 2000,
   /** Reading the server's state for `status` and `doctor`. */

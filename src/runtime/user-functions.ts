@@ -1,15 +1,23 @@
 /** What runs around the app's functions, outside their transaction: `prepare` before, and callbacks after. */
 import { HookledgerError } from '../core/errors.ts'
+import { version } from '../core/version.ts'
 import type { Signals } from '../core/signals.ts'
 import type { EndListener, TransactionOutcome } from '../workflow/transaction-client.ts'
 import { outsideTransaction } from './call-scope.ts'
 import { inCallersContext } from './own-context.ts'
+import { processWide } from './process-wide.ts'
 import { within } from './timeout.ts'
 
 type Prepare = () => unknown
 
 /** By function, because a drill makes several instances of one configuration. */
 const preparations = new WeakMap<Prepare, Promise<void>>()
+
+/** What joinable clients must do while no connection is held, by the version of the package. None of it rejects. */
+export const beforeClaims: Map<string, (instance: UserFunctions) => Promise<unknown>> = processWide(
+  'before-claims',
+  () => new Map(),
+)
 
 const instances = new WeakMap<Signals, UserFunctions>()
 
@@ -55,7 +63,12 @@ export class UserFunctions {
   }
 
   /** Await it outside any transaction. @throws HookledgerError HKL_PREPARE_FAILED, and the next call tries again */
-  prepared(): Promise<void> | undefined {
+  async prepared(): Promise<void> {
+    await this.#preparation()
+    await beforeClaims.get(version)?.(this)
+  }
+
+  #preparation(): Promise<void> | undefined {
     const prepare = this.#prepare
     if (prepare === undefined) return undefined
     if (!preparations.has(prepare))

@@ -6,6 +6,8 @@ import { joinTypeorm } from './joined/libraries/typeorm.ts'
 import { clientKey } from './own-client/own-client.ts'
 import { isPostgresJs, joinPostgresJs } from './own-client/postgres-js.ts'
 import { wrapPrisma } from './own-client/prisma.ts'
+import { keepConnected } from './prisma-disconnect.ts'
+import { readEarly } from './joined/early-readings.ts'
 import { enableJoining } from './joined/joined-connection.ts'
 
 /**
@@ -21,13 +23,18 @@ export function joinable<Client extends object>(client: Client): Client {
   enableJoining()
   const shape = Object(client) as Record<string | symbol, unknown>
   if ((shape[originalKey] ?? shape[clientKey]) !== undefined) return client
-  if (isPool(client)) return joinPool(client) as Client
+  if (isPool(client)) {
+    readEarly(client)
+    return joinPool(client) as Client
+  }
   if (isPostgresJs(client)) return joinPostgresJs(client) as Client
   const session = shape['session'] as { client?: unknown } | undefined
   if (typeof shape['$transaction'] === 'function' && shape['$queryRawUnsafe'] !== undefined) {
+    keepConnected(client)
     if (!runsOnPg(client)) return wrapPrisma(client as never) as Client
-    joinPrisma(client)
-  } else if (typeof shape['createQueryRunner'] === 'function') joinTypeorm(client as never)
+    readEarly(joinPrisma(client))
+  } else if (typeof shape['createQueryRunner'] === 'function')
+    readEarly(joinTypeorm(client as never))
   // All of Drizzle's query builders share its session.
   else if (isPostgresJs(session?.client))
     shape['$client'] = session.client = joinable(session.client)

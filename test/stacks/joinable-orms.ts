@@ -35,6 +35,12 @@ export function describeJoinablePrisma(scene, load) {
   }
 
   describe('a joinable Prisma client', () => {
+    it('stays connected if a function disconnects', async () => {
+      const prisma = joinable(create()).$extends({})
+      const run = async () => void (await add(prisma, 1).finally(() => prisma.$disconnect()))
+      expect([await applyOnce(scene, run), await prisma.teams.count()]).toEqual([processed, 1])
+    })
+
     it('runs a service with $extends and $transaction in fulfill, once', async () => {
       const base = joinable(create())
       const archive = ({ args }) => base.teams.update({ ...args, data: { id: { increment: 100 } } })

@@ -14,6 +14,7 @@ import type {
   TransactionClient,
 } from '../../workflow/transaction-client.ts'
 import { OpenWrites } from './beside.ts'
+import { earlyReading } from './early-readings.ts'
 import { JoinedCheckout, keptAfter, placeOfSettings } from './joined-checkout.ts'
 import { JoinedPool } from './joined-pool.ts'
 import { joining, type Level, type LevelTurn } from './level.ts'
@@ -249,8 +250,13 @@ class JoinedConnection {
       this.#call.read<R>(statement)
     const key = this.#settings ?? this.#pool
     try {
-      if (!checkedPools.has(key))
-        checkedPools.set(key, await JoinedPool.of(this.#pool, database, read, this.#settings))
+      if (!checkedPools.has(key)) {
+        const early = earlyReading(this.#level.pools, this.#pool)
+        checkedPools.set(
+          key,
+          await JoinedPool.of(this.#pool, database, read, this.#settings, early),
+        )
+      }
       this.session.pool = checkedPools.get(key) as JoinedPool | undefined
       if (this.session.pool || isolatedPools.has(this.#pool) || this.#call.hasFailed) return
       const text = `select where current_setting('default_transaction_isolation') not like 'read %'`

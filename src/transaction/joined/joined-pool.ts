@@ -30,8 +30,34 @@ interface Rights {
   readonly compared: number
 }
 
+/** A new connection of a pool, and how the pool was set up then. */
+export interface PoolReading {
+  readonly connection: NewConnection<Description>
+  readonly setup: string
+}
+
 /** The events of a first burst share one new connection. */
-const readings = new WeakMap<object, Promise<NewConnection<Description>>>()
+const readings = new WeakMap<object, Promise<PoolReading>>()
+
+const ask = (names: string[]): Statement => ({ text: description, values: [`{${names.join()}}`] })
+
+/** Opens a connection as `pool` would, runs `statements` on it, and describes it. `own` is Hookledger's pool or URL. */
+export function readPool(
+  pool: Pool,
+  own: object | string | undefined,
+  statements?: readonly Statement[],
+): Promise<PoolReading> {
+  const [key, setup] = [statements ?? pool, setupOf(pool as object)]
+  const askFor = (sent: string): Statement =>
+    ask(customNamesIn(`${setup} ${setupOf(own)} ${sent} ${sent.replaceAll('"', '')}`))
+  const reading =
+    readings.get(key) ??
+    withoutScope(() => readNewConnection<Description>(pool, statements ?? [], askFor))
+      .then((connection) => ({ connection, setup }))
+      .finally(() => readings.delete(key))
+  readings.set(key, reading)
+  return reading
+}
 
 /** What is known about one pool. */
 export class JoinedPool {
@@ -91,28 +117,22 @@ export class JoinedPool {
     own: object | string | undefined,
     read: ReadCatalog,
     statements?: readonly Statement[],
+    early?: PoolReading,
   ): Promise<JoinedPool> {
-    const ask = (names: string[]): Statement => ({
-      text: description,
-      values: [`{${names.join()}}`],
-    })
-    const given = `${setupOf(pool as object)} ${setupOf(own)}`
-    const key = statements ?? pool
-    const reading =
-      readings.get(key) ??
-      withoutScope(() =>
-        readNewConnection<Description>(pool, statements ?? [], (sent) =>
-          ask(customNamesIn(`${given} ${sent} ${sent.replaceAll('"', '')}`)),
-        ).finally(() => readings.delete(key)),
+    const compare = async ({ connection }: PoolReading): Promise<JoinedPool | HookledgerError> => {
+      const theirs = connection.row
+      const [ours] = await read<Description>(
+        ask(Object.keys(JSON.parse(theirs?.settings ?? '{}') as object)),
       )
-    readings.set(key, reading)
-    const connection = await reading
-    const theirs = connection.row
-    const [ours] = await read<Description>(
-      ask(Object.keys(JSON.parse(theirs?.settings ?? '{}') as object)),
-    )
-    if (theirs && theirs.place === ours?.place) return new JoinedPool(theirs, ours, connection)
-    throw elsewhere(theirs, ours)
+      const isSamePlace = theirs && theirs.place === ours?.place
+      return isSamePlace ? new JoinedPool(theirs, ours, connection) : elsewhere(theirs, ours)
+    }
+    // Since an early reading, the app may have added a listener or a schema, or the server may have restarted.
+    const known = !statements && early?.setup === setupOf(pool as object) && (await compare(early))
+    if (known instanceof JoinedPool && !known.pathRefusal) return known
+    const joined = await compare(await readPool(pool, own, statements))
+    if (joined instanceof JoinedPool) return joined
+    throw joined
   }
 
   /** Compares the tables that statements have named, or with `all` every table. */

@@ -55,7 +55,7 @@ export async function checkOut<T>(
   ;(Object(result) as Partial<TransactionClient>).release?.()
   throw call.fail(
     unsupportedClient(
-      "this pool's own connect or query took no connection from it, so it cannot join the event: wrap the pools that it uses in joinable instead",
+      "this pool's own connect or query took no connection from it, so it cannot join the event, and its statement may have committed: wrap the pools that it uses in joinable instead",
     ),
   )
 }
@@ -64,6 +64,10 @@ export async function checkOut<T>(
 export function lendingFrom<T>(pools: readonly Pool[], take: Take, work: () => T): T {
   for (const pool of pools) if (!diverted.has(pool)) divert(pool as Pool & PoolInternals)
   return lending.run({ pools, take }, work)
+}
+
+export function isLending(pool: Pool): boolean {
+  return lending.getStore()?.pools.includes(pool) === true
 }
 
 /** pg-pool's `connect` either queues a request, or opens a connection for it. */

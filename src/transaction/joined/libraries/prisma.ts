@@ -6,7 +6,15 @@ import { unsupportedClient } from '../../../core/errors.ts'
 import { currentScope, inScope } from '../../../runtime/call-scope.ts'
 import type { Pool } from '../../../workflow/transaction-client.ts'
 import { clientKey } from '../../own-client/own-client.ts'
-import { isPool, joinPool, laterPool, originalKey, realPool, wrapCallback } from './pool.ts'
+import {
+  isPool,
+  joinPool,
+  laterPool,
+  originalKey,
+  realPool,
+  wrapCallback,
+  type LaterPool,
+} from './pool.ts'
 
 interface PrismaClient {
   readonly _engine?: { readonly name?: string }
@@ -37,7 +45,11 @@ export function runsOnPg({ _engine, _engineConfig }: Partial<PrismaClient>): boo
   )
 }
 
-export function joinPrisma({ _originalClient: client }: { _originalClient?: PrismaClient }): void {
+export function joinPrisma({
+  _originalClient: client,
+}: {
+  _originalClient?: PrismaClient
+}): LaterPool {
   if (
     typeof client?._transactionWithCallback !== 'function' ||
     typeof client._requestHandler?.request !== 'function' ||
@@ -46,7 +58,7 @@ export function joinPrisma({ _originalClient: client }: { _originalClient?: Pris
     throw unsupportedClient(unknownVersion)
   const adapter = client._engineConfig?.adapter
   if (typeof adapter?.connect !== 'function') throw unsupportedClient(unknownVersion)
-  joinAdapter(client, adapter)
+  const pool = joinAdapter(client, adapter)
   separateLoaders(client._requestHandler)
   const transaction = client._transactionWithCallback
   client._transactionWithCallback = function (input) {
@@ -56,20 +68,18 @@ export function joinPrisma({ _originalClient: client }: { _originalClient?: Pris
     const callback = wrapCallback(input.callback, (work) => inScope(scope.nested(), work))
     return transaction.call(this, { ...input, callback })
   }
-  Object.assign(client, { [originalKey]: client })
+  Object.assign(client, { [originalKey]: client, [clientKey]: pool })
+  return pool
 }
 
 /** Wraps the pool when Prisma connects, and refuses a function's queries if Prisma has connected before. */
-function joinAdapter(client: PrismaClient, adapter: Adapter): void {
+function joinAdapter(client: PrismaClient, adapter: Adapter): LaterPool {
   const handler = client._requestHandler
   const connect = adapter.connect.bind(adapter)
   const request = handler.request.bind(handler)
   let problem: string | null =
     'this Prisma client was connected before it became joinable: call joinable before its first query or $connect()'
   let pool: Pool | undefined
-  Object.assign(client, {
-    [clientKey]: laterPool(adapter.config?.max, () => client.$connect().then(() => pool)),
-  })
   adapter.connect = async () => {
     const connected = await connect()
     problem = isPool(connected.client) ? null : unknownVersion
@@ -83,6 +93,7 @@ function joinAdapter(client: PrismaClient, adapter: Adapter): void {
     if (call && problem !== null) throw call.fail(unsupportedClient(problem))
     return request(params)
   }
+  return laterPool(adapter.config?.max, () => client.$connect().then(() => pool))
 }
 
 /** A loader sends all requests of one tick in the context of the first, so each scope needs its own. */

@@ -4,7 +4,15 @@ import { currentScope, inScope, withoutScope, type CallScope } from '../../../ru
 import type { Pool, PoolClient } from '../../../workflow/transaction-client.ts'
 import { clientKey } from '../../own-client/own-client.ts'
 import { checkOut, lendingFrom } from './checkout.ts'
-import { awaited, isPool, laterPool, originalKey, wrapCallback, type Method } from './pool.ts'
+import {
+  awaited,
+  isPool,
+  laterPool,
+  originalKey,
+  wrapCallback,
+  type LaterPool,
+  type Method,
+} from './pool.ts'
 import { lend } from './real-connections.ts'
 
 /** Reads for a replica join too, because they must see the function's writes. */
@@ -34,7 +42,7 @@ interface QueryRunner {
 /** The function on whose `db` a connection runs. */
 const calls = new WeakMap<object, CallScope['call']>()
 
-export function joinTypeorm(dataSource: DataSource): void {
+export function joinTypeorm(dataSource: DataSource): LaterPool {
   const { driver, manager, options } = dataSource
   if (
     options?.type !== 'postgres' ||
@@ -78,12 +86,14 @@ export function joinTypeorm(dataSource: DataSource): void {
   }
   const initialize = dataSource.initialize.bind(dataSource)
   const createRunner = dataSource.createQueryRunner.bind(dataSource)
+  const pool = laterPool(options.extra?.max ?? options.poolSize, async () => driver.master)
   Object.assign(dataSource, {
     [originalKey]: dataSource,
-    [clientKey]: laterPool(options.extra?.max ?? options.poolSize, async () => driver.master),
+    [clientKey]: pool,
     initialize: () => withoutScope(initialize),
     createQueryRunner: (mode?: string) => deferAfterCommit(createRunner(mode), manager),
   })
+  return pool
 }
 
 /** Makes subscribers get `afterTransactionCommit` after the real commit, with a manager that still works then. */
