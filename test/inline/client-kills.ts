@@ -1,6 +1,7 @@
-/** Sends each event twice to a client of `own-clients.ts`, under kills, slow calls and a move up. */
+/** Sends each event twice to a client of `own-clients.ts`, behind PgBouncer, under kills, slow calls and a move up. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { expect } from 'vitest'
+import { expect, onTestFinished } from 'vitest'
+import { pooled } from '../infrastructure/support/pooled-url.ts'
 import { sized } from '../support/size.ts'
 import { post, signed } from './sender.ts'
 import { startServer } from './start-server.ts'
@@ -14,10 +15,12 @@ const phases = [
   [{ mode: 'engine', afterCommit: true }, ['engine']],
 ]
 
-/** `from` is a file beside the client's packages. */
+/** `from` is a file beside the client's packages. The name `pg` stands for a joinable pool. */
 export async function expectOnceUnderKills(scene, name, from) {
   const limits = { watchdogMs: 1000, firstRetryMs: 10 }
-  const usual = { database: scene.database.url, client: { name, from }, limits, slowEvery: 23 }
+  const { url: database, kill } = await pooled(scene.database.url, 20)
+  onTestFinished(kill)
+  const usual = { database, client: { name, from }, limits, slowEvery: 23 }
   const sent = []
   for (const [phase, [plan, successors]] of phases.entries()) {
     const victim = await startServer({ ...usual, ...plan, diesAt: perPhase / 5 })

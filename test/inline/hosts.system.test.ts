@@ -6,7 +6,7 @@ import { inlineTableSql, joinable } from 'hookledger/inline'
 import postgres from 'postgres'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { startEmbeddedPostgres } from '../../src/dev/postgres/start.ts'
-import { openPooler } from '../infrastructure/support/pooler.ts'
+import { pooled } from '../infrastructure/support/pooled-url.ts'
 import { oncePool } from '../support/once-pool.ts'
 import { createTestDatabase } from '../support/test-database.ts'
 import { describeTurns } from './key-turns.ts'
@@ -17,12 +17,9 @@ const scene = useScene(createTestDatabase)
 const limits = { requestTimeoutMs: 60_000, statementTimeoutMs: 60_000 }
 
 async function pooledUrl() {
-  const url = new URL(scene.database.url)
-  const login = `user=${url.username}${url.password && ` password=${url.password}`}`
-  const pooler = await openPooler(Number(url.port), 2, login)
+  const pooler = await pooled(scene.database.url, 2)
   onTestFinished(() => pooler.kill())
-  url.port = String(pooler.port)
-  return url.href
+  return pooler.url
 }
 
 describe('pg behind PgBouncer', () =>

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, it } from 'vitest'
 import { sized } from '../support/size.ts'
 import { expectOnceUnderKills } from './client-kills.ts'
-import { localClients } from './own-clients.ts'
+import { onBothVersions } from './own-clients.ts'
 import { useScene } from './scene.ts'
 import { post, signed } from './sender.ts'
 import { startServer } from './start-server.ts'
@@ -52,6 +52,6 @@ it('credits each event once while processes are killed, and the app moves up and
   expect((await scene.credits()).sort()).toEqual(sent.sort())
 })
 
-it.each(localClients)('credits each event once on %s as the client', (name) =>
+it.each([...onBothVersions, 'pg'])('credits each event once on %s as the client', (name) =>
   expectOnceUnderKills(scene, name, import.meta.url),
 )

@@ -10,13 +10,13 @@ function postgresOf(load, url, max) {
   return (postgres.default ?? postgres)(url, { max, onnotice() {} })
 }
 
-export const ownClients = {
+const onNewest = {
   'postgres.js'(load, url, wrap, max = 10) {
     const client = wrap(postgresOf(load, url, max))
     return {
       client,
       add,
-      rows: async (on, text, values) => [...(await on.unsafe(text, values))],
+      rows: async (on, text, values) => [...(await on.unsafe(text, values, { prepare: true }))],
       transaction: (work) => client.begin(work),
       serializable: (work) => client.begin('isolation level serializable', work),
       end: () => client.end({ timeout: 0 }),
@@ -54,5 +54,17 @@ export const ownClients = {
   },
 }
 
+const onVersion3 =
+  (name) =>
+  (load, ...rest) =>
+    onNewest[name]((id) => load(id === 'postgres' ? 'postgres-3' : id), ...rest)
+
+export const ownClients = {
+  ...onNewest,
+  'postgres.js 3': onVersion3('postgres.js'),
+  'Drizzle on postgres.js 3': onVersion3('Drizzle on postgres.js'),
+}
+
 /** Those whose packages the repository has. */
 export const localClients = ['postgres.js', 'Drizzle on postgres.js']
+export const onBothVersions = localClients.flatMap((name) => [name, `${name} 3`])

@@ -6,7 +6,7 @@ import { joinable } from 'hookledger/inline'
 import postgres4 from 'postgres'
 import postgres3 from 'postgres-3'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { openPooler } from '../infrastructure/support/pooler.ts'
+import { pooled } from '../infrastructure/support/pooled-url.ts'
 import { workOff } from '../support/probe.ts'
 import { useScene } from './scene.ts'
 import { signed } from './sender.ts'
@@ -14,11 +14,8 @@ import { signed } from './sender.ts'
 const scene = useScene()
 
 async function pooledOrm(postgres) {
-  const url = new URL(scene.database.url)
-  const login = `user=${url.username}${url.password && ` password=${url.password}`}`
-  const pooler = await openPooler(Number(url.port), 3, login)
-  url.port = String(pooler.port)
-  const client = postgres(url.href)
+  const pooler = await pooled(scene.database.url, 3)
+  const client = postgres(pooler.url)
   onTestFinished(() => client.end().then(() => pooler.kill()))
   return joinable(drizzle(client))
 }

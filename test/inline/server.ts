@@ -4,13 +4,19 @@ import { createRequire } from 'node:module'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { createInline, handle, joinable } from 'hookledger/inline'
 import { createNodeHandler } from 'hookledger/node'
+import pg from 'pg'
 import { ownClients } from './own-clients.ts'
-import { credit, pay } from './sender.ts'
+import { add, credit, pay } from './sender.ts'
 
 const { mode, database, diesAt, afterCommit, client, limits, slowEvery } = JSON.parse(
   process.argv[2],
 )
-const own = client && ownClients[client.name](createRequire(client.from), database, joinable)
+const onPg = () => ({
+  add,
+  client: joinable(new pg.Pool({ connectionString: database }).on('error', () => {})),
+})
+const own =
+  client && (ownClients[client.name] ?? onPg)(createRequire(client.from), database, joinable)
 const die = () => process.kill(process.pid, 'SIGKILL')
 let [starts, calls] = [0, 0]
 

@@ -3,13 +3,14 @@
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { joinable, outsideTransaction } from 'hookledger/inline'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { describeClient } from '../inline/client-cases.ts'
 import { expectOnceUnderKills } from '../inline/client-kills.ts'
 import { localClients } from '../inline/own-clients.ts'
 import { useScene } from '../inline/scene.ts'
 import { signed } from '../inline/sender.ts'
 import { createProject, pinned } from '../support/packed.ts'
+import { generatePrisma } from './generate-prisma.ts'
 import { ownClient } from './programs/clients.ts'
 import { describePrograms } from './programs/table.ts'
 import { versionOf } from './supported-versions.ts'
@@ -29,7 +30,8 @@ function useProject(packages) {
 
 function describeAll(name, installed) {
   const own = describeClient(scene, name, installed.load)
-  describe('ordinary programs', () => describePrograms([ownClient(name, installed.load)]))
+  describe('ordinary programs behind PgBouncer', () =>
+    describePrograms([ownClient(name, installed.load)], { isPooled: true }))
   it('credits once under kills', () => expectOnceUnderKills(scene, name, installed.from), 600_000)
   return own
 }
@@ -47,18 +49,7 @@ describe.each(['5.22.0', '6.19.0'])('Prisma %s', (version) => {
   )
   const installed = useProject([...packages, pinned('pg')])
   beforeAll(async () => {
-    const { project } = installed
-    project.write('no-engine', '')
-    await project.run(['node_modules/.bin/prisma', 'generate'], {
-      PRISMA_SCHEMA_ENGINE_BINARY: 'no-engine',
-      PRISMA_QUERY_ENGINE_LIBRARY: 'no-engine',
-    })
-    // Prisma expects a bundler to compile this file.
-    project.write(
-      'node_modules/.prisma/client/wasm-worker-loader.mjs',
-      `import { readFileSync } from 'node:fs'
-      export default { default: new WebAssembly.Module(readFileSync(new URL('query_engine_bg.wasm', import.meta.url))) }`,
-    )
+    await generatePrisma(installed.project)
     await scene.column('create table if not exists public.parts (id text)')
   })
   const own = describeAll('Prisma', installed)
@@ -79,6 +70,46 @@ describe.each(['5.22.0', '6.19.0'])('Prisma %s', (version) => {
     expect(await scene.credits()).toEqual([])
     await own.credit('a', client)
     expect(await scene.credits()).toEqual(['a'])
+  })
+
+  it('undoes a failed nested write and a duplicate, as outside a handler', async () => {
+    await scene.column('alter table credits add constraint once unique (id)')
+    onTestFinished(() => scene.column('alter table credits drop constraint once'))
+    const { credits } = own.client
+    const codes = []
+    const note = ({ code }) => codes.push(code)
+    const service = async () => {
+      await credits.create({ data: { id: 'half', parts: { connect: { id: 'none' } } } }).catch(note)
+      await credits.createMany({ data: [{ id: 'a' }, { id: 'b' }] })
+      await credits.create({ data: { id: 'a' } }).catch(note)
+      await credits.update({ where: { id: 'b' }, data: { id: 'a' } }).catch(note)
+      await credits.update({ where: { id: 'b' }, data: { id: 'c' } })
+    }
+    await service()
+    const ordinary = [codes.splice(0), await scene.credits()]
+    await scene.column('delete from credits')
+    await scene.inline(service, { client: own.client }).apply(signed())
+    expect([codes, await scene.credits()]).toEqual(ordinary)
+    expect([codes.length, ordinary[1]]).toEqual([3, ['a', 'c']])
+  })
+
+  it('acknowledges nothing if an extension swallows an SQL error', async () => {
+    const client = own.client.$extends({
+      query: { $queryRawUnsafe: ({ args, query }) => query(args).catch(() => []) },
+    })
+    const run = async () => {
+      await own.credit('a', client)
+      await client.$queryRawUnsafe('select 1 / 0')
+    }
+    await expect(scene.inline(run, { client }).apply(signed())).rejects.toThrow('rethrow it')
+    expect([await scene.credits(), await scene.ids()]).toEqual([[], []])
+  })
+
+  it('stays connected if a handler disconnects', async () => {
+    const client = own.client.$extends({})
+    const run = () => own.credit('a', client).finally(() => client.$disconnect())
+    await scene.inline(run, { client }).apply(signed())
+    expect(await client.credits.count()).toBe(1)
   })
 
   it("refuses an extension's method that uses the unwrapped client", async () => {

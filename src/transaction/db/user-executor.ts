@@ -190,10 +190,11 @@ export class UserSession {
           return await this.#tx.execute(statement)
         const reach = await this.#admit({ ...statement, text }, owner, mayWait)
         const isInTransaction = this.hasTransaction(owner)
-        isGuarded = owner !== 'db' && /^insert\b/i.test(text) && !isInTransaction
+        const isWrite = reach.writes.size > 0 || reach.isOpenEnded === true
+        isGuarded = owner !== 'db' && isWrite && !isInTransaction
         const sending = { session, changes, isInTransaction, reach }
         const result = await this.sessions.run(statement, sending, (each) =>
-          isGuarded ? this.#insert(each) : this.#tx.execute(each),
+          isGuarded ? this.#writeAlone(each) : this.#tx.execute(each),
         )
         isGuarded = false
         if (changes?.drops) this.#dropLater(changes.drops, owner)
@@ -309,7 +310,7 @@ export class UserSession {
   }
 
   /** Code that was written for a pool may catch a duplicate and continue. The savepoint costs no round trip. */
-  async #insert(statement: Statement): Promise<Result<object>> {
+  async #writeAlone(statement: Statement): Promise<Result<object>> {
     const savepoint = 'savepoint hookledger_insert'
     const release = { text: `release ${savepoint}` }
     try {

@@ -8,11 +8,13 @@ import {
   type OwnScope,
   type OwnStatement,
   type RawSql,
+  type Write,
 } from './own-client.ts'
 import { invalid } from '../../core/config-problem.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import { guardedClient } from '../../postgres/connection/guarded-client.ts'
 import type { Result, Statement } from '../../postgres/executor.ts'
+import { describeDatabaseError } from '../../postgres/sqlstate.ts'
 import { currentScope, inScope } from '../../runtime/call-scope.ts'
 import type {
   EndListener,
@@ -21,18 +23,16 @@ import type {
   TransactionOutcome,
 } from '../../workflow/transaction-client.ts'
 import { LocalSettings } from './client-settings.ts'
+import { endsTransaction, isWrite, isWriteWithoutRows } from './client-sql.ts'
 import { isUndone, ClientTurn, type ClientSavepoint } from './client-turn.ts'
 import { boundaryOf, refused } from '../db/nested-transactions.ts'
-import { codeOf, withoutLeadingComments } from '../db/user-sql.ts'
+import { withoutLeadingComments } from '../db/user-sql.ts'
 
 const ignore = (): void => {}
 
-/** These would separate the handler's writes from the event's id. */
-const transactionControl =
-  /^(?:begin|start|commit|end|abort|prepare\s+transaction|rollback(?!(?:\s+\w+)?\s+to\b))\b/i
-
 /** A statement timeout, a deadlock and a refused isolation level, which the app might not meet outside a handler. */
 const uncatchable = new Set(['57014', '40P01', '25001'])
+const [duplicate, aborted] = ['23505', '25P02']
 
 export class ClientCall {
   readonly name: string
@@ -56,6 +56,7 @@ export class ClientCall {
   /** An error that may have aborted the transaction. */
   #suspect: { readonly error: unknown } | undefined
   #lostStatement = false
+  #writes = 0
   /** The savepoint that stands for a BEGIN on `db`. */
   #ofDb: ClientSavepoint | undefined
 
@@ -69,7 +70,7 @@ export class ClientCall {
   /** Resolves only if the transaction may commit. */
   async run<T>(handler: () => Promise<T>): Promise<T> {
     const result = await inScope(this.#root, handler).catch((error: unknown) => {
-      throw this.#failure?.error ?? error
+      throw this.#failure?.error ?? this.#explained(error) ?? error
     })
     await Promise.all(this.#pending)
     await this.#root.end()
@@ -81,10 +82,10 @@ export class ClientCall {
       throw refused(
         'a nested transaction rolled back a statement that ran beside it, so use its tx for that statement',
       )
-    // The libraries report success when PostgreSQL answers COMMIT with a rollback.
+    // The commit would only report a rollback, without its cause.
     if (this.#suspect)
-      await this.own.execute(this.#tx, { text: 'select 1' }).catch(() => {
-        throw this.#suspect?.error
+      await this.own.execute(this.#tx, { text: 'select 1' }).catch((error: unknown) => {
+        throw this.#explained(error) ?? this.#suspect?.error
       })
     return result
   }
@@ -136,9 +137,9 @@ export class ClientCall {
   #scopeOf(home: ClientTurn): OwnScope {
     const { savepoint } = home
     return {
-      send: (work, rawSql) =>
+      send: (work, what) =>
         this.isOpen || savepoint
-          ? this.#send(home, () => savepoint, work, rawSql)
+          ? this.#send(home, () => savepoint, work, what, savepoint === undefined)
           : this.#late(() => work(this.own.original)),
       nest: (work, late, mode) =>
         this.isOpen || savepoint
@@ -164,12 +165,15 @@ export class ClientCall {
       for (let each = turn.savepoint; each; each = each.outer) each.hasOthers = true
   }
 
+  /** With `isShared`, the statement comes from the app's client itself, and would commit alone elsewhere. */
   #send<T>(
     home: ClientTurn,
     owner: () => ClientSavepoint | undefined,
     work: (tx: unknown) => PromiseLike<T>,
-    rawSql: RawSql = rawSqlOf(''),
+    what: RawSql | Write | undefined,
+    isShared = false,
   ): Promise<T> {
+    const rawSql = typeof what === 'object' ? what : rawSqlOf('')
     return this.#turnFor(home).take(async (turn) => {
       this.#enter(turn, owner())
       if (endsTransaction(rawSql.text))
@@ -178,8 +182,40 @@ export class ClientCall {
         )
       if (turn.savepoint)
         await turn.savepoint.settings.save(this.#sender(turn), rawSql, (error) => this.fail(error))
-      return this.#onConnection(turn, work)
+      if (typeof what !== 'string' && !isWrite(rawSql.text)) return this.#onConnection(turn, work)
+      this.#writes++
+      return isShared ? this.#writeAlone(turn, work, what) : this.#onConnection(turn, work)
     })
+  }
+
+  /** As on pg, the app may catch a duplicate, or any error of a nested write, and continue without that write. */
+  async #writeAlone<T>(
+    turn: ClientTurn,
+    work: (tx: unknown) => PromiseLike<T>,
+    what: RawSql | Write | undefined,
+  ): Promise<T> {
+    // An extension of Prisma can start another write inside this one.
+    const [name, writes] = [`hookledger_${turn.depth}`, this.#writes]
+    await this.#controlAhead(turn, `savepoint ${name}`)
+    const result = await this.#onConnection(turn, work).catch(async (error: unknown) => {
+      if (what !== 'nested' && this.own.sqlstateOf(error) !== duplicate) throw error
+      await turn.end()
+      this.#lostStatement ||= this.#writes !== writes
+      await this.#control(turn, `rollback to ${name}`)
+      this.#suspect = undefined
+      await this.#controlAhead(turn, `release ${name}`)
+      throw error
+    })
+    await turn.end()
+    await this.#controlAhead(turn, `release ${name}`)
+    return result
+  }
+
+  /** If the client can, the statement shares the round trip of the next one, which fails if this one does. */
+  #controlAhead(turn: ClientTurn, text: string): Promise<unknown> | void {
+    if (!this.own.pipelines) return this.#control(turn, text)
+    this.#requireOpen()
+    this.own.execute(this.#tx, { text, repeated: true }).catch(ignore)
   }
 
   async #onConnection<T>(turn: ClientTurn, work: (tx: unknown) => PromiseLike<T>): Promise<T> {
@@ -191,13 +227,34 @@ export class ClientCall {
       return await running
     } catch (error) {
       const state = this.own.sqlstateOf(error) ?? ''
+      if (state === '25001' && /isolation level/i.test(String(error)))
+        throw this.fail(refused('remove the isolation level and lock the rows instead'))
       if (uncatchable.has(state)) this.fail(error)
-      if (state !== '25P02' || !this.#suspect) this.#suspect = { error }
+      if (state !== aborted || !this.#suspect) this.#suspect = { error }
       throw error
     } finally {
       turn.isSending = false
       this.#inFlight.delete(running)
     }
+  }
+
+  /** If an error only says that the transaction is aborted, returns one with the cause and the remedy. */
+  #explained(error: unknown): unknown {
+    // Drizzle wraps the driver's error.
+    const errors = [error, (error as Error | undefined)?.cause]
+    if (!this.#suspect || !errors.some((each) => this.own.sqlstateOf(each) === aborted))
+      return undefined
+    const cause = this.#suspect.error
+    // The last line of Prisma's message has the reason.
+    const reason = String((cause as Error | undefined)?.message)
+      .trim()
+      .split('\n')
+      .at(-1)
+    const described = Object.assign(new Error(reason), { code: this.own.sqlstateOf(cause) })
+    return new Error(
+      `${this.name} caught an SQL error that has aborted the event's transaction: rethrow it, or run that statement in a transaction of its own (${describeDatabaseError(described)})`,
+      { cause },
+    )
   }
 
   #control(turn: ClientTurn, text: string): Promise<Result<object>> {
@@ -281,19 +338,4 @@ export class ClientCall {
       `the transaction of ${this.name} has ended or timed out: await every query there, and move slow calls to gather`,
     )
   }
-}
-
-/** Postgres.js can send several statements in one string. The prefix makes a DO block's body count as a string. */
-function endsTransaction(text: string): boolean {
-  const first = withoutLeadingComments(text)
-  const statements = first.includes(';') ? codeOf(`select;${first}`).split(';') : [first]
-  return statements.some((each) => transactionControl.test(each.trimStart()))
-}
-
-function isWriteWithoutRows(text: string): boolean {
-  if (/^explain\b/i.test(text)) return false
-  let code = codeOf(text).replace(/"[^"]*"/g, ' ')
-  for (let last; last !== code;) code = (last = code).replace(/\([^()]*\)/g, ' ')
-  const [verb = 'select'] = /\b(?:select|insert|update|delete|merge)\b/i.exec(code) ?? []
-  return verb.toLowerCase() !== 'select' && !/\breturning\b/i.test(code)
 }

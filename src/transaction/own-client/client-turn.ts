@@ -37,6 +37,10 @@ export class ClientTurn implements ScopeWithClient {
     return this.#hasEnded && this.parent ? this.parent.live : this
   }
 
+  get depth(): number {
+    return this.parent ? this.parent.depth + 1 : 0
+  }
+
   isWithin(other: ClientTurn): boolean {
     return this === other || this.parent?.isWithin(other) === true
   }

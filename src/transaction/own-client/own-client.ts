@@ -46,10 +46,13 @@ export function rawSqlOf(text: string, values?: unknown): RawSql {
   return { text, values: () => inspect(values, whole) }
 }
 
+/** An ORM's operation that writes. A `nested` one has several writes, which the ORM runs as one transaction. */
+export type Write = 'plain' | 'nested'
+
 /** The event's transaction, or a savepoint in it, as a library's wrapper uses it. */
 export interface OwnScope<Tx = unknown> {
   /** Runs one operation in its turn. After the commit, `work` gets the original client. */
-  send<T>(work: (tx: Tx) => PromiseLike<T>, rawSql?: RawSql): Promise<T>
+  send<T>(work: (tx: Tx) => PromiseLike<T>, what?: RawSql | Write): Promise<T>
   /** Runs `work` under a savepoint. After the commit, `late` runs in its place. */
   nest<T>(work: (inner: OwnScope<Tx>) => unknown, late: () => Promise<T>, mode?: string): Promise<T>
   /** Fails the event even if the function catches the error, which it returns. */

@@ -7,8 +7,10 @@ import { globalParsers } from '../../postgres/connection/app-parsers.ts'
 import { resultParsers } from '../../postgres/connection/result-parsers.ts'
 import type { Result, Statement } from '../../postgres/executor.ts'
 import { sqlstateOf } from '../../postgres/sqlstate.ts'
+import { currentScope, withoutScope } from '../../runtime/call-scope.ts'
 import type { Method } from '../joined/libraries/pool.ts'
 import { clientKey, ownScope, rawSqlOf, type OwnClient, type OwnScope } from './own-client.ts'
+import { originalWriteCheck } from './original-writes.ts'
 import { textOf } from './pg-values.ts'
 
 interface Sql {
@@ -23,7 +25,8 @@ interface Sql {
 }
 
 interface Query extends Promise<RawRows> {
-  handler: (query: Query) => void
+  handler: ((query: Query) => void) & { readonly isRouted?: true }
+  readonly options: { prepare?: boolean }
   executed: boolean
   catch: Promise<RawRows>['catch']
   watch: unknown
@@ -31,6 +34,11 @@ interface Query extends Promise<RawRows> {
   readonly args: readonly unknown[]
   readonly cursorRows?: number
   readonly streaming?: boolean
+  /** The queries of `sql.batch`. */
+  readonly parts?: readonly Query[]
+  /** Starts it, when it is first awaited. */
+  handle(): unknown
+  resolve(result: unknown): void
   reject(error: unknown): void
   raw(): Query
   /** Since version 4. */
@@ -40,6 +48,7 @@ interface Query extends Promise<RawRows> {
 interface RawRows extends Array<(Buffer | null)[]> {
   readonly command: string
   readonly count: number | null
+  readonly state?: { readonly pid?: number }
   readonly columns: readonly { readonly name: string; readonly type: number }[] | null
 }
 
@@ -54,6 +63,7 @@ export function joinPostgresJs(sql: Sql): Sql {
     throw unsupportedClient(
       'joinable does not support this version of postgres.js: update hookledger',
     )
+  watchOriginal(sql)
   const own: OwnClient<Sql> = {
     original: sql,
     poolSize: Number(sql.options.max),
@@ -66,6 +76,34 @@ export function joinPostgresJs(sql: Sql): Sql {
   return wrap(sql, () => ownScope(sql), { [clientKey]: own })
 }
 
+const checkKey = Symbol.for('hookledger.original-writes')
+
+/** All clients of one copy of the driver share the class of their queries. */
+function watchOriginal(sql: Sql): void {
+  const check = originalWriteCheck(async <R>(statement: Statement) => {
+    const { rows } = await withoutScope(() => execute(sql, sql, statement))
+    return rows as R[]
+  })
+  const queries = Reflect.getPrototypeOf(sql.unsafe('')) as Pick<Query, 'handle'> & {
+    [checkKey]?: typeof check
+  }
+  const [handle, isWatched] = [Reflect.get(queries, 'handle'), checkKey in queries]
+  queries[checkKey] = check
+  if (isWatched) return
+  queries.handle = function (this: Query) {
+    const caller = this.executed || this.handler.isRouted ? undefined : currentScope()?.call.name
+    if (caller !== undefined) {
+      // `sql.file` has no text until it runs.
+      const resolve = this.resolve.bind(this)
+      this.resolve = (result) => {
+        resolve(result)
+        queries[checkKey]?.(caller, sqlOf(this, []).replaceAll('%', ' value '))
+      }
+    }
+    return handle.call(this)
+  }
+}
+
 /** `scopeOf` gives the transaction for a query, or undefined for the pool. */
 function wrap(
   sql: Sql,
@@ -75,7 +113,7 @@ function wrap(
   const call = (name: string, args: unknown[]): unknown =>
     (Reflect.get(sql, name) as Method)(...args)
   for (const name of ['unsafe', 'batch'].filter((each) => each in sql))
-    members[name] = (...args: unknown[]) => route(call(name, args), scopeOf)
+    members[name] = (...args: unknown[]) => route(sql, call(name, args), scopeOf)
   for (const name of ['reserve', 'file', 'largeObject'])
     members[name] = (...args: unknown[]) => {
       const scope = scopeOf()
@@ -90,7 +128,7 @@ function wrap(
     return nest(sql, scope, args.at(-1) as Method, args.length > 1 ? String(args[0]) : '')
   }
   const joined = new Proxy(sql, {
-    apply: (_, __, args: unknown[]) => route(sql(...args), scopeOf),
+    apply: (_, __, args: unknown[]) => route(sql, sql(...args), scopeOf),
     get: (_, key) =>
       (Object.hasOwn(members, key) ? members[key] : Reflect.get(sql, key)) as unknown,
   })
@@ -112,7 +150,7 @@ function nest(sql: Sql, scope: OwnScope<Sql>, work: Method, mode = ''): Promise<
 }
 
 /** Identifiers and other helpers are returned as they are. */
-function route(built: unknown, scopeOf: () => OwnScope<Sql> | undefined): unknown {
+function route(sql: Sql, built: unknown, scopeOf: () => OwnScope<Sql> | undefined): unknown {
   if (!(built instanceof Promise)) return built
   const [{ handler }, builtIn] = [built as Query, scopeOf()]
   const routing = (query: Query): void => {
@@ -122,12 +160,12 @@ function route(built: unknown, scopeOf: () => OwnScope<Sql> | undefined): unknow
       return query.reject(scope.fail(refusal('a cursor or stream')))
     const values: unknown[] = []
     const rawSql = rawSqlOf(sqlOf(query, values), values)
-    const sending = scope.send((tx) => sendOn(tx, query), rawSql)
+    const sending = scope.send((tx) => sendOn(sql, tx, query), rawSql)
     // The scope knows of a failure, so a query that nobody awaits fails its event, and not the process.
     resultOf(query).catch(() => {})
     sending.catch((error: unknown) => query.reject(error))
   }
-  return Object.assign(built, { handler: Object.assign(routing, handler) })
+  return Object.assign(built, { handler: Object.assign(routing, handler, { isRouted: true }) })
 }
 
 /** The text of a query with its fragments. All else is added to `values`, and `%` stands for it. */
@@ -140,7 +178,8 @@ function sqlOf(part: unknown, values: unknown[]): string {
     values.push(typeof value === 'string' ? value.replaceAll('"', '') : part)
     return '%'
   }
-  const { strings, args } = part as Query
+  const { strings, args, parts } = part as Query
+  if (parts) return parts.map((each) => sqlOf(each, values)).join('\n;')
   if (strings.length <= 1) values.push(args)
   return strings.map((text, n) => (n > 0 ? sqlOf(args[n - 1], values) : '') + text).join('')
 }
@@ -156,8 +195,23 @@ const resultOf = (query: Query): Promise<RawRows> =>
 
 const ignore = (): void => {}
 
+/** By client, whether it reaches PostgreSQL without a pooler. */
+const isDirect = new WeakMap<Sql, boolean>()
+
+/** A pooler announces a process id of its own. The query shares the round trip of the transaction's first statement. */
+function recognizePooler(sql: Sql, tx: Sql): void {
+  isDirect.set(sql, false)
+  sendOn(sql, tx, sql.unsafe('select pg_backend_pid()').raw()).then(
+    ({ 0: row, state }) => isDirect.set(sql, String(row?.[0]) === String(state?.pid)),
+    () => isDirect.delete(sql),
+  )
+}
+
 /** Through `catch` or `watch`, `begin` would remember even an error that a savepoint has undone. */
-function sendOn(tx: Sql, query: Query): Promise<RawRows> {
+function sendOn(sql: Sql, tx: Sql, query: Query): Promise<RawRows> {
+  // The driver repeats a prepared statement that a pooler's connection lacks, but a transaction is aborted by then.
+  if (!isDirect.get(sql))
+    for (const { options } of [query, ...(query.parts ?? [])]) options.prepare = false
   const { catch: usualCatch, watch } = query
   query.executed = true
   query.catch = query.watch = ignore as never
@@ -175,6 +229,7 @@ async function transaction<T>(sql: Sql, mode: string, work: (tx: Sql) => Promise
   let committing: Promise<T> | undefined
   const stayIfEnded = (): unknown => work === never && never()
   const run = async (tx: Sql): Promise<void> => {
+    if (!isDirect.has(sql)) recognizePooler(sql, tx)
     const result = await work(tx)
       .catch(async (error: unknown) => {
         // A query can fail a moment before its socket closes.
@@ -202,7 +257,7 @@ async function transaction<T>(sql: Sql, mode: string, work: (tx: Sql) => Promise
  * aborted the transaction by then, but `begin` resolves. So this commits first, and leaves it an empty transaction.
  */
 async function commit(sql: Sql, tx: Sql): Promise<void> {
-  const { command } = await sendOn(tx, sql.unsafe('commit and chain', [], { prepare: false }))
+  const { command } = await sendOn(sql, tx, sql.unsafe('commit and chain'))
   if (command !== 'COMMIT') throw new Error('PostgreSQL rolled the transaction back at its commit')
 }
 
@@ -213,12 +268,11 @@ const unknownOid = 705
 
 /** Bypasses the client's serializers, parsers and renaming, which Drizzle and apps replace. */
 async function execute(sql: Sql, tx: Sql, statement: Statement): Promise<Result<object>> {
-  const { text, values = [], extended, rowMode } = statement
+  const { text, values = [], extended, repeated = false, rowMode } = statement
   const bound = values.map((value) => sql.typed(textOf(value), unknownOid))
-  // Behind a transaction pooler, a prepared statement may be missing, which would abort the transaction.
-  const query = sql.unsafe(text, bound, { prepare: false, simple: false }).raw()
+  const query = sql.unsafe(text, bound, { prepare: repeated, simple: false }).raw()
   const restore = query.transform?.(false) ? undefined : sql.options.transform.column.to
-  const result = await sendOn(tx, query)
+  const result = await sendOn(sql, tx, query)
   const types = (statement.types ?? (extended ? globalParsers : resultParsers)) as {
     getTypeParser(oid: number, format: 'text'): (text: string) => unknown
   }

@@ -13,6 +13,7 @@ import {
   type OwnClient,
   type OwnScope,
   type OwnStatement,
+  type Write,
 } from './own-client.ts'
 
 interface Prisma {
@@ -52,16 +53,55 @@ export function wrapPrisma(client: Prisma): Prisma {
       return poolSizeOf(client)
     },
     transaction: (work, { waitMs, timeoutMs, isReadCommitted }) =>
-      client.$transaction(work, {
+      commitChecked(client, work, {
         maxWait: waitMs,
         timeout: timeoutMs,
         ...(isReadCommitted && { isolationLevel: 'ReadCommitted' }),
       }),
     execute: (tx, statement) => execute(withoutExtensions(client, tx), statement),
-    sqlstateOf: (error) => /\bcode: [`"]([0-9A-Z]{5})[`"]/i.exec(String(error))?.[1],
+    sqlstateOf,
   }
   const $extends = (...args: unknown[]): Prisma => wrapPrisma(call(client, '$extends', args))
   return wrap(client, () => ownScope(client), { [clientKey]: own, $extends })
+}
+
+/**
+ * Prisma resolves when PostgreSQL answers COMMIT with a rollback, as it does after an extension has swallowed an
+ * error. So this commits first, and leaves Prisma an empty transaction. A raw statement does not return the answer's
+ * tag, but after a statement that has succeeded, a COMMIT either commits or fails.
+ */
+async function commitChecked<T>(
+  client: Prisma,
+  work: (tx: Prisma) => Promise<T>,
+  options: object,
+): Promise<T> {
+  let committed: { result: T } | undefined
+  const run = async (tx: Prisma): Promise<T> => {
+    const [result, plain] = [await work(tx), withoutExtensions(client, tx)]
+    await plain.$executeRawUnsafe('select').catch((cause: unknown) => {
+      if (sqlstateOf(cause) !== '25P02') throw cause
+      throw new Error(
+        "an extension or middleware of Prisma caught an SQL error that has aborted the event's transaction: rethrow it there, and catch it in your service",
+        { cause },
+      )
+    })
+    await plain.$executeRawUnsafe('commit and chain')
+    committed = { result }
+    return result
+  }
+  return client.$transaction(run, options).catch((error: unknown) => {
+    if (committed === undefined) throw error
+    return committed.result
+  })
+}
+
+/** For these errors of a model's operation, Prisma gives only a code of its own. */
+const sqlstates: Record<string, string> = { P2002: '23505', P2003: '23503', P2034: '40P01' }
+
+function sqlstateOf(error: unknown): string | undefined {
+  const { code = '', cause } = Object(error) as { code?: string; cause?: { originalCode?: string } }
+  const quoted = /\bcode: [`"]([0-9A-Z]{5})[`"]/i.exec(String(error))?.[1]
+  return sqlstates[code] ?? cause?.originalCode ?? quoted
 }
 
 const parentOf = (client: Prisma): Prisma | undefined => (client.$on ? undefined : client.$parent)
@@ -118,9 +158,9 @@ function call<T>(on: unknown, name: string, args: unknown[]): T {
 
 /** The methods of an extension or subclass get the wrapper as `this`, so their queries join too. */
 function wrap(client: Prisma, scopeOf: ScopeOf, members: Record<string | symbol, unknown>): Prisma {
-  const run = (operation: Operation, rawSql?: RawSql): unknown => {
+  const run = (operation: Operation, describe: () => RawSql | Write | undefined): unknown => {
     const scope = scopeOf()
-    return scope ? lazy(scope, operation, rawSql) : operation(client)
+    return scope ? lazy(scope, operation, describe()) : operation(client)
   }
   members['$transaction'] = (work: Method | object[], options?: { isolationLevel?: string }) =>
     transaction(client, scopeOf(), work, options)
@@ -130,7 +170,11 @@ function wrap(client: Prisma, scopeOf: ScopeOf, members: Record<string | symbol,
         const value: unknown = Reflect.get(delegate, key)
         if (key === '$parent') return wrapPrisma(value as Prisma)
         if (typeof key !== 'string' || !value || !operations.test(key)) return value
-        return (...args: unknown[]) => run((on) => call(Reflect.get(on, model), key, args))
+        return (...args: unknown[]) =>
+          run(
+            (on) => call(Reflect.get(on, model), key, args),
+            () => writeOf(key, args[0]),
+          )
       },
     })
   return new Proxy(client, {
@@ -141,7 +185,11 @@ function wrap(client: Prisma, scopeOf: ScopeOf, members: Record<string | symbol,
       if (key === '$parent') return wrapPrisma(value as Prisma)
       if (lifecycle.test(key)) return (value as Method).bind(client)
       if (rawOperations.test(key))
-        return (...args: unknown[]) => run((on) => call(on, key, args), sqlOf(args))
+        return (...args: unknown[]) =>
+          run(
+            (on) => call(on, key, args),
+            () => sqlOf(args),
+          )
       const isModel = typeof Reflect.get(Object(value), 'findMany') === 'function'
       return isModel ? (members[key] = modelOf(key, value)) : value
     },
@@ -154,11 +202,26 @@ function sqlOf(args: unknown[]): RawSql {
   return rawSqlOf(Array.isArray(sql) ? sql.join('?') : String(sql), args)
 }
 
+const onRelation = /^(?:(?:create|update|delete)(?:Many)?|(?:dis)?connect|connectOrCreate|upsert)$/
+
+function writeOf(operation: string, args: unknown): Write | undefined {
+  if (!/^(?:create|update|upsert|delete)/.test(operation)) return undefined
+  const { data, create, update } = Object(args) as Record<string, object | undefined>
+  const isNested = (field: unknown): boolean =>
+    typeof field === 'object' &&
+    !ArrayBuffer.isView(field) &&
+    Object.entries(field ?? {}).some(
+      ([key, value]) => onRelation.test(key) || (key === 'set' && Array.isArray(value)),
+    )
+  const fields = [data, create, update].flatMap((each) => Object.values(each ?? {}) as unknown[])
+  return fields.some(isNested) ? 'nested' : 'plain'
+}
+
 /** Like Prisma's own promise, it starts when it is awaited, and any other method follows a relation. */
-function lazy(scope: OwnScope<Prisma>, operation: Operation, rawSql?: RawSql): object {
+function lazy(scope: OwnScope<Prisma>, operation: Operation, what?: RawSql | Write): object {
   let started: Promise<unknown> | undefined
   const start = (on: Pick<OwnScope<Prisma>, 'send'>): Promise<unknown> =>
-    (started ??= on.send(operation, rawSql))
+    (started ??= on.send(operation, what))
   const query = new Proxy(
     {},
     {
@@ -167,7 +230,7 @@ function lazy(scope: OwnScope<Prisma>, operation: Operation, rawSql?: RawSql): o
         return (...args: unknown[]) =>
           key in Promise.prototype
             ? call(start(scope), key, args)
-            : lazy(scope, (on) => call(operation(on), key, args))
+            : lazy(scope, (on) => call(operation(on), key, args), what)
       },
     },
   )

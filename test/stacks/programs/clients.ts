@@ -1,17 +1,17 @@
 /**
  * The database clients that every program runs on. `open(url, wrap)` returns `query`, which resolves with rows,
- * `transaction`, whose callback gets such a `query`, and `end`. `wrap` is `joinable`, except by hand.
+ * `transaction`, whose callback gets such a `query`, `serializable` and `end`. `wrap` is `joinable`, except by hand.
  */
 import { createRequire } from 'node:module'
 import pg from 'pg'
-import { localClients, ownClients } from '../../inline/own-clients.ts'
+import { onBothVersions, ownClients } from '../../inline/own-clients.ts'
 
 export const rowsOn = (client) => async (text, values) => (await client.query(text, values)).rows
 
-export async function transaction(pool, work) {
+export async function transaction(pool, work, begin = 'begin') {
   const client = await pool.connect()
   try {
-    await client.query('begin')
+    await client.query(begin)
     const result = await work(client)
     await client.query('commit')
     return result
@@ -38,7 +38,7 @@ export const ownClient = (name, load) => ({
 })
 
 export const clients = [
-  ...localClients.map((name) => ownClient(name, createRequire(import.meta.url))),
+  ...onBothVersions.map((name) => ownClient(name, createRequire(import.meta.url))),
   {
     name: 'pg',
     open(url, wrap) {
@@ -46,6 +46,7 @@ export const clients = [
       return {
         query: rowsOn(pool),
         transaction: (work) => transaction(pool, (client) => work(rowsOn(client))),
+        serializable: (work) => transaction(pool, work, 'begin isolation level serializable'),
         end: () => pool.end(),
       }
     },

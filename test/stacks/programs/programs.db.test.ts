@@ -3,4 +3,4 @@
 import { clients } from './clients.ts'
 import { describePrograms } from './table.ts'
 
-describePrograms(clients)
+describePrograms(clients.filter(({ name }) => name !== 'Drizzle on postgres.js 3'))

@@ -17,6 +17,8 @@ export const schemaSql = `
   create table wallet (credits int);
   create table balances (amount int, created_at timestamptz default now());
   create table once (id int primary key);
+  create function claim(who int) returns void language sql as $$
+    insert into notes values ('claimed'); insert into once values (who) $$;
   create schema clinic; create table clinic.notes (body text);
   create function pay(who int) returns void language plpgsql as $$ begin
     create temp table if not exists due (id int) on commit drop; insert into due values (who);
@@ -48,10 +50,7 @@ const asTenant = (app, n, work) =>
     await work(tx)
   })
 
-/**
- * With `inTurn`, a program is right only if its events take turns. With `refusal`, Hookledger must refuse it.
- * `abortsAfterFirst` marks a documented refusal of the option `client`.
- */
+/** With `inTurn`, a program is right only if its events take turns. With `refusal`, Hookledger must refuse it. */
 const parts = [
   {
     name: 'reads outside and writes on db',
@@ -141,10 +140,30 @@ const parts = [
   },
   {
     name: 'catches a duplicate',
-    abortsAfterFirst: true,
     inTurn: true,
     run: ({ app }) =>
       app.query('insert into once values (1)').catch(() => app.query(note, ['again'])),
+  },
+  {
+    name: 'catches the duplicates of an update and a function',
+    inTurn: true,
+    async run({ app, n }) {
+      await app
+        .query('update users set id = 0 where id = 1')
+        .catch(() => app.query(note, ['taken']))
+      await app.query('select claim($1::int)::text', [n % 2]).catch(() => app.query(note, ['lost']))
+    },
+  },
+  {
+    name: 'catches duplicates in parallel and beside a transaction',
+    run: ({ app, n }) =>
+      app.transaction(async (tx) => {
+        await tx(note, ['before'])
+        await Promise.allSettled(
+          [0, 1].map((id) => app.query('insert into users values ($1)', [id])),
+        )
+        await tx(note, [`after ${n}`])
+      }),
   },
   {
     name: 'calls a function that catches errors',
@@ -153,6 +172,17 @@ const parts = [
 ]
 
 const refused = [
+  {
+    name: 'catches another SQL error',
+    refusal: /null value|23502/,
+    run: ({ app }) =>
+      app.query('insert into once values (null)').catch(() => app.query(note, ['invalid'])),
+  },
+  {
+    name: 'asks for another isolation level',
+    refusal: /remove the isolation level and lock the rows/,
+    run: ({ app }) => app.serializable(async () => {}).then(() => app.query(note, ['serial'])),
+  },
   {
     name: 'rolls back around a write of the shared client',
     refusal: /ran beside it/,
@@ -174,7 +204,6 @@ function combination(seed) {
   return {
     name: `seed ${seed}: ${chosen.map(({ name }) => name).join(', ')}`,
     inTurn: chosen.some(({ inTurn }) => inTurn),
-    abortsAfterFirst: chosen.some(({ abortsAfterFirst }) => abortsAfterFirst),
     async run(input) {
       for (const { run } of chosen) await run(input)
     },

@@ -2,12 +2,13 @@
 import { joinable } from 'hookledger'
 import { inlineTableSql } from 'hookledger/inline'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { pooled } from '../../infrastructure/support/pooled-url.ts'
 import { createHookledgerDatabase } from '../../support/hookledger-database.ts'
 import { rowsOn } from './clients.ts'
 import { byHand, places, placesSql } from './places.ts'
 import { compared, programs, resetSql, schemaSql } from './programs.ts'
 
-let database, pool, outside
+let database, pool, outside, pooler
 
 const contents = Object.entries(compared).map(
   ([table, list]) =>
@@ -21,16 +22,20 @@ async function play(place, program, app) {
   return { errors, rows: await outside(`select ${contents.join()}`) }
 }
 
-export function describePrograms(clients) {
+export function describePrograms(clients, { isPooled = false } = {}) {
   beforeAll(async () => {
     database = await createHookledgerDatabase()
     pool = database.pool().setMaxListeners(0)
     outside = rowsOn(database.pool())
+    pooler = isPooled ? await pooled(database.url, 4) : undefined
     await pool.query(
       ['set local search_path = public', schemaSql, placesSql, inlineTableSql].join(';'),
     )
   })
-  afterAll(() => database.drop())
+  afterAll(async () => {
+    await pooler?.kill()
+    await database.drop()
+  })
 
   describe.each(clients)('$name', describeOn)
 }
@@ -39,7 +44,7 @@ function describeOn({ open }) {
   let ordinary, joined
   beforeAll(async () => {
     ordinary = await open(database.url, (same) => same)
-    joined = await open(database.url, joinable)
+    joined = await open(pooler?.url ?? database.url, joinable)
   })
   afterAll(() => Promise.all([ordinary.end(), joined.end()]))
 
@@ -53,21 +58,10 @@ function describeOn({ open }) {
     expect(right).not.toEqual(untouched)
     const refusedWith = (error) => ({ ...untouched, errors: [expect.stringMatching(error)] })
     for (const [name, place] of Object.entries(places)) {
-      const done = []
-      const run = (input) => program.run(input).then(() => done.push(input.n))
-      const actual = await play(place, { ...program, run }, joined)
+      const actual = await play(place, program, joined)
       let expected = program.refusal ? refusedWith(program.refusal) : right
-      if (joined.client && name === 'fulfill') {
-        if (usesApp) expected = refusedWith(/in a hook, use db/)
-      } else if (joined.client && program.abortsAfterFirst) {
-        expected = await play(
-          (on, each) => byHand(on, (db, n) => done.includes(n) && each(db, n)),
-          program,
-          ordinary,
-        )
-        expected.errors = [expect.stringMatching(/23505|25P02|duplicate|aborted|Failed query/)]
-        expect(done).toHaveLength(1)
-      }
+      if (joined.client && name === 'fulfill' && usesApp)
+        expected = refusedWith(/in a hook, use db/)
       expect.soft(actual, name).toEqual(expected)
     }
   })
