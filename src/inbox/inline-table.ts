@@ -97,6 +97,25 @@ export function releaseId(table: string, event: InboxEvent): Statement {
   return { text: `delete from ${table} where (${key}) = ($1, $2, $3, $4)`, values: keyOf(event) }
 }
 
+/** Returns a row if a handler has committed since the event was stored. An older id is that of an inline delivery. */
+export function findNewerId(table: string, event: InboxEvent): Statement {
+  return {
+    text: `select from ${table} where (${key}) = ($1, $2, $3, $4) and received_at >= $5::timestamptz`,
+    values: [...keyOf(event), event.receivedAt.toISOString()],
+  }
+}
+
+/** Hides the id of a stored event that its handler has declined from `findNewerId`. It needs no right to update. */
+export function backdateId(table: string, event: InboxEvent): Statement {
+  const { text, values = [] } = releaseId(table, event)
+  return {
+    text: `with gone as (${text} returning ${key}, event_type)
+      insert into ${table} (${key}, event_type, received_at)
+      select *, $5::text::timestamptz - interval '1 second' from gone`,
+    values: [...values, event.receivedAt.toISOString()],
+  }
+}
+
 /** The `event_type` of an id that only keeps inline handlers from running. */
 export const reserved = 'hookledger.reserved'
 

@@ -122,7 +122,12 @@ function failures(scene, own, play) {
   const caught = (text) => () => own.rows(own.client, text).catch(ignore)
   it.each([
     ['throws', fail, 'planned'],
-    ['catches an SQL error', caught('select 1 / 0'), /22012|division/],
+    ['catches an SQL error', caught('select 1 / 0'), /transaction of its own.*22012/],
+    [
+      'continues after an SQL error',
+      () => caught('insert into credits values (null)')().then(() => own.credit('b')),
+      /transaction of its own.*23502/,
+    ],
     [
       'loses its connection during a statement',
       caught('select pg_terminate_backend(pg_backend_pid())'),
@@ -142,7 +147,7 @@ function failures(scene, own, play) {
     [
       'asks for another isolation level',
       () => own.serializable(async () => {}).catch(ignore),
-      /isolation/i,
+      'remove the isolation level and lock the rows',
     ],
     [
       'loses a write beside a transaction',
@@ -244,7 +249,24 @@ function settings(scene, own) {
   })
 }
 
+const endClaim = `select pg_terminate_backend(pid) from pg_locks
+  where relation = 'hookledger.inbox_ready'::regclass and mode = 'RowShareLock'
+    and database = (select oid from pg_database where datname = current_database())`
+
 function oneMode(scene, own) {
+  it.each([
+    ['refuses', `raise exception 'planned'`],
+    ['loses its connection in', 'perform pg_terminate_backend(pg_backend_pid()), pg_sleep(60)'],
+  ])('answers 503 if the server %s the commit', async (_, action) => {
+    await scene.pool
+      .query(`create function public.at_commit() returns trigger language plpgsql as $$
+        begin ${action}; end $$;
+      create constraint trigger later after insert on credits initially deferred for each row execute function at_commit()`)
+    onTestFinished(() => scene.pool.query('drop function at_commit cascade'))
+    const app = scene.inline(() => own.credit('a'), { client: own.client })
+    expect([(await app.ingest(signed())).status, await scene.ids()]).toEqual([503, []])
+  })
+
   it('names a missing table, and prunes', async () => {
     const options = { client: own.client, database: undefined }
     const missing = scene.inline(undefined, { ...options, table: 'absent' }).apply(signed())
@@ -254,6 +276,26 @@ function oneMode(scene, own) {
     await scene.column(`update hookledger_events set received_at = '2020-01-01'`)
     expect(await app.prune()).toBe(1)
   })
+
+  it.each([
+    ['processed', undefined],
+    ['ignored', notOurs('no')],
+  ])(
+    "calls an event %s if the engine's commit is lost after the client's",
+    async (state, result) => {
+      const id = crypto.randomUUID()
+      const run = async () => {
+        await own.credit('a')
+        await scene.column(endClaim)
+        return result
+      }
+      const app = scene.engine(run, { client: own.client })
+      await deliver(app, signed({ id }))
+      const stored = `select state from hookledger.webhook_inbox where event_id = '${id}'`
+      await expect.poll(() => deliver(app).then(() => scene.column(stored))).toEqual([state])
+      expect(await scene.credits()).toEqual(['a'])
+    },
+  )
 
   it("commits the outbox with the handler, and repeats neither if the engine's commit is lost", async () => {
     const sent = []
@@ -267,10 +309,7 @@ function oneMode(scene, own) {
       await own.credit(event.name)
       await outbox.add({ to: 'mail', key: crypto.randomUUID(), body: event.name })
       if (event.name === 'fails') return fail()
-      const ended = await scene.column(`select pg_terminate_backend(pid) from pg_locks
-        where relation = 'hookledger.inbox_ready'::regclass and mode = 'RowShareLock'
-          and database = (select oid from pg_database where datname = current_database())`)
-      expect(ended).toEqual([true])
+      expect(await scene.column(endClaim)).toEqual([true])
     }
     const app = scene.engine(run, { client: own.client, destinations })
     for (const name of ['fails', 'works']) await deliver(app, signed({ name }))

@@ -1,6 +1,9 @@
 /** Runs a handler once, in a transaction that the app's own client opens and in which the event's id is inserted. */
 import { deadlines } from '../../core/deadlines.ts'
 import type { OwnClient } from '../../transaction/own-client/own-client.ts'
+import { phrases } from '../../core/stored-phrases.ts'
+import { warnOnce } from '../../core/warn-once.ts'
+import { NotYet } from '../../workflow/built-in.ts'
 import type { Limits } from '../../core/limits.ts'
 import { claimIdWithLimits, endReservation, flushEarlier } from '../../inbox/inline-table.ts'
 import type { AddOperation } from '../../outbox/add.ts'
@@ -21,12 +24,15 @@ export interface ClientContext {
   readonly client: OwnClient
   /** Quoted. */
   readonly table: string
-  readonly limits: Pick<Limits, 'watchdogMs' | 'statementTimeoutMs' | 'requestTimeoutMs'>
+  readonly limits: Pick<
+    Limits,
+    'watchdogMs' | 'statementTimeoutMs' | 'requestTimeoutMs' | 'lockTimeoutMs'
+  >
   readonly functions: UserFunctions
   readonly addOperation: AddOperation
   /** The lock of its `oneAtATime` key. */
   readonly lockId: string | undefined
-  /** A worker also runs an event whose id is reserved. */
+  /** A worker also runs an event whose id is reserved. It has claimed the event on a connection of its own. */
   readonly isWorker?: true
   /** Called once the id is inserted. If it throws, the handler does not run. */
   readonly onClaimed?: () => void
@@ -47,7 +53,10 @@ export async function runOnClient(ctx: ClientContext, plain: Plain): Promise<Han
   let hasEnded = false
   let settle: (outcome: TransactionOutcome) => void = () => {}
   const outcome = new Promise<TransactionOutcome>((resolve) => (settle = resolve))
+  const connection = ctx.isWorker && secondConnection(limits.lockTimeoutMs)
   const work = async (tx: unknown): Promise<Handled> => {
+    connection?.stopWaiting()
+    if (hasEnded) throw new Error('the transaction began too late')
     const finds = async (statement: Statement): Promise<boolean> =>
       (await client.execute(tx, statement)).rows.length > 0
     // A worker had the key before it began this transaction.
@@ -82,7 +91,7 @@ export async function runOnClient(ctx: ClientContext, plain: Plain): Promise<Han
     const committing = withoutScope(() => client.transaction(work, options))
     const result = await withTimeout(
       Math.min(options.waitMs + timeoutMs, 2 ** 31 - 1),
-      committing,
+      connection ? Promise.race([committing, connection.overdue]) : committing,
       () => {
         throw new Error(
           "the client's transaction did not end in time: check its pool and the database",
@@ -94,10 +103,29 @@ export async function runOnClient(ctx: ClientContext, plain: Plain): Promise<Han
     return result
   } finally {
     hasEnded = true
+    connection?.stopWaiting()
     call?.close()
     settle(state)
     functions.notify(event.key, call?.listeners ?? [], state)
   }
+}
+
+/**
+ * Behind a pooler, claims can hold every connection, and each then waits for a second one. So a worker yields, as
+ * it does for a lock. The time varies, because the connection that one gives back lets the others continue.
+ */
+function secondConnection(lockTimeoutMs: number): { overdue: Promise<never>; stopWaiting(): void } {
+  let timer: NodeJS.Timeout
+  const overdue = new Promise<never>((_, reject) => {
+    const giveUp = (): void => {
+      warnOnce(
+        'An event was postponed, because the client in the option client got no connection in time. Each stored event needs two connections at once, so check that its pool and your pooler have room (docs/operations/deployment.md#connections).',
+      )
+      reject(new NotYet(`${phrases.waiting} a connection of the option client`, lockTimeoutMs))
+    }
+    timer = setTimeout(giveUp, Math.min(4 * lockTimeoutMs * (1 + Math.random()), 2 ** 31 - 1))
+  })
+  return { overdue, stopWaiting: () => clearTimeout(timer) }
 }
 
 async function takeTurn(client: OwnClient, tx: unknown, turn: KeyTurn): Promise<void> {

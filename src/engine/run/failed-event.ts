@@ -35,8 +35,10 @@ export function failedEvent(
     signals.emit('function.failed', { hook, error })
   const wait = judgeLockWait(error, Date.now() - event.receivedAt.getTime(), limits)
   if (wait !== undefined) return { retried: [{ row, ...wait, isLocked: true, undone, hook }] }
-  if (!verdict.dead)
-    return { retried: [{ row, delayMs: verdict.delayMs, error: verdict.error, undone, hook }] }
+  if (!verdict.dead) {
+    const { dead: _, ...retry } = verdict
+    return { retried: [{ row, ...retry, undone, hook }] }
+  }
   // A dead letter names its order and the payment that it could not record, so that later requests can find it.
   const evidence = undone?.orderId
     ? {

@@ -1,7 +1,13 @@
 /** Calls one user function inside the engine's transaction. Every handler and hook goes through `callFunction`. */
 import type { OwnClient } from '../../transaction/own-client/own-client.ts'
 import { HookledgerError } from '../../core/errors.ts'
-import { claimId, endReservation, releaseId } from '../../inbox/inline-table.ts'
+import {
+  backdateId,
+  claimId,
+  endReservation,
+  findNewerId,
+  releaseId,
+} from '../../inbox/inline-table.ts'
 import type { Ledger } from '../../ledger/ledger.ts'
 import type { AddOperation } from '../../outbox/add.ts'
 import { appCodeOf } from '../../postgres/app-code.ts'
@@ -119,6 +125,7 @@ export async function runPlainHandler(
             addOperation,
             lockId: inlineLockId(plain),
             isWorker: true,
+            ifDeclined: backdateId(table, plain.event),
           },
           plain,
         ),
@@ -126,7 +133,11 @@ export async function runPlainHandler(
         throw new EventFailure(plain.event.key, error, name)
       })
     : runOnDb(scope, name, plain))
-  if (result === alreadyHandled) return 'its handler has already run: inlineTable has its id'
+  if (result === alreadyHandled) {
+    // The client commits before the engine does, so the engine's record of an earlier run may have been lost.
+    const own = client && table ? await scope.tx.query(findNewerId(table, plain.event)) : []
+    return own.length > 0 ? null : 'its handler has already run: inlineTable has its id'
+  }
   if (result?.kind !== 'not_ours') return null
   // The id goes with the decision, so that a crash after a client's commit repeats none of its writes.
   if (table !== undefined) await scope.tx.execute(releaseId(table, plain.event))
