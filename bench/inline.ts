@@ -17,7 +17,10 @@ const tables = `create schema bench_inline; ${createTableSql('bench_inline.event
   create table bench_inline.accounts (id integer primary key, credits integer not null default 0);
   insert into bench_inline.accounts select generate_series(0, ${accounts - 1})`
 
-type Pair = Record<'handWritten' | 'inline', { rate: number; cpuUs: number; peakMb: number }>
+type Pair = Record<
+  'handWritten' | 'inline',
+  { rate: number; cpuUs: number; peakMb: number; roundTrips?: number }
+>
 
 export async function benchInline(context: BenchContext): Promise<Report> {
   const [local, away] = [await compare(context, 0), await compare(context, 2)]
@@ -44,13 +47,19 @@ export async function benchClient(context: BenchContext): Promise<Report> {
     await compare(context, 0, 'postgres'),
     await compare(context, 0, 'drizzle'),
   ]
+  // The proxy that counts them would slow the measured turns down.
+  const brief = { ...context, options: { ...context.options, events: 200, rounds: 1 } }
+  const roundTripsOn = async (library: string): Promise<object> => {
+    const { handWritten, inline } = await compare(brief, 2, library)
+    return { handWritten: handWritten.roundTrips, inline: inline.roundTrips }
+  }
   return {
     bench: 'client',
     unit: 'events per second',
     conditions: { events: String(context.options.events), connections: String(connections) },
     results: [
-      { client: 'postgres.js', ...postgres },
-      { client: 'Drizzle on postgres.js', ...drizzle },
+      { client: 'postgres.js', ...postgres, roundTrips: await roundTripsOn('postgres') },
+      { client: 'Drizzle on postgres.js', ...drizzle, roundTrips: await roundTripsOn('drizzle') },
     ],
     ratios: {
       postgres: rounded(postgres.inline.rate / postgres.handWritten.rate),
@@ -82,21 +91,23 @@ async function compare(
       port: messageFrom<number>(child),
       rates: [] as number[],
       cpu: [] as number[],
+      trips: [] as number[],
     }
   })
   try {
     await Promise.all(apps.map(({ port }) => port))
     for (let round = 0; round < warmUps + rounds; round++)
-      for (const { child, port, rates, cpu } of round % 2 ? apps.toReversed() : apps) {
-        const before = await usageOf(child)
+      for (const { child, port, rates, cpu, trips } of round % 2 ? apps.toReversed() : apps) {
+        const [before, tripsBefore] = [await usageOf(child), proxy.roundTrips]
         rates.push(await turn(await port, events))
+        trips.push((proxy.roundTrips - tripsBefore) / events)
         cpu.push(((await usageOf(child)).cpuUs - before.cpuUs) / events)
       }
     const sum = 'select sum(credits)::integer as n from bench_inline.accounts'
     const { rows } = await withClient(server.url, (client) => client.query<{ n: number }>(sum))
     if (rows[0]?.n !== apps.length * (warmUps + rounds) * events)
       throw new Error('the credits differ from the events')
-    const results = apps.map(async ({ route, child, rates, cpu }) => {
+    const results = apps.map(async ({ route, child, rates, cpu, trips }) => {
       const { peakMb } = await usageOf(child)
       return [
         route,
@@ -104,6 +115,7 @@ async function compare(
           rate: Math.round(median(rates.slice(warmUps))),
           cpuUs: Math.round(median(cpu.slice(warmUps))),
           peakMb,
+          ...(delayMs > 0 && { roundTrips: rounded(median(trips.slice(warmUps))) }),
         },
       ]
     })
