@@ -194,7 +194,7 @@ export class UserSession {
         isGuarded = owner !== 'db' && isWrite && !isInTransaction
         const sending = { session, changes, isInTransaction, reach }
         const result = await this.sessions.run(statement, sending, (each) =>
-          isGuarded ? this.#writeAlone(each) : this.#tx.execute(each),
+          isGuarded ? this.#writeAlone(each, /^insert\b/i.test(text)) : this.#tx.execute(each),
         )
         isGuarded = false
         if (changes?.drops) this.#dropLater(changes.drops, owner)
@@ -309,8 +309,11 @@ export class UserSession {
     throw this.endedError('this db ended with its transaction: await every query before returning')
   }
 
-  /** Code that was written for a pool may catch a duplicate and continue. The savepoint costs no round trip. */
-  async #writeAlone(statement: Statement): Promise<Result<object>> {
+  /**
+   * Code that was written for a pool may catch a duplicate and continue. A release wakes the connections that wait
+   * for its rows, and `caught-timeouts.ts` would miss them in that round trip. So only an insert's release shares one.
+   */
+  async #writeAlone(statement: Statement, isInsert: boolean): Promise<Result<object>> {
     const savepoint = 'savepoint hookledger_insert'
     const release = { text: `release ${savepoint}` }
     try {
@@ -319,7 +322,7 @@ export class UserSession {
         before: [...(statement.before ?? []), savepoint],
       })
       this.#requireOpen()
-      await this.#tx.execute({ ...release, later })
+      await this.#tx.execute(isInsert ? { ...release, later } : release)
       return result
     } catch (error) {
       if (sqlstateOf(error) === '23505' && this.isOpen)
