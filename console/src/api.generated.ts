@@ -1567,6 +1567,8 @@ interface Responses {
         dismissed_until: string | null
         times_seen: number
         account: string | null
+        title: string
+        advice: string
       }[]
       looks: {
         source: string
@@ -1832,6 +1834,8 @@ interface Responses {
         dismissed_until: string | null
         times_seen: number
         account: string | null
+        title: string
+        advice: string
       }[]
       next: string | null
     }
@@ -1864,6 +1868,8 @@ interface Responses {
         dismissed_until: string | null
         times_seen: number
         account: string | null
+        title: string
+        advice: string
       }
       summary: {
         happened: string
@@ -2162,6 +2168,8 @@ interface Responses {
         dismissed_until: string | null
         times_seen: number
         account: string | null
+        title: string
+        advice: string
       }[]
       timeline: {
         at: string
@@ -2382,6 +2390,8 @@ interface Responses {
         dismissed_until: string | null
         times_seen: number
         account: string | null
+        title: string
+        advice: string
       }[]
       acts: {
         act: string

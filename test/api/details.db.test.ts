@@ -170,7 +170,7 @@ describe('the page of a finding', () => {
     expect(await api.get(`/findings/${id}`)).toMatchObject({
       finding: { owner: 'anna', state: 'dismissed' },
       acts: [{ reason }, { reason }],
-      allowed: ['repair', 'assign'],
+      allowed: ['repair', 'assign', 'dismiss'],
       timeline: expect.arrayContaining([
         expect.objectContaining({ what: 'acted', details: [`because ${reason}`] }),
       ]),

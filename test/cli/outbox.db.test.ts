@@ -137,7 +137,9 @@ describe('hookledger explain and status', () => {
     expect(stdout).toContain(`${outbox.sent} is an operation of order 1001`)
     expect(stdout).toContain('→ label to email: call 2, sent')
     expect(stdout).toMatch(/operation +label to email +sent, attempt 2: message m_1/)
-    expect(stdout).toMatch(/gift to email is dead after status 422: fix the cause/)
+    expect(stdout).toMatch(
+      /gift to email is dead after status 422: 1 email is failing.+or discard it/,
+    )
   })
 
   it('tells what of each destination is open, and what to do about it', async () => {

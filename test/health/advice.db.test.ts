@@ -267,7 +267,7 @@ it('calls a hanging hook a timeout, and serves its buyer with the advised comman
   await site.tick()
   expect((await replay).code).toBe(0)
   await site.expectOver()
-  expect(site.notifications.at(-1).text).toContain('Its alarm was “fulfill fails for 1 sale”')
+  expect(site.notifications.at(-1).text).toBe('Resolved: fulfill fails for 1 sale (Dead events).')
 })
 
 it('ends a long backoff with the advised replay, and says what is still open before that', async () => {

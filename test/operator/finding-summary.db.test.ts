@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest'
+import { problemWords } from '../../src/health/causes/problem-words.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import { summaryOf } from '../../src/operator/findings/summary.ts'
 import { unusedPages } from '../../src/operator/status/unused-pages.ts'
@@ -14,6 +15,7 @@ it('says what happened and what to do for every kind of finding', async () => {
       kind,
       evidence: {},
       order_id: null,
+      advice: problemWords({ kind, evidence: {} }).action,
     })
     expect(happened, kind).not.toContain('Your workflow flagged')
     expect(action, kind).toMatch(/^[A-Z].+\.$/)
@@ -26,7 +28,8 @@ it('names the customer, the order and its money, and prefers the fix in the evid
   await shop.play(paid())
   const evidence = { subject: 'user:ada', fix: 'call the buyer' }
   const db = partsOf(shop.hookledger).database()
-  expect(await summaryOf(db, { kind: 'constructor', evidence, order_id: '1' })).toEqual({
+  const finding = { kind: 'constructor', evidence, order_id: '1' }
+  expect(await summaryOf(db, { ...finding, advice: problemWords(finding).action })).toEqual({
     happened: 'Your workflow flagged this as "constructor".',
     concerns:
       'It concerns customer user:ada and order 1. The order’s payments add up to 49.00 EUR, before refunds.',

@@ -225,7 +225,9 @@ describe('nextStep', () => {
     expect(await stepOf({ ...uncertain, nextIn: null })).toBe(
       'never, asks: check at email whether it was done, then: hookledger outbox resolve ID --as sent (or --as not-done) --reason …',
     )
-    expect(await stepOf({ state: 'dead' })).toMatch(/^never, asks: fix the cause/)
+    expect(await stepOf({ state: 'dead' })).toMatch(
+      /^never, asks: 1 email is failing.+outbox retry ID/,
+    )
     expect(await stepOf({ state: 'discarded' })).toBe('never, by itself: nothing: it is finished')
   })
 })

@@ -29,7 +29,7 @@ export function FindingPage({ params }: PageProps): ReactNode {
   const finding = read.data?.finding
   return (
     <Page
-      title={finding === undefined ? 'Problem' : sentence(finding.kind)}
+      title={finding === undefined ? 'Problem' : visibleText(finding.title)}
       kind="Problem"
       facts={
         finding !== undefined && <StateBadge state={isOpenNote(finding) ? 'note' : finding.state} />

@@ -14,7 +14,6 @@ import { StateBadge, Tag } from '../components/state-badge.tsx'
 import { linkTo } from '../links.ts'
 import { useGet } from '../use-api.ts'
 import { visibleText } from '../visible-text.ts'
-import { wordsOf } from '../words.ts'
 import { Verdict } from './overview/verdict.tsx'
 
 type Finding = ItemOf<'GET /findings'>
@@ -35,7 +34,11 @@ const filters: readonly Filter[] = [
 ]
 
 const columns: readonly Column<Finding>[] = [
-  { head: 'Problem', wide: true, cell: (finding) => wordsOf(finding.kind) },
+  {
+    head: 'Problem',
+    wide: true,
+    cell: (finding) => <span className="wraps">{visibleText(finding.title)}</span>,
+  },
 
   {
     head: 'State',

@@ -72,7 +72,7 @@ export const dismissCommand: CommandDef = command(
         const answer = await ask(`${releasesText(printableData(releases))}\nDismiss it? (y/N) `)
         if (!/^y(es)?$/i.test(answer))
           throw usageError(
-            'nothing was changed: for each buyer who was served, run "hookledger repair PROBLEM --choice delivered" first',
+            'nothing was changed: for each buyer who was served, run "hookledger repair apply PROBLEM --choice delivered --reason TEXT" first',
           )
       }
       const { state, owner } = await dismissFinding(db, id, until, by)

@@ -4,7 +4,7 @@
 import type { CommandDef } from 'citty'
 import { suggestion } from '../../core/unknown-options.ts'
 import { isSettled } from '../../core/settled.ts'
-import { adviceFor, allKinds } from '../../feature-registry/finding-kinds.ts'
+import { allKinds } from '../../feature-registry/finding-kinds.ts'
 import { recordOf } from '../../workflow/kinds/kind.ts'
 import type { Database } from '../../postgres/executor.ts'
 import {
@@ -17,6 +17,7 @@ import { figures } from '../../operator/explain/timeline.ts'
 import { flag, oneOf, option } from '../args.ts'
 import { command, commandGroup, usageError } from '../command.ts'
 import { warnUnknownOwner } from '../filter-warnings.ts'
+import { withPresentWords } from '../../operator/findings/present-words.ts'
 import { limitArg, rowLimit } from '../limit.ts'
 import type { Style } from '../format/output.ts'
 import { assignCommand, dismissCommand, idArg } from './finding-acts.ts'
@@ -62,8 +63,9 @@ const showCommand: CommandDef = command(
   { id: idArg },
   async ({ args, out, world }) => {
     requireEnough(args.id)
-    return withDatabase(world, args.config, async (db) => {
-      out.result(await requireFinding(db, args.id), findingText)
+    return withDatabase(world, args.config, async (db, { parts }) => {
+      const finding = await withPresentWords(db, parts.config, await requireFinding(db, args.id))
+      out.result(finding, findingText)
     })
   },
 )
@@ -113,7 +115,7 @@ function endOf(row: FindingView): string[] {
   if (row.closed_at !== null) return [`ended ${moment(row.closed_at)}${why}`]
   const plan = `preview a fix: hookledger repair plan ${row.finding_id.slice(0, 8)}`
   const hasRepair = row.class === 'contradiction' && recordOf(allKinds, row.kind)?.repairs !== null
-  return [`what to do: ${adviceFor(row)}`, ...(hasRepair ? [plan] : [])]
+  return [`what to do: ${row.advice}`, ...(hasRepair ? [plan] : [])]
 }
 
 function aboutOf(row: FindingView): string {
@@ -128,6 +130,7 @@ function findingText(row: FindingView, style: Style): string {
   const about = aboutOf(row)
   return joinLines([
     `${style.strong(row.kind)} (${row.severity} severity) is ${row.state}`,
+    row.title,
     about !== '' &&
       `about ${about}${row.event_id === null || row.order_id === null ? '' : `, by ${row.event_type} ${row.event_id}`}`,
     ...figures(row.evidence),

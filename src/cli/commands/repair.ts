@@ -6,7 +6,6 @@ import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import type { CommandDef } from 'citty'
 import { differences, type GivenPlan, type Repairs } from '../../repair/findings/create-repairs.ts'
-import { adviceFor } from '../../feature-registry/finding-kinds.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import { toJson } from '../../core/json.ts'
 import type { FindingView } from '../../operator/findings/findings.ts'
@@ -40,7 +39,7 @@ const planCommand: CommandDef = command(
       const plan = await repairs
         .plan(finding.finding_id, { choice, to })
         .catch((error: unknown) => {
-          if (finding.state === 'open' && !out.json) out.note(`what to do: ${adviceFor(finding)}`)
+          if (finding.state === 'open' && !out.json) out.note(`what to do: ${finding.advice}`)
           throw error
         })
       const agreed = `the records now match: there is nothing to repair, and hookledger repair apply ${finding.finding_id.slice(0, 8)} closes the problem`

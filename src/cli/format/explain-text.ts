@@ -1,6 +1,5 @@
 /** An explanation as a person reads it: what it is now, then the story, then what is still open. */
 import { unlimited } from '../../billing/rules/catalogue.ts'
-import { adviceFor } from '../../feature-registry/finding-kinds.ts'
 import type { SubjectActView } from '../../operator/customers/acts-about-subjects.ts'
 import type { CustomerProblem } from '../../operator/customers/problems.ts'
 import {
@@ -366,7 +365,7 @@ function openLines(record: ExplainedRecord, style: Style): string[] {
           : `due ${relative(finding.due_at)}`
         return [
           `problem ${finding.kind} (${finding.severity} severity, owner: ${finding.owner}), ${due}: hookledger problems show ${finding.finding_id.slice(0, 8)}`,
-          `  what to do: ${adviceFor(finding)}`,
+          `  what to do: ${finding.advice}`,
         ]
       }),
   ]

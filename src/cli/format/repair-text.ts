@@ -6,7 +6,6 @@ import type { FindingView } from '../../operator/findings/findings.ts'
 import type { Style } from './output.ts'
 import { joinLines, moment } from './table.ts'
 import { planAnswer, reportAnswer } from '../../operator/findings/repair-views.ts'
-import { adviceFor } from '../../feature-registry/finding-kinds.ts'
 
 /** A plan with the keys that `--json` prints. */
 export function planJson(plan: RepairPlan): object {
@@ -33,7 +32,7 @@ export function planText(given: RepairPlan, finding: FindingView, style: Style):
   const chosen = chosenText(given)
   return joinLines([
     `${style.strong(finding.kind)} (${finding.severity} severity), owner ${finding.owner}, ${finding.state}`,
-    `what to do: ${printableData(adviceFor(finding))}`,
+    `what to do: ${printableData(finding.advice)}`,
     `planned changes (${plan.choice}):`,
     ...plan.summary.map((line) => `  ${line}`),
     plan.operations.length === 0 && '  sends nothing',

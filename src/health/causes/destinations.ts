@@ -1,7 +1,7 @@
 /** Emails, messages and requests that their destination does not take. */
 import { hookDestinationName } from '../../billing/rules/hooks.ts'
 import { callFailureOf, type CallFailure } from '../stored-errors.ts'
-import { plural, quoting, type FoundCause } from './cause.ts'
+import { plural, quoting, type Cause, type FoundCause } from './cause.ts'
 import type { Facts } from './facts.ts'
 
 type Words = readonly [reason: string, step: string]
@@ -54,11 +54,24 @@ function wordsOf(name: string, failure: CallFailure): Words {
   return failures[failure]
 }
 
-export function destinationCause(
-  { destination: name, dead, unknown, error, order, ...about }: Facts['failingOperations'][number],
-  { config }: Facts,
-): FoundCause {
-  const { count } = about
+type Failed = Pick<
+  Facts['failingOperations'][number],
+  'destination' | 'error' | 'count' | 'dead' | 'unknown'
+>
+type FailedWords = Pick<Cause, 'code' | 'name' | 'title' | 'reason' | 'action'>
+
+/** For one operation that is dead, or else uncertain with nothing left to try. */
+export function operationWords(destination: string, error: string, isDead: boolean): FailedWords {
+  return failedWords(
+    { destination, error, count: 1, dead: Number(isDead), unknown: Number(!isDead) },
+    false,
+  )
+}
+
+function failedWords(
+  { destination: name, error, count, dead, unknown }: Failed,
+  canResend: boolean,
+): FailedWords {
   const failure = callFailureOf(error)
   const [reason, step] = wordsOf(name, failure)
   const isEmail = /^e?mails?$/i.test(name)
@@ -72,17 +85,27 @@ export function destinationCause(
     // A retry sends the same bytes, which the service would reject again.
     dead > 0 &&
       (failure === 'refused'
-        ? `${isEmail && config.orders?.options.resend ? 'use Send again on the order with the right address' : 'send a corrected one'}, or discard it`
+        ? `${isEmail && canResend ? 'use Send again on the order with the right address' : 'send a corrected one'}, or discard it`
         : retry),
   ].filter(Boolean)
-  return quoting(error, {
-    ...about,
+  return {
     code: 'destination_fails',
-    todoCode: dead + unknown > 0 ? 'operations_ask' : 'destination_fails',
     name,
     title: `${things} ${unknown === count ? 'may not have been sent' : `${count === 1 ? 'is' : 'are'} failing`}`,
     reason,
     action: `${step} ${next.length === 0 ? `It is retried, at once if you then ${retry}.` : `Then ${next.join(', and ')}.`}`,
+  }
+}
+
+export function destinationCause(
+  failed: Facts['failingOperations'][number],
+  { config }: Facts,
+): FoundCause {
+  const { destination: name, dead, unknown, error, order, ...about } = failed
+  return quoting(error, {
+    ...about,
+    ...failedWords(failed, config.orders?.options.resend !== undefined),
+    todoCode: dead + unknown > 0 ? 'operations_ask' : 'destination_fails',
     kind: 'operation',
     order_id: order,
     link: `/outbox?destination=${encodeURIComponent(name)}`,

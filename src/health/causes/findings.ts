@@ -1,12 +1,13 @@
 /** The open findings that need a person. */
 import { moneyFindingKinds } from '../../billing/checks/money/kinds.ts'
 import { groupBy } from '../../core/group-by.ts'
-import { adviceFor, allKinds, causeOf } from '../../feature-registry/finding-kinds.ts'
+import { allKinds, causeOf } from '../../feature-registry/finding-kinds.ts'
 import { recordOf } from '../../workflow/kinds/kind.ts'
 import type { FindingGroup } from '../signals/findings.ts'
 import { byCurrency, total } from '../signals/signal.ts'
 import { cause, moneyText, plural, titleWith, type FoundCause } from './cause.ts'
 import { wordsFor } from './finding-words.ts'
+import { problemWords } from './problem-words.ts'
 
 export type Rank = 'lost commits' | 'unexplained' | 'serious' | 'other'
 
@@ -47,7 +48,7 @@ export function findingCauses(groups: readonly FindingGroup[]): FoundCause[] {
 }
 
 function findingCause(found: FindingGroup): FoundCause {
-  const { kind, count, since, newestAt, money, id, order, subject, evidence } = found
+  const { kind, count, since, newestAt, money, id, order, subject } = found
   const { label, title, reason, action } = wordsFor(found)
   const head = titleWith(title, [count > 1 && plural(count, 'case'), moneyText(money)])
   const whose =
@@ -67,8 +68,7 @@ function findingCause(found: FindingGroup): FoundCause {
     link: `/findings?state=unfinished&kind=${encodeURIComponent(kind)}`,
     text: `${head}. ${why}${whose}`,
     reason: why,
-    // A check's own advice, like the rest of the evidence, can name a customer.
-    action: 'fix' in evidence ? adviceFor(found) : action,
+    action: problemWords(found).action,
     brief: `${head}. ${reason} ${action}`,
     explains: [`findings ${kind}`],
   })

@@ -3,7 +3,7 @@ import { adviceFor } from '../../feature-registry/finding-kinds.ts'
 import { originOf } from '../../workflow/kinds/operation.ts'
 import { total } from '../signals/signal.ts'
 import { eventFailureOf, hookNameOf, optionIn, type EventFailure } from '../stored-errors.ts'
-import { failingMs, plural, quoting, type FoundCause } from './cause.ts'
+import { failingMs, plural, quoting, type Cause, type FoundCause } from './cause.ts'
 import type { Facts } from './facts.ts'
 
 const mostErrors = 3
@@ -64,28 +64,55 @@ export function hookCauses({
   return [...ofEvents, ...ofFetches]
 }
 
+type FailedWords = Pick<Cause, 'code' | 'name' | 'title' | 'reason' | 'action'>
+
+/** `action` is the fix, without the replay. */
+function failedWords(
+  error: string,
+  hook: string | null,
+  events: number,
+  orders: number,
+): FailedWords {
+  const name =
+    hook !== null ? hookNameOf(hook) : optionIn(error) === 'orders.rows' ? 'orders.rows' : ''
+  const affected =
+    orders > 0 ? plural(orders, name === 'fulfill' ? 'sale' : 'order') : plural(events, 'event')
+  const [reason, action] = failures[eventFailureOf(error)]
+  const title = `${name.replace(/^the /, 'The ') || 'Processing'} fails for ${affected}`
+  return { code: 'hook_fails', name, title, reason, action }
+}
+
+export function deadEventWords(
+  error: string,
+  hook: string | null,
+  order: string | null,
+): FailedWords {
+  const words = failedWords(error, hook, 1, Number(order !== null))
+  const action =
+    eventFailureOf(error) === 'gone'
+      ? adviceFor({ kind: 'dead_event', evidence: { reason: error } })
+      : `${words.action} Then replay the event. ${byHandAdvice(order !== null)}`
+  return { ...words, action }
+}
+
+/** Another event can bring the same sale, so settling one of them would not keep it from being served again. */
+function byHandAdvice(hasOrder: boolean): string {
+  return `If you have served a buyer by hand, ${hasOrder ? 'record that first with hookledger payments delivered SALE' : 'first dismiss the problem of its event as settled'}.`
+}
+
 function eventCause(
   group: Facts['failingEvents'][number],
   replayable: Facts['replayable'],
   others: number,
 ): FoundCause {
   const { hook, dead, orders, order, error, account, accounts: _, ...about } = group
-  const name =
-    hook !== null ? hookNameOf(hook) : optionIn(error) === 'orders.rows' ? 'orders.rows' : ''
-  const affected =
-    orders > 0
-      ? plural(orders, name === 'fulfill' ? 'sale' : 'order')
-      : plural(about.count, 'event')
   const failure = eventFailureOf(error)
-  const [reason, step] = failures[failure]
+  const { action: step, ...words } = failedWords(error, hook, about.count, orders)
   const ofAccount = replayable.find((each) => each.account === account)
   const found = quoting(error, {
     ...about,
-    code: 'hook_fails',
+    ...words,
     todoCode: dead > 0 ? 'dead_events' : 'hook_fails',
-    name,
-    title: `${name.replace(/^the /, 'The ') || 'Processing'} fails for ${affected}`,
-    reason,
     action: failure === 'gone' ? step : `${step} ${replayAdvice(group, ofAccount)}`,
     kind: 'event',
     order_id: order,
@@ -111,16 +138,12 @@ function replayAdvice(
   { dead = 0, postponed = 0 }: Partial<Facts['replayable'][number]> = {},
 ): string {
   const command = `hookledger replay --failed --source ${account}`
-  const byHand =
-    orders > 0
-      ? 'record that first with hookledger payments delivered SALE'
-      : 'first dismiss the problem of its event as settled'
   return [
     dead === 0
       ? `The events are retried, at once if you then run ${command}.`
       : `Then replay the ${plural(dead, 'dead event')} with ${command}.`,
     postponed > 0 && `That includes ${postponed} whose problem is only dismissed until a date.`,
-    ownDead + postponed > 0 && `If you have served a buyer by hand, ${byHand}.`,
+    ownDead + postponed > 0 && byHandAdvice(orders > 0),
     accounts > 1 && `This advice then names the next of ${accounts} accounts.`,
   ]
     .filter(Boolean)

@@ -11,7 +11,7 @@ import type { ResolvedConfig } from '../../config/options.ts'
 import { groupBy } from '../../core/group-by.ts'
 import type { Database, Executor, Statement } from '../../postgres/executor.ts'
 import type { AppOperation } from '../../workflow/outbox-port.ts'
-import type { FoundCause } from '../causes/cause.ts'
+import { titleWith, type FoundCause } from '../causes/cause.ts'
 import { disputeEnding } from '../causes/disputes.ts'
 import type { Facts } from '../causes/facts.ts'
 import { hostOf } from '../causes/host.ts'
@@ -324,14 +324,19 @@ function problemChange(
       cause !== undefined &&
       onRow(`update ${s}announced_causes set is_problem = true`, cause),
   ].filter((each) => each !== false)
-  const alarm = isOver && wasExplained?.title ? ` Its alarm was “${wasExplained.title}”.` : ''
-  const note = isOver && cause ? ` Still open: ${cause.brief}` : alarm
+  const title = isOver && wasExplained?.title
+  const condition = conditionOf(problem)
+  const named = title
+    ? `Resolved: ${titleWith(title, [!title.startsWith(condition) && condition])}.`
+    : text
   const message = {
     type: kind,
     status,
     name,
     count,
-    text: (speaksForCause && cause?.brief) || text + note,
+    text:
+      (speaksForCause && cause?.brief) ||
+      (isOver && cause ? `${text} Still open: ${cause.brief}` : named),
     path: pathOf(problem),
   } as const
   const skipsSlack = isOver

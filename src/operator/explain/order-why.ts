@@ -3,7 +3,7 @@
  * gives the same answers.
  */
 import { z } from 'zod'
-import { labelOf, noteKinds } from '../../feature-registry/finding-kinds.ts'
+import { noteKinds } from '../../feature-registry/finding-kinds.ts'
 import type { FindingView } from '../findings/findings.ts'
 import type { DecisionView, EventView } from '../ledger/views.ts'
 import { openStates } from '../outbox/operations.ts'
@@ -139,7 +139,7 @@ export function openThings(record: OrderRecord): OpenThing[] {
 function openFinding(finding: FindingView): OpenThing[] {
   const { finding_id: id, kind, state, severity, owner, overdue } = finding
   if ((state !== 'open' && state !== 'repairing') || noteKinds.includes(kind)) return []
-  const text = `${labelOf(kind)} (${severity} severity, owner: ${owner})${overdue ? ', overdue' : ''}${state === 'repairing' ? ', repaired and not verified yet' : ''}`
+  const text = `${finding.title} (${severity} severity, owner: ${owner})${overdue ? ', overdue' : ''}${state === 'repairing' ? ', repaired and not verified yet' : ''}`
   const asks = finding.class === 'contradiction' && state === 'open'
   return [{ about: { kind: 'finding', id }, text, at: finding.due_at, asks }]
 }

@@ -14,6 +14,7 @@ import { readRoute, type ApiRoute } from '../shared/route.ts'
 import { appOrderView, numberedOrders, readAppOrder } from './app-order.ts'
 import { eventDetail, eventRecord } from './event-record.ts'
 import { findOrder } from './find-order.ts'
+import { withPresentWords } from '../findings/present-words.ts'
 import { findingDetail, findingStory } from './finding-story.ts'
 import { orderGraph, orderGraphView } from './order-path.ts'
 import { readRecord, recordView } from './order-record.ts'
@@ -160,8 +161,10 @@ export const explainRoutes: readonly ApiRoute[] = [
     path: '/findings/{finding_id}',
     summary: 'Get a finding and its available actions.',
     shape: { params: findingParams, answer: findingDetail },
-    handle: async ({ db }, { params }) =>
-      findingStory(db, await requireFinding(db, params.finding_id)),
+    handle: async ({ db, parts }, { params }) => {
+      const finding = await requireFinding(db, params.finding_id)
+      return findingStory(db, await withPresentWords(db, parts.config, finding))
+    },
   }),
 ]
 

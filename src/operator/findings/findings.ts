@@ -2,7 +2,9 @@
 import { z } from 'zod'
 import { HookledgerError } from '../../core/errors.ts'
 import { finalDismissalKinds } from '../../core/labels.ts'
-import type { Database } from '../../postgres/executor.ts'
+import { problemWords, type Problem } from '../../health/causes/problem-words.ts'
+import { lastErrorSql } from '../../health/stored-errors.ts'
+import type { Database, Row } from '../../postgres/executor.ts'
 import { findingKinds, isAlarmSql } from '../../feature-registry/finding-kinds.ts'
 import { count, digits, flag, json, queryView, text, time, type View } from '../shared/columns.ts'
 import { queryTexts, textIn } from '../shared/row-values.ts'
@@ -31,6 +33,9 @@ export const findingView = z.strictObject({
   times_seen: count,
   /** The provider account or merchant of its record, event or order. */
   account: text.nullable(),
+  /** The title and the advice of its cause, as for a single case. */
+  title: text,
+  advice: text,
 })
 export type FindingView = View<typeof findingView>
 
@@ -46,6 +51,7 @@ export async function findFindings(db: Database, id: string): Promise<FindingVie
   return queryView(db, findingView, {
     text: `${selectFindings(db.schema)} where t.finding_id::text like $1 order by t.finding_id limit 10`,
     values: [`${id.toLowerCase()}%`],
+    computed: findingWords,
   })
 }
 
@@ -76,6 +82,7 @@ export async function findingsAbout(
     text: `${selectFindings(db.schema)}
       where t.order_id = $1 or t.event_key = any ($2::bigint[]) ${ofOperations} order by t.first_seen_at, t.finding_id`,
     values: [about.orderId, about.eventKeys, ...operations],
+    computed: findingWords,
   })
 }
 
@@ -84,11 +91,36 @@ export const findingColumns = `t.finding_id, t.class, t.kind, t.severity, t.stat
   e.event_id, e.event_type, t.evidence::text, t.due_at, (t.due_at < now() and ${isAlarmSql('t.kind')} and t.state in ('open', 'repairing')) as overdue,
   t.first_seen_at, t.last_seen_at, t.closed_at, t.closed_because, t.reference as record,
   case when t.state = 'dismissed' and t.kind <> all ('{${finalDismissalKinds.join()}}') then t.dismissed_until end as dismissed_until,
-  t.times_seen, a.account`
+  t.times_seen, a.account, a.failure::text`
+
+/** The columns of `findingView` that are computed from `findingColumns`. */
+export function findingWords({
+  kind,
+  evidence,
+  failure,
+}: Row): Pick<FindingView, 'title' | 'advice'> {
+  const { title, action } = problemWords({
+    kind: String(kind),
+    evidence: JSON.parse(String(evidence)) as unknown,
+    failure: JSON.parse(String(failure)) as Problem['failure'],
+  })
+  return { title, advice: action }
+}
+
+/** The `failure` of the finding `t`. An app's own `evidence` can have any text as its `operation`. */
+export function failureSql(s: string): string {
+  return `case when t.kind = 'dead_event' then (
+      select json_build_object('error', ${lastErrorSql('x.reason')}, 'hook', x.hook, 'order', x.order_id)
+      from (select event_key, reason, hook, order_id from ${s}inbox_dead union all select event_key, last_error, hook, order_id from ${s}inbox_delayed) x
+      where x.event_key = t.event_key limit 1)
+    when t.kind in ('operation_dead', 'operation_uncertain') and t.evidence ->> 'operation' ~ '^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$' then (
+      select json_build_object('error', coalesce(o.last_error, '')) from ${s}outbox_operations o
+      where o.operation_id = (t.evidence ->> 'operation')::uuid and o.state in ('dead', 'uncertain')) end`
+}
 
 export function findingJoins(s: string): string {
   return `left join ${s}inbox_events e on e.event_key = t.event_key
-    cross join lateral (select ${findingAccountSql(s)} as account) a`
+    cross join lateral (select ${findingAccountSql(s)} as account, ${failureSql(s)} as failure) a`
 }
 
 /** The account of the finding `t`. */

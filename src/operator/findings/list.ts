@@ -9,6 +9,7 @@ import {
   findingColumns,
   findingJoins,
   findingView,
+  findingWords,
   type FindingView,
 } from './findings.ts'
 import { runColumns, runView } from './reconciliation.ts'
@@ -79,6 +80,7 @@ function readFindings(
       [`${findingAccountSql(db.schema)} = ?`]: filter.account,
     },
     columns: findingColumns,
+    computed: findingWords,
     joins: findingJoins(db.schema),
   })
 }

@@ -1,7 +1,7 @@
 /** The sentences that open a finding's page: what happened, to whom, for how much, and what to do. */
 import { z } from 'zod'
 import { formatMoney } from '../../core/money.ts'
-import { adviceFor, causeOf } from '../../feature-registry/finding-kinds.ts'
+import { causeOf } from '../../feature-registry/finding-kinds.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { text, type View } from '../shared/columns.ts'
 import { textIn } from '../shared/row-values.ts'
@@ -16,13 +16,13 @@ export const findingSummary = z.strictObject({
 
 export async function summaryOf(
   db: Database,
-  finding: Pick<FindingView, 'kind' | 'evidence' | 'order_id'>,
+  finding: Pick<FindingView, 'kind' | 'evidence' | 'order_id' | 'advice'>,
 ): Promise<View<typeof findingSummary>> {
   return {
     happened:
       causeOf(finding) ?? `Your workflow flagged this as "${finding.kind.replaceAll('_', ' ')}".`,
     concerns: await concernsOf(db, finding),
-    action: adviceFor(finding),
+    action: finding.advice,
   }
 }
 

@@ -1,6 +1,7 @@
 /**
  * Operations in words: how one is called, what each attempt came to, what happens next and when. Pure.
  */
+import { operationWords } from '../../health/causes/destinations.ts'
 import { isActionDestination } from '../../billing/calls/action-destinations.ts'
 import { entriesAbout, type TimelineEntry } from '../explain/timeline-entry.ts'
 import type { View } from '../shared/columns.ts'
@@ -109,10 +110,16 @@ export function nextStep(operation: OperationView): NextStep {
     return manual(
       `check at ${operation.destination} whether it was done, then: hookledger outbox resolve ${id} --as sent (or --as not-done) --reason …`,
     )
-  if (state === 'dead')
-    return manual(
-      `fix the cause, then: hookledger outbox retry ${id} --reason … (or resolve, or discard)`,
+  if (state === 'dead') {
+    const { title, action } = operationWords(
+      operation.destination,
+      operation.last_error ?? '',
+      true,
     )
+    return manual(
+      `${title}. ${action} For this one alone: hookledger outbox ${action.includes('outbox retry') ? 'retry' : 'discard'} ${id} --reason …`,
+    )
+  }
   return automatic(null, 'nothing: it is finished')
 }
 

@@ -98,7 +98,7 @@ export const orderFindingKinds: KindTable<FindingKind> = {
     cause:
       'Invoice {sale} was paid, and your code declined it because it lacks the metadata of its checkout.',
     advice:
-      'Have a developer make creates read sale.firstCheckout, and then confirm each declined invoice of the subscription. If later invoices need no order, have creates decline them when sale.checkout is null, and dismiss this.',
+      'Have a developer make creates read sale.firstCheckout, and then confirm each declined invoice of the subscription. If later invoices need no order, have creates decline them when sale.checkout is null, and dismiss this. They are then listed as skipped sales, until you mark their price as that list describes.',
     unserved: 'paid a renewal that your code declined',
   },
   fulfilled_without_items: {

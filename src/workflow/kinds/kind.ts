@@ -110,10 +110,25 @@ export function adviceOf(record: KindRecord | undefined, evidence: unknown): str
 /** A check that knows more than its kind's record puts its own advice in the evidence, as `fix`. */
 function stepsOf(record: KindRecord | undefined, evidence: unknown): string {
   const { fix } = Object(evidence) as Evidence
-  // The stored command only previews. It is completed here, because new evidence would end a dismissal.
-  if (typeof fix === 'string')
-    return `${fix.charAt(0).toUpperCase()}${inPresentWords(fix).slice(1).replace('billing sync"', 'billing sync --apply --problem unknown_price"')}.`
-  return chosenBy(record?.advice ?? 'Read the evidence, and then repair or dismiss this.', evidence)
+  const own = chosenBy(
+    record?.advice ?? 'Read the evidence, and then repair or dismiss this.',
+    evidence,
+  )
+  if (typeof fix !== 'string') return own
+  // Nothing else ends such a problem, and some stored texts do not say so.
+  const needsDismissal = own.endsWith('then dismiss this.') && !fix.includes('dismiss')
+  return sentenceOf(fix) + (needsDismissal ? ' Then dismiss this.' : '')
+}
+
+/** A check's stored `fix` as advice. Its commands are completed here, because new evidence would end a dismissal. */
+export function sentenceOf(fix: string): string {
+  const text = inPresentWords(fix)
+    .replace('billing sync"', 'billing sync --apply --problem unknown_price"')
+    .replace('repair PROBLEM --to STATE', 'repair apply PROBLEM --to STATE --reason TEXT')
+    .replace('or billing.grantCredits,', 'or billing.grantCredits and takeBackCredits,')
+    .replace('if credits are due,', 'if credits are due or takeBackCredits if too many were given,')
+  // An option such as apiKey keeps its spelling.
+  return `${text.replace(/^[a-z](?![a-z]*[A-Z])/, (first) => first.toUpperCase())}.`
 }
 
 /** Makes a finding of a kind in one table. The compiler rejects any other kind. */

@@ -1,6 +1,7 @@
 /** Why an event is in its state, and what happens next: the first thing that somebody asks. */
 import type { ReactNode } from 'react'
 import { Link } from 'wouter'
+import { isSettled } from '../../../../src/core/settled.ts'
 import { Icon } from '../../components/icons.tsx'
 import { Moment } from '../../components/moment.tsx'
 import { linkOf } from '../../links.ts'
@@ -40,6 +41,7 @@ function told(record: EventRecord): Told {
         </strong>
       ),
     }
+  const problem = record.findings.find(({ kind }) => kind === 'dead_event')
   switch (event.state) {
     case 'dead':
       return {
@@ -47,12 +49,18 @@ function told(record: EventRecord): Told {
         icon: 'alert',
         text: (
           <>
-            <strong>Processing failed.</strong>{' '}
+            <strong>{visibleText(problem?.title ?? 'Processing failed')}.</strong>{' '}
             {visibleText(event.last_error ?? 'No reason was kept.')}
-            <p>
-              Fix the cause, then replay it.
-              {head.rearmed_by === 'redelivery' && ' It is retried if the provider resends it.'}
-            </p>
+            {isSettled(problem?.dismissed_until ?? null) ? (
+              <p>
+                Its problem is settled, so its work may have been done by hand. Nothing retries it.
+              </p>
+            ) : (
+              <p>
+                {visibleText(problem?.advice ?? '')}
+                {head.rearmed_by === 'redelivery' && ' It is retried if the provider resends it.'}
+              </p>
+            )}
           </>
         ),
       }

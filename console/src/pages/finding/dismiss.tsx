@@ -26,7 +26,11 @@ export function DismissDialog({
   const params = { finding_id }
   const dismiss = useAct('POST /findings/{finding_id}/dismiss')
   // Reconciliation can hold further sales while the dialog is open.
-  const read = useGet('GET /findings/{finding_id}', { params }, { refresh: 2 })
+  const read = useGet(
+    'GET /findings/{finding_id}',
+    { params },
+    kind === 'database_went_back' ? { refresh: 2 } : {},
+  )
   const releases = read.data?.releases ?? []
   const isCondition = conditionKinds.includes(kind)
   const [settles, setSettles] = useState(!isCondition)

@@ -8,7 +8,6 @@ import { StateBadge } from '../../components/state-badge.tsx'
 import { quantityText } from '../../figures.ts'
 import { linkTo } from '../../links.ts'
 import { visibleText } from '../../visible-text.ts'
-import { wordsOf } from '../../words.ts'
 import { Effects } from '../event/made.tsx'
 import type { OrderRecord } from '../types.ts'
 
@@ -103,7 +102,11 @@ const entitlementColumns: readonly Column<OrderRecord['entitlements'][number]>[]
 ]
 
 const findingColumns: readonly Column<OrderRecord['findings'][number]>[] = [
-  { head: 'Problem', cell: ({ kind }) => wordsOf(kind) },
+  {
+    head: 'Problem',
+    wide: true,
+    cell: ({ title }) => <span className="wraps">{visibleText(title)}</span>,
+  },
   { head: 'State', cell: ({ state }) => <StateBadge quiet state={state} /> },
   { head: 'Owner', wide: true, cell: ({ owner }) => visibleText(owner) },
   { head: 'Due', align: 'end', cell: (each) => <Moment at={each.due_at} /> },

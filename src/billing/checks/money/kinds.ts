@@ -4,12 +4,35 @@ import { genericKinds, type FindingKind as GenericKind } from '../../../workflow
 import {
   contradiction,
   findingMaker,
+  sentenceOf,
   type Evidence,
   type FindingMaker,
   type KindTable,
 } from '../../../workflow/kinds/kind.ts'
 
 export type FindingKind = GenericKind | (typeof moneyFindingKinds)[number]
+
+/** The advice of each kind. It is stored in the evidence, so rewording it would reopen dismissed findings. */
+export const fixes: Readonly<
+  Record<Exclude<(typeof moneyFindingKinds)[number], 'paid_twice' | 'unknown_status'>, string>
+> = {
+  access_unpaid:
+    'collect the payment or cancel the subscription at the provider, or dismiss this finding if the access is a gift',
+  access_missing:
+    'refund the payment, or give the paid time with "hookledger grant" and dismiss this finding',
+  quantity_differs:
+    "correct the subscription's items or bill the difference at the provider, or dismiss this finding if it is intended",
+  credits_differ:
+    "compare the provider's invoices, call billing.grantCredits if credits are due, and dismiss this finding",
+  balance_unbacked:
+    "clear that amount from the customer's balance at the provider, or it pays their next invoices, and dismiss this finding",
+  cancellation_failed:
+    'refund what was charged with "hookledger billing refund", and end the subscription with "hookledger billing cancel"; if the customer chose to stay or to pay, dismiss this finding',
+  paid_time_cut:
+    'cancel again with "hookledger billing cancel", which moves an end at another item\'s renewal to the paid date; otherwise refund the rest, or give it with "hookledger grant" and dismiss this finding',
+  record_differs:
+    'check the customer\'s access and credits against the provider\'s record, correct them with "hookledger grant" or billing.grantCredits, report the difference as a bug in the adapter, and dismiss this finding',
+}
 
 export const moneyCheckKinds: KindTable<FindingKind> = {
   ...genericKinds,
@@ -19,7 +42,7 @@ export const moneyCheckKinds: KindTable<FindingKind> = {
     meaning:
       'A subscription gives more than its paid invoices cover. See [money checks](../operations/reconciliation.md#money-checks).',
     cause: 'The customer has {has}, but paid for {paid_for}.',
-    advice: 'Collect the payment or cancel the subscription. Dismiss this if the access is a gift.',
+    advice: sentenceOf(fixes.access_unpaid),
   },
   access_missing: {
     ...contradiction('high'),
@@ -30,7 +53,7 @@ export const moneyCheckKinds: KindTable<FindingKind> = {
       awaitsInvoice(evidence)
         ? 'The customer paid {paid_for}, but still has no access: {fix}.'
         : 'The customer paid for {paid_for}, but has {has}.',
-    advice: 'Grant the missing access, refund the payment, or finalize the draft invoice.',
+    advice: sentenceOf(fixes.access_missing),
     remedy: (evidence) => (awaitsInvoice(evidence) ? null : 'grant'),
     unserved: 'has less access than was paid for',
     isUnservedDespiteAccess: true,
@@ -39,44 +62,41 @@ export const moneyCheckKinds: KindTable<FindingKind> = {
     ...contradiction('medium'),
     meaning: "A subscription's items differ from what its period was billed for.",
     cause: 'The subscription has {has}, but billed {paid_for}.',
-    advice: 'Correct the subscription at the provider, or dismiss this if it is intended.',
+    advice: sentenceOf(fixes.quantity_differs),
   },
   credits_differ: {
     ...contradiction('medium'),
     meaning: 'The credits of a subscription or purchase do not match the money kept.',
     cause: 'The customer got {has}, but paid for {paid_for}.',
-    advice:
-      'Compare the invoices, correct the credits with grantCredits or takeBackCredits, and then dismiss this.',
+    advice: sentenceOf(fixes.credits_differ),
   },
   record_differs: {
     ...contradiction('medium'),
     meaning:
       'A sale, its refunds or a subscription was recorded differently from what the provider sent.',
     cause: 'The ledger has {recorded}, but the provider sent {stated}.',
-    advice:
-      'Check the customer’s access and credits, correct them, and then dismiss this. Report it as a bug in the adapter.',
+    advice: sentenceOf(fixes.record_differs),
   },
   balance_unbacked: {
     ...contradiction('high'),
     label: 'balance without payment',
     meaning: "The customer's balance was credited for time that was not paid, or was refunded.",
     cause: 'The customer got {has}, but paid for {paid_for}. Clear it at the provider.',
-    advice: 'Clear that amount from the customer’s balance at the provider, and then dismiss this.',
+    advice: sentenceOf(fixes.balance_unbacked),
   },
   cancellation_failed: {
     ...contradiction('high'),
     meaning:
       'After a cancellation was `done`, a failed invoice was collected or the subscription outlived its end. It is low if no fetch showed the end.',
     cause: 'The customer canceled, but was charged afterwards or is still subscribed.',
-    advice: 'Refund the charge and cancel again, unless the customer chose to stay.',
+    advice: sentenceOf(fixes.cancellation_failed),
   },
   paid_time_cut: {
     ...contradiction('high'),
     meaning:
       'A subscription ends, or has ended, more than a day before the date up to which its plan is paid.',
     cause: 'The customer paid for {paid_for}, but has {has}.',
-    advice:
-      'If it ends with another item’s period, cancel it again with hookledger billing cancel. Otherwise refund or grant the rest of the paid time.',
+    advice: sentenceOf(fixes.paid_time_cut),
     remedy: 'grant',
   },
 }

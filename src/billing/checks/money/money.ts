@@ -4,7 +4,7 @@
  */
 import { groupBy } from '../../../core/group-by.ts'
 import type { Executor } from '../../../postgres/executor.ts'
-import { finding } from './kinds.ts'
+import { finding, fixes } from './kinds.ts'
 import { discrepancy, type Discrepancy } from '../../../reconciliation/findings/discrepancy.ts'
 import type { OpenFinding } from '../../../reconciliation/findings/read.ts'
 import { accessMismatches, lacksBill } from './access.ts'
@@ -31,25 +31,6 @@ import type { BillingCheckDeps } from '../../with-billing.ts'
 import type { CheckRun } from '../../../reconciliation/checks/runner.ts'
 import { OrderSweep, type Verdict } from '../../../reconciliation/checks/order-sweep.ts'
 import { listed } from '../../../reconciliation/checks/select.ts'
-
-const fixes: Readonly<Record<Mismatch['kind'], string>> = {
-  access_unpaid:
-    'collect the payment or cancel the subscription at the provider, or dismiss this finding if the access is a gift',
-  access_missing:
-    'refund the payment, or give the paid time with "hookledger grant" and dismiss this finding',
-  quantity_differs:
-    "correct the subscription's items or bill the difference at the provider, or dismiss this finding if it is intended",
-  credits_differ:
-    "compare the provider's invoices, call billing.grantCredits if credits are due, and dismiss this finding",
-  balance_unbacked:
-    "clear that amount from the customer's balance at the provider, or it pays their next invoices, and dismiss this finding",
-  cancellation_failed:
-    'refund what was charged with "hookledger billing refund", and end the subscription with "hookledger billing cancel"; if the customer chose to stay or to pay, dismiss this finding',
-  paid_time_cut:
-    'cancel again with "hookledger billing cancel", which moves an end at another item\'s renewal to the paid date; otherwise refund the rest, or give it with "hookledger grant" and dismiss this finding',
-  record_differs:
-    'check the customer\'s access and credits against the provider\'s record, correct them with "hookledger grant" or billing.grantCredits, report the difference as a bug in the adapter, and dismiss this finding',
-}
 
 interface Run {
   readonly schema: string

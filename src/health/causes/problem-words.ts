@@ -1,0 +1,65 @@
+/** One problem in the words of its cause, so that no page or command gives it another name or other advice. */
+import { adviceFor } from '../../feature-registry/finding-kinds.ts'
+import type { Evidence } from '../../workflow/kinds/kind.ts'
+import { originOf } from '../../workflow/kinds/operation.ts'
+import type { Cause, FoundCause } from './cause.ts'
+import { operationWords } from './destinations.ts'
+import type { Facts } from './facts.ts'
+import { wordsFor } from './finding-words.ts'
+import { deadEventWords } from './hooks.ts'
+
+export interface Problem {
+  readonly kind: string
+  readonly evidence: unknown
+  /** The stored failure of its event or unfinished operation. */
+  readonly failure?:
+    | {
+        readonly error: string
+        readonly hook?: string | null
+        readonly order?: string | null
+      }
+    | null
+    | undefined
+}
+
+export type ProblemWords = Pick<Cause, 'title' | 'action'> &
+  Partial<Pick<Cause, 'code' | 'name' | 'reason'>>
+
+/** What its cause would say if this were its only case. A check's own advice can name a customer. */
+export function problemWords({ kind, evidence: stored, failure }: Problem): ProblemWords {
+  const evidence = Object(stored) as Evidence
+  if (failure && kind === 'dead_event')
+    return deadEventWords(failure.error, failure.hook ?? null, failure.order ?? null)
+  if (failure)
+    return operationWords(String(evidence['destination']), failure.error, kind === 'operation_dead')
+  const { title, action } = wordsFor({ kind, evidence })
+  return { title, action: 'fix' in evidence ? adviceFor({ kind, evidence }) : action }
+}
+
+/**
+ * The words that the overview has for an open problem now. They differ from its own if it is a symptom, as a failing
+ * fetch is of a revoked key, or if its advice is unsafe while another cause lasts.
+ */
+export function presentWords(
+  problem: Problem,
+  found: readonly FoundCause[],
+  groups: Facts['findings'],
+): Pick<Cause, 'title' | 'action'> {
+  const own = problemWords(problem)
+  const cause = found.find((each) => isCauseOf(each, problem, own))
+  const group = groups.find(({ id, kind }) => id === cause?.id && kind === cause.name)
+  // A group's ordinary advice is that of its first case, and can have that one's ids.
+  const isOrdinary = group !== undefined && problemWords(group).action === cause?.action
+  if (cause === undefined || isOrdinary) return own
+  return { title: group === undefined ? cause.title : own.title, action: cause.action }
+}
+
+function isCauseOf(cause: FoundCause, { kind, evidence }: Problem, own: ProblemWords): boolean {
+  if (own.reason !== undefined)
+    return cause.code === own.code && cause.name === own.name && cause.reason.startsWith(own.reason)
+  if (!cause.explains.includes(`findings ${kind}`)) return false
+  if (cause.name === kind) return true
+  const { source = cause.name, error } = Object(evidence) as Evidence
+  if (kind !== 'fetch_overdue') return source === cause.name
+  return originOf(error) === (cause.code === 'hook_fails' ? 'app' : 'provider')
+}
