@@ -206,3 +206,24 @@ it('announces a pause once, when its work has waited three hours', async () => {
   for (let calls = 0; calls < 2; calls++) await shop.pass(2 * minute)
   expect(news()).toMatchObject([{ status: 'resolved' }])
 })
+
+it('gives a rejected email one title and one piece of advice everywhere', async () => {
+  const shop = await open({ kind: 'handlers', mail: () => ({ error: { statusCode: 422 } }) })
+  await shop.buy('ada')
+  await shop.pass(11 * minute)
+  const [{ title, action }] = await shop.causes()
+  const [{ id, evidence }] = await shop.findings('operation_dead')
+  const api = await shop.api()
+  expect(action).toContain('send a corrected one, or discard it')
+  for (const text of [
+    shop.notifications.map((each) => each.text),
+    (await api.get('/findings')).items,
+    await api.get(`/findings/${id}`),
+    (await api.get(`/operations/${evidence.operation}`)).operation.next,
+    (await shop.cli(`problems show ${id}`)).stdout,
+  ].map((each) => JSON.stringify(each))) {
+    expect(text).toContain(title)
+    expect(text).toContain(action)
+    expect(text).not.toContain('outbox retry')
+  }
+})

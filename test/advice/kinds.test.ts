@@ -1,0 +1,52 @@
+/** Every kind of finding and every cause has a row in the table of advice, or is listed here. */
+import { readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, it } from 'vitest'
+import { adviceFor, findingKinds } from '../../src/feature-registry/finding-kinds.ts'
+
+const words = (text) => text.trim().split(/\s+/)
+
+/** Their advice names no command, repair, dismissal or serving by hand. */
+const kindsWithoutSteps = words(`
+  foreign_account transition_refused over_refunded amount_differs name_of_other_order workflow_differs two_claims
+  order_differs unknown_status event_stuck source_silent event_missing effect_without_event request_overdue
+  approval_uncaptured catalogues_compete`)
+
+/** Causes whose advice concerns the host or the provider's dashboard, or is that of a finding. `test/health` has them. */
+const causesWithoutSteps = words(`
+  connect_endpoint_unfit database_blocked database_read_only database_unreachable dispute_open job_fails never_checked
+  never_reconciled no_cron not_recovered pass_failed webhooks_missing webhooks_refused worker_stuck`)
+
+/** These need a row, and have none yet. Do not add a new kind here. */
+const unwritten = words(`
+  underpaid currency_differs not_accepted fulfilled_twice contradicted operation_uncertain environment_differs
+  account_unreadable sale_unhandled paid_there paid_here refunded_there order_stuck entitlement_without_state
+  dispute_unseen malformed_record mirror_differs order_unreadable reversal_unreturned unknown_proration hook_withheld
+  late_cancellation action_differs money_forfeited top_up_failed usage_deducted subject_differs credit_debt
+  access_unpaid paid_time_cut deleted_there
+  cannot_start dispatch_late no_gatherer no_worker pass_left reconcile_late repairs_unverified retention_fails
+  rolled_back`)
+
+function textsIn(folder, name) {
+  const path = join(import.meta.dirname, folder)
+  const files = readdirSync(path).filter((file) => name.test(file))
+  return files.map((file) => readFileSync(join(path, file), 'utf8')).join('\n')
+}
+
+const namesIn = (text, pattern) => [...text.matchAll(pattern)].map(([, name]) => name)
+const causes = namesIn(textsIn('../../src/health/causes', /\.ts$/), /\bcode: '(\w+)'/g)
+const rows = namesIn(textsIn('.', /\.(db|system)\.test\.ts$/), /^row\(\s*'(\w+)'/gm)
+
+it('has a row for each kind and cause that is not listed, and lists none that has one', () => {
+  const known = new Set([...findingKinds, ...causes])
+  const listed = [...kindsWithoutSteps, ...causesWithoutSteps, ...unwritten]
+  expect([...known].filter((name) => !rows.includes(name)).sort()).toEqual(listed.sort())
+  expect(rows.filter((name) => !known.has(name))).toEqual([])
+})
+
+it('needs a row once the advice of a listed kind names a step', () => {
+  for (const kind of kindsWithoutSteps)
+    expect(adviceFor({ kind, evidence: {} }), kind).not.toMatch(
+      /hookledger [a-z]+ |dismiss|repair|replay|by hand|yourself/,
+    )
+})
