@@ -32,9 +32,9 @@ describe('billing', () => {
 
   it('grants a purchase, and takes it back after a refund', async () => {
     const store = await open()
-    const sale = store.buy('lifetime')
+    const { paymentIntent } = store.buy('lifetime')
     expect(await store.settled()).toEqual({ pro: 1 })
-    store.stripe.refund(sale)
+    store.stripe.refund({ paymentIntent })
     expect(await store.settled()).toEqual({})
   })
 })

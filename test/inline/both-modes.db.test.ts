@@ -6,9 +6,12 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import { diagnoseInlineTable } from '../../src/maintenance/inline-check.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import { runUpkeep } from '../../src/maintenance/upkeep.ts'
+import { provokes } from '../support/provokes.ts'
 import { describeLibraries } from './libraries.ts'
 import { deliver, useScene } from './scene.ts'
 import { add, credit, signed } from './sender.ts'
+
+provokes('holds the events of inline handlers')
 
 const scene = useScene()
 const ignore = async () => {}

@@ -1,8 +1,11 @@
 import { handle } from 'hookledger/inline'
 import { expect, it } from 'vitest'
+import { provokes } from '../support/provokes.ts'
 import { describeTurns } from './key-turns.ts'
 import { deliver, useScene } from './scene.ts'
 import { add, signed } from './sender.ts'
+
+provokes("used the application's pool")
 
 const scene = useScene()
 const burst = (fields = {}) => Array.from({ length: 30 }, () => signed(fields))

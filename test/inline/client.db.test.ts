@@ -7,10 +7,13 @@ import { stripeDelivery } from 'hookledger/testing'
 import postgres from 'postgres'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { watchOutsideWrites } from '../../src/dev/drill/outside-writes.ts'
+import { provokes } from '../support/provokes.ts'
 import { describeClient } from './client-cases.ts'
 import { localClients } from './own-clients.ts'
 import { deliver, useScene } from './scene.ts'
 import { credit, signed, signingSecrets } from './sender.ts'
+
+provokes("used the application's pool")
 
 const scene = useScene()
 describe.each(localClients)(

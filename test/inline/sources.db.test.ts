@@ -4,8 +4,11 @@ import { expect, it, onTestFinished } from 'vitest'
 import { serveApi } from '../providers/payments/account.ts'
 import { fromPayPal, servePayPal } from '../providers/paypal-api.ts'
 import { workOff } from '../support/probe.ts'
+import { provokes } from '../support/provokes.ts'
 import { useScene } from './scene.ts'
 import { add, signed } from './sender.ts'
+
+provokes('pay never sends "payment.updated"')
 
 const scene = useScene()
 const signingSecrets = ['ab'.repeat(32)]

@@ -7,7 +7,10 @@ import { cronRoute } from 'hookledger/next'
 import pg from 'pg'
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
 import { probe, workOff } from '../support/probe.ts'
+import { provokes } from '../support/provokes.ts'
 import { applyOnce, processed, useScene } from './conformance.ts'
+
+provokes("used the application's pool")
 
 const scene = useScene()
 const options = '-c search_path=hookledger,public'

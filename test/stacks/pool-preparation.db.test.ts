@@ -6,6 +6,9 @@ import pg from 'pg'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { deliver, useScene } from '../inline/scene.ts'
 import { add, signed } from '../inline/sender.ts'
+import { provokes } from '../support/provokes.ts'
+
+provokes('when the client is already executing a query')
 
 const scene = useScene()
 const tenant = new AsyncLocalStorage()

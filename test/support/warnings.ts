@@ -2,7 +2,10 @@
 import { afterAll, TestRunner } from 'vitest'
 
 const { meta } = TestRunner.getCurrentSuite().file
-const keep = ({ name, message }) => (meta.warnings ??= []).push(`${name}: ${message}`)
+function keep({ name, message }) {
+  if (meta.provoked?.some((part) => message.includes(part))) return
+  meta.warnings = [...(meta.warnings ?? []), `${name}: ${message}`]
+}
 const print = ({ name, message }) => process.stderr.write(`${name}: ${message}\n`)
 
 process.removeAllListeners('warning').on('warning', keep)
