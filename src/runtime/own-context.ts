@@ -8,15 +8,22 @@ import { isWorkerd } from './workerd.ts'
 
 type Enter = <T>(work: () => T) => T
 
+/** An idle connection keeps the context in which it was opened. Jest would list that as an open handle without `hasRef`. */
+class Context extends AsyncResource {
+  hasRef(): boolean {
+    return false
+  }
+}
+
 /** On Workers a context belongs to one request, so there `asInvocation` captures it. */
 const root = processWide('root-context', (): Enter | undefined => {
   if (isWorkerd()) return undefined
-  const resource = new AsyncResource('hookledger')
+  const resource = new Context('hookledger')
   // The package may be loaded inside a request. Node keeps that request's stores under these names.
   for (const key of Object.getOwnPropertySymbols(resource))
     if (/^(?:kResourceStore|context_frame)$/.test(key.description ?? ''))
       Reflect.set(resource, key, undefined)
-  // It lives as long as the process, so Jest would report it as an open handle. It can still be entered.
+  // It lives as long as the process, and not every detector of open handles reads `hasRef`. It can still be entered.
   resource.emitDestroy()
   return (work) => resource.runInAsyncScope(work)
 })
@@ -54,7 +61,7 @@ export const inheritedStorages: Set<AsyncLocalStorage<unknown>> = processWide(
 /** It costs less than `AsyncLocalStorage.snapshot`, and every webhook pays for it. */
 function capture(): Enter {
   if (root === undefined) return AsyncLocalStorage.snapshot()
-  const resource = new AsyncResource('hookledger')
+  const resource = new Context('hookledger')
   return (work) => resource.runInAsyncScope(work)
 }
 
@@ -121,7 +128,7 @@ function runIn<T>(enter: Enter | undefined, work: () => T): Promise<Awaited<T>> 
   const trace = context?.active()
   // It starts in a copy, so that an `enterWith` cannot change the captured context.
   const start = (): Promise<Awaited<T>> =>
-    new AsyncResource('hookledger').runInAsyncScope(async (): Promise<Awaited<T>> => await work())
+    new Context('hookledger').runInAsyncScope(async (): Promise<Awaited<T>> => await work())
   let run = context ? () => context.with(trace, start) : start
   for (const storage of inheritedStorages) {
     const [store, inner] = [storage.getStore(), run]
