@@ -13,7 +13,8 @@ returns boolean
 language sql stable security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off as $$
   select exists (
     select from /* schema */inbox_events e
-    where e.source_id = source and e.event_id > (object || ':') collate "C" and e.event_id < (object || ';') collate "C"
+    where e.source_id = any (source || array(select f.source_id from /* schema */sources n join /* schema */sources f using (family) where n.source_id = source))
+      and e.event_id > (object || ':') collate "C" and e.event_id < (object || ';') collate "C"
       and coalesce(jsonb_path_exists(/* schema */copy_body(e.event_key),
         '$.** ? (@.id == $part && ($status == null || @.status == $status))',
         jsonb_build_object('part', part, 'status', status)), e.received_at >= changed_at))

@@ -81,7 +81,9 @@ export function withBilling<Options extends Extended>(
       source.provider === provider ? account : [],
     )
     const sharedNames = sharedNamesOf(schema, provider, [...accounts.values()], configured)
-    const setup = { ...common, isShadow, provider, adapter, accounts, isAlone, sharedNames }
+    const wasOwn = (name: string, account: string): boolean =>
+      sources.get(name)?.formerAccounts?.has(account) === true
+    const setup = { ...common, isShadow, provider, adapter, accounts, wasOwn, isAlone, sharedNames }
     return {
       provider,
       adapter,

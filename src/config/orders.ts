@@ -72,7 +72,7 @@ export function resolveOrders(
     )
   const sources = new Map<string, PayingSource>()
   const destinations: Record<string, Destination> = {}
-  for (const [name, { source, account, environment }] of configured) {
+  for (const [name, { source, account, environment, formerAccounts }] of configured) {
     // The start reports a source's own problem. Commands that only read must work without its secrets.
     const payments = source.payments ?? (source.problem && { types: [], read: () => null })
     if (payments === undefined) continue
@@ -89,6 +89,7 @@ export function resolveOrders(
     sources.set(name, {
       provider,
       account,
+      formerAccounts,
       payments,
       allowsAccount,
       hasMerchants: forAccount !== undefined,

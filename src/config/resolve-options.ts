@@ -188,6 +188,7 @@ function resolveSources(
       source: options.orders ? withOrderRecords(source, source.account ?? name) : source,
       account: source.account ?? name,
       environment,
+      formerAccounts: new Set(),
     })
   }
   return sources

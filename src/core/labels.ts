@@ -27,7 +27,11 @@ export function inPresentWords(stored: string): string {
 }
 
 /** A dismissal answers these kinds of problem, so they close instead of reopening at its end. */
-export const finalDismissalKinds: readonly string[] = ['handler_removed', 'sale_unhandled']
+export const finalDismissalKinds: readonly string[] = [
+  'handler_removed',
+  'sale_unhandled',
+  'account_changed',
+]
 
 export function isDismissalFinal(kind: string): boolean {
   return finalDismissalKinds.includes(kind)

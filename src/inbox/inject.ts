@@ -104,7 +104,7 @@ function injectSql(schema: string, hasConditions: boolean): string {
 select event_key::text as event_key, event_id from stored order by stored.event_key`
 }
 
-/** Which of these events are in the inbox, through whichever door they came. */
+/** Which of these events are in the inbox, through whichever door they came, and under whichever account of their source. */
 export async function knownEvents(
   tx: Pick<Executor, 'query'>,
   schema: string,
@@ -116,7 +116,9 @@ export async function knownEvents(
     text: `select e.event_id from unnest($2::text[]) n(event_id)
       cross join lateral (
         select i.event_id from ${schema}inbox_events i
-        where i.source_id = $1 and i.event_id = n.event_id collate "C" offset 0) e`,
+        where i.source_id = any ($1::integer || array(select source_id from ${schema}sources
+            where family = (select family from ${schema}sources where source_id = $1)))
+          and i.event_id = n.event_id collate "C" offset 0) e`,
     values: [sourceId, eventIds],
   })
   return new Set(rows.map((row) => row.event_id))

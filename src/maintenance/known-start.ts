@@ -9,6 +9,11 @@ import { newestMigration, type Installation } from '../postgres/schema/migrate.t
 import { judgeServer, settingsQuery } from '../postgres/schema/server-checks.ts'
 import { sqlstateOf } from '../postgres/sqlstate.ts'
 import { entitles } from '../workflow/workflow.ts'
+import {
+  formerAccountsSql,
+  rememberFormerAccounts,
+  type FormerAccounts,
+} from './source-accounts.ts'
 import type { StartConfig } from './start-config.ts'
 
 /** A hash of all that registering checks or writes beyond the configuration's version. */
@@ -57,8 +62,8 @@ export async function readKnownStart(
 ): Promise<{ readonly installed: Installation; readonly warnings: string[] } | undefined> {
   const s = db.schema
   const [row] = await db
-    .query<Installation & { settings: Record<string, string> }>({
-      text: `select installation_id as id, environment, secret,
+    .query<Installation & { settings: Record<string, string>; former: FormerAccounts }>({
+      text: `select installation_id as id, environment, secret, ${formerAccountsSql(s)} as former,
           (select jsonb_object_agg(name, setting) from (${settingsQuery}) s) as settings
         from ${s}installation, (select * from ${s}workflow_versions where workflow = '${configurationName}'
           order by last_registered_at desc limit 1) v
@@ -73,7 +78,8 @@ export async function readKnownStart(
       throw error
     })
   if (row === undefined) return undefined
-  const { settings, ...installed } = row
+  const { settings, former, ...installed } = row
+  rememberFormerAccounts(config, former)
   const found = judgeServer(new Map(Object.entries(settings)), config.limits.lockTimeoutMs)
   return { installed, warnings: refuseBroken(found, config) }
 }

@@ -33,6 +33,7 @@ import { alignHandlers, beginHandlers, handlerHistoryJob } from './handler-histo
 import { diagnoseInlineTable } from './inline-check.ts'
 import { readKnownStart, stampStart } from './known-start.ts'
 import { reviveVersions, versionsJob, type Running } from './rollbacks.ts'
+import { registerAccounts, sourceAccountsJob } from './source-accounts.ts'
 import type { StartConfig } from './start-config.ts'
 
 /** What a feature adds to a start. */
@@ -89,7 +90,13 @@ export class Registration {
       await this.#requireHealthy()
       await retryOnLocks(() => this.#write())
     }
-    return [versionsJob(running, register), handlerHistoryJob(running, config)]
+    const [accounts, handlers] = [
+      sourceAccountsJob(running, config),
+      handlerHistoryJob(running, config),
+    ]
+    // The history moves to a changed account first, or its handlers would look removed.
+    const turn: Job['turn'] = (until) => accounts.turn(until).then(() => handlers.turn(until))
+    return [versionsJob(running, register), accounts, { ...handlers, turn }]
   }
 
   /** Registers the states of one workflow, inside the app's own transaction. */
@@ -190,6 +197,7 @@ export class Registration {
         await reviveVersions(running, tx, caughtUpTypes(config))
         await beginHandlers(db.schema, tx, config)
         const { warnings } = await registerWorkflows(db, tx, workflows, rules, configuration)
+        await registerAccounts(running, tx, config)
         await alignHandlers(running, tx, config)
         for (const { start } of features) await start?.register?.(inside)
         const shadows = await registerShadows(inside, workflows)

@@ -14,6 +14,8 @@ export interface ConfiguredSource {
   readonly source: Source
   readonly account: string
   readonly environment: Environment
+  /** The other accounts under which it has stored events. Its registration reads them from the database. */
+  readonly formerAccounts?: Set<string>
 }
 
 /** A configured source, as far as the versions of its events are concerned. */
@@ -78,7 +80,9 @@ export function sourceLookup(sources: ReadonlyMap<string, ConfiguredSource>): So
     identify({ provider, account, environment }) {
       const candidates = all.filter((each) => each.source.provider === provider)
       const unadmitted = readUnadmitted(account)
-      const own = candidates.find((each) => each.account === account)
+      const own =
+        candidates.find((each) => each.account === account) ??
+        candidates.find(({ formerAccounts }) => formerAccounts?.has(account))
       const admitting = candidates.find((each) => !unadmitted && each.source.allowsAccount(account))
       const found = unadmitted
         ? candidates.find((each) => each.name === unadmitted.source)

@@ -8,6 +8,7 @@ import { runChecks } from './checks/runner.ts'
 import { compare } from './compare/compare.ts'
 import type { FetchRecord } from './compare/judge.ts'
 import { escalateOverdue } from './findings/escalate.ts'
+import { sameAccountSince } from './provider/same-account.ts'
 import { startRecovery, type Recovery } from './recover/recover.ts'
 import { verifiedSuspects } from './recover/refresh-stale.ts'
 import type { ReconcileReport, RunOptions } from './report.ts'
@@ -81,6 +82,10 @@ async function reconcileSource(
   recovery: Recovery,
   window: CheckWindow,
 ): Promise<void> {
+  const since = await sameAccountSince(setup, run)
+  if (since === undefined)
+    run.steps.stop('its account has changed: restore or confirm that, as hookledger status says')
+  if (since === undefined || run.steps.isStopped) return run.finishSource()
   await run.plan.resume()
   // A source without API access has no run, so that of the first source catches up for it.
   const isListed = (name: string): boolean => setup.apiSources.some((each) => each.name === name)
@@ -100,18 +105,20 @@ async function reconcileSource(
     // 4. Compare. A run that lists only events saves these requests, unless it opened a finding,
     // such as for a lost webhook: the comparison also checks the endpoint.
     if (run.plan.isEventsOnly && run.counts.opened === 0) await run.plan.save()
-    else await compareSource(setup, run)
+    else await compareSource(setup, run, since)
     if (!run.steps.isStopped) await runChecks(setup, 'source', run, window)
     recovery.reportUndecided()
   }
   await run.finishSource()
 }
 
-async function compareSource(setup: ReconcileSetup, run: SourceRun): Promise<void> {
+async function compareSource(setup: ReconcileSetup, run: SourceRun, since: Date): Promise<void> {
   const { source, seen, settledBefore, signal, plan } = run
   run.progress({ account: source.account, step: 'comparing' })
   await run.steps.attempt('comparing', async () => {
-    const window = { source, seen, localFrom: plan.compareFrom, settledBefore, signal }
+    // The payments before a confirmed move are at the earlier account.
+    const localFrom = since > plan.compareFrom ? since : plan.compareFrom
+    const window = { source, seen, localFrom, settledBefore, signal }
     const fetch: FetchRecord = (reference) =>
       run.unreadable.fetching(reference.account, () => run.malformed.fetch(reference))
     const { accountsFromMs } = plan

@@ -5,6 +5,7 @@
 import { sourceLookup } from '../providers/known-source.ts'
 import type { Signals } from '../core/signals.ts'
 import { contentOf } from '../engine/shared/stored-events.ts'
+import type { FindingPolicy } from '../ledger/findings.ts'
 import { Ledger } from '../ledger/ledger.ts'
 import { operationAdder } from '../outbox/add.ts'
 import { createOutboxPort } from '../outbox/outbox-port.ts'
@@ -57,6 +58,7 @@ export type ReconcileSetup = ScheduleDeps &
   EscalationDeps &
   Pick<ReconcileParts, 'autoRepair' | 'checkRestore' | 'features'> & {
     readonly checks: readonly Check<ReconcileSetup>[]
+    readonly policy: FindingPolicy
   }
 
 export function createSetup(parts: ReconcileParts): ReconcileSetup {
@@ -85,6 +87,7 @@ export function createSetup(parts: ReconcileParts): ReconcileSetup {
     lockTimeoutMs: limits.lockTimeoutMs,
     identityRetentionDays: limits.identityRetentionDays,
     dueMs: config.findings.dueMs,
+    policy: config.findings,
     escalation: config.escalation,
     noteKinds: features.flatMap(({ noteKinds }) => noteKinds ?? []),
     findings: new FindingsWriter(db, ledger, limits.lockTimeoutMs),

@@ -33,7 +33,7 @@ export async function registerSource(context: TakingsRun): Promise<boolean> {
         case when $8 then 'infinity' when $7 then date_trunc('second', coalesce(w.oldest, i.created_at)) end,
         $9::float8 * interval '1 millisecond', $10::text[], coalesce(w.newest, i.created_at), $11::text[],
         array(select n.source_id from ${s}sources n where n.provider = $12 and n.environment = $13
-          and n.provider_account !~ '^acct_| ' and n.source_id <> all ($4::integer[]) order by 1)
+          and (n.provider_account !~ '^acct_| ' or n.family is not null) and n.source_id <> all ($4::integer[]) order by 1)
       from ${s}installation i, (select min(first_registered_at) as oldest, max(first_registered_at) as newest
         from ${s}workflow_versions where workflow = 'billing-stripe-sale') w
       on conflict (source) do update set (${columns}) = (${of('excluded')}), review_before = 'infinity', reviews_all = true

@@ -1,5 +1,6 @@
 /** The kinds of finding that the generic code opens. `src/feature-registry/finding-kinds.ts` adds those of the features. */
 import type { Figures } from './decision.ts'
+import { accountKinds } from './kinds/accounts.ts'
 import { comparisonKinds } from './kinds/comparisons.ts'
 import { decisionKinds } from './kinds/decisions.ts'
 import { handlerKinds } from './kinds/handlers.ts'
@@ -11,12 +12,14 @@ import type { FindingDraft } from './outcome.ts'
 export type FindingKind = keyof (typeof decisionKinds &
   typeof operationKinds &
   typeof handlerKinds &
+  typeof accountKinds &
   typeof comparisonKinds)
 
 export const genericKinds: KindTable<FindingKind> = {
   ...decisionKinds,
   ...operationKinds,
   ...handlerKinds,
+  ...accountKinds,
   ...comparisonKinds,
 }
 

@@ -183,6 +183,8 @@ export interface Records {
   readonly isMetered?: boolean | undefined
   /** Rejects with {@link KeyRefused} if the API key belongs to another environment or account. */
   readonly checkKey?: ((check: KeyCheck) => Promise<void>) | undefined
+  /** A hash of the API key. When it changes, reconciliation checks that the new key finds the stored events. */
+  readonly keyDigest?: string | undefined
   /** What the API key must be able to read if these event types are handled. Pure. */
   readonly needs?: ((handled: readonly string[]) => KeyNeeds) | undefined
   /** Reads Stripe's API for takings, and returns null for a missing object. Only Stripe's records have it. */

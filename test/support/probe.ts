@@ -246,7 +246,8 @@ export async function emptyTables(pool: pg.Pool): Promise<void> {
   try {
     // the append-only tables refuse it otherwise, and so do foreign keys by their order
     await client.query(
-      `begin; set local synchronous_commit = off; set local session_replication_role = replica; ${deletes.join('; ')}; commit`,
+      `begin; set local synchronous_commit = off; set local session_replication_role = replica; ${deletes.join('; ')};
+        update hookledger.sources set family = null where family is not null; commit`,
     )
   } finally {
     client.release()

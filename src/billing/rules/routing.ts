@@ -21,6 +21,8 @@ export interface BillingSetup {
   readonly adapter: BillingAdapter
   /** Each source's own account, by source name. */
   readonly accounts: ReadonlyMap<string, string>
+  /** Whether the source has stored events under this account before its option changed. */
+  readonly wasOwn?: ((source: string, account: string) => boolean) | undefined
   readonly sharedNames?: SharedNames | undefined
   /** True if none of the app's workflows reads these sources. */
   readonly isAlone: boolean
@@ -93,14 +95,18 @@ export function subscriberName(subscription: string): Name {
 
 /** The `order` function of a generated handler. */
 export function orderResolver(
-  { catalogue, provider, accounts, isAlone }: BillingSetup,
+  { catalogue, provider, accounts, wasOwn, isAlone }: BillingSetup,
   kind: OrderKind,
   events: { route(event: AnyEvent): Route },
 ): (input: { readonly event: AnyEvent }) => Resolution {
   return ({ event }) => {
     const { account, name: source } = event.source
     // A connected account could create its own price with one of our lookup keys.
-    if (account !== source && account !== accounts.get(source ?? ''))
+    if (
+      account !== source &&
+      account !== accounts.get(source ?? '') &&
+      !wasOwn?.(source ?? '', account)
+    )
       return notOurs('billing does not cover connected accounts')
     const { opens, names, subscription, tag, ignore } = events.route(event)
     if (names.length === 0) return notOurs(ignore ?? 'it names no payment')

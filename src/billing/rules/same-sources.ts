@@ -17,9 +17,10 @@ export function sharedNamesOf(
 ): SharedNames | undefined {
   if (!uniqueIdProviders.includes(provider)) return undefined
   const rows = `select source_id, environment from ${schema}sources where provider = ${literal(provider)}`
+  const unconfigured = `${rows} and provider_account not in (${configured.map(literal).join(', ')})`
   return {
     groupsSql: `select array_agg(source_id) as ids from (${rows} and provider_account in (${selling.map(literal).join(', ')})
-      union all ${rows} and ${isSourceNameSql} and provider_account not in (${configured.map(literal).join(', ')})) own
+      union ${unconfigured} and ${isSourceNameSql} union ${unconfigured} and family is not null) own
       group by environment having count(*) > 1`,
   }
 }

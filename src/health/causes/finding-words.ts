@@ -35,6 +35,7 @@ export function wordsFor({
 
 /** For the kinds whose own sentence has a placeholder. Their `meaning` is Markdown for developers. */
 const plainReasons: Readonly<Record<string, string>> = {
+  account_changed: 'Its option account or its API key names another account than before.',
   handler_removed: 'Events are ignored whose type used to have a handler.',
   sale_unhandled: 'A buyer has paid, but the webhook never arrived, so your handler has not run.',
   paid_twice: 'The buyer has paid more than once for one order.',

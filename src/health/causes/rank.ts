@@ -2,6 +2,7 @@
  * Names what is wrong, the root cause first. A cause hides the symptoms that it explains: while the cron route is
  * not called, late reconciliation and waiting events are not worth a line. Pure.
  */
+import { withChangedAccount } from './accounts.ts'
 import type { FoundCause } from './cause.ts'
 import { databaseCause } from './database.ts'
 import { destinationCause } from './destinations.ts'
@@ -55,7 +56,7 @@ export function causesOf(facts: Facts): FoundCause[] {
     ...ranked('other'),
     ...otherCauses(facts),
   ].filter((each) => each !== undefined)
-  return causes.length > 0 ? causes : failedJob(facts, host)
+  return causes.length > 0 ? [...withChangedAccount(facts, causes)] : failedJob(facts, host)
 }
 
 /** A sale whose event is still retried is unexplained too. If the owner served it by hand, the retry would serve it again. */

@@ -4,7 +4,7 @@ import { orderScope, scopeSql, type HandDelivery } from '../../ledger/hand-deliv
 import { ordersWorkflowName } from '../../orders/rules/options/options.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
 import { databaseNow } from '../../reconciliation/provider/sources.ts'
-import { expectedIds, hasRandomIds, scopesOf } from '../../takings/by-hand/id-forms.ts'
+import { expectedIds, isRandomId, scopesOf } from '../../takings/by-hand/id-forms.ts'
 import { ordersOf, recordedDeliveries, type NamedOrder } from '../../takings/by-hand/ledger.ts'
 import { eventsNaming, fetchIds, linkedIds } from '../../takings/by-hand/trace.ts'
 import type { TakingsConfig } from '../../takings/coverage.ts'
@@ -98,7 +98,10 @@ export async function findDelivery(
       sale: scope === orderScope ? row.id : id,
       objects: [],
     }))
-    return { isUnknown, deliveries: await Promise.all(early.map((each) => unrecorded(db, each))) }
+    return {
+      isUnknown,
+      deliveries: await Promise.all(early.map((each) => unrecorded(config, db, each))),
+    }
   }
   const [asked] = await skippedDeliveries(s, db, '(objects || sale) && $1::text[]', [
     sale.sale,
@@ -132,9 +135,17 @@ async function findRow(
 }
 
 /** Providers give whole seconds, so the limit is the next one. */
-async function unrecorded(db: Database, delivery: HandDelivery): Promise<HandDelivery> {
+async function unrecorded(
+  config: TakingsConfig,
+  db: Database,
+  delivery: HandDelivery,
+): Promise<HandDelivery> {
   const untilMs = Math.ceil(Number(await databaseNow(db)) / 1000) * 1000
-  return { ...delivery, isUnmatched: true, ...(!hasRandomIds(delivery.scope) && { untilMs }) }
+  return {
+    ...delivery,
+    isUnmatched: true,
+    ...(!isRandomId(config, delivery.scope, delivery.sale) && { untilMs }),
+  }
 }
 
 async function recordedSale(db: Database, id: string): Promise<Found | undefined> {
@@ -158,7 +169,7 @@ async function tracedSale(
       if (known !== undefined) return { ...known, objects: [...known.objects, id, ...objects] }
     }
     const refusal = fetched?.isRefunded ? unpaid : undefined
-    return { ...(await unrecorded(db, { ...given, objects })), refusal }
+    return { ...(await unrecorded(config, db, { ...given, objects })), refusal }
   }
   return undefined
 }

@@ -47,7 +47,7 @@ export async function formerAccounts({
 }: OrdersCheckSetup): Promise<Map<number, PayingAccount>> {
   const stored = await db.query<StoredSource & { id: number }>({
     text: `select source_id as id, provider, provider_account as account, environment from ${db.schema}sources
-      where ${isSourceNameSql} and environment = $1`,
+      where (${isSourceNameSql} or family is not null) and environment = $1`,
     values: [sources[0]?.environment ?? null],
   })
   const accounts = new Map<number, PayingAccount>()

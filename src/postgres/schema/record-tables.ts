@@ -2,6 +2,7 @@
 export const recordTables: readonly string[] = [
   'migrations',
   'sources',
+  'source_accounts',
   'inbox_events',
   'deliveries',
   'inbox_ready',

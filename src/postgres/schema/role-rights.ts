@@ -151,7 +151,9 @@ const worker: readonly Right[] = [
   ...execute('reserved_events(bigint[], text)'),
   ...execute('erased_subject(text, boolean, integer, text, timestamptz)', 'forget_matches()'),
   ...execute('claim_erasure()', 'finish_erasure(text)', 'has_support_work()'),
+  ...execute('link_accounts(text, text, text)'),
   ...onTables({
+    source_accounts: 'insert, update',
     handler_history: 'insert, update (absences, asks_from, finding_id, asked_at)',
     workflow_states: 'insert',
     workflow_versions: 'insert, update (last_registered_at, retired_at, seen_at, stamp)',

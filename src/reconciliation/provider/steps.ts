@@ -62,8 +62,13 @@ export class Steps {
   }
 
   interrupt(): void {
+    this.stop(interrupted)
+  }
+
+  /** No later stage calls the provider. */
+  stop(problem: string): void {
     this.#isStopped = true
-    this.report(interrupted)
+    this.report(problem)
   }
 
   /** An aborted run that made progress counts as out of time, which callers treat as normal. */

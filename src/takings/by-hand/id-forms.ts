@@ -8,14 +8,20 @@ interface IdForm {
   readonly example: string
   /** A later sale could get a mistyped id. */
   readonly isSequential?: true
+  /** An id of another form is not refused, because simulators of the provider make their own. */
+  readonly isUsual?: true
 }
 
 const forms: Readonly<Record<string, IdForm>> = {
   stripe: { sale: /^(?:cs|pi|in)_\w+$/, example: 'cs_…, pi_… or in_…' },
   mollie: { sale: /^tr_\w+$/, example: 'tr_…' },
-  paddle: { sale: /^txn_\w+$/, example: 'txn_…' },
-  paypal: { sale: /^[A-Z\d]{10,}$/, example: 'the id of a capture or an order' },
-  polar: { sale: /^[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/, example: 'the id of an order' },
+  paddle: { sale: /^txn_\w+$/, example: 'txn_…', isUsual: true },
+  paypal: { sale: /^[A-Z\d]{10,}$/, example: 'the id of a capture or an order', isUsual: true },
+  polar: {
+    sale: /^[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/,
+    example: 'the id of an order',
+    isUsual: true,
+  },
   lemonsqueezy: {
     sale: /^(?:order|invoice)-\d+$/,
     example: 'order-1 or invoice-1',
@@ -37,17 +43,20 @@ function formOf(provider: string): IdForm | undefined {
 export function scopesOf({ sources, orders }: TakingsConfig, id: string): string[] {
   const mode = /^cs_(test|live)_/.exec(id)?.[1]
   const providers = [...sources.values()].flatMap(({ source: { provider }, environment }) => {
-    const fits = formOf(provider)?.sale.test(id) ?? !providersId.test(id)
+    const { sale, isUsual } = formOf(provider) ?? { isUsual: true }
+    const fits = sale?.test(id) === true || (isUsual === true && !providersId.test(id))
     return fits && (mode ?? environment) === environment ? provider : []
   })
   const isRow = orders?.rows.couldHave(id) === true && !providersId.test(id)
   return [...new Set(providers), ...(isRow ? [orderScope] : [])]
 }
 
-/** Whether nobody could know an id of this scope before its sale has begun. */
-export function hasRandomIds(scope: string): boolean {
+/** Whether no sale that begins later can get this id. */
+export function isRandomId(config: TakingsConfig, scope: string, id: string): boolean {
   const form = formOf(scope)
-  return form !== undefined && form.isSequential !== true
+  return (
+    form?.sale.test(id) === true && !form.isSequential && !scopesOf(config, id).includes(orderScope)
+  )
 }
 
 /** The ids that this configuration's sales have, in words. */

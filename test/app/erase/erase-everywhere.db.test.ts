@@ -173,6 +173,7 @@ const byTable: Readonly<Record<string, readonly string[]>> = {
   // Stripe's ids, the names of apps, prices, counts, and errors that quote no value
   takings_accounts: ['account'],
   handler_history: ['account'],
+  source_accounts: ['name', 'account', 'accepted', 'key_digest', 'other_key'],
   takings_lines: ['id', 'payments', 'subscription', 'status', 'detail'],
   takings_objects: ['session', 'invoice', 'app'],
   hand_deliveries: ['scope', 'sale', 'question'],

@@ -11,6 +11,8 @@ export interface PayingSource {
   readonly provider: string
   /** Its own account. */
   readonly account: string
+  /** As in the configured source. */
+  readonly formerAccounts?: ReadonlySet<string> | undefined
   readonly payments: Payments
   readonly allowsAccount: (account: string) => boolean
   /** True for `perAccount`, which takes no payments on its own account. */

@@ -31,7 +31,9 @@ export function otherAccount(
 ): string | undefined {
   const source = sources.get(name ?? '')
   if (source === undefined) return account
-  const isFormerName = provider !== undefined && isSourceName(provider, account)
+  const isFormerName =
+    provider !== undefined &&
+    (isSourceName(provider, account) || source.formerAccounts?.has(account) === true)
   return isFormerName || ownAccounts(name ?? '', source).includes(account) ? undefined : account
 }
 

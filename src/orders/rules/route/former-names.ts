@@ -6,15 +6,16 @@ import { isSourceName } from '../../../workflow/own-accounts.ts'
 import type { StoredSource } from '../hooks/order-details.ts'
 import { failure, fetchPayment } from '../options/payment-records.ts'
 import type { ProviderPayment } from '../options/payments.ts'
-import type { OrdersSetup } from '../options/setup.ts'
+import type { OrdersSetup, PayingSource } from '../options/setup.ts'
 import type { Sources } from './own-sources.ts'
 
 /** The configured sources that the stored one may have been renamed to. Empty if it is still configured. */
 export function successorsOf(sources: Sources, { provider, account }: StoredSource): string[] {
   const peers = [...sources].filter(([, each]) => each.provider === provider)
-  const isFormer =
-    isSourceName(provider, account) && peers.every(([, each]) => each.account !== account)
-  return isFormer ? peers.map(([name]) => name) : []
+  if (peers.some(([, each]) => each.account === account)) return []
+  const isPossible = (source: PayingSource): boolean =>
+    isSourceName(provider, account) || source.formerAccounts?.has(account) === true
+  return peers.flatMap(([name, source]) => (isPossible(source) ? name : []))
 }
 
 /** The name of the source that has this payment or sale. Usually that takes no request. @throws RecordsError */

@@ -18,7 +18,8 @@ function ownSourcesSql(sources: Sources, schema: string): string {
     ),
   )
   const all = `select source_id, provider, environment from ${schema}sources`
-  return `${all} where (provider, provider_account) in (${own.join(', ')}) union ${all} where ${isSourceNameSql}`
+  return `${all} where (provider, provider_account) in (${own.join(', ')}) union ${all} where ${isSourceNameSql}
+    union ${all} where family is not null`
 }
 
 /** SQL for the groups of sources, as arrays `ids`, in which the same id is the same payment. Most shops have none. */

@@ -2,6 +2,7 @@
  * Stripe's own records: events of thirty days for what was never delivered, objects as they are now for
  * what events cannot tell. Nothing here writes to Stripe, and an answer that cannot be true never passes.
  */
+import { hash } from 'node:crypto'
 import { deadlines } from '../../../core/deadlines.ts'
 import { priority } from '../../../core/priority.ts'
 import type { Environment } from '../../../workflow/event.ts'
@@ -40,6 +41,7 @@ export function stripeRecords(options: StripeRecordsOptions): Records {
   const header = (account: string): string | null => headerAccount(options, account)
   return Object.freeze<Records>({
     isMetered: true,
+    keyDigest: hash('sha256', key).slice(0, 16),
     async checkKey(check) {
       requireMode(keyMode, check.environment)
       if (check.mayRead) await keyAccount.verify(check.signal)

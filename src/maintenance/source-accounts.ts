@@ -1,0 +1,176 @@
+/**
+ * Follows the `account` of each source, which is part of every event's identity. A change links the two accounts, so
+ * that no event runs twice, and asks the owner to restore or to confirm it. Recovery waits for that answer.
+ */
+import { findingId, findingsPart, type FindingPolicy } from '../ledger/findings.ts'
+import type { Executor } from '../postgres/executor.ts'
+import { literal } from '../postgres/literal.ts'
+import { runParts } from '../postgres/write-parts.ts'
+import type { Job } from '../runtime/jobs.ts'
+import { finding } from '../workflow/finding-kinds.ts'
+import { uniqueIdProviders } from '../workflow/own-accounts.ts'
+import { newerVersions, type Running } from './rollbacks.ts'
+import type { StartConfig } from './start-config.ts'
+
+type Sql = Pick<Executor, 'query'>
+type AccountsConfig = Pick<StartConfig, 'sources' | 'findings'>
+
+const kind = 'account_changed'
+
+/** SQL for the relation `own`. A merchant's and a shop's events name their account themselves. */
+function ownSources({ sources }: AccountsConfig): string {
+  const rows = [...sources.values()]
+    .filter(
+      ({ source }) =>
+        source.forAccount === undefined && source.provider !== 'shopify' && !source.problem,
+    )
+    .map(({ name, account, source }) => ({ name, account, provider: source.provider }))
+  return `json_to_recordset(${literal(JSON.stringify(rows))}) own(name text, provider text, account text)`
+}
+
+/**
+ * Only the newest configuration counts, or two would take turns during a deploy. One that starts with the accepted
+ * account counts at once, because a rollback becomes the newest only after some minutes.
+ */
+function changedSql(running: Running, config: AccountsConfig, isStart: boolean): string {
+  return `from ${running.db.schema}source_accounts a join ${ownSources(config)} using (provider, name)
+    where a.account <> own.account and (${isStart} and a.accepted = own.account or not exists (select ${newerVersions(running)}))`
+}
+
+/** Call it in the transaction that registers the configuration, after that has written its own version. */
+export async function registerAccounts(
+  running: Running,
+  tx: Sql,
+  config: AccountsConfig,
+): Promise<void> {
+  const keys = [...config.sources].map(([name, { source }]) => [name, source.records?.keyDigest])
+  await tx.query({
+    text: `insert into ${running.db.schema}source_accounts as a (provider, name, account, accepted, key_digest)
+      select provider, name, account, account, $1::text::jsonb ->> name from ${ownSources(config)} order by 1, 2
+      on conflict (provider, name) do update set key_digest = excluded.key_digest, key_seen_at = now()
+      where a.key_digest is null and excluded.key_digest is not null and a.accepted = excluded.account`,
+    values: [JSON.stringify(Object.fromEntries(keys))],
+  })
+  await followAccounts(running, tx, config, true)
+}
+
+export function sourceAccountsJob(running: Running, config: AccountsConfig): Job {
+  const { db } = running
+  return {
+    name: 'source accounts',
+    phase: 'periodic',
+    condition: `exists (select ${changedSql(running, config, false)}) or exists (select ${confirmedSql(db.schema)})`,
+    turn: () => db.transaction((tx) => followAccounts(running, tx, config, false)).then(() => true),
+  }
+}
+
+async function followAccounts(
+  running: Running,
+  tx: Sql,
+  config: AccountsConfig,
+  isStart: boolean,
+): Promise<void> {
+  const s = running.db.schema
+  await acceptConfirmed(s, tx)
+  const changes = await tx.query<
+    Record<'provider' | 'name' | 'former' | 'present' | 'accepted', string>
+  >({
+    text: `select provider, name, a.account as former, own.account as present, a.accepted
+      ${changedSql(running, config, isStart)} order by 1, 2 for update of a`,
+  })
+  for (const { provider, name, former, present, accepted } of changes) {
+    // Another source may have taken the account over, and with it its events.
+    const isTaken = [...config.sources.values()].some(
+      ({ source, account }) => source.provider === provider && account === former,
+    )
+    const [linked] = await tx.query<{ has_events: boolean }>({
+      text: `select case when $4 then false else ${s}link_accounts($1, $2, $3) end as has_events`,
+      values: [provider, former, present, isTaken],
+    })
+    // On these providers, orders and billing find a payment under a source's name too.
+    const isAdded = accepted === name && uniqueIdProviders.includes(provider)
+    await tx.query({
+      text: `update ${s}source_accounts set account = $3, accepted = $4 where (provider, name) = ($1, $2)`,
+      values: [provider, name, present, linked?.has_events && !isAdded ? accepted : present],
+    })
+    await askAboutAccount(s, tx, config.findings, { provider, name })
+  }
+  const [row] = await tx.query<{ former: FormerAccounts }>({
+    text: `select ${formerAccountsSql(s)} as former`,
+  })
+  rememberFormerAccounts(config, row?.former ?? [])
+}
+
+function confirmedSql(s: string): string {
+  return `from ${s}source_accounts c where exists (select from ${s}findings f
+    where f.finding_id = c.finding_id and f.state = 'dismissed' offset 0)`
+}
+
+/** A dismissal confirms the change. A confirmed account may come with any key. */
+export async function acceptConfirmed(s: string, tx: Sql): Promise<void> {
+  await tx.query({
+    text: `with confirmed as (select provider, name, finding_id ${confirmedSql(s)} order by 1, 2 for update),
+      accepted as (update ${s}source_accounts a set accepted = account, finding_id = null, key_digest = other_key, other_key = null,
+          key_seen_at = now(), key_accepted_at = case when other_key is null then key_accepted_at else now() end
+        from confirmed c where (a.provider, a.name) = (c.provider, c.name))
+      update ${s}findings set state = 'closed', closed_at = now(), closed_because = 'the change was confirmed'
+      where finding_id in (select finding_id from confirmed)`,
+  })
+}
+
+/** Opens or closes the source's finding. Call it in the transaction that has changed its row. */
+export async function askAboutAccount(
+  s: string,
+  tx: Sql,
+  policy: FindingPolicy,
+  { provider, name }: Record<'provider' | 'name', string>,
+): Promise<void> {
+  const [row] = await tx.query<
+    Record<'from' | 'to' | 'installation', string> & { key: string | null }
+  >({
+    text: `select accepted as "from", account as "to", other_key as key, installation_id::text as installation
+      from ${s}source_accounts, ${s}installation where (provider, name) = ($1, $2)`,
+    values: [provider, name],
+  })
+  if (row === undefined) return
+  const { from, to, key, installation } = row
+  const source = `${provider}:${name}`
+  const id = findingId(installation, kind, source, name)
+  const isChanged = from !== to || key !== null
+  const draft = finding(
+    kind,
+    name,
+    from === to ? { source: name, changed: 'key' } : { source: name, from, to },
+  )
+  const part = findingsPart(
+    s,
+    installation,
+    policy,
+    isChanged ? [{ draft, source, orderId: null, eventKey: null }] : [],
+  )
+  if (part !== null) await runParts(tx, [part])
+  await tx.query({
+    text: `with noted as (update ${s}source_accounts set finding_id = case when $4 then $3::uuid end where (provider, name) = ($1, $2))
+      update ${s}findings set state = 'closed', closed_at = now(), closed_because = 'the account is restored'
+      where finding_id = $3::uuid and not $4 and state <> 'closed'`,
+    values: [provider, name, id, isChanged],
+  })
+}
+
+/** Triples of a provider, an account, and another account of the same source. */
+export type FormerAccounts = readonly (readonly [string, string, string])[]
+
+export function formerAccountsSql(s: string): string {
+  return `(select coalesce(jsonb_agg(jsonb_build_array(n.provider, n.provider_account, f.provider_account)), '[]')
+    from ${s}sources n join ${s}sources f on f.family = n.family and f.source_id <> n.source_id where n.family is not null)`
+}
+
+/** Events that are unfinished under a former account must not look like a connected account's. */
+export function rememberFormerAccounts(
+  { sources }: Pick<StartConfig, 'sources'>,
+  found: FormerAccounts,
+): void {
+  for (const { source, account, formerAccounts } of sources.values())
+    for (const [provider, own, former] of found)
+      if (provider === source.provider && own === account) formerAccounts?.add(former)
+}

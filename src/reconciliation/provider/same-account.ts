@@ -1,0 +1,93 @@
+/**
+ * Stops a source's run while its account is in doubt. Another account's lists would move the checkpoints past lost
+ * webhooks, and would make every recent payment look unknown.
+ */
+import type { FindingPolicy } from '../../ledger/findings.ts'
+import { acceptConfirmed, askAboutAccount } from '../../maintenance/source-accounts.ts'
+import { KeyRefused, type RecordReference } from '../../workflow/records.ts'
+import type { RunDeps } from '../run-deps.ts'
+import type { SourceRun } from '../schedule/source-run.ts'
+
+interface Stored {
+  readonly isChanged: boolean
+  readonly key: string | null
+  readonly otherKey: string | null
+  readonly keyAcceptedMs: number | null
+}
+
+/** Returns the time from which payments are this account's, or undefined if the run must not read it. */
+export async function sameAccountSince(
+  deps: RunDeps & { readonly policy: FindingPolicy },
+  run: SourceRun,
+): Promise<Date | undefined> {
+  const { db, policy } = deps
+  const s = db.schema
+  const { name, account, source } = run.source
+  const own = { provider: source.provider, name }
+  await acceptConfirmed(s, db)
+  const [stored] = await db.query<Stored>({
+    text: `select $3 <> any (array[account, accepted]) and exists (select from ${s}sources n where (n.provider, n.provider_account) = ($1, accepted)) as "isChanged",
+        key_digest as key, other_key as "otherKey", extract(epoch from key_accepted_at)::float8 * 1000 as "keyAcceptedMs"
+      from ${s}source_accounts where (provider, name) = ($1, $2)`,
+    values: [source.provider, name, account],
+  })
+  const { keyDigest: key } = source.records
+  let isDoubted = stored?.isChanged === true
+  if (stored !== undefined && key !== undefined && !isDoubted) {
+    const isNew = ![null, key].includes(stored.key) && key !== stored.otherKey
+    let isOther = key === stored.otherKey
+    if (isNew)
+      await run.steps.attempt(
+        `accounts of ${name}`,
+        async () => void (isOther = await lacksRecords(deps, run)),
+      )
+    // A key that could not be tried is tried again in the next run.
+    if (run.steps.isStopped) return new Date(0)
+    await db.transaction(async (tx) => {
+      // An answer since the first query wins.
+      const changed = await tx.query({
+        text: `update ${s}source_accounts set ${isOther ? 'other_key = $3' : 'key_digest = $3, key_seen_at = now(), other_key = null'}
+          where (provider, name) = ($1, $2) and key_digest is not distinct from $4 returning 1`,
+        values: [source.provider, name, key, stored.key],
+      })
+      if (changed.length > 0 && (isOther ? key : null) !== stored.otherKey)
+        await askAboutAccount(s, tx, policy, own)
+    })
+    isDoubted = isOther
+  }
+  return isDoubted ? undefined : new Date(stored?.keyAcceptedMs ?? 0)
+}
+
+/** Whether a new key finds none of a few records from before it. That needs no permission to read the account. */
+async function lacksRecords({ db }: RunDeps, { source, client }: SourceRun): Promise<boolean> {
+  const s = db.schema
+  const {
+    name,
+    account,
+    source: { provider, records },
+  } = source
+  // With the option `account`, this names the mistake exactly.
+  await client.checkKey(true)
+  const rows = await db.query<{ id: string }>({
+    text: `with own as (select f.source_id from ${s}sources n join ${s}sources f on f.source_id = n.source_id or f.family = n.family
+          where (n.provider, n.provider_account) = ($1, $3)),
+        seen as (select key_seen_at as at from ${s}source_accounts where (provider, name) = ($1, $2)),
+        events as not materialized (select * from ${s}inbox_events where source_id + 0 in (table own)
+          and event_id like 'evt\\_%' and event_id !~ '\\W' and received_at > now() - interval '25 days'),
+        earlier as ((select event_id as id from events where received_at <= (table seen) order by event_key desc limit 2)
+          union all (select payment_id from ${s}ledger_payments where source_id in (table own) and recorded_at <= (table seen) limit 2))
+      table earlier union all (select event_id from events where not exists (table earlier) order by event_key limit 2)`,
+    values: [provider, name, account],
+  })
+  const references: RecordReference[] = rows.flatMap(
+    ({ id }) => records.referenceOf('payment', id, account) ?? [],
+  )
+  for (const reference of references)
+    if ((await client.fetch(reference).catch(unlessDenied)) !== null) return false
+  return references.length > 0
+}
+
+/** A missing permission proves nothing about the account, and the lists report it. */
+function unlessDenied(error: unknown): undefined {
+  if (!(error instanceof KeyRefused) || error.scope === 'key') throw error
+}

@@ -1,0 +1,86 @@
+// @module-tag slow
+// @module-tag isolated
+/** The advice about deliveries by hand, and about a source whose account has changed. */
+import { onTestFinished } from 'vitest'
+import { serveStripeDouble } from '../../src/simulators/stripe/serve.ts'
+import { createStripeDouble } from '../../src/simulators/stripe/stripe-double.ts'
+import { hour, minute, signingSecret } from './shop.ts'
+import { useTable } from './table.ts'
+
+const { row } = useTable()
+const once = { served: 1 }
+const broken = () => Promise.reject(new TypeError('a bad deploy'))
+
+row('hook_fails', 'answer for a row that was served by hand, and replay', {
+  app: { kind: 'rows', serve: broken },
+  cause: (shop) => shop.buy('ada').then(() => shop.buy('bob')),
+  async follow(problem, shop) {
+    await shop.serveByHand('ada')
+    await problem.run(/^payments delivered/, { fill: { SALE: 'ada' } })
+    await shop.deploy({ serve: undefined })
+    await problem.run(/^replay/)
+  },
+  money: { ada: once, bob: once },
+})
+
+row('delivery_unmatched', 'take back a mistyped id', {
+  app: { kind: 'sales' },
+  cause: (shop) => shop.cli('payments delivered pi_typo --unknown'),
+  follow: (problem) => problem.run(/--undo/, { fill: { SALE: 'pi_typo' } }),
+  money: {},
+})
+
+row('payment_held', 'take back an answer whose id was that of the next order', {
+  app: { kind: 'rows' },
+  async cause(shop) {
+    await shop.cli('payments delivered ada --unknown')
+    await shop.skip(minute)
+    await shop.buy('ada')
+  },
+  follow: (problem) => problem.run(/--undo/, { fill: { ORDER: 'ada' } }),
+  money: { ada: once },
+})
+
+const own = { account: 'acct_simulated' }
+
+async function withoutAccount(shop) {
+  await shop.buy('ada')
+  await shop.pass(hour)
+  await shop.deploy({ source: {} })
+  await shop.buy('bob')
+}
+
+row('account_changed', 'restore the option', {
+  app: { kind: 'handlers', source: own },
+  cause: withoutAccount,
+  async follow(problem, shop) {
+    problem.says(/account: 'acct_simulated'/)
+    await shop.deploy({ source: own })
+  },
+  money: { ada: once, bob: once },
+})
+
+row('account_changed', 'confirm the change', {
+  app: { kind: 'sales', source: own },
+  cause: withoutAccount,
+  follow: (problem) => problem.dismiss(),
+  money: { ada: once, bob: once },
+})
+
+row('account_changed', 'restore the key', {
+  app: { kind: 'sales' },
+  async cause(shop) {
+    await shop.buy('ada')
+    await shop.pass(hour)
+    const other = await serveStripeDouble(
+      createStripeDouble({ signingSecret, account: 'acct_new' }),
+    )
+    onTestFinished(other.close)
+    await shop.deploy({ source: { apiKey: 'sk_test_new', apiBase: other.url } })
+  },
+  async follow(problem, shop) {
+    await shop.deploy({ source: {} })
+    await problem.run(/^reconcile/)
+  },
+  money: { ada: once },
+})

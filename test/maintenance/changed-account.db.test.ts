@@ -1,0 +1,267 @@
+// @module-tag slow
+/** A source's `account` changes, or its key is of another account. */
+import { createHookledger, handle, standardWebhooks, stripe } from 'hookledger'
+import { mollie, paypal } from 'hookledger/providers'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { findCauses } from '../../src/health/diagnose.ts'
+import { serveStripeDouble } from '../../src/simulators/stripe/serve.ts'
+import { createStripeDouble } from '../../src/simulators/stripe/stripe-double.ts'
+import { signingSecret } from '../orders/sales/scene.ts'
+import { withoutCreates } from '../orders/sales/shop.ts'
+import { mollieAccount } from '../providers/payments/mollie-account.ts'
+import { paypalAccount } from '../providers/payments/paypal-account.ts'
+import { stripeAccount } from '../providers/payments/stripe-account.ts'
+import { useTakingsShop } from '../takings/scene.ts'
+
+const open = useTakingsShop()
+const own = 'acct_simulated'
+const serving = (source, type) =>
+  handle(source, type, ({ db, event }) =>
+    db.query('insert into shop.told (id, state) values ($1, $2)', [
+      event.data?.object?.id ?? '',
+      'handled',
+    ]),
+  )
+const handled = (shop) =>
+  shop.column(`select id from shop.told where state = 'handled' order by number`)
+const problems = (shop) =>
+  shop.column(
+    `select kind from findings where state = 'open' and kind <> 'event_missing' order by 1`,
+  )
+const confirm = (shop) =>
+  shop.rows(`update findings set state = 'dismissed', dismissed_until = '9999-01-01', dismissed_evidence = evidence
+    where kind = 'account_changed' and state = 'open'`)
+const checkpoints = (shop) =>
+  shop.column('select source_id, kind, through from reconciliation_checkpoints order by 1, 2')
+
+async function settle(shop) {
+  await shop.reconcile()
+  await shop.settle()
+  await shop.hookledger.runOnce({ budgetMs: 60_000 })
+}
+
+describe('a Stripe source that loses its account', () => {
+  const products = { ebook: { ids: { stripe: 'price_ebook' }, credits: { tokens: 1 } } }
+  const handlers = [serving('stripe', 'checkout.session.completed')]
+  const apps = {
+    handlers: [{ orders: undefined, handlers }, async (shop) => (await handled(shop)).length],
+    creates: [{}, async (shop) => (await shop.rows('select from shop.delivered')).length],
+    billing: [
+      { orders: undefined, billing: { products, subject: () => 'ada' } },
+      (shop) => shop.hookledger.billing.balance('ada', 'tokens'),
+    ],
+  }
+  const deploy = (shop, more, account?) =>
+    shop.deploy({}, { ...more, sources: { stripe: stripe({ ...shop.access, account }) } })
+  async function openWith(more) {
+    const shop = await open({}, more)
+    await deploy(shop, more, own)
+    return shop
+  }
+
+  it.each(
+    Object.keys(apps).flatMap((app) => [
+      [app, 'restored'],
+      [app, 'confirmed'],
+    ]),
+  )('serves each buyer of %s once, after it is %s', async (app, answer) => {
+    const [more, served] = apps[app]
+    const shop = await openWith(more)
+    const webhooks = []
+    const sell = () => (shop.buy(), webhooks.push(...shop.events), shop.deliver())
+    await sell().then(() => settle(shop))
+    // One sale is still queued at the deploy, and the webhooks of another are lost.
+    await (shop.buy(), shop.store())
+    await deploy(shop, more)
+    await shop.deliver(webhooks).then(sell)
+    shop.agoMs = 0
+    shop.buy()
+    shop.events.length = 0
+    const before = await checkpoints(shop)
+    expect((await shop.hookledger.reconcile()).complete).toBe(false)
+    expect([await served(shop), await problems(shop), await checkpoints(shop)]).toEqual([
+      3,
+      ['account_changed'],
+      before,
+    ])
+    await (answer === 'restored' ? deploy(shop, more, own) : confirm(shop))
+    await shop.deliver(webhooks)
+    await expect.poll(() => shop.reconcile().then(() => served(shop)), { timeout: 60_000 }).toBe(4)
+    await settle(shop)
+    expect([await served(shop), await problems(shop)]).toEqual([4, []])
+    await shop.expectAudited()
+  })
+
+  it('follows a refund of an earlier sale meanwhile', async () => {
+    const shop = await openWith({})
+    const { payment_intent: paymentIntent } = shop.buy()
+    await shop.deliver().then(() => deploy(shop, {}))
+    shop.stripe.refund({ paymentIntent })
+    await shop.deliver()
+    expect(await shop.summary()).toBe('refunded delivered account_changed')
+  })
+
+  it('does not fulfill what a handler has served, if that goes with the account', async () => {
+    const shop = await openWith(apps.handlers[0])
+    const { id } = shop.buy()
+    await shop.deliver([...shop.events]).then(() => deploy(shop, {}))
+    await shop.deliver()
+    await shop.hookledger.orders.confirm({ id, payment: id, source: 'stripe', timeoutMs: 30_000 })
+    await confirm(shop).then(() => settle(shop))
+    expect(await shop.rows('select from shop.delivered')).toEqual([])
+  })
+
+  it('runs an event once that arrives before the configuration registers, or under both at once', async () => {
+    const shop = await openWith(apps.handlers[0])
+    const earlier = { hookledger: shop.hookledger }
+    const later = createHookledger({
+      sources: { stripe: stripe(shop.access) },
+      handlers: [...handlers, serving('stripe', 'customer.deleted')],
+      database: shop.pool,
+    })
+    onTestFinished(() => later.stop())
+    const storeIn = (to, events) => shop.store.call({ ...shop, ...to }, events)
+    shop.buy()
+    await shop.deliver([...shop.events])
+    await storeIn({ hookledger: later }, shop.events.splice(0))
+    await later.runOnce({ budgetMs: 60_000, checks: false })
+    for (let sale = 0; sale < 5; sale++) shop.buy()
+    for (const event of shop.events)
+      await Promise.all([storeIn(earlier, [event]), storeIn({ hookledger: later }, [event])])
+    await later.runOnce({ budgetMs: 60_000, checks: false })
+    expect(await handled(shop)).toHaveLength(6)
+  })
+
+  it('is the first cause, and no other advises a replay', async () => {
+    const failing = handle('stripe', 'checkout.session.completed', () =>
+      Promise.reject(new Error('down')),
+    )
+    const more = {
+      orders: undefined,
+      handlers: [failing],
+      limits: { partitionsAheadDays: 3, maxAttempts: 1 },
+    }
+    const shop = await openWith(more)
+    shop.buy()
+    await shop.deliver().then(() => deploy(shop, more))
+    await shop.hookledger.reconcile()
+    const { found: causes } = await findCauses(shop.parts.database(), shop.parts.config)
+    expect(causes[0]).toMatchObject({
+      name: 'account_changed',
+      action: expect.stringContaining(own),
+    })
+    expect(
+      causes.filter(({ code, action }) => code === 'pass_failed' || /replay/.test(action)),
+    ).toEqual([])
+  })
+})
+
+it.each([
+  ['Stripe', stripeAccount, stripe, own, 'payment_intent.succeeded'],
+  ['Mollie', mollieAccount, mollie, 'org_1', 'payment.updated'],
+  ['PayPal', paypalAccount, paypal, 'MERCHANT1', 'PAYMENT.CAPTURE.COMPLETED'],
+])('an account can be added quietly on %s', async (_, create, make, account, type) => {
+  const provider = await create()
+  const sourced = (more) => ({
+    sources: { pay: make({ ...provider.options, ...more }) },
+    handlers: [serving('pay', type)],
+  })
+  const shop = await open(withoutCreates, sourced({}))
+  const post = async (webhooks) => {
+    for (const { headers, body } of webhooks)
+      await shop.hookledger
+        .ingest({ source: 'pay', headers, rawBody: Buffer.from(body) })
+        .then(shop.work)
+  }
+  await shop.rows(`insert into shop.carts (id, currency) values ('1', 'eur')`)
+  const payment = provider.pay()
+  await post(provider.webhooks).then(() => shop.reconcile())
+  const runs = await handled(shop)
+  await shop.deploy(withoutCreates, sourced({ account }))
+  await post(provider.webhooks.splice(0)).then(() => settle(shop))
+  expect([runs.length, await handled(shop), await problems(shop)]).toEqual([1, runs, []])
+  provider.refund(payment, 4900)
+  await post(provider.webhooks)
+  expect(await shop.column('select state from orders')).toEqual(['refunded'])
+  expect(await shop.rows('select from shop.delivered')).toHaveLength(1)
+})
+
+it('asks on another provider, and takes only an equal event for a repeat', async () => {
+  const signingSecrets = [`whsec_${Buffer.alloc(32, 1).toString('base64')}`]
+  const sourced = (account?) => ({
+    orders: undefined,
+    sources: { pay: standardWebhooks({ signingSecrets, account }) },
+    handlers: [serving('pay', 'paid')],
+  })
+  const shop = await open({}, sourced())
+  const post = async (id, sale, day) => {
+    const body = JSON.stringify({
+      type: 'paid',
+      timestamp: `2026-01-0${day}T00:00:00Z`,
+      data: { object: { id: sale } },
+    })
+    const { headers } = standardWebhooks({ signingSecrets }).sign(
+      { body, id, type: 'paid' },
+      Date.now() + day * 1000,
+    )
+    await shop.hookledger
+      .ingest({ source: 'pay', headers, rawBody: Buffer.from(body) })
+      .then(shop.work)
+  }
+  await post('1', 'a', 1).then(() => post('2', 'b', 2))
+  await shop.deploy({}, sourced('second'))
+  await post('1', 'a', 1).then(() => post('2', 'c', 3))
+  expect([await handled(shop), await problems(shop)]).toEqual([
+    ['a', 'b', 'c'],
+    ['account_changed'],
+  ])
+  await confirm(shop).then(() => shop.hookledger.runOnce({ budgetMs: 60_000 }))
+  expect(await shop.column('select state from findings')).toEqual(['closed'])
+})
+
+describe('a new Stripe key', () => {
+  async function withOtherAccount() {
+    const shop = await open()
+    shop.buy()
+    await shop.deliver().then(() => settle(shop))
+    const served = await serveStripeDouble(
+      createStripeDouble({ signingSecret, account: 'acct_company' }),
+    )
+    onTestFinished(() => served.close())
+    const source = stripe({ ...shop.access, apiKey: 'sk_test_company', apiBase: served.url })
+    await shop.deploy({}, { sources: { stripe: source } })
+    const before = await checkpoints(shop)
+    await shop.hookledger.reconcile({ deep: true })
+    expect([await shop.summary(), await checkpoints(shop)]).toEqual([
+      'paid delivered account_changed',
+      before,
+    ])
+    return shop
+  }
+
+  it('of another account stops recovery until it is restored', async () => {
+    const shop = await withOtherAccount()
+    await shop.deploy().then(() => settle(shop))
+    expect(await shop.summary()).toBe('paid delivered')
+  })
+
+  it('of another account reports no earlier payment once it is confirmed', async () => {
+    const shop = await withOtherAccount()
+    await confirm(shop)
+    expect((await shop.hookledger.reconcile({ deep: true })).complete).toBe(true)
+    await settle(shop)
+    expect(await shop.summary()).toBe('paid delivered')
+  })
+
+  it('of the same account is accepted quietly', async () => {
+    const shop = await open()
+    shop.buy()
+    await shop.deliver().then(() => settle(shop))
+    await shop.deploy(
+      {},
+      { sources: { stripe: stripe({ ...shop.access, apiKey: 'sk_test_rolled' }) } },
+    )
+    await settle(shop)
+    expect(await shop.summary()).toBe('paid delivered')
+  })
+})
