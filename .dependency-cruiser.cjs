@@ -8,6 +8,7 @@ const layers = [
   ['billing/rules', 'orders/rules', 'providers', 'maintenance', 'engine'],
   // Library
   ['reconciliation', 'repair', 'app', 'import', 'config', 'inline', 'billing', 'orders', 'takings'],
+  ['by-hand'],
   ['feature-registry', 'health', 'parts.ts', 'hookledger.ts'],
   // Interfaces
   ['operator', 'http', 'api', 'buyer', 'server', 'simulators', 'dev', 'cli'],

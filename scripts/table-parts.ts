@@ -19,6 +19,7 @@ export const tableParts: Readonly<Record<string, Readonly<Record<string, string>
     reconciliation_runs: 'Each comparison with a provider, and what it covered',
     reconciliation_checkpoints: "How far each of a provider's lists has been read",
     check_rotations: 'Where each periodic check continues',
+    source_accounts: 'The present and the accepted account and key of each configured source',
     handler_history: 'When each handler began and ended, which limits recovery',
     dispute_turns: 'Whether a dispute needs a response',
     findings: 'The problems that need an operator',

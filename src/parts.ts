@@ -159,6 +159,8 @@ export class HookledgerParts {
     if (orders !== null)
       features.push((await load(import('./orders/feature.ts'))).ordersFeature(orders, this))
     if (which === 'all')
+      features.push((await load(import('./by-hand/feature.ts'))).byHandFeature(this.config))
+    if (which === 'all' && (billing ?? orders) !== null)
       features.push((await load(import('./takings/feature.ts'))).takingsFeature(this.config))
     return features
   }

@@ -1,23 +1,12 @@
-/** What takings add to reconciliation: the checks of deliveries by hand, and its last stage. */
+/** What takings add to the generic code: the last stage of reconciliation. */
 import type { Feature } from '../app/feature.ts'
 import { load } from '../runtime/load.ts'
-import { checkDeliveries, linkDeliveries } from './by-hand/check.ts'
 import { coverageOf, type TakingsConfig } from './coverage.ts'
 
 export function takingsFeature(config: TakingsConfig): Feature {
   const { covered } = coverageOf(config)
   return {
     checks: [
-      {
-        name: 'ids of deliveries',
-        stage: 'before',
-        run: (...given) => linkDeliveries(config, ...given),
-      },
-      {
-        name: 'deliveries by hand',
-        stage: 'database',
-        run: (setup) => checkDeliveries(config, setup),
-      },
       {
         name: 'takings',
         stage: 'after',

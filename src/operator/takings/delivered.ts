@@ -17,7 +17,7 @@ import {
   ordersOf,
   wasAlsoDelivered,
   type NamedOrder,
-} from '../../takings/by-hand/ledger.ts'
+} from '../../by-hand/ledger.ts'
 import { notFound } from '../shared/errors.ts'
 import { flag, text, time, type View } from '../shared/columns.ts'
 import { idText, reasonText } from '../shared/inputs.ts'

@@ -16,7 +16,7 @@ import { idText, reasonText } from '../shared/inputs.ts'
 import { actionRoute, readRoute, type ApiRoute } from '../shared/route.ts'
 import type { SaleToConfirm } from './confirm.ts'
 import { setDelivered } from './delivered.ts'
-import { recordedDeliveries } from '../../takings/by-hand/ledger.ts'
+import { recordedDeliveries } from '../../by-hand/ledger.ts'
 import { skippedDeliveries } from './find-delivery.ts'
 
 const skippedGroup = z.strictObject({

@@ -1,8 +1,8 @@
 /** Says which handlers still run for a sale that was delivered by hand. A handler gets events, and knows no sales. */
 import { orderScope, type HandDelivery } from '../../ledger/hand-deliveries.ts'
 import type { HookledgerParts } from '../../parts.ts'
-import { ordersOf, recordedDeliveries } from '../../takings/by-hand/ledger.ts'
-import { eventsNaming, reportsPayment } from '../../takings/by-hand/trace.ts'
+import { ordersOf, recordedDeliveries } from '../../by-hand/ledger.ts'
+import { eventsNaming, reportsPayment } from '../../by-hand/trace.ts'
 import { isBuiltIn } from '../../workflow/workflow.ts'
 
 export async function handlerNotes(

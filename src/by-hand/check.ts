@@ -1,16 +1,12 @@
 /** Watches the answers that were given before their sale was recorded, until a payment has matched each. */
-import { groupBy } from '../../core/group-by.ts'
-import { orderScope, storeDeliveries } from '../../ledger/hand-deliveries.ts'
-import type { Database } from '../../postgres/executor.ts'
-import {
-  resolveOthers,
-  type CheckDeps,
-  type CheckResult,
-} from '../../reconciliation/checks/check.ts'
-import type { CheckRun } from '../../reconciliation/checks/runner.ts'
-import { discrepancy, type Discrepancy } from '../../reconciliation/findings/discrepancy.ts'
-import type { TakingsConfig } from '../coverage.ts'
-import { finding } from '../finding-kinds.ts'
+import { groupBy } from '../core/group-by.ts'
+import { orderScope, storeDeliveries } from '../ledger/hand-deliveries.ts'
+import type { Database } from '../postgres/executor.ts'
+import { resolveOthers, type CheckDeps, type CheckResult } from '../reconciliation/checks/check.ts'
+import type { CheckRun } from '../reconciliation/checks/runner.ts'
+import { discrepancy, type Discrepancy } from '../reconciliation/findings/discrepancy.ts'
+import type { TakingsConfig } from '../takings/coverage.ts'
+import { finding } from '../takings/finding-kinds.ts'
 import {
   billedSalesOf,
   coveredUntilMs,

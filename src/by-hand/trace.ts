@@ -1,12 +1,12 @@
 /** What the stored events and the provider know about a sale that the ledger may lack. */
-import { deadlines } from '../../core/deadlines.ts'
-import { orderScope, type HandDelivery } from '../../ledger/hand-deliveries.ts'
-import { isSaleId } from '../../orders/rules/finding-kinds.ts'
-import { refundedOf } from '../../orders/rules/options/payment-records.ts'
-import type { Payments, ProviderPayment } from '../../orders/rules/options/payments.ts'
-import { appNames } from '../../orders/rules/route/find-order.ts'
-import type { Database } from '../../postgres/executor.ts'
-import type { TakingsConfig } from '../coverage.ts'
+import { deadlines } from '../core/deadlines.ts'
+import { orderScope, type HandDelivery } from '../ledger/hand-deliveries.ts'
+import { isSaleId } from '../orders/rules/finding-kinds.ts'
+import { refundedOf } from '../orders/rules/options/payment-records.ts'
+import type { Payments, ProviderPayment } from '../orders/rules/options/payments.ts'
+import { appNames } from '../orders/rules/route/find-order.ts'
+import type { Database } from '../postgres/executor.ts'
+import type { TakingsConfig } from '../takings/coverage.ts'
 
 export interface NamingEvent {
   readonly key: string

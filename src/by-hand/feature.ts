@@ -1,0 +1,21 @@
+/** What deliveries by hand add to reconciliation. Any app can record one, so this needs no option. */
+import type { Feature } from '../app/feature.ts'
+import type { TakingsConfig } from '../takings/coverage.ts'
+import { checkDeliveries, linkDeliveries } from './check.ts'
+
+export function byHandFeature(config: TakingsConfig): Feature {
+  return {
+    checks: [
+      {
+        name: 'ids of deliveries',
+        stage: 'before',
+        run: (...given) => linkDeliveries(config, ...given),
+      },
+      {
+        name: 'deliveries by hand',
+        stage: 'database',
+        run: (setup) => checkDeliveries(config, setup),
+      },
+    ],
+  }
+}
