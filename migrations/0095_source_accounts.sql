@@ -58,7 +58,7 @@ language sql volatile set search_path = pg_catalog, pg_temp set enable_seqscan =
       join /* schema */sources f on f.family = n.family and f.source_id <> n.source_id
       join /* schema */inbox_events x on x.source_id = f.source_id and x.event_id = e.event_id
       where e.event_key = any (keys) and (are_new or x.event_key < e.event_key)
-        and e.via in ('webhook', 'reconciliation') and e.event_type not like 'hookledger.%' and e.event_id not like 'object:%'
+        and e.via in ('webhook', 'reconciliation') and e.event_type !~ '^hookledger[.]' and e.event_id not like 'object:%'
         and (n.provider in ('stripe', 'mollie', 'paypal') or x.body_sha256 = e.body_sha256 or x.occurred_at = e.occurred_at))
     returning event_key)
   insert into /* schema */ledger_decisions (event_key, kind, final, reason, actor)
@@ -74,7 +74,7 @@ language plpgsql security definer set search_path = pg_catalog, pg_temp set enab
 begin
   if (select max(family) from /* schema */sources where family is not null) is null then return null; end if;
   perform pg_advisory_xact_lock(hashtextextended(e.event_id, n.family)) from stored e join /* schema */sources n using (source_id)
-  where n.family is not null and e.via in ('webhook', 'reconciliation') and e.event_type not like 'hookledger.%' order by e.event_id;
+  where n.family is not null and e.via in ('webhook', 'reconciliation') and e.event_type !~ '^hookledger[.]' order by e.event_id;
   if found then perform /* schema */skip_repeated_events(array(select event_key from stored), true); end if;
   return null;
 end $$;

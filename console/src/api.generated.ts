@@ -6,6 +6,7 @@ export const findingLabels = new Map([
   ["endpoint_unfit","endpoint misconfigured"],
   ["database_went_back","database lost commits"],
   ["sale_unhandled","payment without its webhook"],
+  ["account_changed","a source’s account changed"],
   ["paid_there","payment not recorded"],
   ["paid_here","payment unknown to provider"],
   ["refunded_there","refund not recorded"],

@@ -12,7 +12,6 @@ import { uniqueIdProviders } from '../workflow/own-accounts.ts'
 import { newerVersions, type Running } from './rollbacks.ts'
 import type { StartConfig } from './start-config.ts'
 
-type Sql = Pick<Executor, 'query'>
 type AccountsConfig = Pick<StartConfig, 'sources' | 'findings'>
 
 const kind = 'account_changed'
@@ -40,7 +39,7 @@ function changedSql(running: Running, config: AccountsConfig, isStart: boolean):
 /** Call it in the transaction that registers the configuration, after that has written its own version. */
 export async function registerAccounts(
   running: Running,
-  tx: Sql,
+  tx: Executor,
   config: AccountsConfig,
 ): Promise<void> {
   const keys = [...config.sources].map(([name, { source }]) => [name, source.records?.keyDigest])
@@ -66,7 +65,7 @@ export function sourceAccountsJob(running: Running, config: AccountsConfig): Job
 
 async function followAccounts(
   running: Running,
-  tx: Sql,
+  tx: Executor,
   config: AccountsConfig,
   isStart: boolean,
 ): Promise<void> {
@@ -107,7 +106,7 @@ function confirmedSql(s: string): string {
 }
 
 /** A dismissal confirms the change. A confirmed account may come with any key. */
-export async function acceptConfirmed(s: string, tx: Sql): Promise<void> {
+export async function acceptConfirmed(s: string, tx: Pick<Executor, 'query'>): Promise<void> {
   await tx.query({
     text: `with confirmed as (select provider, name, finding_id ${confirmedSql(s)} order by 1, 2 for update),
       accepted as (update ${s}source_accounts a set accepted = account, finding_id = null, key_digest = other_key, other_key = null,
@@ -121,7 +120,7 @@ export async function acceptConfirmed(s: string, tx: Sql): Promise<void> {
 /** Opens or closes the source's finding. Call it in the transaction that has changed its row. */
 export async function askAboutAccount(
   s: string,
-  tx: Sql,
+  tx: Executor,
   policy: FindingPolicy,
   { provider, name }: Record<'provider' | 'name', string>,
 ): Promise<void> {

@@ -34,6 +34,7 @@ it('runs each job under a worker and under runOnce', async () => {
   const all = new Set([
     'sweep',
     'versions',
+    'source accounts',
     'handler history',
     'removed handlers',
     'entitlements',
