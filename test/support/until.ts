@@ -12,7 +12,7 @@ export async function until<T>(
   const signal = TestRunner?.getCurrentTest()?.context.signal
   let seen: T | undefined
   const explain = (): void => {
-    if (signal.reason instanceof Error)
+    if (signal?.reason instanceof Error)
       signal.reason.message += `\nIt was waiting for ${look}, which last gave ${inspect(seen).slice(0, 1000)}`
   }
   signal?.addEventListener('abort', explain)
