@@ -82,7 +82,7 @@ try {
   const { url, providerUrl } = JSON.parse(readFileSync(join(dataDir, 'dev.json'), 'utf8'))
   const active = await (await fetch(`${url}/api/orders?workflow=saas&state=active`)).json()
   const [, followed = active.items.at(-1).order_id] = /explain (sub_\w+) /.exec(printed) ?? []
-  const story = askThroughNpm('explain', followed)
+  const story = askThroughNpm('explain', followed, '--verbose')
   console.log(story)
   for (const line of [
     /^order sub_\w+ of workflow saas is \w+/m,

@@ -159,6 +159,7 @@ interface Requests {
       type?: string
       order_id?: string
       text?: string
+      ignored?: 'true' | 'false'
       from?: string
       to?: string
     }
@@ -259,6 +260,7 @@ interface Requests {
       type?: string
       order_id?: string
       text?: string
+      ignored?: 'true' | 'false'
       from?: string
       to?: string
     }
@@ -480,7 +482,9 @@ interface Requests {
     params: {
       order_id: string
     }
-    query: Record<string, never>
+    query: {
+      required?: 'true' | 'false'
+    }
     body: undefined
   }
   'GET /overview': {
@@ -1837,6 +1841,7 @@ interface Responses {
         account: string | null
         title: string
         advice: string
+        payment: string | null
       }[]
       next: string | null
     }
@@ -2220,6 +2225,7 @@ interface Responses {
         amount: string | null
         amount_currency: string | null
         account: string | null
+        address: string | null
       }[]
       next: string | null
     }
@@ -2638,7 +2644,9 @@ interface Responses {
   'GET /orders/{order_id}/purchase': {
     answer: {
       buyer: string | null
+      address: string | null
       product: string | null
+      line: string | null
     }
   }
   'GET /overview': {
@@ -2998,6 +3006,8 @@ interface Responses {
         id: string
         title: string
         where: string
+        state?: string
+        payment?: string | null
       }[]
       indexing?: boolean
     }
@@ -3322,6 +3332,7 @@ interface Responses {
         product: string | null
         paid_at: string
         imported: boolean
+        items: string | null
       }[]
       refunds: {
         refund_id: string
@@ -3354,6 +3365,21 @@ interface Responses {
         id: string
         title: string
         where: string
+        state?: string
+      }[]
+      recent_events: {
+        event_key: string
+        source: string
+        event_id: string
+        event_type: string
+        state: string
+        at: string
+        is_ignored: boolean
+        operations: {
+          operation_id: string
+          destination: string
+          state: string
+        }[]
       }[]
       sources: {
         name: string
@@ -3432,7 +3458,9 @@ interface Responses {
         finding_id: string | null
         bought: string | null
         buyer: string | null
+        address: string | null
         product: string | null
+        line: string | null
       }[]
       next: string | null
     }

@@ -98,7 +98,7 @@ export async function diagnoseCauses<Also extends SignalName = never>(
   const isUnchecked = unchecked.some(({ isNote }) => !isNote)
   const summary = summaryOf(
     { ...report, isUnchecked },
-    found.length === 0 && (await hasUnserved(db, facts)),
+    found.length === 0 && (await hasUnserved(db, config, facts)),
   )
   return { ...diagnosed, report: { summary, ...report } }
 }
@@ -106,10 +106,11 @@ export async function diagnoseCauses<Also extends SignalName = never>(
 /** It matters only to a verdict without causes, so it is not among their signals. */
 async function hasUnserved(
   db: Database,
+  config: ResolvedConfig,
   known: Partial<Snapshot<'unserved'>> = {},
 ): Promise<boolean> {
   const { orderCount, eventCount } =
-    known.unserved ?? (await readSnapshot(db, ['unserved'])).unserved
+    known.unserved ?? (await readSnapshot(db, ['unserved'], config)).unserved
   return orderCount + eventCount > 0
 }
 

@@ -48,22 +48,29 @@ export type Snapshot<Name extends SignalName> = Pick<Signals, Name> & { readonly
 export async function readSnapshot<Name extends SignalName>(
   db: Pick<Database, 'schema' | 'query'>,
   names: readonly Name[],
-  config?: Pick<ResolvedConfig, 'sources'>,
+  config?: Pick<ResolvedConfig, 'sources' | 'registry'>,
 ): Promise<Snapshot<Name>> {
   const all = [...(config?.sources.values() ?? [])]
-  const sources = all.map(({ name, source: { provider, records }, account }) => ({
-    name,
-    provider,
-    // A source also receives for connected accounts, so the account counts only between two sources of one provider.
-    account: all.filter(({ source }) => source.provider === provider).length > 1 ? account : null,
-    own: account,
-    hasRecords: records !== undefined,
-  }))
+  const sources = all.map(
+    ({ name, source: { provider, records, billing, payments }, account }) => ({
+      name,
+      provider,
+      // A source also receives for connected accounts, so the account counts only between two sources of one provider.
+      account: all.filter(({ source }) => source.provider === provider).length > 1 ? account : null,
+      own: account,
+      hasRecords: records !== undefined,
+      takesMoney:
+        (records ?? billing ?? payments) !== undefined ||
+        [...(config?.registry.types.get(name) ?? [])].some(
+          (type) => config?.registry.candidates(name, type)?.workflows.length,
+        ),
+    }),
+  )
   const columns = [...new Set(names)].map((name) => `${signals[name](db.schema)} as "${name}"`)
   // Without the limit, the planner expects 100 sources, and may spend longer on compiling than on reading.
   const [row] = await db.query<{ snapshot: string }>({
     text: `with configured as (
-        select * from json_to_recordset($1::json) as c(name text, provider text, account text, own text, "hasRecords" boolean) limit ${all.length})
+        select * from json_to_recordset($1::json) as c(name text, provider text, account text, own text, "hasRecords" boolean, "takesMoney" boolean) limit ${all.length})
       select to_json(signals)::text as snapshot from (select ${ms('clock_timestamp()')} as now, ${columns.join(',\n')}) signals`,
     values: [JSON.stringify(sources)],
   })

@@ -190,7 +190,7 @@ export async function takingsSummary(
         return note === undefined ? [] : `source ${state.source}: ${note}`
       })
     : [
-        'takings need orders or billing, and a Stripe source with an apiKey, or orders and a source that can list payments',
+        'payments are listed only with orders or billing, and a Stripe source with an apiKey, or orders and a source that can list payments',
       ]
   const times = (column: 'since' | 'read_through'): string[] =>
     states.flatMap((each) => each[column] ?? []).sort()

@@ -178,7 +178,7 @@ describe('import', () => {
     ])
     expect((await cli('billing', 'sync')).stdout).toContain('nothing to change')
     expect((await cli('explain', guest.paymentIntent)).stdout).toContain(guest.order)
-    expect((await cli('doctor')).stdout).toMatch(
+    expect((await cli('doctor', '--verbose')).stdout).toMatch(
       /Customer portal\n.*refunds need write permission for\n +Subscriptions\n +Charges and Refunds\n +Invoices/,
     )
   })

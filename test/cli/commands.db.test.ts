@@ -90,7 +90,7 @@ describe('hookledger status', () => {
 
 describe('hookledger explain', () => {
   it('tells the story of an order, and finds it by what belongs to it', async () => {
-    const { stdout } = await hookledger('explain', '1001')
+    const { stdout } = await hookledger('explain', '1001', '--verbose')
     expect(stdout).toContain('order 1001 of workflow license is paid and grants access')
     expect(stdout).toContain('checkout.session.completed evt_paid: fulfilled, pending → paid')
     expect(stdout).toContain('because pending to paid: license')
@@ -270,7 +270,7 @@ describe('hookledger migrate, doctor and prune', () => {
       expect(beside.stderr).toContain('the database of the running "hookledger dev"')
       expect((await on('migrate', '--environment', 'live')).code).toBe(2)
       expect((await on('prune')).code).toBe(0)
-      const doctor = await on('doctor')
+      const doctor = await on('doctor', '--verbose')
       expect(doctor.stdout).toContain('no problems found')
       expect(doctor.stdout).toContain('guarantee P9')
       expect(doctor.stdout).toMatch(

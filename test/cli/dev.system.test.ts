@@ -124,7 +124,7 @@ describe('hookledger dev', () => {
     expect(sent.code).toBe(0)
     const { event_id: id } = JSON.parse(sent.stdout) as { event_id: string }
     await process.until(async () => (await states(at)).get(id) === 'processed')
-    const story = await hookledger('explain', '1001')
+    const story = await hookledger('explain', '1001', '--verbose')
     expect(story.stdout).toContain('order 1001 of workflow license is paid and grants access')
     expect(story.stdout).toContain('was delivered 3 times')
     // one license, one email

@@ -112,6 +112,7 @@ describe('hookledger outbox show', () => {
       ['outbox', 'show', outbox.sent],
       ['outbox', 'list', '--state', 'all'],
       ['explain', '1001'],
+      ['explain', '1001', '--verbose'],
     ]) {
       const plain = await hookledger(...line)
       const json = await hookledger(...line, '--json')
@@ -133,7 +134,7 @@ describe('hookledger outbox show', () => {
 
 describe('hookledger explain and status', () => {
   it('shows operations in the story of their order, and finds it by one', async () => {
-    const { stdout } = await hookledger('explain', outbox.sent)
+    const { stdout } = await hookledger('explain', outbox.sent, '--verbose')
     expect(stdout).toContain(`${outbox.sent} is an operation of order 1001`)
     expect(stdout).toContain('→ label to email: call 2, sent')
     expect(stdout).toMatch(/operation +label to email +sent, attempt 2: message m_1/)
@@ -237,7 +238,7 @@ describe('hookledger outbox retry, resolve and discard', () => {
       [`operation:${outbox.dead}`],
     )
     expect(acts).toEqual([{ act: 'outbox retry', actor: 'ada', reason: 'address fixed' }])
-    expect((await hookledger('explain', '1001')).stdout).toContain(
+    expect((await hookledger('explain', '1001', '--verbose')).stdout).toContain(
       `» ada ran outbox retry on operation:${outbox.dead}`,
     )
   })

@@ -135,7 +135,7 @@ describe('hookledger replay --redecide', () => {
         'was already re-evaluated, because the price list is complete now (decision',
       ),
     ])
-    const { stdout: story } = await run(['explain', 'evt_1', '--config', config], {
+    const { stdout: story } = await run(['explain', 'evt_1', '--verbose', '--config', config], {
       variables: { DATABASE_URL: database.url },
     })
     expect(story).toContain('re-evaluated, pending → paid')

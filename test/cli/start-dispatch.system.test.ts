@@ -50,13 +50,15 @@ describe('hookledger start --roles', () => {
     const event = ['send', 'stripe', 'checkout.session.completed', '--order', '1']
     expect((await hookledger(...event, '--url', `${worker.url}/webhooks/stripe`)).code).toBe(0)
     await worker.process.until(async () =>
-      (await hookledger('explain', '1')).stdout.includes('license to email is pending'),
+      (await hookledger('explain', '1', '--verbose')).stdout.includes(
+        'license to email is pending',
+      ),
     )
     expect(keys).toEqual([])
 
     const dispatcher = await start('dispatch')
     await dispatcher.process.until(async () =>
-      /license to email +sent/.test((await hookledger('explain', '1')).stdout),
+      /license to email +sent/.test((await hookledger('explain', '1', '--verbose')).stdout),
     )
     const [operation] = (await hookledger('outbox', 'list', '--state', 'sent', '--json')).stdout
       .trim()

@@ -81,13 +81,15 @@ describe('hookledger start --roles gather', () => {
     const worker = await start('receive,work')
     expect(await post(worker.url, changed('evt_1'))).toBe(200)
     await worker.process.until(async () =>
-      (await hookledger('explain', 'sub_1')).stdout.includes('fetching subscription sub_1'),
+      (await hookledger('explain', 'sub_1', '--verbose')).stdout.includes(
+        'fetching subscription sub_1',
+      ),
     )
     expect(asked).toEqual([])
 
     const gatherer = await start('gather')
     const told = (text: string): Promise<boolean> =>
-      hookledger('explain', 'sub_1').then(({ stdout }) => stdout.includes(text))
+      hookledger('explain', 'sub_1', '--verbose').then(({ stdout }) => stdout.includes(text))
     await gatherer.process.until(() => told('is active and grants access'))
     expect(asked).toEqual(['/v1/subscriptions/sub_1'])
 

@@ -123,7 +123,7 @@ describe('hookledger subject merge', () => {
       'customer cus_8 of stripe:stripe:test is org:1, by ada',
     ]
     for (const asked of ['org:1', 'org:2', 'org:3', 'cus_8']) {
-      const { code, stdout } = await hookledger('explain', asked)
+      const { code, stdout } = await hookledger('explain', asked, '--verbose')
       expect([asked, code]).toEqual([asked, 0])
       for (const line of merges) expect(stdout).toContain(line)
       expect(stdout).toContain(': they called')

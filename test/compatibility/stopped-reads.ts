@@ -27,6 +27,11 @@ export const reworded = [
 
 /** What release 0.10.0 corrected in all earlier ones. */
 const correctedInAll = [
+  // A failed event without an order was counted as an unserved order.
+  /^GET \/api\/overview \S+\.verdict: "Not every paid customer is served: /,
+  // The plan that repeats a request names its amount.
+  /\.summary\[\d+\]: "makes the .* again" became "makes the .* again, for /,
+  /: "takings need orders or billing.* became "payments are listed only with /,
   // A cause has one text, and texts call a finding a problem.
   /\.(causes\[\d+\]|todo\[\d+\]|first)\.(title|text|action): /,
   /\.(timeline\[\d+\]\.(text|details\[\d+\])|headline|means|says|action|happened|reason|message): ".*finding.* became ".*problem/,

@@ -337,7 +337,7 @@ it('shows neither a refused nor a queued action as a success', async () => {
   await page.getByText(/not confirmed the refund, which is still queued/).waitFor()
   expect(await text('Plan')).toContain('Renews')
   expect(await text('Payments')).toContain('4.00 refunded')
-  expect(await text('Messages')).toContain('refused')
+  expect(await text('Operations')).toContain('refused')
   await picture(page, 'customer-queued')
 
   await go('/outbox')

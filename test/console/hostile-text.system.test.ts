@@ -129,7 +129,7 @@ describe('text of strangers', () => {
     ['audit', 'target-'],
     ['rejections', 'source-'],
   ] as const)('is shown as it is, all thirty, in the list of %s', async (name, prefix) => {
-    await seen.go(pagePaths[name])
+    await seen.go(`${pagePaths[name]}${name === 'events' ? '?ignored=true' : ''}`)
     const shown = await textOf()
     for (const [at, text] of hostileTexts.entries()) {
       // what cannot be seen is shown as an escape

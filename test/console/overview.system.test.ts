@@ -77,10 +77,11 @@ it('shows the causes and the figures on the first screen, and leads to each cure
 
   await go('/')
   const held = page.locator('.cause', { hasText: 'the poster is sold out' })
-  await expect.poll(() => held.innerText()).toMatch(/@example\.com · Poster\s+35\.00 USD/)
+  await expect.poll(() => held.innerText()).toMatch(/@example\.com · Poster · 35\.00 USD · \d{4}-/)
   expect(await page.locator('.verdict').innerText()).not.toMatch(/Next step|cs_|pi_/)
   const figures = page.getByRole('region', { name: 'Sales' })
-  expect(await figures.innerText()).toMatch(/Last 30 days\s+1\s898\.00 USD\s+58 payments\n/)
+  expect(await figures.innerText()).toMatch(/Last 30 days\s+1\s898\.00 USD\n/)
+  expect(await figures.innerText()).not.toMatch(/^\d+ payments/m)
   const { y, height } = await figures.boundingBox()
   const row = (await held.boundingBox()).height
   // There is room for six causes.

@@ -52,7 +52,7 @@ it.each([1100, 390])('speaks to the support staff of a shop at %i px', async (wi
   await settled()
   await capture('finding')
   expect(await page.locator('.banner-text').innerText()).toMatch(
-    /^Payment held: the row is closed\..*order 1\..*49\.00 EUR.*\s+What to do: Plan a repair/,
+    /^Payment held: the row is closed\..*\s+.*49\.00 EUR · \d{4}-.*\s+What to do: Plan a repair/,
   )
   expect(await barriersOf(page)).toEqual([])
 

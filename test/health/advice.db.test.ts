@@ -93,7 +93,7 @@ it('names the permission that a refund lacks, which doctor lists', async () => {
     /403/,
     /^A refund was not made.+lacks the write permission/,
   )
-  expect((await site.cli('doctor')).stdout).toMatch(
+  expect((await site.cli('doctor', '--verbose')).stdout).toMatch(
     /of orders need write permission for\n +Charges and Refunds\n +Payment Intents/,
   )
   expect(causes[0].money).toEqual(usd(500))

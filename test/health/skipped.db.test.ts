@@ -61,8 +61,8 @@ it('asks once about a declined price, within 15 minutes, until its sales are ser
   await api(site, (each) => each.post('/takings/confirm', { sales, reason: 'a new price' }))
   await site.expectOver()
   expect(await site.rows('select from shop.delivered')).toHaveLength(3)
-  expect((await site.cli('status')).stdout).toMatch(
-    /^Every paid customer is served[^]+30 days: 57.00 USD in 3 payments, 3 served[^]+pending/,
+  expect((await site.cli('status', '--verbose')).stdout).toMatch(
+    /^Every paid customer is served[^]+30 days: 57.00 USD\n[^]+pending/,
   )
 })
 

@@ -39,7 +39,7 @@ it('shows operators a held payment, a row that has none, and a missing index', a
   const config = join(import.meta.dirname, 'unindexed.config.ts')
   const cli = (...line: string[]) =>
     run([...line, '--config', config], { variables: { DATABASE_URL: shop.database.url } })
-  const text = async (id: string) => (await cli('explain', id)).stdout
+  const text = async (id: string) => (await cli('explain', id, '--verbose')).stdout
   expect(await cli('doctor')).toMatchObject({
     code: 3,
     stdout: expect.stringContaining('no index on its id'),

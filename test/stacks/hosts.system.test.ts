@@ -186,7 +186,7 @@ it('Heroku: three dynos and a release share 20 connections', async () => {
   await expect.poll(() => invoices(url)).toBe(30)
   // The next release has migrated, and this one still runs.
   await query(url, `insert into hookledger.migrations values (9999, 'next')`)
-  expect(await cli('doctor')).toMatchObject({
+  expect(await cli('doctor', '--verbose')).toMatchObject({
     code: 0,
     stdout: expect.stringMatching(/note log_min_duration_statement[^]*note .*it is compatible/),
   })

@@ -47,7 +47,7 @@ it('finds declined sales, explains them, and serves one or all', async () => {
   const [{ event_id: completed }] = await shop.rows(
     `select event_id from hookledger.webhook_inbox where event_type = 'checkout.session.completed'`,
   )
-  expect((await cli('explain', completed)).stdout).toContain('a sale needs none')
+  expect((await cli('explain', completed, '--verbose')).stdout).toContain('a sale needs none')
   expect((await cli('explain', first.id)).stdout).toContain(story)
   const listed = await cli('takings', 'list', '--outcome', 'declined', '--kind', 'sale')
   expect(listed.stdout).toMatch(new RegExp(`98.00 USD +declined +${first.id} +2 × .+price_ebook`))

@@ -33,6 +33,15 @@ export interface ConfirmDialogProps {
   close(): void
 }
 
+/** Nobody types a checkout's id of 66 characters, so its last eight are enough. */
+function shortened(typed: string): string {
+  return /^[\w:-]{40,}$/.test(typed) ? typed.slice(-8) : typed
+}
+
+function isTyped(typed: string | undefined, given: string): boolean {
+  return typed === undefined || given === typed || given === shortened(typed)
+}
+
 /** The dialog; render it while it is open. */
 export function ConfirmDialog(props: ConfirmDialogProps): ReactNode {
   const { title, children, verb, typed, dangerous = false, ready = true, act, close } = props
@@ -43,7 +52,7 @@ export function ConfirmDialog(props: ConfirmDialogProps): ReactNode {
   const sent = useRef(false)
   const ids = useId()
   const { actor } = useSession()
-  const complete = ready && reason.trim().length >= 3 && (typed === undefined || confirm === typed)
+  const complete = ready && reason.trim().length >= 3 && isTyped(typed, confirm)
   const submit = async (event: FormEvent): Promise<void> => {
     event.preventDefault()
     if (!complete || sent.current) return
@@ -51,7 +60,7 @@ export function ConfirmDialog(props: ConfirmDialogProps): ReactNode {
     setBusy(true)
     setProblem(null)
     try {
-      const said = await act({ reason: reason.trim(), confirm })
+      const said = await act({ reason: reason.trim(), confirm: typed ?? '' })
       if (typeof said === 'string') notify(said)
       if (props.closes !== false) close()
     } catch (error) {
@@ -84,7 +93,7 @@ export function ConfirmDialog(props: ConfirmDialogProps): ReactNode {
         {typed !== undefined && (
           <label className="field" htmlFor={`${ids}typed`}>
             <span>
-              Type <code className="typed">{typed}</code> to confirm
+              Type <code className="typed">{shortened(typed)}</code> to confirm
             </span>
             <input
               id={`${ids}typed`}

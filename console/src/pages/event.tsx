@@ -4,6 +4,7 @@ import { Link } from 'wouter'
 import { Id } from '../components/copy-button.tsx'
 import { Moment } from '../components/moment.tsx'
 import { Facts, Page, Section } from '../components/page.tsx'
+import { PaymentLine } from '../components/payment-line.tsx'
 import { Read } from '../components/read.tsx'
 import { StateBadge } from '../components/state-badge.tsx'
 import { Story } from '../components/story.tsx'
@@ -40,13 +41,12 @@ export function EventPage({ params }: PageProps): ReactNode {
 
 function EventBody({ record }: { record: EventRecord }): ReactNode {
   const { decisions, deliveries, effects, operations, timeline } = record
+  const order = record.head.order_id
   return (
     <>
+      {order !== null && <PaymentLine order={order} />}
       <EventNow record={record} />
       <Operations operations={operations} />
-      <EventFacts record={record} />
-      {decisions.length > 0 && <Decisions decisions={decisions} />}
-      {effects.length > 0 && <Effects effects={effects} none="" />}
       <Section title="Timeline">
         <Story
           label="Timeline of this event"
@@ -54,7 +54,13 @@ function EventBody({ record }: { record: EventRecord }): ReactNode {
           own={{ kind: 'event', id: `${record.event.source}/${record.event.event_id}` }}
         />
       </Section>
-      <Deliveries deliveries={deliveries} total={record.event.deliveries} />
+      <details className="customer-details">
+        <summary>Details: decisions, effects and deliveries</summary>
+        <EventFacts record={record} />
+        {decisions.length > 0 && <Decisions decisions={decisions} />}
+        {effects.length > 0 && <Effects effects={effects} none="" />}
+        <Deliveries deliveries={deliveries} total={record.event.deliveries} />
+      </details>
     </>
   )
 }

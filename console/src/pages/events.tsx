@@ -1,7 +1,7 @@
 /** The inbox: every event, what became of it, and how many wait in which state. */
 import type { ReactNode } from 'react'
 import { Link } from 'wouter'
-import type { ItemOf } from '../api.ts'
+import type { Answer, ItemOf } from '../api.ts'
 import { Id } from '../components/copy-button.tsx'
 import type { Column } from '../components/data-table.tsx'
 import { EmptyState } from '../components/empty-state.tsx'
@@ -30,6 +30,7 @@ const filters: readonly Filter[] = [
   { kind: 'text', name: 'order_id', label: 'Order' },
   { kind: 'time', name: 'from', label: 'From' },
   { kind: 'time', name: 'to', label: 'Until' },
+  { kind: 'flag', name: 'ignored', label: 'With ignored events' },
 ]
 
 function stateOf({ state, last_error: error, passed_to_orders: isPassed }: Event): string {
@@ -76,25 +77,37 @@ const columns: readonly Column<Event>[] = [
 
 /** The page. */
 export function EventsPage(): ReactNode {
+  const { values } = useUrlQuery()
+  const counts = useGet('GET /events/counts', {}, { refresh: 10 }).data
+  // These filters can ask for an ignored event by name.
+  const ignored = ['state', 'text', 'type', 'order_id'].some((name) => values[name])
+  const hasIgnored = counts?.counts.some(({ state, events }) => state === 'ignored' && events > 0)
   return (
-    <Page title="Events" lead="All events received from providers, without duplicates.">
-      <StateCounts />
+    <Page title="Events" lead="The events received from providers, without duplicates.">
+      <StateCounts counts={counts} />
       <ListView
         route="GET /events"
         label="Events"
         columns={columns}
         filters={filters}
+        query={{ ignored }}
         exported="events"
         keyOf={(event) => `${event.source}/${event.event_id}`}
         linkOf={({ source, event_id }) => linkTo('event', { source, event_id })}
         empty={
-          <EmptyState
-            title="No event has arrived yet"
-            hint="npx hookledger send stripe checkout.session.completed --order 1"
-          >
-            Point your provider’s webhook at <code>/webhooks/&lt;source&gt;</code> of this server,
-            or send a signed event yourself:
-          </EmptyState>
+          hasIgnored ? (
+            <EmptyState title="Every event was ignored">
+              Select “With ignored events” to see them.
+            </EmptyState>
+          ) : (
+            <EmptyState
+              title="No event has arrived yet"
+              hint="npx hookledger send stripe checkout.session.completed --order 1"
+            >
+              Point your provider’s webhook at <code>/webhooks/&lt;source&gt;</code> of this server,
+              or send a signed event yourself:
+            </EmptyState>
+          )
         }
       />
     </Page>
@@ -102,12 +115,11 @@ export function EventsPage(): ReactNode {
 }
 
 /** How many are in each state; each is a filter. */
-function StateCounts(): ReactNode {
-  const counts = useGet('GET /events/counts', {}, { refresh: 10 })
+function StateCounts({ counts }: { counts: Answer<'GET /events/counts'> | undefined }): ReactNode {
   const { state = '' } = useFilterValues(filters)
   const { set } = useUrlQuery()
-  if (counts.data === undefined) return <div className="counts" />
-  const given = new Map<string, number>(counts.data.counts.map((each) => [each.state, each.events]))
+  if (counts === undefined) return <div className="counts" />
+  const given = new Map<string, number>(counts.counts.map((each) => [each.state, each.events]))
   return (
     <div className="counts" role="group" aria-label="Events by state">
       {states.map((each) => (
@@ -119,7 +131,7 @@ function StateCounts(): ReactNode {
           aria-pressed={each === state}
           onClick={() => set({ state: each === state ? null : each })}
         >
-          {counts.data?.estimated && (each === 'processed' || each === 'ignored') && 'about '}
+          {counts.estimated && (each === 'processed' || each === 'ignored') && 'about '}
           <strong>{groupedText(given.get(each) ?? 0)}</strong> {wordsOf(each)}
         </button>
       ))}

@@ -10,6 +10,7 @@ import { Icon } from '../components/icons.tsx'
 import { JsonView } from '../components/json-view.tsx'
 import { Moment } from '../components/moment.tsx'
 import { Facts, Page, Section } from '../components/page.tsx'
+import { PaymentLine } from '../components/payment-line.tsx'
 import { Read } from '../components/read.tsx'
 import { StateBadge } from '../components/state-badge.tsx'
 import { Story } from '../components/story.tsx'
@@ -128,10 +129,15 @@ function evidenceText({ evidence }: Record['finding'], key: string): string | un
 
 /** What happened, what to do, and where the finding stands. */
 function Due({ finding, summary }: Record): ReactNode {
+  const order = finding.order_id
+  const concerns = summary.concerns !== null && <p>{visibleText(summary.concerns)}</p>
   const happened = (
-    <p>
-      <strong>{visibleText(summary.happened)}</strong> {visibleText(summary.concerns ?? '')}
-    </p>
+    <>
+      <p>
+        <strong>{visibleText(summary.happened)}</strong>
+      </p>
+      {order === null ? concerns : <PaymentLine order={order} otherwise={concerns} />}
+    </>
   )
   const { state, overdue, due_at: due, closed_at: closed, closed_because: because } = finding
   if (isOpenNote(finding))

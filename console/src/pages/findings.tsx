@@ -52,13 +52,18 @@ const columns: readonly Column<Finding>[] = [
     ),
   },
   {
-    head: 'Order',
-    cell: ({ order_id: order }) =>
+    head: 'Payment',
+    wide: true,
+    cell: ({ order_id: order, payment }) =>
       order === null ? (
         <span className="none">—</span>
       ) : (
         <Link to={linkTo('order', { order_id: order })}>
-          <Id of={order} label="order id" copy={false} />
+          {payment === null ? (
+            <Id of={order} label="order id" copy={false} />
+          ) : (
+            <span className="wraps">{visibleText(payment)}</span>
+          )}
         </Link>
       ),
   },

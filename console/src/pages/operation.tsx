@@ -8,6 +8,7 @@ import { Icon } from '../components/icons.tsx'
 import { JsonView } from '../components/json-view.tsx'
 import { Moment } from '../components/moment.tsx'
 import { Facts, Page, Section } from '../components/page.tsx'
+import { PaymentLine } from '../components/payment-line.tsx'
 import { Read } from '../components/read.tsx'
 import { Rows } from '../components/rows.tsx'
 import { Banner } from '../components/banner.tsx'
@@ -54,8 +55,8 @@ function OperationBody({ record }: { record: Record }): ReactNode {
   return (
     <>
       <Next operation={operation} />
+      {operation.order_id !== null && <PaymentLine order={operation.order_id} />}
       {operation.queued_by !== null && <QueuedBy event={operation.queued_by} />}
-      <OperationFacts operation={operation} />
       <Rows
         title="Attempts"
         none="No attempts yet."
@@ -86,6 +87,10 @@ function OperationBody({ record }: { record: Record }): ReactNode {
           />
         </Section>
       )}
+      <details className="customer-details">
+        <summary>Details: keys, times and guarantee</summary>
+        <OperationFacts operation={operation} />
+      </details>
     </>
   )
 }
@@ -134,7 +139,7 @@ function Next({ operation }: { operation: Operation }): ReactNode {
 function QueuedBy({ event }: { event: NonNullable<Operation['queued_by']> }): ReactNode {
   const { source, event_id, event_type: type } = event
   return (
-    <p className="wraps">
+    <p className="payment-line">
       Queued by the event{' '}
       <Link to={linkTo('event', { source, event_id })}>{visibleText(type)}</Link>.
     </p>

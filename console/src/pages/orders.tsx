@@ -36,7 +36,9 @@ const columns: readonly Column<Order>[] = [
     head: 'Buyer',
     wide: true,
     cell: (order) =>
-      order.customer === null ? idOf(order) : visibleText(buyerText(order.customer)),
+      order.customer === null
+        ? idOf(order)
+        : visibleText(order.address ?? buyerText(order.customer)),
   },
   {
     head: 'Items',

@@ -134,13 +134,13 @@ function isOfferable({ kind, outcome, order_id: order, bought }: BareLine): bool
 }
 
 /** This cell is the link to the order, so it shows that order's id where the buyer is unknown or hidden. */
-function Buyer({ buyer, order_id: order, account }: Line): ReactNode {
+function Buyer({ buyer, address, order_id: order, account }: Line): ReactNode {
   return (
     <>
       {order === null ? (
         <span className="muted">No order</span>
       ) : (
-        visibleText(buyer === null ? `Order ${shortId(order)}` : buyerText(buyer))
+        visibleText(buyer === null ? `Order ${shortId(order)}` : (address ?? buyerText(buyer)))
       )}
       {account !== null && <span className="muted"> on {visibleText(account)}</span>}
     </>

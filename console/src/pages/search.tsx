@@ -1,10 +1,12 @@
 /** What an id or a name leads to. The only thing of that very name is gone to at once. */
 import { useEffect, type ReactNode } from 'react'
 import { Link } from 'wouter'
+import type { Answer } from '../api.ts'
 import { EmptyState } from '../components/empty-state.tsx'
 import { Loading, Page } from '../components/page.tsx'
 import { ProblemBanner } from '../components/problem.tsx'
 import { Tag } from '../components/state-badge.tsx'
+import { shortId } from '../figures.ts'
 import { linkOf } from '../links.ts'
 import { go, useUrlQuery } from '../location.ts'
 import { useSession } from '../session.tsx'
@@ -53,7 +55,8 @@ export function SearchPage(): ReactNode {
       ) : items.length === 0 ? (
         <EmptyState title="No results">
           Enter a complete email address, user id, order id or provider id. Ids are case-sensitive;
-          email addresses are not. Operators can also enter a buyer’s name or a coupon’s id.
+          email addresses are not. Operators can also enter a buyer’s name, an invoice number or a
+          coupon’s id.
         </EmptyState>
       ) : (
         <ul className="hits">
@@ -71,14 +74,11 @@ function Hit({
   id,
   title,
   where,
-}: {
-  kind: string
-  id: string
-  title: string
-  where: string
-}): ReactNode {
+  state,
+  payment,
+}: Answer<'GET /search'>['items'][number]): ReactNode {
   const to = linkOf(kind, id)
-  const text = <span className="hit-title">{visibleText(title)}</span>
+  const text = <span className="hit-title">{visibleText(payment ?? title)}</span>
   return (
     <li className="hit">
       <Tag>{kind === 'subject' ? 'customer' : wordsOf(kind)}</Tag>
@@ -89,7 +89,9 @@ function Hit({
           {text}
         </Link>
       )}
-      <span className="muted">{visibleText(where)}</span>
+      <span className="muted">
+        {visibleText(payment && state ? `${wordsOf(state)} · ${shortId(id)}` : where)}
+      </span>
     </li>
   )
 }

@@ -21,7 +21,8 @@ import { SubjectActs } from './subject/acts.tsx'
 import { Banner, IndexingBanner } from '../components/banner.tsx'
 import { ProviderLink } from '../components/provider-link.tsx'
 import { AccountSummary } from './subject/account.tsx'
-import { Activity, ProviderRecords, RecentEvents } from './subject/activity.tsx'
+import { Activity, Subscriptions } from './subject/activity.tsx'
+import { CustomerEvents } from './subject/events.tsx'
 import { Problems } from './subject/problems.tsx'
 import { TopUps } from './subject/top-ups.tsx'
 import { Usage } from './subject/usage.tsx'
@@ -67,16 +68,14 @@ export function SubjectPage({ params }: PageProps): ReactNode {
 
 function SubjectBody({ customer }: { customer: Customer }): ReactNode {
   const { access, subjects, account } = customer
+  const { unused_pages: unused } = useSession()
   // Handlers record no payments or access, so empty lists of those would look like an unserved buyer.
-  if (
-    useSession().unused_pages.includes('orders') &&
-    customer.orders.length + subjects.length === 0
-  )
+  if (unused.includes('orders') && customer.orders.length + subjects.length === 0)
     return (
       <>
         {customer.indexing && <IndexingBanner />}
         {customer.problems.length > 0 && <Problems customer={customer} />}
-        <RecentEvents customer={customer} />
+        <CustomerEvents events={customer.recent_events} />
       </>
     )
   return (
@@ -95,15 +94,16 @@ function SubjectBody({ customer }: { customer: Customer }): ReactNode {
           linkOf={(subject) => linkTo('subject', { subject })}
         />
       ) : (
+        !unused.includes('grant') &&
         (account === null || Boolean(access?.may_use.length)) && <Access record={access} />
       )}
       {account !== null && <AccountSummary account={account} customer={customer} />}
       {account !== null && <TopUps account={account} />}
       <Usage periods={customer.usage} />
       <Activity customer={customer} />
-      {/* Without a catalogue, the entitlements and orders are the only account of what was bought. */}
-      <details className="customer-details" open={account === null}>
-        <summary>Details: entitlements, orders, ids and events</summary>
+      {/* With the app's own workflows, the entitlements and orders are the only account of what was bought. */}
+      <details className="customer-details" open={account === null && !unused.includes('grant')}>
+        <summary>Details: orders, ids and events</summary>
         <Details customer={customer} />
       </details>
       {customer.truncated && <p className="muted">Each list shows the newest 100 rows.</p>}
@@ -133,15 +133,17 @@ function Details({ customer }: { customer: Customer }): ReactNode {
           keyOf={({ order_id: id }) => id}
           linkOf={({ order_id: id }) => linkTo('order', { order_id: id })}
         />
-        <ProviderRecords customer={customer} />
-        <Rows
-          title="Linked provider customers"
-          none="None."
-          columns={customerColumns}
-          rows={customers}
-          keyOf={({ source, customer_id: id }) => `${source} ${id}`}
-        />
+        {customer.subscriptions.length > 0 && <Subscriptions rows={customer.subscriptions} />}
+        {customers.length > 0 && (
+          <Rows
+            title="Linked provider customers"
+            columns={customerColumns}
+            rows={customers}
+            keyOf={({ source, customer_id: id }) => `${source} ${id}`}
+          />
+        )}
       </div>
+      {customer.recent_events.length > 0 && <CustomerEvents events={customer.recent_events} />}
       {acts.length > 0 && (
         <Rows
           title="Links and merges"

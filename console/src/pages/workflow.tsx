@@ -70,8 +70,10 @@ export function WorkflowPage({ params }: PageProps): ReactNode {
   )
 }
 
-function leadOf({ opens, histories, is_configured: configured }: Record): string {
+function leadOf({ workflow, opens, histories, is_configured: configured }: Record): string {
   if (!configured) return 'This workflow is no longer configured. Only recorded data is shown.'
+  if (/^(?:billing-.+-(?:sale|subscription)|app-orders|grant)$/.test(workflow))
+    return 'This workflow is part of Hookledger.'
   return `Its orders are opened by ${opens === 'app' ? 'the app' : 'events'}. ${
     histories === null
       ? 'It has no sample histories, so event ordering is not checked.'

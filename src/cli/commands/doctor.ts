@@ -9,6 +9,7 @@ import { advice, type Diagnosis } from '../../postgres/schema/diagnosis.ts'
 import { otherLedgerWarnings } from '../../postgres/schema/other-ledgers.ts'
 import { unreachableHandlers } from '../../providers/unreachable-handlers.ts'
 import { doctorInline } from './doctor-inline.ts'
+import { flag } from '../args.ts'
 import { command } from '../command.ts'
 import type { Style } from '../format/output.ts'
 import { openAnyProject, withConnection, type Parts } from '../project.ts'
@@ -19,7 +20,11 @@ import { causesText, takingsText, withNeverRun } from '../format/diagnosis-text.
 /** The command. */
 export const doctorCommand: CommandDef = command(
   'Check the setup, server and schema; exit 3 if they have a problem',
-  {},
+  {
+    verbose: flag(
+      'List the event types and key permissions that each source needs, and every note',
+    ),
+  },
   async ({ args, out, world }) => {
     const project = await openAnyProject(world, args.config)
     if ('inline' in project) return doctorInline(project.options, out)
@@ -32,7 +37,9 @@ export const doctorCommand: CommandDef = command(
         return 3
       }
       const report = await examine(db, project.parts, facts)
-      out.result({ ...report, ...diagnosis }, withNeverRun(doctorText))
+      const text = (safe: DoctorReport, style: Style): string =>
+        doctorText(safe, style, args.verbose === true)
+      out.result({ ...report, ...diagnosis }, withNeverRun(text))
       return report.healthy ? 0 : 3
     })
   },
@@ -76,7 +83,10 @@ async function examine(db: Database, parts: Parts, facts: Facts | undefined) {
   }
 }
 
-function doctorText(report: DoctorReport, style: Style): string {
+/** So many notes fit a screen beside the other lines of a healthy report. */
+const mostNotes = 8
+
+function doctorText(report: DoctorReport, style: Style, isVerbose: boolean): string {
   const isAccepted = (each: Diagnosis): boolean =>
     each.acceptable === true && report.accept_durability !== null
   const open = report.found.filter((each) => !isAccepted(each))
@@ -100,26 +110,32 @@ function doctorText(report: DoctorReport, style: Style): string {
   const verdict = report.healthy
     ? passed
     : style.bad(plural(open.length + fence.length + destinations.length, 'problem'))
+  const notes = report.roles.slice(0, isVerbose ? undefined : mostNotes)
+  const more = report.roles.length - notes.length
   return joinLines([
     ...causesText(report.causes, style),
     ...takingsText(report.takings, style),
-    ...report.sources.flatMap(needsText),
+    ...(isVerbose ? report.sources.flatMap(needsText) : []),
     ...lines,
     ...fence,
     ...destinations,
     report.accept_durability !== null && `acceptDurability: ${report.accept_durability}`,
-    ...report.roles.map((line) => `${style.faint('note')} ${line}`),
+    ...notes.map((line) => `${style.faint('note')} ${line}`),
     ...report.sources.flatMap(({ source, warning }) =>
       warning ? `${style.warning('warning')} ${source}: ${warning}` : [],
     ),
     ...report.warnings.map((line) => `${style.warning('warning')} ${line}`),
+    !isVerbose &&
+      style.faint(
+        `--verbose lists the event types and key permissions that each source needs${more > 0 ? `, and ${plural(more, 'more note')}` : ''}`,
+      ),
     verdict,
   ])
 }
 
 function needsText(needs: SourceNeeds): string[] {
   return Object.entries({
-    'enable these event types on the webhook endpoint': needs.event_types,
+    'the webhook endpoint must send these event types': needs.event_types,
     'a restricted API key needs read permission for': needs.read_permissions,
     'checkout and portal need write permission for': needs.write_permissions,
     'plan changes, cancellations and refunds need write permission for': needs.action_permissions,

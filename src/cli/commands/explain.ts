@@ -2,8 +2,9 @@
 import type { CommandDef } from 'citty'
 import { explain } from '../../operator/explain/explain.ts'
 import { describeSchema } from '../../postgres/schema-name.ts'
-import { actorOf } from '../actor.ts'
-import { positional } from '../args.ts'
+import { paymentLines, readerOf } from '../payment-lines.ts'
+import { flag, positional } from '../args.ts'
+import { briefText } from '../format/explain-brief.ts'
 import { explainText } from '../format/explain-text.ts'
 import { databaseCommand } from '../project.ts'
 import { sequencedOf } from '../../operator/shared/config.ts'
@@ -12,9 +13,10 @@ import { notFound } from '../../operator/shared/errors.ts'
 
 /** The command. */
 export const explainCommand: CommandDef = databaseCommand(
-  'Show the timeline of an order, event, payment, subject, customer, operation or problem',
+  'Show what happened to a customer, payment, order, event, operation or problem',
   {
     id: positional('Any of these ids, an email address or a user id'),
+    verbose: flag('Show every step, with its decisions, effects and ids'),
   },
   async ({ args, out, world, db, parts }) => {
     const found = await explain(
@@ -23,8 +25,7 @@ export const explainCommand: CommandDef = databaseCommand(
       sequencedOf(parts),
       parts.config.billing?.catalogue,
       parts.config.orders,
-      // The command line has no roles, so only the rights of its database login count.
-      { actor: actorOf(world), roles: ['admin'] },
+      readerOf(world),
     )
     if (found === null) {
       const near = await similarSubject(db, args.id)
@@ -34,6 +35,8 @@ export const explainCommand: CommandDef = databaseCommand(
           `try "hookledger status" (has anything arrived?), "hookledger problems list", or the id that your provider shows`,
       )
     }
-    out.result(found, explainText)
+    if (args.verbose || args.json) return out.result(found, explainText)
+    const lineOf = await paymentLines(db, parts, world, found.asked.order_ids)
+    out.result(found, (safe, style) => briefText(safe, lineOf, style))
   },
 )

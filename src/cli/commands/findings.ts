@@ -22,6 +22,7 @@ import { limitArg, rowLimit } from '../limit.ts'
 import type { Style } from '../format/output.ts'
 import { assignCommand, dismissCommand, idArg } from './finding-acts.ts'
 import { requireEnough, requireFinding } from '../named-finding.ts'
+import { paymentLine } from '../payment-lines.ts'
 import { databaseCommand, withDatabase } from '../project.ts'
 import { joinLines, moment, plural, relative, tableOf } from '../format/table.ts'
 
@@ -65,7 +66,8 @@ const showCommand: CommandDef = command(
     requireEnough(args.id)
     return withDatabase(world, args.config, async (db, { parts }) => {
       const finding = await withPresentWords(db, parts.config, await requireFinding(db, args.id))
-      out.result(finding, findingText)
+      const payment = out.json ? null : await paymentLine(db, parts, world, finding.order_id)
+      out.result(finding, (safe, style) => findingText(safe, payment, style))
     })
   },
 )
@@ -126,13 +128,14 @@ function aboutOf(row: FindingView): string {
   return row.record === null ? '' : `${row.record.kind} ${row.record.id}`
 }
 
-function findingText(row: FindingView, style: Style): string {
+function findingText(row: FindingView, payment: string | null, style: Style): string {
   const about = aboutOf(row)
   return joinLines([
     `${style.strong(row.kind)} (${row.severity} severity) is ${row.state}`,
     row.title,
     about !== '' &&
       `about ${about}${row.event_id === null || row.order_id === null ? '' : `, by ${row.event_type} ${row.event_id}`}`,
+    payment ?? false,
     ...figures(row.evidence),
     `first seen ${moment(row.first_seen_at)}, last ${moment(row.last_seen_at)}, ${plural(row.times_seen, 'time')}`,
     `owner ${row.owner}, due ${moment(row.due_at)} (${row.overdue ? style.bad(`overdue, ${relative(row.due_at)}`) : relative(row.due_at)})`,

@@ -17,6 +17,7 @@ import type { Output } from '../format/output.ts'
 import { withDatabase } from '../project.ts'
 import { offersText, planJson, planText, reportJson, reportText } from '../format/repair-text.ts'
 import { decoderFor } from '../../import/text-file.ts'
+import { paymentLine } from '../payment-lines.ts'
 import { byArgs, requireBy } from '../actor.ts'
 import { ChoiceNeeded } from '../../repair/findings/choices.ts'
 
@@ -32,9 +33,9 @@ const choiceArgs = {
 
 const planCommand: CommandDef = command(
   "Preview a problem's repair",
-  { finding: findingArg, ...choiceArgs },
+  { problem: findingArg, ...choiceArgs },
   async ({ args, out, world }) =>
-    withRepairs(world, args, out, async (repairs, finding) => {
+    withRepairs(world, args, out, async (repairs, finding, payment) => {
       const { choice, to } = args
       const plan = await repairs
         .plan(finding.finding_id, { choice, to })
@@ -44,14 +45,14 @@ const planCommand: CommandDef = command(
         })
       const agreed = `the records now match: there is nothing to repair, and hookledger repair apply ${finding.finding_id.slice(0, 8)} closes the problem`
       if (plan === null) out.result({ finding_id: finding.finding_id, plan }, () => agreed)
-      else out.result(planJson(plan), (_, style) => planText(plan, finding, style))
+      else out.result(planJson(plan), (_, style) => planText(plan, finding, payment, style))
     }),
 )
 
 const applyCommand: CommandDef = command(
   'Repair a problem',
   {
-    finding: findingArg,
+    problem: findingArg,
     ...choiceArgs,
     plan: option(
       'Apply this saved "repair plan --json", unless anything changed (default: a new plan)',
@@ -84,15 +85,16 @@ export const repairCommand: CommandDef = commandGroup(
 /** Finds the finding. Where somebody must choose, the choices are the result, and it ends with 2. */
 async function withRepairs(
   world: CommandWorld,
-  args: { readonly config?: string | undefined; readonly finding: string },
+  args: { readonly config?: string | undefined; readonly problem: string },
   out: Output,
-  work: (repairs: Repairs, finding: FindingView) => Promise<Ending>,
+  work: (repairs: Repairs, finding: FindingView, payment: string | null) => Promise<Ending>,
 ): Promise<Ending> {
   return withDatabase(world, args.config, async (db, { parts }) => {
-    const finding = await requireFinding(db, args.finding)
+    const finding = await requireFinding(db, args.problem)
     const repairs = await parts.repairs(db)
+    const payment = out.json ? null : await paymentLine(db, parts, world, finding.order_id)
     try {
-      return await work(repairs, finding)
+      return await work(repairs, finding, payment)
     } catch (error) {
       if (!(error instanceof ChoiceNeeded) || error.offers.length === 0) throw error
       const why = `${error.why}: select one with --choice or --to`

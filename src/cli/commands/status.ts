@@ -7,6 +7,7 @@ import { installation } from '../../postgres/schema/migrate.ts'
 import { status, statusSignals, type StatusReport } from '../../operator/status/status.ts'
 import { shopFigures } from '../../operator/ledger/figures.ts'
 import { figuresText } from '../format/figures-text.ts'
+import { coverageOf } from '../../takings/coverage.ts'
 import { flag } from '../args.ts'
 import type { Style } from '../format/output.ts'
 import { command } from '../command.ts'
@@ -18,8 +19,11 @@ import { causesText, takingsText, withNeverRun } from '../format/diagnosis-text.
 
 /** The command. */
 export const statusCommand: CommandDef = command(
-  'Show what needs attention, and queue sizes and ages',
-  { check: flag('Exit with 3 if anything needs attention') },
+  'Show what needs attention, and the work that is waiting',
+  {
+    check: flag('Exit with 3 if anything needs attention'),
+    verbose: flag('Show every queue and total'),
+  },
   async ({ args, out, world }) => {
     const project = await openProject(world, args.config)
     const { config } = project.parts
@@ -44,21 +48,25 @@ export const statusCommand: CommandDef = command(
         ...(rollback !== undefined && { rollback }),
       }
       // The sums read 30 days of payments, which a monitor should not pay for.
-      const figures = args.check || args.json ? [] : figuresText(await shopFigures(db))
+      const figures =
+        args.check || args.json
+          ? []
+          : figuresText(await shopFigures(db), coverageOf(config).covered.length === 0)
       out.result(
         report,
-        withNeverRun((_, style) => statusText(report, style, figures)),
+        withNeverRun((_, style) => statusText(report, style, figures, args.verbose === true)),
       )
       return code
     })
   },
 )
 
-/** The report for a person. */
+/** Unless `isVerbose`, it leaves out totals and empty queues, so that a healthy report fits a screen. */
 export function statusText(
   report: StatusReport & Partial<DiagnosisReport> & { readonly rollback?: string },
   style: Style,
   figures: readonly string[] = [],
+  isVerbose = true,
 ): string {
   const { events, pending, waiting, deliveries, workers } = report
   const ofPending = joined(
@@ -79,6 +87,13 @@ export function statusText(
     ['ignored', String(events.ignored), ''],
     ['dead', String(events.dead), ''],
   ]
+  const queues = counts.filter(
+    ([name = '', n]) => isVerbose || (n !== '0' && !/processed|ignored/.test(name)),
+  )
+  const batches =
+    workers.batches === 0
+      ? 'no batch running'
+      : `${plural(workers.batches, 'batch')} running (oldest ${duration(workers.oldest_batch_age_ms ?? 0)})`
   const last =
     deliveries.last_new_event_at === null
       ? ''
@@ -88,26 +103,29 @@ export function statusText(
     ...figures,
     ...takingsText(report.takings ?? null, style),
     style.strong(`${report.schema} (${report.environment}), migration ${report.migration}`),
-    '',
-    columns(counts, [1]),
-    '',
+    ...(queues.length === 0 ? [] : ['', columns(queues, [1]), '']),
     `${plural(events.total, 'event')} in ${plural(deliveries.total, 'delivery')}, ${plural(deliveries.duplicates, 'duplicate')}${last}`,
-    workers.batches === 0
-      ? `no batch running, ${plural(workers.decided_last_minute, 'decision')} in the last minute`
-      : `${plural(workers.batches, 'batch')} running (oldest ${duration(workers.oldest_batch_age_ms ?? 0)}), ${plural(workers.decided_last_minute, 'decision')} in the last minute`,
+    isVerbose &&
+      `${batches}, ${plural(workers.decided_last_minute, 'decision')} in the last minute`,
     workers.processes.length === 0
       ? idleText(report.host)
       : `running: ${workers.processes.map(({ role, processes }) => `${role} ${processes}`).join(', ')}`,
-    `${plural(report.entitlements.active, 'active entitlement')}`,
-    ...table(['workflow', 'state', 'orders'], orders),
+    isVerbose &&
+      report.entitlements.active > 0 &&
+      plural(report.entitlements.active, 'active entitlement'),
+    ...table(['workflow', 'state', 'orders'], isVerbose ? orders : []),
     report.estimated &&
       style.faint('totals are estimated; pending, waiting and dead events are exact'),
-    ...destinationsText(report),
-    ...gatheringText(report.gathering),
-    ...reconciliationText(report.reconciliation),
+    ...destinationsText(report.destinations.filter((each) => isVerbose || isHeldUp(each))),
+    ...gatheringText(
+      isVerbose || report.gathering?.failing || report.gathering?.paused.length
+        ? report.gathering
+        : null,
+    ),
+    ...reconciliationText(report.reconciliation, isVerbose),
     ...shadowText(report.shadow),
     ...findingsText(report),
-    ...table(['source', 'rejected in 24 h', 'times'], rejected),
+    ...table(['source', 'rejected in 24 h', 'times'], isVerbose ? rejected : []),
     ...(report.rollback === undefined ? [] : ['', style.bad(report.rollback)]),
   ])
 }
@@ -131,8 +149,14 @@ function table(head: string[], rows: string[][], right = [2]): string[] {
   return rows.length === 0 ? [] : ['', columns([head, ...rows], right)]
 }
 
-function destinationsText(report: StatusReport): string[] {
-  const rows = report.destinations.map((each) => [
+function isHeldUp(each: StatusReport['destinations'][number]): boolean {
+  return (
+    each.pending + each.uncertain + each.dead > 0 || Boolean(each.closed_until ?? each.paused_at)
+  )
+}
+
+function destinationsText(destinations: StatusReport['destinations']): string[] {
+  const rows = destinations.map((each) => [
     each.destination,
     ...[each.pending, each.sending, each.uncertain, each.dead].map(String),
     joined(
@@ -174,7 +198,7 @@ function shadowText(shadow: StatusReport['shadow']): string[] {
 }
 
 function findingsText(report: StatusReport): string[] {
-  if (report.findings.length === 0) return ['', 'no open problems']
+  if (report.findings.length === 0) return []
   const rows = report.findings.map((each) => [
     each.kind,
     String(each.open),

@@ -1,4 +1,4 @@
-/** An explanation as a person reads it: what it is now, then the story, then what is still open. */
+/** What `explain --verbose` prints: what it is now, then the story, then what is still open. */
 import { unlimited } from '../../billing/rules/catalogue.ts'
 import type { SubjectActView } from '../../operator/customers/acts-about-subjects.ts'
 import type { CustomerProblem } from '../../operator/customers/problems.ts'
@@ -24,8 +24,7 @@ export function explainText(found: Explanation, style: Style): string {
   const others = records.length > 1 ? [`${asked.id} leads to ${records.length} orders`, ''] : []
   const [, ...summary] = summaryLines(found, style)
   return [
-    ...takingsStoryLines(found.takings, style),
-    ...found.problems.flatMap((problem) => [style.bad(problem.cause), `  ${fixOf(problem)}`, '']),
+    ...openingLines(found, style),
     ...(summary.length === 0 ? [] : [...summary, '']),
     ...others,
     ...(said.length === 0 ? [] : [...said.map(saidLine), '']),
@@ -41,13 +40,17 @@ export function explainText(found: Explanation, style: Style): string {
   ].join('\n')
 }
 
-/** What the customer has now. A single order's own lines already say that. */
-function summaryLines(found: Explanation, style: Style): string[] {
-  const records = ['subject', 'customer'].includes(found.asked.kind) ? found.records : []
-  return sections(style, {
-    access: records.flatMap(({ entitlements }) =>
-      entitlements.map((row) => entitlementCells(row, style).join(': ')),
-    ),
+/** What the provider took, and the customer's problems. */
+export function openingLines(found: Explanation, style: Style): string[] {
+  return [
+    ...takingsStoryLines(found.takings, style),
+    ...found.problems.flatMap((problem) => [style.bad(problem.cause), `  ${fixOf(problem)}`, '']),
+  ]
+}
+
+/** What the customer has now, by the title of each section. */
+export function holdingLines(found: Explanation): Record<string, string[]> {
+  return {
     subscriptions: found.subscriptions.map(subscriptionLine),
     usage: found.usage.map(usageLine),
     'free plan': found.free_plan.map(freePlanLine),
@@ -55,6 +58,17 @@ function summaryLines(found: Explanation, style: Style): string[] {
       ({ subject, credit, balance, frozen, held }) =>
         `${subject} has ${balance} ${credit}${frozen ? `, and ${frozen} frozen by a dispute` : ''}${held ? `, and ${held} reserved` : ''}`,
     ),
+  }
+}
+
+/** A single order's own lines already say what it gives. */
+function summaryLines(found: Explanation, style: Style): string[] {
+  const records = ['subject', 'customer'].includes(found.asked.kind) ? found.records : []
+  return sections(style, {
+    access: records.flatMap(({ entitlements }) =>
+      entitlements.map((row) => entitlementCells(row, style).join(': ')),
+    ),
+    ...holdingLines(found),
     payments: records.flatMap(({ payments, order }) =>
       payments.map(
         ({ amount, currency }) =>
@@ -159,10 +173,14 @@ function recordText({ asked }: Explanation, record: ExplainedRecord, style: Styl
   ])
 }
 
+export function whatWasAsked(asked: Explanation['asked'], { order }: ExplainedRecord): string[] {
+  const of = order === null ? '' : ` of order ${order.order_id}`
+  return asked.kind === 'order' ? [] : [`${asked.id} is ${article(asked.kind)}${of}`]
+}
+
 function headline(asked: Explanation['asked'], record: ExplainedRecord, style: Style): string[] {
   const { order } = record
-  const of = order === null ? '' : ` of order ${order.order_id}`
-  const found = asked.kind === 'order' ? [] : [`${asked.id} is ${article(asked.kind)}${of}`]
+  const found = whatWasAsked(asked, record)
   if (order === null) {
     const operations = record.operations.map(
       (operation) => `operation ${operationName(operation)} is ${operation.state}`,
@@ -189,7 +207,7 @@ function headline(asked: Explanation['asked'], record: ExplainedRecord, style: S
   ]
 }
 
-function appOrderLines({ app_order: own }: ExplainedRecord, style: Style): string[] {
+export function appOrderLines({ app_order: own }: ExplainedRecord, style: Style): string[] {
   if (own === undefined) return []
   const { row, row_error: error, kept, fulfilled, authorized } = own
   const absence = error === null ? 'is missing' : `cannot be read (${error})`
@@ -222,10 +240,10 @@ function appOrderLines({ app_order: own }: ExplainedRecord, style: Style): strin
 function article(kind: Explanation['asked']['kind']): string {
   if (kind === 'event' || kind === 'operation') return `an ${kind}`
   if (kind === 'effect') return 'the reference of an effect'
-  return `a ${kind}`
+  return `a ${kind === 'finding' ? 'problem' : kind}`
 }
 
-function eventLine(event: EventView): string {
+export function eventLine(event: EventView): string {
   const { event_type: type, source, state } = event
   const details = [
     `from ${source}`,
@@ -251,7 +269,7 @@ const marks: Readonly<Record<TimelineEntry['what'], string>> = {
   acted: '»',
 }
 
-function story(
+export function story(
   timeline: readonly TimelineEntry[],
   askedEvent: string | null,
   style: Style,
@@ -271,7 +289,7 @@ function story(
   return lines
 }
 
-function sections(style: Style, byTitle: Record<string, readonly string[]>): string[] {
+export function sections(style: Style, byTitle: Record<string, readonly string[]>): string[] {
   return Object.entries(byTitle).flatMap(([title, lines]) =>
     lines.length === 0 ? [] : ['', style.strong(title), ...lines.map((line) => `  ${line}`)],
   )
@@ -299,11 +317,12 @@ function nowLines(record: ExplainedRecord, style: Style): string[] {
   return rows.length === 0 ? [] : columns(rows).split('\n')
 }
 
+export function entitlementName(row: ExplainedRecord['entitlements'][number]): string {
+  return `${row.subject} ${row.entitlement}${row.quantity === 1n ? '' : ` ×${Number(row.quantity) >= unlimited ? 'unlimited' : row.quantity}`}`
+}
+
 function entitlementCells(row: ExplainedRecord['entitlements'][number], style: Style): string[] {
-  return [
-    `${row.subject} ${row.entitlement}${row.quantity === 1n ? '' : ` ×${Number(row.quantity) >= unlimited ? 'unlimited' : row.quantity}`}`,
-    entitlementState(row, style),
-  ]
+  return [entitlementName(row), entitlementState(row, style)]
 }
 
 function entitlementState(row: ExplainedRecord['entitlements'][number], style: Style): string {
@@ -331,7 +350,7 @@ function openOperation(operation: OperationRecord, style: Style): string {
   return asks ? style.bad(line) : line
 }
 
-function openLines(record: ExplainedRecord, style: Style): string[] {
+export function openLines(record: ExplainedRecord, style: Style): string[] {
   const eventsIn = (state: EventView['state']) =>
     record.events.filter((each) => each.state === state)
   return [

@@ -25,17 +25,26 @@ export function reportJson(report: RepairReport): object {
 }
 
 /** A plan for a person. */
-export function planText(given: RepairPlan, finding: FindingView, style: Style): string {
+export function planText(
+  given: RepairPlan,
+  finding: FindingView,
+  payment: string | null,
+  style: Style,
+): string {
   const plan = printableData({ ...given, order: null })
   const id = given.findingId.slice(0, 8)
   const others = plan.choices.filter(({ choice }) => choice !== plan.choice)
   const chosen = chosenText(given)
   return joinLines([
     `${style.strong(finding.kind)} (${finding.severity} severity), owner ${finding.owner}, ${finding.state}`,
+    payment ?? false,
     `what to do: ${printableData(finding.advice)}`,
     `planned changes (${plan.choice}):`,
     ...plan.summary.map((line) => `  ${line}`),
-    plan.operations.length === 0 && '  sends nothing',
+    // A repeated request is an effect, whose operation is added only when it is applied.
+    plan.operations.length === 0 &&
+      !plan.effects.some(({ type }) => type === 'requestPlan') &&
+      '  sends nothing',
     others.length > 0 && 'other options:',
     ...others.map(offerLine),
     `to apply: hookledger repair apply ${id}${chosen} --reason "…"`,

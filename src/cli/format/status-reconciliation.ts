@@ -1,5 +1,6 @@
 /** Reconciliation in `hookledger status`: how far it has looked, what the last passes came to, what is late. */
 import {
+  frequentCheckpoints,
   newestRuns,
   type ReconciliationStatus,
   type RunView,
@@ -8,11 +9,20 @@ import { columns, duration, plural, relative } from './table.ts'
 import { groupBy } from '../../core/group-by.ts'
 
 /** The lines about it; none where nothing was ever reconciled. */
-export function reconciliationText(report: ReconciliationStatus): string[] {
-  const { checkpoints, runs, repairs } = report
+export function reconciliationText(report: ReconciliationStatus, isVerbose = true): string[] {
+  const { runs, repairs } = report
+  const checkpoints = frequentCheckpoints(report.checkpoints)
+  if (!isVerbose)
+    return newestRuns(runs)
+      .filter((run, at) => at === 0 || run.state === 'failed')
+      .map(runText)
   if (checkpoints.length === 0 && runs.length === 0) return []
-  const rows = [...groupBy(checkpoints, ({ source }) => source)].map(([source, kinds]) => {
-    const oldest = kinds.reduce((a, b) => (a.age_ms >= b.age_ms ? a : b))
+  const rows = [...groupBy(report.checkpoints, ({ source }) => source)].map(([source, kinds]) => {
+    // Lists that are read once a day would hide how far the frequent ones are.
+    const frequent = kinds.filter((each) => checkpoints.includes(each))
+    const oldest = (frequent.length > 0 ? frequent : kinds).reduce((a, b) =>
+      a.age_ms >= b.age_ms ? a : b,
+    )
     const inWork = kinds.filter((each) => each.in_work).length
     return [
       source,

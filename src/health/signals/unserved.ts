@@ -17,6 +17,10 @@ export interface UnservedSignals {
   readonly unserved: {
     /** Orders with findings or unsent operations, plus findings that name no order. */
     readonly orderCount: number
+    /** Those of them that are a failed event or operation without an order, and so may not be a purchase. */
+    readonly failureCount: number
+    /** Whether such failures or late events were left out, because their source takes no money. */
+    readonly hasOthers: boolean
     /** Events that have waited a minute for a decision. */
     readonly eventCount: number
     readonly findings: readonly (Waiting & {
@@ -35,10 +39,22 @@ const withholding = findingKinds.filter((kind) => allKinds[kind]?.unserved)
 const despiteAccess = withholding.filter((kind) => allKinds[kind]?.isUnservedDespiteAccess)
 const isOneOf = (kinds: readonly string[]): string => `f.kind in (${kinds.map(literal).join()})`
 
+const failures = ['dead_event', 'event_stuck', 'operation_dead', 'operation_uncertain']
+
+/** False for an event whose source is unknown, unless no source takes money. */
+function isMoneylessSql(s: string, eventKey: string): string {
+  return `coalesce((select not bool_or(c."takesMoney") from configured c where c.provider = coalesce((
+    select n.provider from ${s}inbox_events e join ${s}sources n using (source_id) where e.event_key = ${eventKey}), c.provider)), false)`
+}
+
 /** A workflow's own kind of finding counts if it has rejected its event. */
 function withheldSql(s: string): string {
   return `select f.finding_id::text as id, f.kind, coalesce(f.order_id, f.evidence ->> 'order') as order_id, o.subject,
-      o.order_id is not null as "isOrder", ${ms('f.first_seen_at')} as since, f.evidence ->> 'waits_for' as "waitsFor"
+      o.order_id is not null as "isOrder", ${ms('f.first_seen_at')} as since, f.evidence ->> 'waits_for' as "waitsFor",
+      ${isOneOf(failures)} and f.order_id is null and not f.evidence ? 'order' as is_failure,
+      coalesce(f.event_key, (select q.event_key from ${s}operation_events q
+        where q.operation_id = case when starts_with(f.kind, 'operation_') and f.evidence ->> 'operation' ~ '^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$'
+          then (f.evidence ->> 'operation')::uuid end)) as event_key
     from ${s}findings f
     left join ${s}orders o on o.order_id = coalesce(f.order_id, f.evidence ->> 'order')
     left join ${s}workflow_states w on w.workflow = o.workflow and w.state = o.state
@@ -56,13 +72,22 @@ function lateEventsSql(s: string): string {
 
 export const unservedSignals: SignalSql<UnservedSignals> = {
   unserved: (s) =>
-    one(`with withheld as materialized (${withheldSql(s)}), late as materialized (${lateEventsSql(s)}),
+    one(`with found as materialized (select *, is_failure and ${isMoneylessSql(s, 'f.event_key')} as is_other from (${withheldSql(s)}) f),
+      withheld as (select id, kind, order_id, subject, "isOrder", since, "waitsFor" from found where not is_other),
+      waiting as materialized (${lateEventsSql(s)}),
+      -- Each event costs a lookup, so only the oldest of a backlog are told apart.
+      others as materialized (select event_key from (select * from waiting order by 1 limit 1000) k
+        where exists (select from configured where not "takesMoney") and ${isMoneylessSql(s, 'k.event_key')}),
+      late as materialized (select event_key from waiting where event_key not in (select event_key from others)
+        and (select bool_or("takesMoney") from configured) is not false),
       unsent as materialized (select operation_id, sequence, name, destination, order_id, created_at from ${s}outbox_operations
         where next_attempt_at is not null and effect_type is not null and ${isLateSql('created_at')}),
       -- The row of a finished event only waits to be dropped.
       undecided as materialized (select event_key from (select * from late order by 1 offset 0) k
         where not exists (select from ${s}ledger_decisions d where d.event_key = k.event_key and d.final offset 0) limit ${mostUnserved})
       select (select count(*) from (select coalesce(order_id, id) collate "C" from withheld union select order_id from unsent) u) as "orderCount",
+        (select count(*) from found where is_failure and not is_other) as "failureCount",
+        exists (select from found where is_other union all select from others) as "hasOthers",
         (select count(*) from late where exists (select from undecided)) as "eventCount",
         ${list(`select * from withheld order by since, id limit ${mostUnserved}`)} as findings,
         ${list(`select e.id, e.event_type as type, null as order_id, null as subject, ${ms('e.received_at')} as since

@@ -3,10 +3,10 @@ import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
 import { refundsSql } from '../ledger/export.ts'
 import { paidAtSql, soldSql } from '../ledger/products.ts'
+import { queuedSql } from '../outbox/operations.ts'
 import { digits, flag, queryView, text, time, type View } from '../shared/columns.ts'
 import type { CustomerMatch } from './find-customer.ts'
 import { subjectOrder } from './subject-record.ts'
-import { queryTexts } from '../shared/row-values.ts'
 
 const money = { order_id: text, amount: digits, currency: text, recorded_at: time }
 
@@ -69,23 +69,18 @@ export const activityView = z.strictObject({
 /** The most rows of each list. */
 export const activityLimit = 100
 
-/** The newest events that name the customer or belong to their orders. */
-export async function recentEventKeys(
-  db: Database,
-  { orderIds, eventKeys }: CustomerMatch,
-): Promise<string[]> {
-  const sql = `select event_key::text as key from (
-        select d.event_key from unnest($1::text[]) k(id)
-        cross join lateral (select event_key from ${db.schema}ledger_decisions where order_id = k.id offset 0) d
-        union select unnest($2::bigint[])) e
-      where event_key is not null order by event_key desc limit 10`
-  return queryTexts(db, sql, [orderIds, eventKeys])
+/** Selects the operations of the orders `$1`, and the others that the events `$2` queued. */
+export function customerOperationsSql(s: string): string {
+  return `select o.* from unnest($1::text[]) k(id) cross join lateral (select * from ${s}outbox_operations where order_id = k.id offset 0) o
+    union all select o.* from (${queuedSql(s, '$2')}) q
+    cross join lateral (select * from ${s}outbox_operations where operation_id = q.operation_id offset 0) o
+    where o.order_id is null or o.order_id <> all ($1::text[])`
 }
 
 /** Reads the lists by name, in the shape that the API returns. */
 export async function customerActivity(
   db: Database,
-  { orderIds, subjects }: CustomerMatch,
+  { orderIds, subjects, eventKeys }: CustomerMatch,
 ): Promise<View<typeof activityView>> {
   const s = db.schema
   const source = `concat_ws(':', n.provider, n.provider_account, n.environment) as source`
@@ -94,9 +89,9 @@ export async function customerActivity(
   const list = <Schema extends z.ZodObject>(
     view: Schema,
     sql: string,
-    keys = orderIds,
+    values = [orderIds],
   ): Promise<View<Schema>[]> =>
-    queryView(db, view, { text: `${sql} limit ${activityLimit}`, values: [keys] })
+    queryView(db, view, { text: `${sql} limit ${activityLimit}`, values })
   const [orders, subscriptions, payments, refunds, credits, messages] = await Promise.all([
     list(
       rows.orders,
@@ -127,7 +122,7 @@ export async function customerActivity(
       rows.credits,
       `select subject, credit, balance::text, frozen::text, upcoming::text
       from ${s}credit_balances where subject = any ($1::text[]) order by subject, credit`,
-      subjects,
+      [subjects],
     ),
     list(
       rows.messages,
@@ -137,7 +132,8 @@ export async function customerActivity(
           jsonb_each_text((a.details - 'digest' - 'operation' - 'losses') || (select coalesce(jsonb_object_agg(r.key, r.value), '{}')
             from jsonb_each(t.receipt) r where starts_with(r.key, 'lost_') and t.receipt ->> 'code' is distinct from 'would_lose'))
           where a.act like 'billing %' and a.details ->> 'operation' = t.operation_id::text) as request
-      from ${mine(`(select * from ${s}outbox_operations where destination not like 'billing:%:usage')`)} order by sequence desc`,
+      from (${customerOperationsSql(s)}) t where destination not like 'billing:%:usage' order by sequence desc`,
+      [orderIds, eventKeys],
     ),
   ])
   return { orders, subscriptions, payments, refunds, credits, messages }

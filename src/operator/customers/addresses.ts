@@ -13,6 +13,7 @@ export async function addressesOf(
   subjects: readonly string[],
 ): Promise<(string | null)[]> {
   const own = subjects.map(addressIn)
+  if (!own.includes(null)) return own
   if (!may(identity, 'operate') && !may(identity, 'reveal')) return own
   const rows = await db
     .query<{ subject: string; address: string | null }>({

@@ -6,6 +6,7 @@ import { describeMissing } from '../../workflow/describe-missing.ts'
 import { chosenBy, recordOf } from '../../workflow/kinds/kind.ts'
 import { unlinkedCustomer } from '../../workflow/kinds/operation.ts'
 import { text, type View } from '../shared/columns.ts'
+import { customerOperationsSql } from './activity.ts'
 import type { CustomerMatch } from './find-customer.ts'
 
 /** `kind` and `id` name the finding, event or operation that the fix applies to. */
@@ -140,7 +141,10 @@ function diagnoseEvent({
   return { cause: `The ${type} event is waiting for a worker.`, fix: null }
 }
 
-async function operations(db: Database, { orderIds }: CustomerMatch): Promise<CustomerProblem[]> {
+async function operations(
+  db: Database,
+  { orderIds, eventKeys }: CustomerMatch,
+): Promise<CustomerProblem[]> {
   return db.query<CustomerProblem>({
     text: `select 'operation' as kind, o.operation_id::text as id, o.order_id, case when o.state = 'dead' then 'retry' end as fix,
         format('%s: %s.', case when o.destination like 'billing:%'
@@ -150,9 +154,9 @@ async function operations(db: Database, { orderIds }: CustomerMatch): Promise<Cu
             else format('The %s message to %s %s', o.name, o.destination,
               case when o.state = 'uncertain' then 'may not have been sent' else 'was not sent' end) end,
           case when d.paused_at is not null then 'the destination is paused' else o.last_error end) as cause
-      from ${db.schema}outbox_operations o left join ${db.schema}outbox_destinations d using (destination)
-      where o.order_id = any ($1::text[]) and o.finished_at is null and (o.last_error is not null or d.paused_at is not null)
+      from (${customerOperationsSql(db.schema)}) o left join ${db.schema}outbox_destinations d using (destination)
+      where o.finished_at is null and (o.last_error is not null or d.paused_at is not null)
       order by o.created_at limit 100`,
-    values: [orderIds],
+    values: [orderIds, eventKeys],
   })
 }

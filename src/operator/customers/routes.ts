@@ -3,16 +3,18 @@ import { z } from 'zod'
 import { allowedActions } from '../../config/operator-actions.ts'
 import { findSubject } from '../explain/find-subject.ts'
 import { eventHits, searchHit } from '../explain/search.ts'
+import { describeOrders } from '../orders/bought.ts'
 import { flag, text } from '../shared/columns.ts'
 import { idText, subjectParams } from '../shared/inputs.ts'
 import { readRoute, type ApiRoute } from '../shared/route.ts'
 import { accountView, readAccount } from './account.ts'
-import { activityLimit, activityView, customerActivity, recentEventKeys } from './activity.ts'
+import { activityLimit, activityView, customerActivity } from './activity.ts'
 import { addressesOf } from './addresses.ts'
 import { correctionRoutes } from './corrections.ts'
 import { creditRoutes } from './credits.ts'
 import { entitlementList } from './entitlements.ts'
 import { eraseRoutes } from './erase.ts'
+import { customerEvent, customerEvents } from './events.ts'
 import { findCustomer } from './find-customer.ts'
 import { grantRoutes } from './grants.ts'
 import { customerList } from './list.ts'
@@ -37,8 +39,12 @@ const answer = z.strictObject({
   operator_actions: z.array(operatorAction),
   problems: z.array(customerProblem),
   ...activityView.shape,
+  /** `items` is what a payment of `orders` was for, as far as the reader may see it. */
+  payments: z.array(activityView.shape.payments.element.extend({ items: text.nullable() })),
   /** The customer's 10 newest events. */
   events: z.array(searchHit),
+  /** The newest 50 that were not ignored, and the newest 10 that were. */
+  recent_events: z.array(customerEvent),
   /** The configured sources, for linking a provider customer. */
   sources: z.array(z.strictObject({ name: text, provider: text })),
   truncated: flag,
@@ -93,8 +99,12 @@ export const customerRoutes: readonly ApiRoute[] = [
         only === undefined ? null : readSubject(db, only),
         customerProblems(db, match),
         customerActivity(db, match),
-        recentEventKeys(db, match).then((keys) => eventHits(db, keys)),
+        customerEvents(db, match),
       ])
+      const unnamed = activity.payments.flatMap((each) =>
+        each.product === null ? each.order_id : [],
+      )
+      const bought = await describeOrders(db, parts.config.orders, unnamed, context.identity)
       const truncated =
         access?.is_cut === true ||
         Object.values(activity).some((list) => list.length === activityLimit)
@@ -107,7 +117,15 @@ export const customerRoutes: readonly ApiRoute[] = [
         operator_actions: allowedActions(parts),
         problems,
         ...activity,
-        events,
+        payments: activity.payments.map((each) => ({
+          ...each,
+          items: bought.get(each.order_id)?.product ?? null,
+        })),
+        events: await eventHits(
+          db,
+          events.slice(0, 10).map((each) => each.event_key),
+        ),
+        recent_events: events,
         sources: [...parts.config.sources.values()].map(({ name, source }) => ({
           name,
           provider: source.provider,

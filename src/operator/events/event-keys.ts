@@ -5,7 +5,7 @@
  */
 import { z } from 'zod'
 import type { Executor, Value } from '../../postgres/executor.ts'
-import { period, textFilter } from '../shared/inputs.ts'
+import { flagFilter, period, textFilter } from '../shared/inputs.ts'
 import type { ListRequest } from '../shared/list.ts'
 import {
   conditionsSql,
@@ -35,6 +35,8 @@ export const eventFilters = {
   order_id: textFilter,
   /** The beginning of an event id. */
   text: textFilter,
+  /** False leaves out ignored events. Default: true. */
+  ignored: flagFilter,
   ...period,
 }
 type EventFilter = ListRequest<typeof eventFilters>
@@ -97,6 +99,7 @@ export async function findEventKeys(
   }
   const conditions = conditionsSql(scanned, bind)
   if (filter.state !== undefined && !isAlongState) conditions.push(isInState(s, filter.state))
+  if (filter.ignored === false) conditions.push(`not ${isInState(s, 'ignored')}`)
   const isBounded = conditions.length > 0 && named === null
   const stop = isBounded
     ? await stopOf(tx, {

@@ -10,6 +10,7 @@ import type { Identity } from '../../config/console-options.ts'
 import type { ResolvedOrders } from '../../config/orders.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { actsAboutSubjects } from '../customers/acts-about-subjects.ts'
+import { customerOperationsSql } from '../customers/activity.ts'
 import {
   findCustomer,
   mayBeCustomer,
@@ -20,11 +21,12 @@ import { customerProblems } from '../customers/problems.ts'
 import { readSavedCard, type SavedCardView } from '../customers/top-ups.ts'
 import { readUsagePeriods } from '../customers/usage.ts'
 import { findFindings, operationOf } from '../findings/findings.ts'
-import { noneInSequence, type Sequenced } from '../outbox/operations.ts'
+import { noneInSequence, shownOperations, type Sequenced } from '../outbox/operations.ts'
 import { takingsStory, type TakingsStory } from '../takings/lines.ts'
 import { numberedOrders, readAppOrder, type AppOrderView } from './app-order.ts'
 import { findSubject, type Subject } from './find-subject.ts'
 import { readRecord, type OrderRecord } from './order-record.ts'
+import { invoicedOrders } from './search.ts'
 import type { TimelineEntry } from './timeline-entry.ts'
 import { timelineOf } from './timeline.ts'
 import { queryTexts } from '../shared/row-values.ts'
@@ -58,10 +60,12 @@ export async function explain(
   // an event is explained by its order's whole story: what came before is why
   const orders = asked.order_ids.length === 0 ? [null] : asked.order_ids
   const operations = await operationsOf(db, asked)
+  const queued = customer === undefined ? [] : await queuedWithoutOrder(db, customer)
   const records: ExplainedRecord[] = []
   for (const [index, orderId] of orders.entries()) {
     const eventKeys = index === 0 ? asked.event_keys : []
-    const record = await readRecord(db, orderId, eventKeys, operations, sequenced)
+    const ids = index === 0 ? [...operations, ...queued] : operations
+    const record = await readRecord(db, orderId, eventKeys, ids, sequenced)
     const row = orderId === null ? undefined : await readAppOrder(db, own, orderId, reader)
     records.push({ ...record, ...(row && { app_order: row }), timeline: timelineOf(record) })
   }
@@ -133,13 +137,14 @@ function asPayment(
   return { id, order_ids: [], event_keys: [], operation_ids: [], ...asked, kind: 'payment' }
 }
 
-/** The app's rows with this id, or else with this order number. */
+/** The app's rows with this id, or else the orders with this order number or invoice number. */
 async function findRows(
   db: Database,
   own: ResolvedOrders | null,
   id: string,
 ): Promise<Subject | null> {
-  const ids = (await readAppOrder(db, own, id)) ? [id] : await numberedOrders(db, own, id)
+  const rows = (await readAppOrder(db, own, id)) ? [id] : await numberedOrders(db, own, id)
+  const ids = rows.length > 0 ? rows : await invoicedOrders(db, id.trim())
   if (ids.length === 0) return null
   return { kind: 'order', id, order_ids: ids, event_keys: [], operation_ids: [] }
 }
@@ -150,6 +155,12 @@ async function operationsOf(db: Database, asked: Subject): Promise<string[]> {
   if (asked.kind !== 'finding') return []
   const findings = await findFindings(db, asked.id)
   return findings.map(operationOf).filter((id) => id !== null)
+}
+
+/** A handler can run beside a workflow, so an event that has an order can also queue an operation without one. */
+function queuedWithoutOrder(db: Database, { eventKeys }: CustomerMatch): Promise<string[]> {
+  const sql = `select operation_id::text from (${customerOperationsSql(db.schema)}) o where order_id is null limit ${shownOperations}`
+  return queryTexts(db, sql, [[], eventKeys])
 }
 
 /** An exact id, widened to the customer's orders and events where it names a customer. */

@@ -4,6 +4,7 @@ import { HookledgerError } from '../../core/errors.ts'
 import { requireEvent, unknownEvent } from '../events/event-named.ts'
 import { findingView, requireFinding } from '../findings/findings.ts'
 import { describeOrders, maySeeItems } from '../orders/bought.ts'
+import { purchaseView, readPurchases } from '../orders/purchases.ts'
 import { causedBy, causedEvent } from '../outbox/operations.ts'
 import { describeOperation } from '../outbox/story.ts'
 import { operationDetail } from '../outbox/views.ts'
@@ -26,7 +27,7 @@ import {
   stateReason,
   stateReasonView,
 } from './order-why.ts'
-import { search, searchHit, ordersByLabel } from './search.ts'
+import { invoicedOrders, orderHits, ordersByLabel, search, searchHit } from './search.ts'
 import { timelineEntry } from './timeline-entry.ts'
 import { timelineOf } from './timeline.ts'
 import { invalidInput, notFound } from '../shared/errors.ts'
@@ -57,11 +58,11 @@ const operationAnswer = z.strictObject({
 export const explainRoutes: readonly ApiRoute[] = [
   readRoute({
     path: '/search',
-    summary: 'Search by any id or name.',
+    summary: 'Search by any id, name or invoice number.',
     shape: {
       query: z.strictObject({ q: z.string().trim().min(1).max(512) }),
       answer: z.strictObject({
-        items: z.array(searchHit),
+        items: z.array(searchHit.extend({ payment: purchaseView.shape.line.optional() })),
         /** Present while the customer index is catching up. */
         indexing: z.boolean().optional(),
       }),
@@ -79,11 +80,24 @@ export const explainRoutes: readonly ApiRoute[] = [
         .map((id) => row(id, `your table · by number ${q}`))
       const hits = [...items, ...numbered]
       if (hits.length === 0 && maySeeItems(identity)) hits.push(...(await ordersByLabel(db, q)))
+      // An invoice number that has only digits can also be an id.
+      if (maySeeItems(identity) && (hits.length === 0 || /^\d+$/.test(q))) {
+        const invoiced = await invoicedOrders(db, q)
+        hits.push(
+          ...(await orderHits(
+            db,
+            invoiced.filter((id) => !hits.some((hit) => hit.id === id)),
+          )),
+        )
+      }
       const ids = hits.flatMap(({ kind, id }) => (kind === 'order' ? id : []))
+      const purchaseOf = await readPurchases(db, orders, ids, identity)
       const bought = await describeOrders(db, orders, ids, identity, true)
       const described = hits.map((hit) => {
-        const { product, email } = (hit.kind === 'order' && bought.get(hit.id)) || {}
-        return { ...hit, where: [hit.where, product, email].filter(Boolean).join(' · ') }
+        if (hit.kind !== 'order') return hit
+        const { product, email } = bought.get(hit.id) ?? {}
+        const where = [hit.where, product, email].filter(Boolean).join(' · ')
+        return { ...hit, where, payment: purchaseOf(hit.id).line }
       })
       return { ...found, items: described }
     },

@@ -1,6 +1,7 @@
 /** What an id or a name leads to, of any kind: what `explain` finds, as links. */
 import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
+import { sqlstateOf } from '../../postgres/sqlstate.ts'
 import {
   findCustomer,
   mayBeCustomer,
@@ -21,6 +22,8 @@ export const searchHit = z.strictObject({
   title: text,
   /** What it is, and its state. */
   where: text,
+  /** An order's state. */
+  state: text.optional(),
 })
 export type SearchHit = View<typeof searchHit>
 
@@ -60,6 +63,29 @@ export async function ordersByLabel(db: Database, label: string): Promise<Search
   return orderHits(db, orders.slice(0, mostHits))
 }
 
+/** The orders with this invoice number. A database role that may not see items finds none. */
+export async function invoicedOrders(db: Database, number: string): Promise<string[]> {
+  if (number.includes('@') || !/\d/.test(number)) return []
+  const s = db.schema
+  const keys = await queryTexts(db, `select ${s}events_invoiced($1, $2)::text`, [
+    number,
+    unindexedLimits.console,
+  ]).catch((error: unknown) => {
+    if (sqlstateOf(error) === '42501') return []
+    throw error
+  })
+  const ids = distinct((await ownersOf(db, keys, [])).map((row) => row.order_id))
+  // The invoice of a one-time checkout is also recorded, as a receipt.
+  const receipts = await queryTexts(
+    db,
+    `select order_id from ${s}orders where order_id = any ($1::text[]) and state = 'receipt'`,
+    [ids],
+  )
+  return ids
+    .filter((id) => receipts.length === ids.length || !receipts.includes(id))
+    .slice(0, mostHits)
+}
+
 async function exactHits(db: Database, text: string, found: Subject): Promise<SearchHit[]> {
   const isProviderId = ['name', 'payment', 'effect'].includes(found.kind)
   const owners = isProviderId ? await ownersOf(db, [], found.order_ids) : []
@@ -86,11 +112,11 @@ function ownHits({ kind, id, operation_ids: operations }: Subject): SearchHit[] 
   return kind === 'finding' ? [{ kind, id, title: id, where: 'finding' }] : []
 }
 
-async function orderHits(db: Database, ids: readonly string[]): Promise<SearchHit[]> {
+export async function orderHits(db: Database, ids: readonly string[]): Promise<SearchHit[]> {
   if (ids.length === 0) return []
   const account = `(select ${accountSql} from ${db.schema}sources n where n.source_id = o.source_id)`
   return db.query<SearchHit>({
-    text: `select 'order' as kind, order_id as id, order_id as title,
+    text: `select 'order' as kind, order_id as id, order_id as title, state,
         concat('order, ', workflow, ' ', state, ', of ' || subject, ${account}) as "where"
       from ${await ordersWithFailing(db)} o where order_id = any ($1::text[]) order by opened_at desc`,
     values: [ids],

@@ -1,6 +1,7 @@
 /** The lists of findings and of reconciliation runs. */
 import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
+import { purchaseView, readPurchases } from '../orders/purchases.ts'
 import { flagFilter, textFilter } from '../shared/inputs.ts'
 import { defineList } from '../shared/list.ts'
 import { readPage, type Page, type PageRequest } from '../shared/pager.ts'
@@ -28,6 +29,14 @@ export const findingList = defineList({
     account: textFilter,
   },
   item: findingView,
+  shown: {
+    shape: { payment: purchaseView.shape.line },
+    async read({ db, parts, identity }, items) {
+      const ids = items.flatMap((each) => each.order_id ?? [])
+      const purchaseOf = await readPurchases(db, parts.config.orders, ids, identity)
+      return items.map((each) => ({ payment: purchaseOf(each.order_id).line }))
+    },
+  },
   page(db, { state, order_id: orderId, ...request }) {
     const unfinished = state === 'unfinished' || request.overdue === true
     const states = state === undefined || state === 'unfinished' ? [] : [state]

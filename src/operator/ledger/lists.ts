@@ -2,6 +2,7 @@
 import { z } from 'zod'
 import { ordersWorkflowName } from '../../orders/rules/options/options.ts'
 import type { Database } from '../../postgres/executor.ts'
+import { addressesOf } from '../customers/addresses.ts'
 import { findCustomer } from '../customers/find-customer.ts'
 import { describeOrders } from '../orders/bought.ts'
 import { ordersWithFailing } from '../orders/failing.ts'
@@ -42,6 +43,16 @@ export const orderList = defineList({
     ...period,
   },
   item: listedOrder,
+  shown: {
+    shape: { address: text.nullable() },
+    async read(context, items) {
+      const customers = [...new Set(items.flatMap((each) => each.customer ?? []))]
+      const addresses = await addressesOf(context, customers)
+      return items.map((each) => ({
+        address: addresses[customers.indexOf(each.customer ?? '')] ?? null,
+      }))
+    },
+  },
   async page(db, filter, { config }, identity) {
     const s = db.schema
     const table = config.orders === null ? `${s}orders` : await ordersWithFailing(db)

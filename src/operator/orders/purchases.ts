@@ -4,10 +4,12 @@ import type { Identity } from '../../config/console-options.ts'
 import type { ResolvedOrders } from '../../config/orders.ts'
 import { ordersWorkflowName } from '../../orders/rules/options/options.ts'
 import type { Database } from '../../postgres/executor.ts'
+import { formatMoney } from '../../core/money.ts'
+import { addressesOf } from '../customers/addresses.ts'
 import { ownerSql } from '../ledger/export.ts'
-import { planSql, soldSql } from '../ledger/products.ts'
+import { paidAtSql, planSql, soldSql } from '../ledger/products.ts'
 import { text, type View } from '../shared/columns.ts'
-import { orderParams } from '../shared/inputs.ts'
+import { flagFilter, orderParams } from '../shared/inputs.ts'
 import { readRoute, type ApiRoute } from '../shared/route.ts'
 import { describeOrders } from './bought.ts'
 import { notFound } from '../shared/errors.ts'
@@ -15,8 +17,22 @@ import { hasRows } from '../shared/row-values.ts'
 import { ordersWithFailing } from './failing.ts'
 
 /** Each is null if it is unknown, or if the reader may not see it. `buyer` is an email address or a subject. */
-export const purchaseView = z.strictObject({ buyer: text.nullable(), product: text.nullable() })
+export const purchaseView = z.strictObject({
+  buyer: text.nullable(),
+  /** The buyer's email address, also if `buyer` is a subject. */
+  address: text.nullable(),
+  product: text.nullable(),
+  /** Both with the amount paid and the UTC date, such as `ada@example.com · Mug × 2 · 18.00 USD · 2027-01-03`. */
+  line: text.nullable(),
+})
 type Purchase = View<typeof purchaseView>
+
+interface Stored extends Record<'owner' | 'product' | 'day', string | null> {
+  readonly id: string
+  readonly is_own: boolean
+  /** Also those that were rejected, because the buyer has paid them. */
+  readonly paid: readonly Record<'amount' | 'currency', string>[] | null
+}
 
 /** Returns a lookup by order id. */
 export async function readPurchases(
@@ -27,27 +43,50 @@ export async function readPurchases(
 ): Promise<(id: string | null) => Purchase> {
   const s = db.schema
   // A sale whose hook fails has no order yet. An order of the app's own workflow is known by that workflow's name.
-  const rows = await db.query<Purchase & { id: string; is_own: boolean }>({
-    text: `select id, coalesce(t.workflow, $2) = $2 as is_own, ${ownerSql(s, 't.order_id')} as buyer,
+  const rows = await db.query<Stored>({
+    text: `select id, coalesce(t.workflow, $2) = $2 as is_own, ${ownerSql(s, 't.order_id')} as owner,
         case when t.workflow like 'billing-%-subscription' then ${planSql(s, 't.order_id')}
-          when t.workflow like 'billing-%' then ${soldSql(s, 't.order_id')} else nullif(t.workflow, $2) end as product
-      from unnest($1::text[]) id left join ${s}orders t on t.order_id = id`,
+          when t.workflow like 'billing-%' then ${soldSql(s, 't.order_id')} else nullif(t.workflow, $2) end as product,
+        (select json_agg(json_build_object('amount', p.amount::text, 'currency', p.currency) order by p.recorded_at)
+          from ${s}ledger_payments p where p.order_id = t.order_id and p.amount is not null) as paid,
+        to_char(coalesce((select min(${paidAtSql(s)}) from ${s}ledger_payments p where p.order_id = t.order_id), t.opened_at)
+          at time zone 'UTC', 'YYYY-MM-DD') as day
+      from unnest($1::text[]) id left join lateral (select * from ${s}orders where order_id = id offset 0) t on true`,
     values: [[...new Set(ids)], ordersWorkflowName],
   })
   const own = rows.filter((row) => row.is_own).map(({ id }) => id)
   const sales = await describeOrders(db, orders, own, identity, true)
+  const owners = [...new Set(rows.flatMap(({ owner }) => owner ?? []))]
+  const addresses = await addressesOf({ db, identity }, owners)
   return (id) => {
     const [row, sale] = [rows.find((each) => each.id === id), sales.get(id ?? '')]
-    return { buyer: sale?.email ?? row?.buyer ?? null, product: (sale ?? row)?.product ?? null }
+    const owner = row?.owner ?? null
+    const buyer = sale?.email ?? owner
+    const address = sale?.email ?? addresses[owners.indexOf(owner ?? '')] ?? null
+    const product = (sale ?? row)?.product ?? null
+    const paid = row?.paid?.map((each) => formatMoney({ ...each, amount: BigInt(each.amount) }))
+    const parts = [
+      address ?? buyer?.replace(/^erased:.*/s, 'Erased buyer'),
+      product,
+      paid?.join(' + '),
+      row?.day,
+    ]
+    return { buyer, address, product, line: parts.filter(Boolean).join(' · ') || null }
   }
 }
 
 export const purchaseRoute: ApiRoute = readRoute({
   path: '/orders/{order_id}/purchase',
   summary: "Get an order's buyer and product, as far as the reader may see them.",
-  shape: { params: orderParams, answer: purchaseView },
-  handle: async ({ db, parts, identity }, { params: { order_id: id } }) => {
+  shape: {
+    params: orderParams,
+    /** False answers nulls for an unknown order, instead of an error. Default: true. */
+    query: z.strictObject({ required: flagFilter }),
+    answer: purchaseView,
+  },
+  handle: async ({ db, parts, identity }, { params: { order_id: id }, query }) => {
     if (
+      query.required !== false &&
       !(await hasRows(db, `select from ${await ordersWithFailing(db)} o where order_id = $1`, [id]))
     )
       throw notFound('there is no such order')

@@ -31,6 +31,11 @@ interface List<Filters extends z.ZodRawShape, Item extends z.ZodObject> {
   readonly item: Item
   /** Omits the CSV route, because a finance export with more columns has its path. */
   readonly hasOwnExport?: boolean
+  /** Fields that only a page has. An export would pay for them on every row. */
+  readonly shown?: {
+    readonly shape: z.ZodRawShape
+    read(context: ApiContext, items: readonly NoInfer<View<Item>>[]): Promise<readonly Row[]>
+  }
   page(
     db: Database,
     request: ListRequest<Filters>,
@@ -58,8 +63,15 @@ export function defineList<Filters extends z.ZodRawShape, Item extends z.ZodObje
     readRoute({
       path: `/${name}`,
       summary,
-      shape: { query: pageQuery.extend(filters), answer: pageView<z.ZodObject>(item) },
-      handle: (context, { query }) => page(context, query),
+      shape: {
+        query: pageQuery.extend(filters),
+        answer: pageView<z.ZodObject>(item.extend(list.shown?.shape ?? {})),
+      },
+      async handle(context, { query }) {
+        const { items, next } = await page(context, query)
+        const more = await list.shown?.read(context, items as View<Item>[])
+        return { items: items.map((each, at) => ({ ...each, ...more?.[at] })), next }
+      },
     }),
     readRoute({
       path: `/export/${name}.csv`,

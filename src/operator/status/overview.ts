@@ -35,7 +35,8 @@ import {
   type Stage,
 } from './overview-parts.ts'
 import { shadowStatus, shadowView } from './shadow.ts'
-import { unservedOf, unservedView, type UnservedReport } from './unserved.ts'
+import type { UnservedSignals } from '../../health/signals/unserved.ts'
+import { unservedOf, unservedView } from './unserved.ts'
 
 /** `code` is a stable name, such as `no_worker`. `kind` and `id` name the page to open. */
 const adviceView = z.strictObject({
@@ -159,7 +160,7 @@ export async function overview(
     decided_last_minute: totalOf(hour.slice(-2)).decided,
     asking: destinations.reduce((sum, each) => sum + each.asking, 0),
     served: unserved.count === 0 ? 'yes' : 'no',
-    verdict: verdictOf(unserved, todo, report),
+    verdict: verdictOf(snapshot, todo, report),
     summary: report.summary,
     causes: report.causes,
     host: report.host,
@@ -205,14 +206,17 @@ function allStages(
 }
 
 function verdictOf(
-  { count, orders, events }: UnservedReport,
+  { unserved: { orderCount, failureCount, eventCount: events, hasOthers } }: UnservedSignals,
   todo: readonly Advice[],
   { takings, causes }: DiagnosisReport,
 ): string {
-  if (count === 0) {
+  const orders = orderCount - failureCount
+  if (orders + events === 0) {
+    if (failureCount > 0) return 'Some paid customers may not be served.'
     const has = (...codes: string[]): boolean => todo.some(({ code }) => codes.includes(code))
     if (has('money_differs') || causes.some(({ name }) => name === 'row_differs'))
       return 'What some customers have may not match what they paid.'
+    if (hasOthers && has('hook_fails', 'dead_events')) return 'Some events have failed.'
     const isUnchecked = has('never_reconciled', 'never_checked', 'reconcile_late', 'pass_failed')
     if (isUnchecked || has('no_cron', 'no_worker'))
       return 'No paid customer is known to be waiting, but not everything was checked.'

@@ -22,6 +22,8 @@ import type { OrderPayment } from './fetch-payments.ts'
 import { resendAdvice } from '../rules/finding-kinds.ts'
 import { orderOffers } from './order-choices.ts'
 import { planRefund } from './order-refund.ts'
+import { formatMoney } from '../../core/money.ts'
+import type { RequestFacts } from '../rules/requests/facts.ts'
 import { planRetry } from './order-retry.ts'
 import { repairSales } from '../rules/sales/for-fulfill.ts'
 import { rowOf } from '../rules/sales/row.ts'
@@ -175,7 +177,12 @@ async function retry(repair: Repair, id: string): Promise<OrderChange> {
   const asked = planRetry(await presentFacts(repair), repair.row, history)
   const change = await command(repair, { action: 'retry', retry: asked })
   const note = `makes the ${asked.kind} request ${JSON.stringify(asked.retries)} again`
-  return { ...change, notes: [...change.notes, note] }
+  const amounts = change.effects
+    .filter(({ type }) => type === 'requestPlan')
+    .flatMap(({ data }) => (data as RequestFacts['requestPlan']).targets)
+    .map(({ amount, currency }) => formatMoney({ amount: BigInt(amount), currency }))
+  const sum = amounts.length === 0 ? '' : `, for ${amounts.join(' and ')}`
+  return { ...change, notes: [...change.notes, note + sum] }
 }
 
 async function refund(repair: Repair, about: string | null): Promise<Chosen> {

@@ -107,7 +107,7 @@ const worker: readonly Right[] = [
   ...usageWrites,
   ...execute('subject_address(text)', 'order_sale(text, text)', 'order_items(text)'),
   ...execute('order_items_since(timestamptz)', 'order_buyer(text)', 'keep_sale_buyers(integer)'),
-  ...execute('keep_billed_buyers(integer)'),
+  ...execute('keep_billed_buyers(integer)', 'events_invoiced(text, integer)'),
   ...onTables({
     inbox_ready: 'insert, delete, update (overdue, priority)',
     inbox_delayed: 'insert, delete, update (overdue)',

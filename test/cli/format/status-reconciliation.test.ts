@@ -52,11 +52,11 @@ describe('reconciliation in the status', () => {
     expect(reconciliationText(report({}))).toEqual([])
   })
 
-  it('gives each source the age of its oldest checkpoint, and what its last pass did', () => {
+  it('gives each source the age of its oldest frequent checkpoint, and what its last pass did', () => {
     const checkpoints = [checkpoint('event', 125_000), checkpoint('refund', 400_000, true)]
     const repairs = { applied: 3, unverified: 1, oldest_unverified_age_ms: 5000 }
     const text = reconciliationText(report({ checkpoints, runs: [run({})], repairs })).join('\n')
-    expect(text).toMatch(/stripe:acct_1:live +up to 6 min 40 s ago +2 kinds +1 running/)
+    expect(text).toMatch(/stripe:acct_1:live +up to 2 min 5 s ago +2 kinds +1 running/)
     expect(text).toMatch(/last run for stripe \(scheduled\) complete .*: 42 calls, 7 recovered/)
     expect(text).toContain('2 problems opened, 1 closed')
     expect(text).toContain('3 repairs, 1 not verified yet')

@@ -8,6 +8,7 @@ import type { Answer } from '../../api.ts'
 import { ConfirmDialog, Dialog } from '../../components/confirm-dialog.tsx'
 import { DiffView } from '../../components/diff-view.tsx'
 import { Loading } from '../../components/page.tsx'
+import { PaymentLine } from '../../components/payment-line.tsx'
 import { ProblemBanner } from '../../components/problem.tsx'
 import { amountText } from '../../figures.ts'
 import { useAct, useGet } from '../../use-api.ts'
@@ -42,6 +43,7 @@ export function RepairDialog({
   if (planned === undefined || planned.outcome === 'choose') {
     return (
       <Dialog title="Repair" close={close}>
+        <Payment finding={id} />
         <ProblemBanner problem={read.error} again={() => void read.refetch()} />
         {planned === undefined
           ? read.error === null && (
@@ -116,24 +118,12 @@ function PlannedRepair({
         return outcomes[report.outcome]
       }}
     >
+      <Payment finding={id} />
       {plan === null ? (
         <p>The records now match. You can close the problem.</p>
       ) : (
         <>
-          <ul>
-            {plan.summary.slice(plan.records.length).map((line) => (
-              <li key={line}>{visibleText(line)}</li>
-            ))}
-          </ul>
-          <DiffView label="What changes" before={linesBefore(plan)} after={linesAfter(plan)} />
-          {plan.records.length > 0 && (
-            <details className="more">
-              <summary>Provider records</summary>
-              {plan.summary.slice(0, plan.records.length).map((line) => (
-                <p key={line}>{visibleText(line.replace('provider record ', ''))}</p>
-              ))}
-            </details>
-          )}
+          <Changes plan={plan} />
           {planned.choices.length > 1 && (
             <details className="more">
               <summary>Other options</summary>
@@ -143,6 +133,36 @@ function PlannedRepair({
         </>
       )}
     </ConfirmDialog>
+  )
+}
+
+function Payment({ finding }: { finding: string }): ReactNode {
+  const order = useGet('GET /findings/{finding_id}', { params: { finding_id: finding } }).data
+    ?.finding.order_id
+  return order != null && <PaymentLine order={order} />
+}
+
+/** Effects without an amount are details, unless nothing else says what the repair does. */
+function Changes({ plan }: { plan: Plan }): ReactNode {
+  const isDetail = (line: string): boolean =>
+    /^(?:provider record |order \S+ stays \S+$|records effect (?!.*, [\d.]+ [A-Z]{3}$))/.test(line)
+  const plain = plan.summary.filter((line) => !isDetail(line))
+  const shown = plain.length > 0 ? plain : plan.summary.slice(plan.records.length)
+  return (
+    <>
+      <ul>
+        {shown.map((line) => (
+          <li key={line}>{visibleText(line)}</li>
+        ))}
+      </ul>
+      <details className="more">
+        <summary>Details: effects and provider records</summary>
+        <DiffView label="What changes" before={linesBefore(plan)} after={linesAfter(plan)} />
+        {plan.summary.slice(0, plan.records.length).map((line) => (
+          <p key={line}>{visibleText(line.replace('provider record ', ''))}</p>
+        ))}
+      </details>
+    </>
   )
 }
 

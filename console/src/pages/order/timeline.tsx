@@ -1,29 +1,23 @@
 /** What happened to an order. Arrivals, fetches and evidence open on demand. */
 import { useState, type ReactNode } from 'react'
+import { mainSteps } from '../../../../src/core/outline.ts'
 import { JsonView } from '../../components/json-view.tsx'
 import { Section } from '../../components/page.tsx'
 import { Story, type StoryEntry } from '../../components/story.tsx'
 import type { OrderRecord } from '../types.ts'
 
-/** A decision keeps its reason and its event. An event without a decision keeps its arrival. */
+/** A decision keeps its reason and its event. */
 function outline(timeline: OrderRecord['timeline']): StoryEntry[] {
-  const decided = new Set(
-    timeline.filter(({ what }) => what === 'decided').map((each) => each.event_id),
+  return mainSteps(timeline).map((entry) =>
+    entry.what === 'decided'
+      ? {
+          ...entry,
+          details: entry.details.slice(0, 1),
+          links: entry.links.slice(0, 1),
+          figures: [],
+        }
+      : entry,
   )
-  return timeline
-    .filter(({ what, event_id: id }) =>
-      what === 'arrived' ? !decided.has(id) : what !== 'looked' && what !== 'redelivered',
-    )
-    .map((entry) =>
-      entry.what === 'decided'
-        ? {
-            ...entry,
-            details: entry.details.slice(0, 1),
-            links: entry.links.slice(0, 1),
-            figures: [],
-          }
-        : entry,
-    )
 }
 
 export function OrderTimeline({ record }: { record: OrderRecord }): ReactNode {

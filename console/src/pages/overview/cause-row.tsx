@@ -4,11 +4,10 @@ import { Link } from 'wouter'
 import { Icon } from '../../components/icons.tsx'
 import { Moment } from '../../components/moment.tsx'
 import { Amounts } from '../../components/money.tsx'
+import { usePaymentLine } from '../../components/payment-line.tsx'
 import { shortCount, shortId } from '../../figures.ts'
 import { linkOf } from '../../links.ts'
-import { useGet } from '../../use-api.ts'
 import { visibleText } from '../../visible-text.ts'
-import { buyerText } from '../../words.ts'
 import type { Overview } from '../types.ts'
 
 type Cause = Overview['causes'][number]
@@ -63,13 +62,7 @@ export function CauseRow({ cause, isFirst }: { cause: Cause; isFirst: boolean })
 }
 
 function Purchase({ order, others }: { order: string; others: number }): ReactNode {
-  const { data } = useGet(
-    'GET /orders/{order_id}/purchase',
-    { params: { order_id: order } },
-    { refresh: 60 },
-  )
-  const buyer = data?.buyer ? buyerText(data.buyer) : `order ${shortId(order)}`
-  const text = visibleText([buyer, data?.product].filter(Boolean).join(' · '))
+  const text = usePaymentLine(order) ?? visibleText(`order ${shortId(order)}`)
   return (
     <span className="cause-purchase" title={text}>
       {text}

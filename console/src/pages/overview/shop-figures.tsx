@@ -31,8 +31,8 @@ export function ShopFigures({ takings }: Pick<Overview, 'takings'>): ReactNode {
     (a, b) => Number(sum(of(b), 'payments')) - Number(sum(of(a), 'payments')),
   )
   const currency = currencies.includes(chosen) ? chosen : currencies[0]
-  // The provider's count below leaves out refunded payments, so two numbers of served ones would disagree.
-  const textOf = hasPayments ? paymentsText : servedText
+  // The provider's count below has another period and other rules, so a second count would look like a lost payment.
+  const hasCount = !hasPayments
   const aside = (
     <>
       {currencies.length > 1 && (
@@ -63,13 +63,13 @@ export function ShopFigures({ takings }: Pick<Overview, 'takings'>): ReactNode {
               <>
                 <Total
                   name="Today"
-                  textOf={textOf}
+                  hasCount={hasCount}
                   currency={currency}
                   days={of(currency).filter(({ day }) => day === today)}
                 />
                 <Total
                   name="Last 30 days"
-                  textOf={textOf}
+                  hasCount={hasCount}
                   currency={currency}
                   days={of(currency)}
                 />
@@ -99,27 +99,23 @@ interface Period {
   readonly days: readonly Day[]
 }
 
-function paymentsText(days: readonly Sums[]): string {
-  return countOf(sum(days, 'payments'), 'payment')
-}
-
 function servedText(days: readonly Sums[]): string {
-  return `${paymentsText(days)}, ${groupedText(sum(days, 'served'))}\u00a0served`
+  return `${countOf(sum(days, 'payments'), 'payment')}, ${groupedText(sum(days, 'served'))}\u00a0served`
 }
 
 function Total({
   name,
   currency,
   days,
-  textOf,
-}: Period & { name: string; textOf: typeof servedText }): ReactNode {
+  hasCount,
+}: Period & { name: string; hasCount: boolean }): ReactNode {
   return (
     <dl className="shop-total">
       <dt>{name}</dt>
       <dd className="shop-amount">
         <Money amount={sum(days, 'sales')} currency={currency} />
       </dd>
-      <dd>{days.length === 0 ? 'No payments yet' : textOf(days)}</dd>
+      {hasCount && <dd>{days.length === 0 ? 'No payments yet' : servedText(days)}</dd>}
     </dl>
   )
 }

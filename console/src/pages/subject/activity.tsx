@@ -7,7 +7,7 @@ import { Count, Money } from '../../components/money.tsx'
 import { ProviderLink } from '../../components/provider-link.tsx'
 import { Rows } from '../../components/rows.tsx'
 import { StateBadge, Tag } from '../../components/state-badge.tsx'
-import { amountText, groupedText } from '../../figures.ts'
+import { amountText, groupedText, shortId } from '../../figures.ts'
 import { linkOf, linkTo } from '../../links.ts'
 import { useMay } from '../../session.tsx'
 import { visibleText } from '../../visible-text.ts'
@@ -80,7 +80,7 @@ const historyColumns: Column<Account['history'][number]>[] = [
 
 const messageColumns: Column<Customer['messages'][number]>[] = [
   {
-    head: 'Message',
+    head: 'Operation',
     wide: true,
     cell: ({ name, request }) => (
       <span className="wraps">
@@ -150,8 +150,10 @@ function PaymentStatus({ payment, customer }: { payment: Payment; customer: Cust
 
 const productColumn: Column<Payment> = {
   head: 'Product',
-  cell: ({ product, order_id }) => (
-    <Link to={linkTo('order', { order_id })}>{visibleText(product ?? '—')}</Link>
+  cell: ({ product, items, order_id }) => (
+    <Link to={linkTo('order', { order_id })}>
+      {visibleText(product ?? items ?? `Order ${shortId(order_id)}`)}
+    </Link>
   ),
 }
 
@@ -204,7 +206,7 @@ export function Activity({ customer }: { customer: Customer }): ReactNode {
             </span>
           )
         }
-        columns={paymentColumns.slice(payments.some(({ product }) => product !== null) ? 0 : 1)}
+        columns={paymentColumns}
         rows={payments.toSorted((a, b) => b.paid_at.localeCompare(a.paid_at))}
         keyOf={keyOf}
       />
@@ -224,14 +226,15 @@ export function Activity({ customer }: { customer: Customer }): ReactNode {
       {account !== null && account.balances.length > 0 && (
         <CreditHistory subject={subjects[0] ?? ''} entries={account.history} />
       )}
-      <Rows
-        title="Messages"
-        none="None for this customer’s orders. Messages without an order are in the Outbox."
-        columns={messageColumns}
-        rows={customer.messages}
-        keyOf={keyOf}
-        linkOf={(row) => linkOf('operation', row.operation_id)}
-      />
+      {customer.messages.length > 0 && (
+        <Rows
+          title="Operations"
+          columns={messageColumns}
+          rows={customer.messages}
+          keyOf={keyOf}
+          linkOf={(row) => linkOf('operation', row.operation_id)}
+        />
+      )}
     </>
   )
 }
@@ -268,35 +271,6 @@ function CreditHistory({
   )
 }
 
-/** The tables of the details section. */
-export function ProviderRecords({ customer }: { customer: Customer }): ReactNode {
-  return (
-    <>
-      <Rows
-        title="Subscriptions"
-        columns={subscriptionColumns}
-        rows={customer.subscriptions}
-        keyOf={keyOf}
-      />
-      <RecentEvents customer={customer} />
-    </>
-  )
-}
-
-export function RecentEvents({ customer }: { customer: Customer }): ReactNode {
-  return (
-    <Rows
-      title="Recent events"
-      columns={[
-        {
-          head: 'Event',
-          wide: true,
-          cell: (row) => visibleText(row.where.replace('event, ', '')),
-        },
-      ]}
-      rows={customer.events}
-      keyOf={keyOf}
-      linkOf={(row) => linkOf('event', row.id)}
-    />
-  )
+export function Subscriptions({ rows }: { rows: Customer['subscriptions'] }): ReactNode {
+  return <Rows title="Subscriptions" columns={subscriptionColumns} rows={rows} keyOf={keyOf} />
 }

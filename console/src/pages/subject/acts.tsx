@@ -9,7 +9,7 @@ import { Loading } from '../../components/page.tsx'
 import { ProblemBanner } from '../../components/problem.tsx'
 import { linkTo } from '../../links.ts'
 import { go } from '../../location.ts'
-import { useMay } from '../../session.tsx'
+import { useMay, useSession } from '../../session.tsx'
 import { useAct } from '../../use-api.ts'
 import { visibleText } from '../../visible-text.ts'
 import { Banner } from '../../components/banner.tsx'
@@ -37,10 +37,11 @@ export function SubjectActs({
   email: string | undefined
 }): ReactNode {
   const mayOperate = useMay('operate')
+  const hasAccess = !useSession().unused_pages.includes('grant')
   const erasable = subject ?? email
   return (
     <>
-      {mayOperate && (
+      {mayOperate && hasAccess && (
         <Link className="button" to={linkTo('grant', {}, { subject })}>
           Grant access
         </Link>
@@ -63,10 +64,11 @@ export function SubjectActs({
                 <TakeBackDialog subject={subject} balances={balances} close={close} />
               ),
             },
-          mayOperate && {
-            name: 'Link a customer',
-            open: (close) => <LinkDialog subject={subject} sources={sources} close={close} />,
-          },
+          mayOperate &&
+            hasAccess && {
+              name: 'Link a customer',
+              open: (close) => <LinkDialog subject={subject} sources={sources} close={close} />,
+            },
           mayOperate &&
             subject !== undefined && {
               name: 'Merge',

@@ -3,8 +3,9 @@ import type { ReactNode } from 'react'
 import { Link } from 'wouter'
 import { Acts, type Act } from '../../components/acts.tsx'
 import { Banner } from '../../components/banner.tsx'
+import { PaymentLine } from '../../components/payment-line.tsx'
 import { linkOf, linkTo } from '../../links.ts'
-import { useMay } from '../../session.tsx'
+import { useMay, useSession } from '../../session.tsx'
 import { visibleText } from '../../visible-text.ts'
 import { wordsOf } from '../../words.ts'
 import { ReplayDialog } from '../event/acts.tsx'
@@ -20,7 +21,8 @@ type Problem = Customer['problems'][number]
 export function Problems({ customer }: { customer: Customer }): ReactNode {
   const mayOperate = useMay('operate')
   const subject = customer.access?.present
-  const grant = (
+  const hasAccess = !useSession().unused_pages.includes('grant')
+  const grant = hasAccess && (
     <Link className="button" to={linkTo('grant', {}, { subject })}>
       Grant access
     </Link>
@@ -28,6 +30,7 @@ export function Problems({ customer }: { customer: Customer }): ReactNode {
   if (customer.problems.length === 0) {
     const cause = noAccessCause(customer)
     return (
+      hasAccess &&
       cause !== null && (
         <Banner tone="calm" action={mayOperate && grant}>
           {visibleText(cause)}
@@ -46,8 +49,8 @@ export function Problems({ customer }: { customer: Customer }): ReactNode {
         action={mayOperate && action}
       >
         <strong>{visibleText(problem.cause)}</strong>{' '}
-        {problem.order_id !== null && `Order ${visibleText(problem.order_id)}. `}
         <Link to={linkOf(problem.kind, problem.id) ?? ''}>Details</Link>
+        {problem.order_id !== null && <PaymentLine order={problem.order_id} />}
       </Banner>
     )
   })
