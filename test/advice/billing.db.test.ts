@@ -1,6 +1,7 @@
 // @module-tag slow
 // @module-tag isolated
 /** The advice about subscriptions, credits and usage. */
+import { expect } from 'vitest'
 import { day, hour, minute, products } from './shop.ts'
 import { useTable } from './table.ts'
 
@@ -185,6 +186,34 @@ row('price_unsellable', 'stop selling it', {
     })
   },
   money: { ada: { book: 1 } },
+})
+
+row('deleted_there', 'end the access', {
+  app: billing,
+  async cause(shop) {
+    const { id } = await subscribed(shop)
+    const fault = shop.stripe.fault({
+      match: { path: `/v1/subscriptions/${id}` },
+      respond: {
+        status: 404,
+        body: { error: { type: 'invalid_request_error', code: 'resource_missing' } },
+      },
+    })
+    await shop.edit(`set local search_path = hookledger; with deletion as (
+        insert into evidence (order_id, source_id, kind, object_id, number, workflow, is_found, requested_at, body_sha256, body_bytes)
+        select order_id, source_id, kind, object_id, sent + 1, workflow, false, now(), '', 0 from looked_at where kind = 'subscription' returning *)
+      update looked_at l set sent = d.number, answered = d.number, evidence_id = d.evidence_id, answered_at = now() - interval '1 hour'
+      from deletion d where l.order_id = d.order_id`)
+    return { id, fault }
+  },
+  async follow(problem, shop, { id, fault }) {
+    await problem.run(/^repair/, { fill: { PROBLEM: problem.id, STATE: 'ended' } })
+    expect(await shop.hookledger.entitlements('ada')).toEqual([])
+    // The simulator cannot delete a subscription, and would go on listing this one as active.
+    fault.remove()
+    shop.stripe.cancelSubscription(id)
+  },
+  money: { ada: { tokens: 1000 } },
 })
 
 const selling = (changes) => ({ billing: { products: { ...products, ...changes } } })

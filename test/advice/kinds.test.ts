@@ -23,7 +23,7 @@ const unwritten = words(`
   account_unreadable sale_unhandled paid_there paid_here refunded_there order_stuck entitlement_without_state
   dispute_unseen malformed_record mirror_differs order_unreadable reversal_unreturned unknown_proration hook_withheld
   late_cancellation action_differs money_forfeited top_up_failed usage_deducted subject_differs credit_debt
-  access_unpaid paid_time_cut deleted_there
+  access_unpaid paid_time_cut
   cannot_start dispatch_late no_gatherer no_worker pass_left reconcile_late repairs_unverified retention_fails
   rolled_back`)
 
