@@ -247,7 +247,7 @@ begin
   return 'taken';
 end $$;
 
--- Like `open_batch`, for only the first of the marked events that follows this key and is not locked.
+-- Like `open_batch`, for only the first of the marked events that follows this key and is not locked. Only 0.10.0 calls it.
 create or replace function /* schema */open_event(batch uuid, after_key bigint)
 returns table (event_key text, received_on text, attempts text, deadline_ms text, waits_for text, overdue text,
   source_id text, event_id text, event_type text, via text, received_ms text, occurred_ms text, finished text,
@@ -279,4 +279,95 @@ begin
     select i.source_id, i.event_id, i.event_type, i.via, i.received_at, i.occurred_at,
       exists (select from /* schema */ledger_decisions d where d.event_key = k.event_key and d.final) as finished
     from /* schema */inbox_events i where i.event_key = k.event_key offset 0) e on true;
+end $$;
+
+-- The next ready events, for the chains of a worker. It locks nothing, so `take_event` decides whether a row still
+-- counts. As in `open_batch`, only an unfinished event has its body.
+create or replace function /* schema */peek_events(after_key bigint, most integer)
+returns table (event_key text, version text, source_id text, event_id text, event_type text, via text, received_ms text,
+  occurred_ms text, body text)
+language plpgsql volatile security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set plan_cache_mode = force_generic_plan rows 32 as $$
+#variable_conflict use_column
+begin
+  return query
+  select k.event_key::text, k.xmin::text, e.source_id::text, e.event_id, e.event_type, e.via,
+    floor(extract(epoch from e.received_at) * 1000)::bigint::text,
+    floor(extract(epoch from e.occurred_at) * 1000)::bigint::text,
+    case when not exists (select from /* schema */ledger_decisions d where d.event_key = k.event_key and d.final offset 0) then (
+      select encode(p.body, 'hex') from /* schema */payloads p
+      where p.event_key = k.event_key and p.received_on = k.received_on and octet_length(p.body) <= 16384) end
+  from (select r.event_key, r.received_on, r.xmin from /* schema */inbox_ready r where r.event_key > after_key order by 1 limit most) k,
+    lateral (select * from /* schema */inbox_events i where i.event_key = k.event_key offset 0) e
+  order by k.event_key;
+end $$;
+
+-- The claim of a chain. It locks the first free event of those `offered`, which the committed marker lists, and lets the
+-- marker list those for the next transaction. A crash undoes that, so the marker then lists the event that was running.
+create or replace function /* schema */take_event(batch uuid, offered bigint[], listed bigint[])
+returns table (event_key text, version text, received_on text, attempts text, deadline_ms text, waits_for text, overdue text,
+  finished text, decision_id text)
+language plpgsql volatile security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set plan_cache_mode = force_generic_plan rows 1 as $$
+#variable_conflict use_column
+begin
+  -- The marker is unlocked for a moment between two transactions. The later start keeps the sweep from taking it then.
+  update /* schema */inbox_batches set event_keys = listed, started_at = clock_timestamp() + interval '750 milliseconds'
+  where batch_id = batch;
+  if not found then return; end if;
+  -- One statement may lock and read, because a worker that finishes an event also deletes its row.
+  -- The keys are sorted. One range costs less than a descent of the index for each key.
+  return query
+  select k.event_key::text, k.version::text, k.received_on::text, k.attempts::text,
+    floor(extract(epoch from k.deadline_at) * 1000)::text, k.waits_for, k.overdue::text,
+    exists (select from /* schema */ledger_decisions d where d.event_key = k.event_key and d.final offset 0)::text,
+    nextval('/* schema */ledger_decisions_decision_id_seq'::regclass)::text
+  from (select r.*, r.xmin as version from /* schema */inbox_ready r
+    where event_key between offered[1] and offered[cardinality(offered)] and array_position(offered, event_key) > 0
+    order by event_key limit 1 for update skip locked) k;
+end $$;
+
+-- The whole write of an event that only a handler has wanted. It has its caller's privileges.
+create or replace function /* schema */finish_event(key bigint, decision bigint, why text, tries smallint, worker text) returns void
+language plpgsql volatile set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set plan_cache_mode = force_generic_plan as $$
+begin
+  with taken as (delete from /* schema */inbox_ready where event_key = key returning 1)
+  insert into /* schema */ledger_decisions (decision_id, event_key, kind, final, reason, attempts, actor)
+  select decision, key, 'handled', true, why, tries, worker from taken;
+  if not found then
+    raise exception 'the event is no longer ready' using errcode = '40001';
+  end if;
+end $$;
+
+-- What `wakeParts` (src/inbox/wake-parts.ts) does, for a lone event. Usually no event waits, and PostgreSQL starts
+-- every node of a plan even then. It has its caller's privileges.
+create or replace function /* schema */wake_events(kinds text[], source_ids integer[], names text[]) returns void
+language plpgsql volatile set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set plan_cache_mode = force_generic_plan as $$
+declare
+  keys bigint[];
+  woken bigint;
+begin
+  -- An event whose deadline passes at this moment is neither deferred nor ignored in the first snapshot.
+  for try in 1 .. 2 loop
+    keys := array(select w.event_key from unnest(kinds, source_ids, names) k(kind, source_id, name), lateral (
+      select event_key from /* schema */inbox_waits w where w.kind = k.kind and w.source_id = k.source_id and w.name = k.name offset 0) w);
+    exit when cardinality(keys) = 0;
+    with deferred as (
+      delete from /* schema */inbox_deferred where event_key = any (array(
+        select event_key from /* schema */inbox_deferred where event_key = any (keys) order by 1 for update))
+      returning event_key, received_on, attempts, deadline_at, waits_for, overdue),
+    ignored as (
+      delete from /* schema */inbox_ignored where event_key = any (array(
+        select event_key from /* schema */inbox_ignored where event_key = any (keys) order by 1 for update))
+      returning event_key, received_on),
+    moved as (select * from deferred union all select event_key, received_on, 0::smallint, null, null, false from ignored),
+    waits as (delete from /* schema */inbox_waits where event_key = any (array(select event_key from moved)))
+    insert into /* schema */inbox_ready (event_key, received_on, attempts, deadline_at, waits_for, overdue, priority)
+    select w.*, (select e.priority from /* schema */inbox_events e where e.event_key = w.event_key) from moved w
+    order by event_key on conflict (event_key) do nothing;
+    get diagnostics woken = row_count;
+    exit when woken >= (select count(distinct key) from unnest(keys) key);
+  end loop;
 end $$;

@@ -34,6 +34,8 @@ begin
   select array_agg(l.order_id) into locked from (
     select o.order_id from /* schema */orders o where o.order_id = any (ids) order by o.order_id
     for no key update skip locked) l;
+  -- PostgreSQL starts every node of a plan, even if it finds no row.
+  if locked is null then return; end if;
   return query
   select 'order', o.order_id, o.subject, null::text, o.source_id, o.expected_amount, o.currency,
     true, true, null::jsonb, null::timestamptz, null::bigint, null::timestamptz,

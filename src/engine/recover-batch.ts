@@ -8,7 +8,7 @@ import type { Database } from '../postgres/executor.ts'
 import { LookupFailure, mayBeOneEvent, remedyOf, type EventFailure } from './batch-failure.ts'
 import type { BatchReport, RunReport } from './batch-report.ts'
 import { workBatch, type WorkContext } from './batch.ts'
-import { withClaimed, type OnClaimed } from './claim/claim.ts'
+import { withClaimed, type Chain, type OnClaimed } from './claim/claim.ts'
 import type { BatchMode } from './decide/decide.ts'
 import type { Selection, UnopenedEvent, Settled } from './shared/batch-data.ts'
 import { writeFailure } from './write/write.ts'
@@ -30,20 +30,25 @@ interface Attempt {
   readonly decided?: readonly Settled[]
 }
 
-/** Processes a selection, and throws only if another run would not help. `onClaimed` receives the locked keys. */
+/**
+ * Processes a selection, and throws only if another run would not help. `onClaimed` receives the locked keys.
+ * Only the first transaction is part of the chain, so nothing waits for a connection while a link holds one.
+ */
 export async function runBatch(
   ctx: WorkContext,
   selection: Selection,
   onClaimed: OnClaimed = () => {},
+  chain?: Chain,
 ): Promise<RunReport> {
   // Without a scan to hand them to, postponed events run here.
   const postponed: bigint[] = []
   const turn: WorkContext['turn'] = ctx.turn ?? {
+    follow: () => Promise.resolve(),
     admit: (events) => Promise.resolve(events),
     postpone: ({ key }) => void postponed.push(key),
   }
   const first = firstAttempt({ ...ctx, turn, onClaimed }, selection)
-  await run(first)
+  await run(first, chain)
   while (postponed.length > 0) {
     postponed.sort((a, b) => Number(a - b))
     await run({ ...first, ctx: { ...ctx, turn }, selection: these(postponed.splice(0, 1)) })
@@ -85,18 +90,24 @@ function firstAttempt(ctx: WorkContext, selection: Selection): Attempt {
   return { ctx, report, selection, mode: firstMode, reruns: 0 }
 }
 
-async function run(attempt: Attempt): Promise<void> {
+async function run(attempt: Attempt, chain?: Chain): Promise<void> {
   const { ctx, selection, mode } = attempt
   const claimed: bigint[] = []
   let decided: readonly Settled[] = []
   const onDecided = (settled: readonly Settled[]): void => void (decided = settled)
   try {
-    const done = await workBatch({ ...recordingClaims(ctx, claimed), onDecided }, selection, mode)
+    const done = await workBatch(
+      { ...recordingClaims(ctx, claimed), onDecided },
+      selection,
+      mode,
+      chain,
+    )
     if (done === null) return
     collect(attempt, done)
     attempt.report.claimed.push(...done.claimed)
     if (selection.kind !== 'suspect') await runGroups(attempt, grouped(done.unopened))
   } catch (error) {
+    await chain?.end()
     const failed = { ...attempt, selection: narrowed(selection, claimed), decided }
     if (attempt.reruns < maxReruns) await recover(failed, error)
     else if (mayBeOneEvent(error)) await split(failed, error)

@@ -9,7 +9,7 @@ import { runDueJobs, type JobsContext } from './upkeep/due-jobs.ts'
 import type { Gatherer } from './fetch/fetch.ts'
 import { runBatch, runSuspect } from './recover-batch.ts'
 import type { RunReport } from './batch-report.ts'
-import { Scan } from './schedule/scan.ts'
+import { Scan, type ChainRunner } from './schedule/scan.ts'
 import type { WorkContext } from './batch.ts'
 import { heldMs } from '../outbox/due.ts'
 import type { LazyDispatcher } from '../outbox/lazy-dispatcher.ts'
@@ -126,9 +126,17 @@ function invocationJobs(
     async turn(until) {
       const pauseAt = performance.now() + work.limits.workBatchMs
       let hasWorked = false
+      const runner: ChainRunner = {
+        async each(batch) {
+          const next = await batch()
+          hasWorked = count(next.report) || hasWorked
+          return next
+        },
+        mayGoOn: () => performance.now() < Math.min(pauseAt, until),
+      }
       for (let more = true; more && performance.now() < until;) {
-        const next = await scan.next()
-        hasWorked = count(next.report) || hasWorked
+        // Work that follows a response fetches between its batches, so it cannot keep a transaction open.
+        const next = await (fetchFor ? runner.each(() => scan.next()) : scan.nextChain(runner))
         await fetchFor?.(next.report)
         // Asking which jobs are due costs a round trip, so a backlog does not do that after each event.
         more = hasWorked ? scan.hasBacklog && performance.now() < pauseAt : next.more

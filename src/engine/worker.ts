@@ -14,9 +14,8 @@ import { hasBilling } from '../workflow/registry.ts'
 import type { RunReport } from './batch-report.ts'
 import type { WorkContext } from './batch.ts'
 import { suspectCondition } from './claim/claim.ts'
-import { SpareMarkers } from './claim/spare-markers.ts'
 import { runSuspect } from './recover-batch.ts'
-import { Scan } from './schedule/scan.ts'
+import { Scan, type ChainRunner } from './schedule/scan.ts'
 import { adoptDeadBatches } from './upkeep/crashed-batches.ts'
 import { runPeriodic } from './upkeep/due-jobs.ts'
 import type { SweepContext } from './upkeep/sweep.ts'
@@ -88,16 +87,16 @@ export function createWorker(parts: WorkerParts, options: WorkerOptions): Worker
   }
   return {
     async start() {
+      shared.isStopping = false
       await adoptDeadBatches(parts.sweep) // A crashed batch must not simply be claimed again.
       for (const loop of loops) loop.start()
       wakeClaims()
     },
     wake,
-    stop: (timeoutMs) =>
-      within(
-        timeoutMs,
-        Promise.all(loops.map((loop) => loop.stop())).then(() => shared.markers.discard()),
-      ),
+    stop(timeoutMs) {
+      shared.isStopping = true
+      return within(timeoutMs, Promise.all(loops.map((loop) => loop.stop())))
+    },
   }
 }
 
@@ -118,7 +117,7 @@ class SharedWork {
   readonly parts: WorkerParts
   readonly gate: Gate = new Gate()
   readonly scan: Scan
-  readonly markers: SpareMarkers
+  isStopping: boolean = false
   /** Whether the last work was announced in this process, and not found by polling. */
   isAnnounced: boolean = false
   /** Whether the periodic jobs have not run since the start, or since an event was processed. */
@@ -133,14 +132,7 @@ class SharedWork {
   ) {
     this.parts = parts
     const work = { ...parts.work, db: withOptions(parts.work.db, { handOver: parts.handOver }) }
-    this.markers = new SpareMarkers(parts.work)
-    this.scan = new Scan(
-      work,
-      onFull,
-      hasUserSql(work.registry),
-      options.hasUrgentLoop,
-      this.markers,
-    )
+    this.scan = new Scan(work, onFull, hasUserSql(work.registry), options.hasUrgentLoop)
     this.#watch = options.watch
   }
 
@@ -171,6 +163,10 @@ function claimLoop(shared: SharedWork, number: number, all: () => readonly Loop[
   // The events of a crashed batch go to the sweep, which runs them alone.
   const ready = parts.poller.when(`exists (select from ${s}inbox_ready r
     where not exists (select from ${s}inbox_batches b where r.event_key = any (b.event_keys)))`)
+  const runner: ChainRunner = {
+    each: (batch) => shared.batch(batch),
+    mayGoOn: () => !shared.isStopping && !gate.isWanted,
+  }
   return createLoop({
     name: `claim ${number}`,
     minIdleMs: 20,
@@ -183,7 +179,7 @@ function claimLoop(shared: SharedWork, number: number, all: () => readonly Loop[
         if (all().findLastIndex((loop) => loop.isIdle()) === number - 1) onDue()
       }),
     async turn() {
-      const { more, report } = await gate.shared(() => shared.batch(() => scan.next()))
+      const { more, report } = await gate.shared(() => scan.nextChain(runner))
       // Empty claims in quick succession only help to find what another process receives.
       const isDone = shared.isAnnounced && report.left.length + report.cooling.length === 0
       return more || (isDone && Infinity) // An endless pause lasts until the next wake-up or poll.

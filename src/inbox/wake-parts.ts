@@ -1,6 +1,7 @@
 /** The part of a write that makes deferred events ready again. */
 import { columnsOf } from '../postgres/columns.ts'
-import type { WritePart } from '../postgres/write-parts.ts'
+import type { Statement } from '../postgres/executor.ts'
+import { asLostClaim, type WritePart } from '../postgres/write-parts.ts'
 import type { SourceName } from '../workflow/order.ts'
 
 /** SQL for the class that an event arrived with. `key` must be qualified by its table. */
@@ -49,4 +50,14 @@ export function wakeParts(s: string, names: readonly SourceName[]): WritePart[] 
     // one whose deadline passes at this moment is neither deferred nor ignored in this snapshot
     { name: 'woken_found', sql: 'woken_found as (select 1 from woken_keys)', values: [] },
   ]
+}
+
+/** The same as a write that nobody waits for. It costs much less than the parts if no event waits. */
+export function wakeLater(s: string, names: readonly SourceName[]): Statement {
+  return {
+    text: `select from ${s}wake_events($1::text[], $2::integer[], $3::text[])`,
+    values: columnsOf(names, 'kind', 'sourceId', 'value'),
+    repeated: true,
+    later: asLostClaim,
+  }
 }

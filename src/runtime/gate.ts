@@ -9,6 +9,11 @@ export class Gate {
   #lone: Promise<unknown> | null = null
   #emptied: (() => void) | null = null
 
+  /** Whether something waits to run alone. */
+  get isWanted(): boolean {
+    return this.#lone !== null
+  }
+
   async shared<T>(work: () => Promise<T>): Promise<T> {
     while (this.#lone !== null) await this.#lone.catch(() => {})
     this.#inside++

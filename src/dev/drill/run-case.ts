@@ -78,7 +78,7 @@ const roleOfStep: Readonly<Record<string, DrillRole>> = {
 /** Statements that only the commit has which is to be struck: others read the same tables all the time. */
 const commitsOf: Readonly<Record<string, RegExp>> = {
   receive: /insert into \S*inbox_events\b/i,
-  work: /insert into \S*ledger_decisions\b/i,
+  work: /insert into \S*ledger_decisions\b|\bfinish_event\(/i,
   dispatch: /dispatch_round/,
 }
 

@@ -9,53 +9,33 @@
  * - The batch's transaction calls `open_batch` (sql/inbox.sql), which deletes the marker and takes the locks
  *   that count. If the process dies, the marker reappears, and `upkeep/crashed-batches.ts` finds it.
  *
- * In a backlog of lone events, `spare-markers.ts` takes the first step for many claims at once.
+ * In a backlog of lone events, `chain.ts` takes both steps with the commit of the previous event.
  */
 import type { Limits } from '../../core/limits.ts'
-import type { Settings, Statement } from '../../postgres/executor.ts'
+import type { Opening, Row, Settings, Statement } from '../../postgres/executor.ts'
 import type { Database, Executor, TransactionOptions } from '../../postgres/executor.ts'
-import { keyedSettings } from '../../postgres/keyed-plans.ts'
+import { keyedSettings, setConfig } from '../../postgres/keyed-plans.ts'
 import { hasBilling, type Registry } from '../../workflow/registry.ts'
 import type { ClaimedBatch, Selection } from '../shared/batch-data.ts'
 import { BodyBudget } from '../shared/body-budget.ts'
 import type { EventReading } from '../shared/stored-events.ts'
+import { withPeeked, type Chain } from './chain.ts'
 import { claimedColumns, lockedEvent, readClaimed, type LockedEvent } from './read-claimed.ts'
+import { DatabaseChanged, RestoreCheck, restoreColumns } from './restore-check.ts'
+import type { RestoreContext } from './restore-check.ts'
 import { randomUUID } from 'node:crypto'
 
+export type { Chain }
+
 /** What claiming needs. */
-export interface ClaimContext {
+export interface ClaimContext extends RestoreContext {
   readonly db: Database
   readonly reading: EventReading
   readonly registry: Registry
   readonly limits: Limits
   /** Names this worker in crash markers. */
   readonly worker: string
-  readonly installationId: string
-  readonly restore: RestoreGuard
-}
-
-/** Keeps a batch from deciding on a database whose restore has not been recorded. */
-interface RestoreGuard {
-  /** The arguments of `is_known_database` (sql/ledger.sql). */
-  confirmed(installationId: string): { readonly mark: string; readonly beat: number }
-  /** Records the restore. It needs its own connection, so no transaction may be open. */
-  run(): Promise<void>
-  /** Asks in a statement of its own, and records a restore. */
-  require(): Promise<void>
-}
-
-class DatabaseChanged extends Error {}
-
-/**
- * The restore check costs a tenth of a lone event's time in the database. Within a backlog, a server that has passed
- * it is trusted for this many milliseconds, which is too short for a restore that keeps the server and its tables.
- */
-const trustedMs = 100
-const checked = new WeakMap<EventReading, { readonly server: string; readonly at: number }>()
-
-function trustedServer({ reading }: ClaimContext, selection: Selection): string {
-  const last = selection.kind === 'next' && selection.after > 0n ? checked.get(reading) : undefined
-  return last !== undefined && performance.now() - last.at < trustedMs ? last.server : ''
+  readonly tracing?: object | null
 }
 
 /** Receives the keys as soon as any are locked, and how many events at most are ready after them. */
@@ -63,6 +43,8 @@ export type OnClaimed = (keys: readonly bigint[], backlog: number) => void
 
 interface ClaimHooks extends Pick<TransactionOptions, 'beforeCommit' | 'afterCommit'> {
   readonly onClaimed?: OnClaimed | undefined
+  /** Its open link takes the place of the claim, and the commit may begin another. */
+  readonly chain?: Chain | undefined
 }
 
 /** Runs `work` in a transaction that has locked the selected events. Returns null if there are none. */
@@ -77,21 +59,23 @@ export async function withClaimed<T>(...claim: Parameters<typeof claimOnce<T>>):
 async function claimOnce<T>(
   ctx: ClaimContext,
   selection: Selection,
-  { onClaimed, ...hooks }: ClaimHooks,
+  { onClaimed, chain, ...hooks }: ClaimHooks,
   work: (tx: Executor, claimed: ClaimedBatch) => Promise<T>,
 ): Promise<T | null> {
   const { db } = ctx
-  const marker = (selection.kind === 'next' && selection.marker) || randomUUID()
+  const link = chain?.take()
+  const marker = link?.marker ?? randomUUID()
+  const check =
+    link?.check ?? new RestoreCheck(ctx, selection.kind === 'next' && selection.after > 0n)
   const deleteMarker = `delete from ${db.schema}inbox_batches where batch_id =`
   const budget = new BodyBudget(ctx.reading)
-  const [trusted, at] = [trustedServer(ctx, selection), performance.now()]
   let locked: readonly LockedEvent[] = []
+  const onSetup = (rows: Row[]): void => {
+    if (rows[0] !== undefined) check.require(rows[0])
+    locked = (link ? withPeeked(link, rows) : rows).map(lockedEvent)
+  }
   const readAndWork = async (tx: Executor): Promise<T | null> => {
-    if (locked.length === 0) return null
-    if (locked[0]?.stored.is_same_database !== 'true')
-      throw new DatabaseChanged('the database was restored or replaced: the batch is retried')
-    const { server = '' } = locked[0].stored
-    if (server !== trusted) checked.set(ctx.reading, { server, at })
+    if (locked[0] === undefined) return null
     const rows = locked.map(({ row }) => row)
     onClaimed?.(
       rows.map(({ key }) => key),
@@ -100,13 +84,22 @@ async function claimOnce<T>(
     const { open, unread } = await readClaimed(db, tx, locked, ctx.reading, budget)
     const unfinished = new Set([...open.map(({ row }) => row.key), ...unread])
     const finished = rows.filter(({ key }) => !unfinished.has(key))
-    return work(tx, { selection, rows, open, unread, finished, budget })
+    const enginePlanner = link && expectsHandler(ctx) ? setConfig(keyedSettings) : undefined
+    return work(tx, { selection, rows, open, unread, finished, budget, enginePlanner })
   }
   try {
-    return await db.transaction(readAndWork, {
+    return await (link?.db ?? db).transaction(readAndWork, {
       ...hooks,
-      opening: markAndLock(ctx, selection, marker, trusted),
-      onSetup: (rows) => void (locked = rows.map(lockedEvent)),
+      ...(link === undefined && { opening: markAndLock(ctx, selection, marker, check) }),
+      onSetup,
+      sequel:
+        chain &&
+        ((tx, canKeep) =>
+          chain.beforeCommit(tx, {
+            marker,
+            link,
+            next: canKeep && locked.length === 1 ? linkSettings(ctx) : undefined,
+          })),
       // A rollback restores the marker, which would look like a crash.
       afterRollback: `${deleteMarker} '${marker}'`,
     })
@@ -121,38 +114,40 @@ async function claimOnce<T>(
 
 const genericPlans = { plan_cache_mode: 'force_generic_plan' }
 
-/** The two steps. The marker needs no flush, because a server that loses it has also ended the batch. */
-function markAndLock(
-  { db: { schema }, reading, registry, limits, worker, installationId, restore }: ClaimContext,
-  selection: Selection,
-  marker: string,
-  trusted: string,
-): NonNullable<TransactionOptions['opening']> {
+function batchSettings({ registry, limits }: ClaimContext): Settings {
   // The reads of `orders` take longer to plan than to run. Billing's large batches are worth their own plans.
   const keepsPlans =
     !hasBilling(registry) &&
     [...registry.workflows.values()].some(({ builtIn }) => builtIn?.feature === 'orders')
-  const settings = { ...claimSettings(limits), ...(keepsPlans && genericPlans) }
-  const isMarked = selection.kind === 'next' && selection.marker !== undefined
-  const server = `concat_ws(' ', pg_postmaster_start_time(), current_database(), '${schema}installation'::regclass::oid)`
-  const lock = `select ${claimedColumns(schema, reading)},
-    (select max(event_key)::text from ${schema}inbox_ready) as last_key,
-    (select ${server}) as server,
-    (select case when ${server} = $4::text then 'true' else ${schema}is_known_database($2::uuid, $3::bigint)::text end) as is_same_database
-    from ${schema}${isMarked ? 'open_event($1::uuid, $5::bigint)' : 'open_batch($1::uuid)'} b`
-  const confirmed = restore.confirmed(installationId)
-  const lockValues = [
-    marker,
-    confirmed.mark,
-    confirmed.beat,
-    trusted,
-    ...(isMarked ? [String(selection.after)] : []),
-  ]
+  return { ...claimSettings(limits), ...(keepsPlans && genericPlans) }
+}
+
+/** Whether a link's event will probably take the direct path, on which the engine plans no statement. */
+function expectsHandler({ registry, tracing }: ClaimContext): boolean {
+  return registry.workflows.size === 0 && !tracing
+}
+
+function linkSettings(ctx: ClaimContext): Settings {
+  return expectsHandler(ctx) ? timeouts(ctx.limits) : batchSettings(ctx)
+}
+
+/** The two steps. The marker needs no flush, because a server that loses it has also ended the batch. */
+function markAndLock(
+  ctx: ClaimContext,
+  selection: Selection,
+  marker: string,
+  check: RestoreCheck,
+): readonly Opening[] {
+  const { db, reading, worker } = ctx
+  const { schema } = db
+  const settings = batchSettings(ctx)
+  const lock = `select ${claimedColumns(schema, reading)}, ${restoreColumns(schema)},
+    (select max(event_key)::text from ${schema}inbox_ready) as last_key
+    from ${schema}open_batch($4::uuid) b`
   const locking = {
     settings,
-    statement: { text: lock, values: lockValues, repeated: true, isPublic: true },
+    statement: { text: lock, values: [...check.values, marker], repeated: true, isPublic: true },
   }
-  if (isMarked) return [locking]
   const { text, values = [], repeated = false } = claimStatement(schema, selection)
   const mark = `insert into ${schema}inbox_batches (batch_id, event_keys, alone, worker)
     select $${values.length + 1}::uuid, array_agg(event_key), ${selection.kind === 'suspect'}, $${values.length + 2}::text
@@ -197,15 +192,19 @@ export function claimStatement(schema: string, selection: Selection): Statement 
   return { text, values, repeated: true }
 }
 
+type Timeouts = Pick<Limits, 'lockTimeoutMs' | 'statementTimeoutMs'>
+
 /** The lock timeout is shorter than `deadlock_timeout`, so that a worker yields before the app has to. */
-export function claimSettings(
-  limits: Pick<Limits, 'lockTimeoutMs' | 'statementTimeoutMs'>,
-): Settings {
+function timeouts(limits: Timeouts): Settings {
   return {
     lock_timeout: Math.trunc(limits.lockTimeoutMs),
     statement_timeout: Math.trunc(limits.statementTimeoutMs),
-    ...keyedSettings,
   }
+}
+
+/** The settings under which the engine's statements run. */
+export function claimSettings(limits: Timeouts): Settings {
+  return { ...timeouts(limits), ...keyedSettings }
 }
 
 /** SQL for whether an event of a crashed batch is due to run alone. */

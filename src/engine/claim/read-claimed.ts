@@ -20,9 +20,6 @@ interface EventRow extends StoredEvent {
   readonly finished: string | null
   readonly decision_id: string
   readonly body: string | null
-  readonly is_same_database?: string
-  /** Changes whenever another server, database or copy of the schema answers. */
-  readonly server?: string
   /** The end of the ready list. */
   readonly last_key?: string | null
   /** The source's namespace as JSON, if {@link claimedColumns} selected it. */
@@ -36,7 +33,7 @@ export interface LockedEvent {
   readonly body: Uint8Array | null
 }
 
-/** Parses a row of `open_batch`. */
+/** Parses a row of `open_batch`, or the same columns from a chain. */
 export function lockedEvent(given: Row): LockedEvent {
   const stored = given as unknown as EventRow
   const row = {

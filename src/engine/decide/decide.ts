@@ -21,6 +21,7 @@ import { dueCompanions, withCompanion } from './companions.ts'
 import { moveEarly } from './early-events.ts'
 import { handlersFirst, hasGather, withGathered } from './gathering-handlers.ts'
 import { OrderLoader, type LoadContext } from './lock-orders.ts'
+import { decideLoneHandler } from './lone-handler.ts'
 import { sortResults, withWaits, type ClaimedOf, withOrderOfDead } from './outcomes.ts'
 import { foldClaims, routeEvents, type LoadedBatch } from './route-and-fold.ts'
 
@@ -48,12 +49,21 @@ export async function decideBatch(
   { openNew, checkPayers, broken }: BatchMode,
 ): Promise<DecidedBatch> {
   await reach('W1')
+  const isFirstTry = openNew && !checkPayers && broken === undefined
+  const direct = isFirstTry ? decideLoneHandler(ctx, claimed) : undefined
+  if (direct !== undefined) {
+    await reach('W2')
+    return direct
+  }
+  if (claimed.enginePlanner) await tx.execute({ ...claimed.enginePlanner, later: (error) => error })
   const { db, registry, limits } = ctx
   const byEvent = new Map(claimed.open.map((each) => [each.event, each]))
   const claimedOf: ClaimedOf = (event) => byEvent.get(event) as ClaimedEvent
   const events = [...byEvent.keys()]
   const isLone = claimed.rows.length === 1 && !events.some((event) => hasGather(event, registry))
-  const isOptimistic = isLone && openNew && !checkPayers && broken === undefined
+  const isOptimistic = isLone && isFirstTry
+  // Waiting only when the order is known would put its lock into a later round trip than its names.
+  if (isOptimistic) await ctx.turn?.follow()
   const loader = new OrderLoader(ctx, tx, openNew, claimed.budget)
 
   // Find each event's order, and set aside the events that cannot run in this batch.
@@ -89,8 +99,9 @@ export async function decideBatch(
   const settled = await withWaits(ctx, tx, outcomes, bound, claimedOf)
   await reach('W2')
   const open = claimed.open.filter(({ row }) => !loaded.unread.includes(row.key))
+  const unread = [...loaded.unread, ...claimed.unread]
   return {
-    claimed: { ...claimed, open, unread: [...loaded.unread, ...claimed.unread] },
+    claimed: { ...claimed, open, unread, enginePlanner: undefined },
     settled: settled.map((each) =>
       withCompanion(
         withGathered(withOrderOfDead(each, present), loaded.claims),

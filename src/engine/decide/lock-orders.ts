@@ -22,7 +22,7 @@ export interface LoadContext extends DecideContext {
   readonly limits: Limits
   readonly reading: EventReading
   /** Holds back events that are behind an earlier event of their order in another batch. */
-  readonly turn?: Pick<ClaimTurn, 'admit'>
+  readonly turn?: Pick<ClaimTurn, 'follow' | 'admit'>
 }
 
 /** The claims of a batch whose orders it holds. */

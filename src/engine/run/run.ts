@@ -116,7 +116,8 @@ async function runAlone(
   { batch, call, write, tracer }: LoneEvent,
 ): Promise<Pick<WrittenBatch, 'written' | 'postponed'>> {
   const { key, claimed, handler, outcome, keyFailure } = call
-  const savepoint = new EventSavepoint(tx, ctx.limits.lockTimeoutMs)
+  const hasUserPlanner = batch.claimed.enginePlanner !== undefined
+  const savepoint = new EventSavepoint(tx, ctx.limits.lockTimeoutMs, hasUserPlanner)
   const listeners: EndListener[] = []
   const closing: Closer[] = []
   let ignored: string | null = null

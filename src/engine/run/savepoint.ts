@@ -22,7 +22,8 @@ export class EventSavepoint {
   #ahead: (string | Statement)[] = []
   #planner: object | undefined
 
-  constructor(tx: Executor, lockTimeoutMs: number) {
+  constructor(tx: Executor, lockTimeoutMs: number, hasUserPlanner = false) {
+    if (hasUserPlanner) this.#planner = userPlanner
     this.#tx = tx
     this.#lockTimeoutMs = lockTimeoutMs
   }
@@ -60,9 +61,10 @@ export class EventSavepoint {
 
   #send<R extends object>(statement: Statement, planner: Settings): Promise<Result<R>> {
     const before = this.#ahead.splice(0)
-    if (planner !== this.#planner)
+    if (planner !== this.#planner && statement.hasOwnPlans !== true) {
       before.push(setConfig({ ...planner, lock_timeout: this.#lockTimeoutMs }))
-    this.#planner = planner
+      this.#planner = planner
+    }
     if (before.length === 0) return this.#tx.execute(statement)
     return this.#tx.execute({ ...statement, before: before.concat(statement.before ?? []) })
   }

@@ -71,6 +71,17 @@ export class OrderQueue {
     const previous = this.#last
     const batch = (this.#last = new Batch())
     await previous?.passed.wait()
+    return this.#start(batch)
+  }
+
+  /** Starts a turn at once, for a lone claim that is being sent. */
+  join(): ClaimTurn {
+    const turn = this.#start(new Batch())
+    turn.sent()
+    return turn
+  }
+
+  #start(batch: Batch): ClaimTurn {
     this.#running.add(batch)
     return {
       take: (limit) => this.#take(batch, limit),
@@ -83,6 +94,7 @@ export class OrderQueue {
         batch.passed.open()
         batch.claimed.open()
       },
+      follow: () => follow(batch),
       admit: (events) => this.#admit(batch, events),
       postpone: (event) => this.#add(batch, event),
       end: () => {
@@ -98,11 +110,7 @@ export class OrderQueue {
     batch: Batch,
     events: readonly Event[],
   ): Promise<readonly Event[]> {
-    // Claims that run side by side can return in any order.
-    for (const rival of events.length > 0 ? batch.rivals : []) {
-      await rival.claimed.wait()
-      if ((rival.first ?? Infinity) < (batch.first ?? 0)) await rival.admitted.wait()
-    }
+    if (events.length > 0) await follow(batch)
     batch.admitted.open()
     // A batch can fail while it waits here, and nothing would release its orders.
     if (!this.#running.has(batch)) return []
@@ -161,6 +169,15 @@ export class OrderQueue {
     if (taken.length > 0) openAll(batch)
     return taken
   }
+}
+
+/** Claims that run side by side can return in any order. */
+async function follow(batch: Batch): Promise<void> {
+  for (const rival of batch.rivals) {
+    await rival.claimed.wait()
+    if ((rival.first ?? Infinity) < (batch.first ?? 0)) await rival.admitted.wait()
+  }
+  batch.rivals = []
 }
 
 function openAll({ passed, claimed, admitted }: Batch): void {

@@ -3,15 +3,18 @@
  * starts over at the end or after a second. So events that were left behind are retried soon, and block no
  * others. It also skips the dead rows that pile up while vacuum is held back.
  *
- * With billing, a backlog is claimed by priority instead, and the scan takes what that leaves.
+ * With billing, a backlog is claimed by priority instead, and the scan takes what that leaves. Without it, a backlog
+ * of lone events runs in chains.
  */
 import { firstPriority, priority, type Priority } from '../../core/priority.ts'
-import { withOptions, type TransactionOptions } from '../../postgres/executor.ts'
+import { withOptions, type Executor, type TransactionOptions } from '../../postgres/executor.ts'
 import { keyedSettings, setConfig } from '../../postgres/keyed-plans.ts'
 import { hasBilling } from '../../workflow/registry.ts'
 import type { RunReport } from '../batch-report.ts'
 import type { WorkContext } from '../batch.ts'
-import type { SpareMarkers } from '../claim/spare-markers.ts'
+import { Chain } from '../claim/chain.ts'
+import type { OnClaimed } from '../claim/claim.ts'
+import { aheadEvents, ReadAhead, type Peeked } from '../claim/read-ahead.ts'
 import { runBatch, runCooled } from '../recover-batch.ts'
 import type { ClaimTurn } from '../shared/turn.ts'
 import { OrderQueue } from './arrival-order.ts'
@@ -37,11 +40,22 @@ interface Scanned {
   readonly report: RunReport
 }
 
+/** The result of one claim. `isEmpty` means that its commit saw an empty list. */
+type Claimed = Scanned & { readonly isEmpty?: boolean }
+
+/** The caller of `nextChain`. */
+export interface ChainRunner {
+  /** Runs one batch, and takes its report. The next event is locked by then, so it must not wait for anything else. */
+  each(batch: () => Promise<Scanned>): Promise<Scanned>
+  /** Asked before each commit. False ends the chain there. */
+  mayGoOn(): boolean
+}
+
 /** A scan over the ready list, shared by the claim loops of a process. */
 export class Scan {
   readonly #ctx: WorkContext
   readonly #onFull: (() => void) | undefined
-  readonly #markers: SpareMarkers | undefined
+  readonly #ahead: ReadAhead
   readonly #size: BatchSize
   readonly #urgentLimit: number
   readonly #queue = new OrderQueue()
@@ -61,15 +75,8 @@ export class Scan {
    * because there may be work for another loop.
    * `startSmall` claims events one by one until it is known how many have a function.
    * `hasUrgentLoop` means that another loop calls `nextUrgent`.
-   * `markers` needs a process that lives on to delete the unused ones.
    */
-  constructor(
-    ctx: WorkContext,
-    onFull?: () => void,
-    startSmall = false,
-    hasUrgentLoop = false,
-    markers?: SpareMarkers,
-  ) {
+  constructor(ctx: WorkContext, onFull?: () => void, startSmall = false, hasUrgentLoop = false) {
     this.#size = new BatchSize(ctx.limits.workBatch, startSmall)
     // An urgent event with a function must not be postponed behind the backlog.
     this.#urgentLimit = startSmall ? 1 : Math.min(urgentBatch, ctx.limits.workBatch)
@@ -77,7 +84,7 @@ export class Scan {
     this.#rankedFrom = hasBilling(ctx.registry) ? 0 : Infinity
     this.#ctx = ctx
     this.#onFull = onFull
-    this.#markers = markers
+    this.#ahead = new ReadAhead(ctx.db.schema)
   }
 
   /** Whether events are known to be waiting. */
@@ -88,6 +95,7 @@ export class Scan {
   /** Starts over at the oldest event: something older may have become ready. */
   rewind(): void {
     this.#after = -1n
+    this.#ahead.clear()
     this.#wrappedAt = performance.now()
   }
 
@@ -99,19 +107,72 @@ export class Scan {
   }
 
   /** Claims and runs the next batch. */
-  async next(): Promise<Scanned> {
+  async next(chain?: Chain): Promise<Scanned> {
     const cooled = await this.#retryCooled()
     const turn = await this.#queue.begin()
-    const { more, report, isEmpty } = await this.#run(turn).finally(() => turn.end())
-    for (const key of report.cooling) this.#cool(key, firstCoolingMs)
-    if (cooled !== null) {
-      report.settled.push(...cooled.settled)
-      report.retried.push(...cooled.retried)
-      report.asked.push(...cooled.asked)
+    const scanned = await this.#finish(turn, this.#run(turn, chain))
+    if (cooled === null) return scanned
+    const { more, report } = scanned
+    report.settled.push(...cooled.settled)
+    report.retried.push(...cooled.retried)
+    report.asked.push(...cooled.asked)
+    return { more: more || cooled.settled.length > 0, report }
+  }
+
+  /** The same, and in a backlog of lone events also those that follow on its connection. Returns the last result. */
+  async nextChain(runner: ChainRunner): Promise<Scanned> {
+    const turns: ClaimTurn[] = []
+    const chain = new Chain(this.#ctx, {
+      upcoming: () => (runner.mayGoOn() ? this.#upcoming() : []),
+      onClaiming: (tx) => {
+        turns.push(this.#queue.join())
+        return this.#readAhead(tx)
+      },
+    })
+    const runLink = (): Promise<Scanned> => {
+      const turn = turns.pop() as ClaimTurn
+      return this.#finish(turn, this.#runNext(turn, 1, chain))
     }
+    try {
+      let scanned = await runner.each(() => this.next(chain))
+      while (chain.hasLink) scanned = await runner.each(runLink)
+      return scanned
+    } finally {
+      turns.pop()?.end()
+      await chain.end()
+    }
+  }
+
+  async #finish(turn: ClaimTurn, running: Promise<Claimed>): Promise<Scanned> {
+    const { more, report, isEmpty } = await running.finally(() => turn.end())
+    for (const key of report.cooling) this.#cool(key, firstCoolingMs)
     // A decision can make other events ready.
     const mayHaveWoken = report.settled.length > 0 && isEmpty !== true
     return { more: more || mayHaveWoken || this.#queue.hasRunnable(), report }
+  }
+
+  /** Whether events are claimed one by one, in the order of the list. */
+  get #isSingly(): boolean {
+    return this.#size.next === 1 && performance.now() < this.#rankedFrom
+  }
+
+  #readAhead(tx: Executor): Promise<void> | undefined {
+    const isLong = this.#backlog >= aheadEvents && this.#isSingly
+    return isLong ? this.#ahead.refill(tx, this.#after) : undefined
+  }
+
+  /** The events that a chain may claim. There are none if `next` would do anything else first. */
+  #upcoming(): readonly Peeked[] {
+    const events = this.#ahead.after(this.#after)
+    if (events.length === 0 || !this.#isSingly || this.#queue.hasRunnable()) return []
+    if (performance.now() - this.#wrappedAt > wrapMs || this.#dueCooled() !== undefined) return []
+    const except = this.#except()
+    return except.length === 0 ? events : events.filter(({ key }) => !except.includes(key))
+  }
+
+  /** The events after the scan's position that it must pass over. */
+  #except(): bigint[] {
+    return [...this.#cooling.keys(), ...this.#queue.keys()].filter((key) => key > this.#after)
   }
 
   /** The same for urgent events only. */
@@ -152,21 +213,26 @@ export class Scan {
   }
 
   /** Runs queued events if any can run, otherwise the next ones on the list. */
-  async #run(turn: ClaimTurn): Promise<Scanned & { isEmpty?: boolean }> {
-    const ctx = { ...this.#ctx, turn }
+  async #run(turn: ClaimTurn, chain: Chain | undefined): Promise<Claimed> {
     const limit = this.#size.next
     if (performance.now() - this.#wrappedAt > wrapMs) this.#wrap()
     const keys = turn.take(limit)
     if (keys.length > 0) {
       if (this.#queue.hasRunnable()) this.#onFull?.()
-      return { more: true, report: await runBatch(ctx, { kind: 'these', keys }) }
+      return { more: true, report: await runBatch({ ...this.#ctx, turn }, { kind: 'these', keys }) }
     }
     // Batches that claim at once would split the events of an order between them.
     if (limit === 1) turn.pass()
     if (!this.#owesScan && performance.now() >= this.#rankedFrom)
       return this.#runByPriority(turn, limit)
+    return this.#runNext(turn, limit, chain)
+  }
+
+  /** Runs the next events on the list, or the one that the chain has locked. */
+  async #runNext(turn: ClaimTurn, limit: number, chain: Chain | undefined): Promise<Claimed> {
+    const ctx = this.#ctx
     const after = this.#after
-    const except = [...this.#cooling.keys(), ...this.#queue.keys()].filter((key) => key > after)
+    const isLink = chain?.hasLink === true
     let full = false
     let isLone = false
     let isEmpty = false
@@ -181,11 +247,11 @@ export class Scan {
         onRows: (rows) => void (isEmpty = rows.length === 0),
       }
     }
-    const isPlain = limit === 1 && except.length === 0 && after !== -1n
-    const marker = isPlain ? await this.#markers?.take(after, this.#backlog) : undefined
-    const selection = { kind: 'next', after, limit, except, marker } as const
-    const db = withOptions(ctx.db, { thenRead, withOpening: () => void turn.sent() })
-    const report = await runBatch({ ...ctx, db }, selection, (claimed, backlog) => {
+    const withOpening = (tx: Executor): Promise<void> | undefined => {
+      turn.sent()
+      return chain && this.#readAhead(tx)
+    }
+    const onClaimed: OnClaimed = (claimed, backlog) => {
       this.#backlog = backlog
       isLone = claimed.length === 1
       full ||= claimed.length >= limit && backlog > 0
@@ -195,14 +261,13 @@ export class Scan {
       if (!full) this.#wrap()
       turn.claimed(claimed)
       if (full) this.#onFull?.()
-    })
-    this.#size.claimed(report.claimed.length, report.functions)
-    if (marker !== undefined && report.claimed.length === 0) {
-      // Other workers have taken the marked events, which does not mean that the list has ended.
-      this.#backlog = 0
-      await this.#markers?.discard()
-      return { more: true, report }
     }
+    const selection = { kind: 'next', after, limit, except: this.#except() } as const
+    const db = withOptions(ctx.db, { thenRead, withOpening })
+    const report = await runBatch({ ...ctx, db, turn }, selection, onClaimed, chain)
+    this.#size.claimed(report.claimed.length, report.functions)
+    // Other workers have taken the events that the link was offered, which does not mean that the list has ended.
+    if (isLink && report.claimed.length === 0) return { more: true, report }
     const hasWrapped = !full && this.#wrap()
     // An idle worker goes on scanning, which finds every class in one claim.
     if (full) this.#owesScan = false
@@ -215,10 +280,14 @@ export class Scan {
     this.#cooling.set(key, { delayMs, untilMs })
   }
 
+  #dueCooled(): readonly [bigint, Cooling] | undefined {
+    const now = performance.now()
+    return [...this.#cooling].find(([, each]) => each.untilMs <= now)
+  }
+
   /** One event that had to wait is tried alone: in a batch it would make all of it wait. */
   async #retryCooled(): Promise<RunReport | null> {
-    const now = performance.now()
-    const [key, state] = [...this.#cooling].find(([, each]) => each.untilMs <= now) ?? []
+    const [key, state] = this.#dueCooled() ?? []
     if (key === undefined || state === undefined) return null
     state.untilMs = Number.POSITIVE_INFINITY // no other loop takes it meanwhile
     try {

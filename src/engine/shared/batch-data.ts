@@ -98,6 +98,8 @@ export interface ClaimedBatch {
   /** The other rows, which only have to be removed. */
   readonly finished: readonly ClaimedRow[]
   readonly budget: BodyBudget
+  /** Set while the transaction has the app's planner settings. The engine must send this before its own queries. */
+  readonly enginePlanner?: Statement | undefined
 }
 
 /** What a batch has decided, before any function has run or any decision is written. */
@@ -146,8 +148,6 @@ export type Selection =
       readonly after: bigint
       readonly limit: number
       readonly except?: readonly bigint[]
-      /** A crash marker that is committed already. The claim takes one of its events. */
-      readonly marker?: string | undefined
     }
   | {
       readonly kind: 'ranked'

@@ -10,6 +10,8 @@ export interface ClaimTurn {
   sent(): void
   /** Reports the locked events, and lets the next turn claim. */
   claimed(keys: readonly bigint[]): void
+  /** Waits until the claims of earlier events have been admitted, as `admit` does. */
+  follow(): Promise<void>
   /** Returns the events that may run, and queues those behind an earlier event of their order or key. */
   admit<Event extends Postponed>(events: readonly Event[]): Promise<readonly Event[]>
   postpone(event: Postponed): void

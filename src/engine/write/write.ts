@@ -5,7 +5,7 @@
 import { reach } from '../../core/failpoints.ts'
 import type { Limits } from '../../core/limits.ts'
 import { isPseudonym } from '../../core/recorded-text.ts'
-import { wakeParts } from '../../inbox/wake-parts.ts'
+import { wakeLater, wakeParts } from '../../inbox/wake-parts.ts'
 import type { FoundDiscrepancy } from '../../ledger/findings.ts'
 import type { Ledger } from '../../ledger/ledger.ts'
 import { operationParts } from '../../outbox/operations-part.ts'
@@ -27,6 +27,7 @@ import { fetchParts, stopFetchingPart } from './fetch-parts.ts'
 import { storeFollowUps } from './follow-ups.ts'
 import { inboxParts } from './inbox-parts.ts'
 import { deadBatch, ledgerBatch, newNames, wakesOf, type LearnedName } from './ledger-parts.ts'
+import { onlyHandled, writeHandled } from './lone-handler.ts'
 
 /** What writing needs. */
 export interface WriteContext {
@@ -49,6 +50,8 @@ export function batchWriter(ctx: WriteContext, { onEnd }: Executor, tracer?: Bat
   let mistakes: readonly FoundDiscrepancy[] = []
   onEnd?.((end) => end === 'committed' && versions.reported(mistakes))
   return async (tx, part) => {
+    const handled = onlyHandled(ctx, part)
+    if (handled !== undefined) return writeHandled(db.schema, tx, handled, ctx.worker)
     const { claimed, settled, retried } = part
     const learned = newNames(part)
     await writeNames(ledger, tx, part, learned)
@@ -56,6 +59,9 @@ export function batchWriter(ctx: WriteContext, { onEnd }: Executor, tracer?: Bat
     const recorded = await storeFollowUps(ctx.registry, db.schema, tx, settled)
     await reach('W3')
     mistakes = versions.found(settled)
+    const wakes = wakesOf(part, learned)
+    // It precedes the write, so that it cannot wake the event that the write defers.
+    if (part.isOptimistic && wakes.length > 0) await tx.execute(wakeLater(db.schema, wakes))
     const parts = [
       ...operationParts(ctx, settled, (key) => tracer?.contextOf(key) ?? null),
       ...fetchParts(db.schema, part),
@@ -66,7 +72,7 @@ export function batchWriter(ctx: WriteContext, { onEnd }: Executor, tracer?: Bat
         retried,
         defaultDeferralMs: limits.deferralMs,
       }),
-      ...wakeParts(db.schema, wakesOf(part, learned)),
+      ...(part.isOptimistic ? [] : wakeParts(db.schema, wakes)),
     ]
     await reach('W4')
     await ledger.apply(

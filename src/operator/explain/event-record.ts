@@ -108,7 +108,7 @@ function headSql(s: string): string {
           or exists (select from ${s}payloads_held h where h.event_key = e.event_key) as has_body,
         x.rearmed_by, r.rearmed_at,
         exists (select from ${s}inbox_batches b where e.event_key = any (b.event_keys))
-          -- A spare marker also lists events that no worker has locked yet.
+          -- The marker of a chain also lists events that no worker has locked yet.
           and not exists (select from ${s}inbox_ready q where q.event_key = e.event_key and q.xmax::text = '0') as in_work
       from ${s}inbox_events e
       join ${s}webhook_inbox v on v.event_key = e.event_key

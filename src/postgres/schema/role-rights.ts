@@ -117,7 +117,7 @@ const worker: readonly Right[] = [
     inbox_dead: 'insert, delete, update (died_at)',
     inbox_rearmed: 'insert, update (rearmed_at)',
     inbox_redeliveries: 'delete, update (event_id)',
-    inbox_batches: 'insert, delete, update (started_at)',
+    inbox_batches: 'insert, delete, update (event_keys, started_at)',
     processes: 'insert, delete, update (seen_at)',
     fence_marks: 'select, insert, delete, update (beat, seen_at)',
     incarnations:
@@ -243,6 +243,9 @@ const worker: readonly Right[] = [
   ...execute('index_customers(integer)', 'resend_operation(uuid, uuid, text, text)'),
   ...execute('watch_ledger(boolean)', 'open_batch(uuid)', 'require_same_row(boolean)'),
   ...execute('take_handler_key(bigint[])', 'open_event(uuid, bigint)'),
+  ...execute('peek_events(bigint, integer)', 'take_event(uuid, bigint[], bigint[])'),
+  ...execute('finish_event(bigint, bigint, text, smallint, text)'),
+  ...execute('wake_events(text[], integer[], text[])'),
   ...execute('claimed_events(bigint[])', 'claimed_payloads(bigint[])', 'locked_orders(text[])'),
   ...onTables({
     // events that did not come as a delivery: made from a provider's records, or acts of persons

@@ -70,6 +70,7 @@ describe('adoptDeadBatches', () => {
     await bench.deliver(probe('pay', { order: '1' }))
     let adopted: Promise<number> | undefined
     const turn = {
+      async follow() {},
       async admit(): Promise<never> {
         // It gets the pool's only connection right after the rollback.
         adopted = adoptDeadBatches(own.sweep)

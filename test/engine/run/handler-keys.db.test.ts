@@ -103,7 +103,11 @@ it('starts a transaction again if a younger one has had its key, and forgets old
   const { work } = await partsOf(app).contexts()
   await bench.deliver(...['a', 'b'].map((id) => about('created', 'sub_1', { id })))
   const next = { kind: 'next', after: 0n, limit: 1 } as const
-  const turn = { admit: (events) => runBatch(work, next).then(() => events), postpone() {} }
+  const turn = {
+    follow() {},
+    admit: (events) => runBatch(work, next).then(() => events),
+    postpone() {},
+  }
   await runBatch({ ...work, turn }, next)
   await workOff(app)
   expect(clocks.map(([id]) => id)).toEqual(['b', 'a'])
