@@ -11,18 +11,29 @@ const isPage = (path: string): boolean =>
   /^(?:(?:docs\/.+|bench\/|campaign\/)?[\w.-]+)\.md$/.test(path)
 const toIndex = (path: string): string => path.replace(/README\.md/, 'index.md')
 
-/** One group for each section of the table of contents, with the pages that it lists. */
+const read = (path: string): string => readFileSync(join(root, path), 'utf8')
+
+/** The pages in a list of the page `from`, each with its own related pages. */
+function listed(from: string, list: string): DefaultTheme.SidebarItem[] {
+  return [...list.matchAll(/^- \[(.+?)\]\((.+?)\)/gm)].map(([, text = '', to = '']) => {
+    const path = posix.join(posix.dirname(from), to)
+    const [, related] = read(path).split('\n## Related pages\n')
+    return {
+      text,
+      link: `/${toIndex(path)}`,
+      ...(related !== undefined && { collapsed: true, items: listed(path, related) }),
+    }
+  })
+}
+
+/** One group for each section of the table of contents. */
 function sidebar(): DefaultTheme.SidebarItem[] {
-  const [, ...sections] = readFileSync(join(root, 'docs/README.md'), 'utf8').split('\n## ')
+  const [, ...sections] = read('docs/README.md').split('\n## ')
   const groups = sections.map((section) => ({
     text: section.slice(0, section.indexOf('\n')),
-    collapsed: true,
-    items: [...section.matchAll(/^- \[(.+?)\]\((.+?)\)/gm)].map(([, text = '', to = '']) => ({
-      text,
-      link: `/${toIndex(posix.join('docs', to))}`,
-    })),
+    items: listed('docs/README.md', section),
   }))
-  return [{ text: 'All pages', link: '/docs/' }, ...groups]
+  return [{ text: 'Overview', link: '/docs/' }, ...groups]
 }
 
 /** Links to files that are not pages lead to the repository. A missing file fails the build. */
