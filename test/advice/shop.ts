@@ -181,6 +181,8 @@ export class Shop {
 
   /** Only the clocks move, and Stripe does what falls due. */
   async skip(ms) {
+    // A second after a webhook, the receiver may send a notification. A jump would end that one's lease.
+    await partsOf(this.hookledger).watch.close()
     await passTime(this.world.setTime, ms)
     for (let due; (due = timeline(this.stripe)[0]) && due.at * 1000 <= Date.now();) due.run()
   }
