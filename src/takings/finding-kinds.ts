@@ -1,5 +1,10 @@
 /** The kinds of finding that takings open. */
-import { findingMaker, type FindingMaker, type KindTable } from '../workflow/kinds/kind.ts'
+import {
+  findingMaker,
+  thenDismiss,
+  type FindingMaker,
+  type KindTable,
+} from '../workflow/kinds/kind.ts'
 
 /** What each check of the view `takings_verdicts` says in a finding. */
 export const flaws: Readonly<Record<string, string>> = {
@@ -52,7 +57,7 @@ export const takingsFindingKinds: KindTable<TakingsKind> = {
     advice({ found }) {
       const command = 'hookledger payments delivered SALE'
       if (found === 'delivered')
-        return 'Take back from the buyer what they have twice, and then dismiss this.'
+        return `Take back from the buyer what they have twice, and ${thenDismiss}`
       if (found === 'later')
         return `If you have served this buyer, run ${command} again. If you meant another sale, name that one first, and then run ${command} --undo. An order is then fulfilled, and a sale of billing shows in the preview of hookledger billing sync.`
       return `Look up the buyer’s payment at the provider. If it has another id, mark that one as delivered first. Then, or if there is none, run ${command} --undo.`

@@ -3,6 +3,7 @@ import { genericKinds, type FindingKind as GenericKind } from '../../workflow/fi
 import {
   contradiction,
   findingMaker,
+  thenDismiss,
   type FindingMaker,
   type KindTable,
 } from '../../workflow/kinds/kind.ts'
@@ -37,7 +38,7 @@ export const billingFindingKinds: KindTable<FindingKind> = {
     ...contradiction('medium'),
     meaning: "A plan change's share of the period is unknown, so it granted no credits.",
     cause: 'A plan change granted no credits, because its prorated share is unknown.',
-    advice: 'Give credits with billing.grantCredits if any are due, and then dismiss this.',
+    advice: `Give credits with billing.grantCredits if any are due, and ${thenDismiss}`,
   },
   hook_withheld: {
     ...contradiction('high'),
@@ -60,30 +61,28 @@ export const billingFindingKinds: KindTable<FindingKind> = {
     meaning:
       'A subscription renewed while `billing.cancel` was pending. The cancellation still applies.',
     cause: 'The subscription renewed before its cancellation reached the provider.',
-    advice: 'Refund the renewal if you want to, and then dismiss this.',
+    advice: `Refund the renewal if you want to, and ${thenDismiss}`,
   },
   action_differs: {
     ...contradiction('medium'),
     meaning:
       'The provider accepted a change, cancellation or resumption, but shows something else, or lost something unannounced. It is not sent again.',
     cause: 'The provider accepted an action, but the subscription is not what was asked for.',
-    advice:
-      'Check the subscription and its invoices at the provider, correct them, and then dismiss this.',
+    advice: `Check the subscription and its invoices at the provider, correct them, and ${thenDismiss}`,
   },
   money_forfeited: {
     ...contradiction('medium'),
     meaning:
       'An action [lost](../guides/actions.md#losses) usage or deferred prorations, a purchase was too small for Stripe to charge, or a subscription ended in the last 35 days with an upgrade that no invoice collected. It is low unless the amount is known to be 500 minor units or more. It closes if the cancellation is withdrawn, the provider bills it after all, or `usage_mismatch` reports the same units. Dismiss an upgrade that you gave without proration in a dashboard: only Stripe shows that, for 29 days.',
     cause: 'A change or cancellation left usage or prorations uncollected.',
-    advice: 'Collect the amount at the provider or write it off, and then dismiss this.',
+    advice: `Collect the amount at the provider or write it off, and ${thenDismiss}`,
   },
   top_up_failed: {
     ...contradiction('medium'),
     meaning:
       'Stripe rejected an [automatic top-up](../guides/top-up.md), or its product left the catalogue. The rule has stopped, unless `detail` says otherwise.',
     cause: 'An automatic top-up could not be charged.',
-    advice:
-      'Fix the cause in the evidence, ask the customer to turn the top-up on again (setTopUp), and then dismiss this.',
+    advice: `Fix the cause in the evidence, ask the customer to turn the top-up on again (setTopUp), and ${thenDismiss}`,
   },
   usage_mismatch: {
     ...contradiction('high'),
@@ -91,8 +90,7 @@ export const billingFindingKinds: KindTable<FindingKind> = {
       "The provider's meter or invoice has other [usage](../guides/usage.md#when-usage-is-not-billed) than the app reported, or nothing collects that invoice. A small loss is low.",
     cause:
       'The app reported {reported} {meter}, but the provider’s {compared_with} has {provider}.',
-    advice:
-      'Collect the invoice, or invoice or credit the difference at the provider, and then dismiss this.',
+    advice: `Collect the invoice, or invoice or credit the difference at the provider, and ${thenDismiss}`,
   },
   usage_late: {
     ...contradiction('high'),

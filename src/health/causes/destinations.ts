@@ -60,6 +60,11 @@ type Failed = Pick<
 >
 type FailedWords = Pick<Cause, 'code' | 'name' | 'title' | 'reason' | 'action'>
 
+/** A retry sends the same bytes, so it cannot help after the service has rejected them. */
+export function canRetryHelp(error: string): boolean {
+  return callFailureOf(error) !== 'refused'
+}
+
 /** For one operation that is dead, or else uncertain with nothing left to try. */
 export function operationWords(destination: string, error: string, isDead: boolean): FailedWords {
   return failedWords(
@@ -82,11 +87,10 @@ function failedWords(
   const next = [
     unknown > 0 &&
       `check there whether ${count === 1 ? 'it' : `${unknown} of them`} arrived, and record that with hookledger outbox resolve`,
-    // A retry sends the same bytes, which the service would reject again.
     dead > 0 &&
-      (failure === 'refused'
-        ? `${isEmail && canResend ? 'use Send again on the order with the right address' : 'send a corrected one'}, or discard it`
-        : retry),
+      (canRetryHelp(error)
+        ? retry
+        : `${isEmail && canResend ? 'use Send again on the order with the right address' : 'send a corrected one'}, or discard it`),
   ].filter(Boolean)
   return {
     code: 'destination_fails',

@@ -1,7 +1,7 @@
 /**
  * Operations in words: how one is called, what each attempt came to, what happens next and when. Pure.
  */
-import { operationWords } from '../../health/causes/destinations.ts'
+import { canRetryHelp, operationWords } from '../../health/causes/destinations.ts'
 import { isActionDestination } from '../../billing/calls/action-destinations.ts'
 import { entriesAbout, type TimelineEntry } from '../explain/timeline-entry.ts'
 import type { View } from '../shared/columns.ts'
@@ -111,13 +111,10 @@ export function nextStep(operation: OperationView): NextStep {
       `check at ${operation.destination} whether it was done, then: hookledger outbox resolve ${id} --as sent (or --as not-done) --reason …`,
     )
   if (state === 'dead') {
-    const { title, action } = operationWords(
-      operation.destination,
-      operation.last_error ?? '',
-      true,
-    )
+    const error = operation.last_error ?? ''
+    const { title, action } = operationWords(operation.destination, error, true)
     return manual(
-      `${title}. ${action} For this one alone: hookledger outbox ${action.includes('outbox retry') ? 'retry' : 'discard'} ${id} --reason …`,
+      `${title}. ${action} For this one alone: hookledger outbox ${canRetryHelp(error) ? 'retry' : 'discard'} ${id} --reason …`,
     )
   }
   return automatic(null, 'nothing: it is finished')

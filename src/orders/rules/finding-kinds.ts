@@ -4,6 +4,7 @@ import {
   contradiction,
   findingMaker,
   lag,
+  thenDismiss,
   type Evidence,
   type FindingMaker,
   type KindTable,
@@ -80,7 +81,7 @@ export const orderFindingKinds: KindTable<FindingKind> = {
     meaning:
       "You won a dispute, but PayPal's records do not show its reversal as returned. It still counts as a refund.",
     cause: 'A dispute was won, but its money may not be back.',
-    advice: 'Check in the provider’s dashboard whether the money is back, then dismiss this.',
+    advice: `Check in the provider’s dashboard whether the money is back, ${thenDismiss}`,
   },
   credit_unreturned: {
     ...contradiction('medium'),

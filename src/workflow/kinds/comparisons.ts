@@ -1,5 +1,5 @@
 /** The kinds of finding that reconciliation opens when it compares records. */
-import { contradiction, lag, type KindTable } from './kind.ts'
+import { contradiction, lag, thenDismiss, type KindTable } from './kind.ts'
 
 type ComparisonKind =
   | 'event_missing'
@@ -100,7 +100,7 @@ export const comparisonKinds: KindTable<ComparisonKind> = {
     label: 'too old to reconcile',
     meaning: 'The provider no longer lists a period that was never scanned.',
     cause: 'A period was never checked, and the provider no longer lists it.',
-    advice: 'Compare that period with an export from the provider, and then dismiss this.',
+    advice: `Compare that period with an export from the provider, and ${thenDismiss}`,
   },
   effect_without_event: {
     ...contradiction('medium'),

@@ -1,6 +1,6 @@
 /** The kinds of finding that a decision opens. */
 import { phrases } from '../../core/stored-phrases.ts'
-import { anyRepair, contradiction, type Evidence, type KindTable } from './kind.ts'
+import { anyRepair, contradiction, thenDismiss, type Evidence, type KindTable } from './kind.ts'
 
 type DecisionKind =
   | 'paid_twice'
@@ -106,7 +106,7 @@ export const decisionKinds: KindTable<DecisionKind> = {
         : 'Two orders claim the same payment.',
     advice: (evidence) =>
       isOneSale(evidence)
-        ? 'Both orders are the same sale, so do not refund it. Check that the buyer was served once, and then dismiss this.'
+        ? `Both orders are the same sale, so do not refund it. Check that the buyer was served once, and ${thenDismiss}`
         : 'Find out which order the buyer meant.',
     repairs: { plain: null, others: ['refund', 'compensate', 'target', 'keep'] },
   },

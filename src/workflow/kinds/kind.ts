@@ -98,6 +98,9 @@ export function chosenBy<T extends string | null>(value: ByEvidence<T>, evidence
   return typeof value === 'function' ? value(Object(evidence) as Evidence) : value
 }
 
+/** The last step of advice for a problem that only a dismissal ends. */
+export const thenDismiss = 'then dismiss this.'
+
 /** Wherever the advice says "dismiss this", this adds which of the two dismissals it means. */
 export function adviceOf(record: KindRecord | undefined, evidence: unknown): string {
   const how = record?.isCondition ? 'with a date' : 'as settled'
@@ -116,7 +119,7 @@ function stepsOf(record: KindRecord | undefined, evidence: unknown): string {
   )
   if (typeof fix !== 'string') return own
   // Nothing else ends such a problem, and some stored texts do not say so.
-  const needsDismissal = own.endsWith('then dismiss this.') && !fix.includes('dismiss')
+  const needsDismissal = own.endsWith(thenDismiss) && !fix.includes('dismiss')
   return sentenceOf(fix) + (needsDismissal ? ' Then dismiss this.' : '')
 }
 

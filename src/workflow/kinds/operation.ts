@@ -1,6 +1,6 @@
 /** The kinds of finding about work that does not finish, and about a setup that keeps it from starting. */
 import { hasPhrase, phrases, startsWithPhrase } from '../../core/stored-phrases.ts'
-import { contradiction, lag, type Evidence, type KindTable } from './kind.ts'
+import { contradiction, lag, thenDismiss, type Evidence, type KindTable } from './kind.ts'
 
 type OperationKind =
   | 'wait_overdue'
@@ -112,8 +112,7 @@ export const operationKinds: KindTable<OperationKind> = {
       'Live events reached a test schema and were ignored. See [going live](../operations/going-live.md).',
     cause:
       'Live events reached a test database and were ignored, so real buyers may not be served.',
-    advice:
-      'Have a developer set up a live schema and run hookledger reconcile --from DAY, and then dismiss this.',
+    advice: `Have a developer set up a live schema and run hookledger reconcile --from DAY, and ${thenDismiss}`,
     unserved: 'live events reach a test schema: nothing was granted',
   },
   thin_events: {
@@ -121,7 +120,7 @@ export const operationKinds: KindTable<OperationKind> = {
     isCondition: true,
     meaning: 'Stripe sends thin events.',
     cause: 'Stripe sends thin events, which lack the data that is needed.',
-    advice: 'Have a developer switch the endpoint to snapshot payloads, and then dismiss this.',
+    advice: `Have a developer switch the endpoint to snapshot payloads, and ${thenDismiss}`,
   },
   key_refused: {
     ...contradiction('high'),
@@ -150,7 +149,7 @@ export const operationKinds: KindTable<OperationKind> = {
         : 'The database was promoted or restored, and may have lost recent changes.',
     advice: ({ commits }) =>
       commits === 'lost'
-        ? 'Have a developer follow the runbook for a database that went back, and then dismiss this.'
+        ? `Have a developer follow the runbook for a database that went back, and ${thenDismiss}`
         : 'After a planned move or the promotion of a synchronous standby, nothing is lost, so only dismiss this. Otherwise have a developer follow the runbook for a database that went back first, because the dismissal fulfills the sales that are still held.',
   },
 }
