@@ -77,7 +77,9 @@ export function handle<
     readonly type: Type
     /** The parsed body, without the four fields that `event` adds. */
     readonly body: SourceName extends 'stripe'
-      ? Events<SourceName>[Type]
+      ? {
+          [Each in Type]: Omit<HandledEvent<SourceName, Each, Body>, keyof ReceivedEvent<unknown>>
+        }[Type]
       : Body & Readonly<Record<string, unknown>>
   }) => Promise<Resolution | void>,
   options: {
