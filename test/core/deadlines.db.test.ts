@@ -45,6 +45,7 @@ it('keeps the deadlines that users have', () => {
     checkRead: 20_000,
     promptRead: 10_000,
     blockingRead: 5000,
+    earlyReading: 3000,
     accountRead: 10_000,
     refetch: 15_000,
     notification: 10_000,

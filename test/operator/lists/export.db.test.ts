@@ -72,7 +72,13 @@ describe('an export', () => {
         limit: '200',
       })
       const [head = [], ...rows] = rowsOf(answer.text)
-      expect(head.sort()).toEqual(Object.keys(items[0] ?? {}).sort())
+      // These two are looked up for each page, so an export of any length does not have them.
+      const onPagesOnly = { orders: 'address', findings: 'payment' }[list]
+      expect(head.sort()).toEqual(
+        Object.keys(items[0] ?? {})
+          .filter((name) => name !== onPagesOnly)
+          .sort(),
+      )
       expect(rows).toHaveLength(items.length)
     },
   )

@@ -102,7 +102,8 @@ async function startApp() {
       )
       .toEqual([])
   }
-  const doctor = () => project.run(['node_modules/.bin/hookledger', 'doctor'], env).catch(String)
+  const doctor = () =>
+    project.run(['node_modules/.bin/hookledger', 'doctor', '--verbose'], env).catch(String)
   return { rows, deliver, doctor }
 }
 
