@@ -7,7 +7,7 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSy
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { tsImport } from 'tsx/esm/api'
-import { checkReadme } from './check-readme.mjs'
+import { checkTryASale } from './check-try-a-sale.mjs'
 
 const root = join(import.meta.dirname, '..')
 const versions = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')).devDependencies
@@ -107,7 +107,7 @@ await close()
   } finally {
     await postgres.stop()
   }
-  await checkReadme(join(dir, tarball))
+  await checkTryASale(join(dir, tarball))
 } finally {
   rmSync(dir, { recursive: true, force: true })
 }

@@ -88,7 +88,7 @@ describe('hookledger init', () => {
   it("writes the guide's configuration with --checkout, and refuses two ways at once", async () => {
     expect((await run(['init', '--handlers', '--orders'], { cwd: directory })).code).toBe(2)
     const { stdout } = await run(['init', '--checkout'], { cwd: directory })
-    // The README's steps come first.
+    // The steps of "Try a sale" come first.
     expect(stdout).toMatch(/pg stripe resend\n.+ dev\n[^]+store address[^]+express tsx\n.+shop.mjs/)
     const written = readFileSync(join(directory, 'hookledger.config.ts'), 'utf8')
     const shown = blocks(page('docs/guides/checkout.md')).find(

@@ -227,7 +227,6 @@ describe('docs/guides/checkout.md', () => {
   })
 })
 
-// scripts/check-readme.mjs runs its quick start.
 describe('README.md', () => {
   it('credits an invoice once when three copies race', async () => {
     vi.stubEnv('HOOKLEDGER_ENVIRONMENT', 'test')
@@ -249,16 +248,10 @@ describe('README.md', () => {
     expect(await rowsOf('select credits from accounts')).toEqual([{ credits: 900 }])
   })
 
-  it('records a sale, and revokes it after a refund', async () => {
-    await rowsOf('create table downloads (order_id text, email text, revoked boolean)')
-    const { simulated } = await withStripe('README.md')
-    const price = simulated.double.createPrice({ id: 'price_ebook', unitAmount: 1900 }).id
-    const { id } = simulated.double.createSession({ lines: [{ price }] })
-    const email = 'ada@example.com'
-    await simulated.pay(id, { email })
-    expect(await rowsOf('table downloads')).toEqual([{ order_id: id, email, revoked: false }])
-    await simulated.refund(id)
-    expect(await rowsOf('table downloads')).toEqual([{ order_id: id, email, revoked: true }])
+  it('shows lines of the drill that Getting started runs', () => {
+    const shown = page('README.md').text.match(/^ {2}passed .*$/gm)
+    expect(shown).toHaveLength(3)
+    for (const line of shown) expect(page('docs/getting-started.md').text).toContain(line)
   })
 
   it('says how many tables migrate creates', async () => {

@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path'
 import { build } from 'esbuild'
 import { routeKb, compressedBudgetKb } from '../../bench/quiet-day/bundle.ts'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
-import { checkReadme } from '../../scripts/check-readme.mjs'
+import { checkTryASale } from '../../scripts/check-try-a-sale.mjs'
 import { page } from '../docs/pages.ts'
 import { program } from '../infrastructure/support/packages.ts'
 import {
@@ -240,7 +240,7 @@ it.each([
   900_000,
 )
 
-it("runs the README's quick start on Node 26, npm 12 and PostgreSQL 19", async () => {
+it('runs "Try a sale" on Node 26, npm 12 and PostgreSQL 19', async () => {
   const env = userEnvironment({ ...stockNode(26), HOOKLEDGER_POSTGRES: `${tools}/postgres-19` })
-  await expect(checkReadme(await packedTarball(), env)).resolves.toBeUndefined()
+  await expect(checkTryASale(await packedTarball(), env)).resolves.toBeUndefined()
 }, 900_000)

@@ -1,4 +1,4 @@
-/** Runs the quick start of the README as printed, from the packed package, up to the email of a sale. */
+/** Runs "Try a sale" of the Checkout guide as printed, from the packed package, up to the email of a sale. */
 import { execSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -16,10 +16,10 @@ async function until(find, problem) {
 }
 
 /** Only the tarball's path is filled in. */
-export async function checkReadme(tarball, variables = process.env) {
-  const readme = readFileSync(join(import.meta.dirname, '../README.md'), 'utf8')
+export async function checkTryASale(tarball, variables = process.env) {
+  const guide = readFileSync(join(import.meta.dirname, '../docs/guides/checkout.md'), 'utf8')
   const hasPostgres = spawnSync('pg_config', ['--bindir']).status === 0
-  const [, quickStart] = readme.split('\n## Try a sale\n')
+  const [, quickStart] = guide.split('\n## Try a sale\n')
   const [first] = [...quickStart.matchAll(/^```sh\n([^]*?)\n```$/gm)].map(([, block]) =>
     block
       .replace(/\/path\/to\/\S+/, tarball)
@@ -49,10 +49,10 @@ export async function checkReadme(tarball, variables = process.env) {
     await fetch(checkout.url, { method: 'POST', body: 'action=pay&email=ada@example.com' })
     await until(
       () => /email to ada@example.com[^]*\/download\//.test(printed),
-      () => `the README's steps sent no email:\n${printed}`,
+      () => `the guide's steps sent no email:\n${printed}`,
     )
     if (/"level":"(?:warn|error)"/.test(printed)) throw new Error(`dev complained:\n${printed}`)
-    console.log("the README's steps sell and email a download")
+    console.log("the guide's steps sell and email a download")
   } finally {
     if (dev?.exitCode === null) {
       // Like Ctrl-C, this reaches npx and the command that it started.
