@@ -13,6 +13,10 @@ const corrected: RegExp[] = [
   /\.record\.account: null\|string$/,
 ]
 
+/** A caller never types the name of a positional argument, so the help can call it something else. */
+const renamed = (line) =>
+  line.replace(/^(flag repair \w+) finding positional$/, '$1 problem positional')
+
 const surface = async (directory) =>
   (await runIn(directory, ['test/compatibility/print-surface.js'], env)).trim().split('\n')
 const exportsOf = (directory) => JSON.parse(readFileSync(join(directory, 'package.json'))).exports
@@ -33,7 +37,7 @@ describe.each(Object.keys(releases))('release %s', (version) => {
     expect(new Set(before.map((line) => line.split(' ')[0]))).toEqual(
       new Set(['export', 'method', 'limit', 'flag', 'route', 'field']),
     )
-    const lost = before.filter((line) => !now.has(line))
+    const lost = before.filter((line) => !now.has(renamed(line)))
     expect(lost.filter((line) => !corrected.some((pattern) => pattern.test(line)))).toEqual([])
   })
 })
