@@ -75,7 +75,7 @@ export class Chain {
       if (link !== undefined) this.#deleteMarker(tx, marker)
       return undefined
     }
-    const remaining = listed.filter((each) => link?.listed.includes(each))
+    const remaining = stillListed(listed, link)
     // The marker was moved when this transaction began, and other loops and workers have claimed events since.
     const isOutdated = remaining.length <= listed.length / 2
     if (isOutdated)
@@ -114,6 +114,11 @@ export class Chain {
 export function withPeeked({ offered }: Link, [locked]: readonly Row[]): Row[] {
   const peeked = locked && offered.find((each) => isUnchanged(each, locked))
   return peeked === undefined ? [] : [Object.assign({}, peeked.stored, locked)]
+}
+
+/** As a closure in `beforeCommit`, this would make each link keep all earlier ones, and their bodies, in memory. */
+function stillListed(events: readonly Peeked[], link: Link | undefined): Peeked[] {
+  return events.filter((each) => link?.listed.includes(each))
 }
 
 /** The write travels with the commit, which fails if it does. */
