@@ -75,8 +75,7 @@ describe('the page of a subject', () => {
 
   it('keeps what is no longer in force as a ground, with the decision that ended it', async () => {
     await pays('o1', 1)
-    hooks.decide = () =>
-      reverse({ to: 'refunded', of: { type: 'grant' }, once: { type: 'refund' } } as never)
+    hooks.decide = () => reverse({ to: 'refunded', of: { type: 'grant' } })
     await bench.deliver(probe('refund', { id: 'evt_back', order: 'o1' }))
     await bench.work()
     const told = await subjectAt('user:ada')

@@ -9,7 +9,9 @@ const runs = { seed: 19, numRuns: 150 }
 const plain =
   'adyen clerk github gocardless lemonSqueezy paddle paystack polar razorpay resend revenueCat shopify square'
 const schemes = [
-  ...plain.split(' ').map((name) => [name, { url: 'https://app.example/hook' }]),
+  ...plain
+    .split(' ')
+    .map((name) => [name, name === 'square' ? { url: 'https://app.example/hook' } : {}]),
   ['hmac', { header: 'x-sig', algorithm: 'sha1', encoding: 'base64', prefix: 'v=' }],
   ['hmac', { header: 'x-sig', timestampHeader: 'x-time' }],
   ['hmac', { header: 'x-sig', fields: { timestamp: 't', signature: 'v1' } }],

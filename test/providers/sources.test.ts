@@ -17,11 +17,11 @@ const item = {
   eventDate: time,
 }
 const options = {
-  url: 'https://shop.example/hook',
-  header: 'X-Signature',
-  timestampHeader: 'X-Time',
+  square: { url: 'https://shop.example/hook' },
+  hmac: { header: 'X-Signature', timestampHeader: 'X-Time' },
 }
-const make = (name, more = {}) => providers[name]({ signingSecrets: secrets, ...options, ...more })
+const make = (name, more = {}) =>
+  providers[name]({ signingSecrets: secrets, ...options[name], ...more })
 const requestOf = ({ headers, body }) => ({
   headers: (name) => headers[name],
   rawBody: Buffer.from(body),

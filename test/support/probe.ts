@@ -154,6 +154,8 @@ export function probeOptions(
     sources: {
       probe: {
         ...stripe({ environment: 'test', signingSecrets: [probeSecret] }),
+        // The probe's types are single words, which Stripe never sends.
+        misspelled: undefined,
         // mirrors of a source of this kind need an API; what it answers is the test's
         calls: { client: () => undefined, failureOf: () => ({ kind: 'unknown', text: 'failed' }) },
       },

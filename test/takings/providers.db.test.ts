@@ -128,7 +128,7 @@ describe.each([
       const paths = api.traffic.splice(0).map(({ url }) => url.pathname)
       return new Set(paths.filter((path) => /(?:payments|refunds|chargebacks|events)$/.test(path)))
     }
-    await shop.hookledger.reconcile({ kinds: ['order_payment'] })
+    await shop.hookledger.reconcile()
     const ofReconciliation = lists()
     expect(await shop.summary()).toBe('')
     await shop.settle()

@@ -24,6 +24,9 @@ import {
   type ProbeBody,
   type ProbeHooks,
 } from '../../support/probe.ts'
+import { provokes } from '../../support/provokes.ts'
+
+provokes('confirm returned pending because the provider request failed')
 
 /** What the provider has, by id: the order that each is of, and the events that led to it. */
 let atProvider: Map<string, readonly ProbeBody[]>

@@ -13,6 +13,9 @@ import {
   type Probe,
   type ProbeHooks,
 } from '../../support/probe.ts'
+import { provokes } from '../../support/provokes.ts'
+
+provokes("used the application's pool")
 
 const hooks: ProbeHooks = {}
 let bench: Probe

@@ -6,6 +6,9 @@ import { blockedNote, DecideAgain, NotYet } from '../../../src/workflow/built-in
 import { flaggedFinding } from '../../../src/workflow/finding-kinds.ts'
 import { clearHooks, createProbe, probe, probeWorkflow, workOff } from '../../support/probe.ts'
 import { until } from '../../support/until.ts'
+import { provokes } from '../../support/provokes.ts'
+
+provokes("used the application's pool")
 
 const hooks = {}
 let run

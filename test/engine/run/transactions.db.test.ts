@@ -6,6 +6,9 @@ import { defer } from '../../../src/workflow/decision.ts'
 import type { UserExecutor } from '../../../src/workflow/workflow.ts'
 import { createProbe, probe, probeWorkflow, workOff, type Probe } from '../../support/probe.ts'
 import { until } from '../../support/until.ts'
+import { provokes } from '../../support/provokes.ts'
+
+provokes("used the application's pool")
 
 let bench: Probe
 let runs: string[]

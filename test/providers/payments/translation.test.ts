@@ -15,6 +15,9 @@ import { translate } from '../../../src/providers/mollie/translate.ts'
 import { refundDestination } from '../../../src/repair/findings/refund.ts'
 import { ago } from './account.ts'
 import { mollieAccount } from './mollie-account.ts'
+import { provokes } from '../../support/provokes.ts'
+
+provokes('ignores the unknown option')
 
 const payments = { types: ['paid'], read: () => null }
 const records = customRecords({
