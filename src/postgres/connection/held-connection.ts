@@ -7,6 +7,7 @@ import { executorFrom, type Executor, type Result, type Row } from '../executor.
 import type { Sequel, Settings, TransactionOptions } from '../executor.ts'
 import { setLocal } from '../keyed-plans.ts'
 import { classify, sqlstateOf } from '../sqlstate.ts'
+import { canSpare } from './can-spare.ts'
 import { giveBack, guardConnection, isOutside, statusOf } from './connection-guard.ts'
 import type { ConnectionGuard } from './connection-guard.ts'
 import { NotSubmitted } from './flight.ts'
@@ -134,9 +135,8 @@ export class HeldConnection {
   }
 
   #canKeep(): boolean {
-    const { waitingCount = 0, ending } = this.#pool as Partial<pg.Pool>
     const limitMs = isBehindPooler(this.#pool) ? keptMs.pooled : keptMs.direct
-    return waitingCount === 0 && ending !== true && performance.now() - this.#since < limitMs
+    return performance.now() - this.#since < limitMs && canSpare(this.#pool)
   }
 
   #release(): void {

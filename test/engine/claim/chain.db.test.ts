@@ -246,6 +246,39 @@ describe('a chain ends at the next commit', () => {
   })
 })
 
+describe("the app's pool", () => {
+  const discard = (client) => void client.query('discard temp').catch(() => {})
+  const resetting = {
+    'resets it at a checkout': (open) => open().on('acquire', discard),
+    'resets it at a release': (open) => open().on('release', (_, client) => discard(client)),
+    'uses it once': (open) => open({ maxUses: 1 }),
+    'resets it in its own connect': (open) => {
+      const pool = open()
+      const connect = pool.connect.bind(pool)
+      return Object.assign(pool, { connect: () => connect().then((each) => (discard(each), each)) })
+    },
+    'is a wrapper that resets it': (open) => {
+      const pool = open().on('acquire', discard)
+      return { connect: () => pool.connect(), on: pool.on.bind(pool) }
+    },
+  }
+
+  it.each(Object.keys(resetting))('gets its connection after each event if it %s', async (name) => {
+    const work = (_, { db }) => db.query('create temp table scratch ()')
+    const { bench, drain } = await backlog(40, work, { limits: { maxAttempts: 1 } })
+    await drain([bench.another({}, resetting[name](bench.database.pool))])
+    expect(await failed(bench)).toEqual([])
+  })
+
+  it('has chains if its listeners only count, as those of OpenTelemetry do', async () => {
+    const { bench, drain, chained } = await backlog(40)
+    const pool = bench.database.pool()
+    for (const name of ['acquire', 'release']) pool.on(name, () => {})
+    await drain([bench.another({}, pool)])
+    expect(chained).toContain(10)
+  })
+})
+
 it('lets now() grow with each turn of a oneAtATime key', async () => {
   const handler = { oneAtATime: ({ n }) => `key ${n % 5}` }
   const { bench, drain, chained } = await backlog(120, undefined, {
