@@ -76,7 +76,8 @@ export async function catchUpSales(deps: OrdersCheckSetup, run: SourceRun): Prom
   }
   await position.save(db, run.now.getTime() - overlapMs)
   caughtUp.add(run.signal)
-  await recovered.waitUntilDecided()
+  // The replay that follows queues older events, which would be decided before what was fetched here.
+  await recovered.waitWithFollowUps()
   await closeAcceptedSales(deps, run)
 }
 

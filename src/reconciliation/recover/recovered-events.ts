@@ -34,6 +34,8 @@ interface MissingEvents {
 interface KeyRange {
   readonly first: bigint
   readonly last: bigint
+  /** Whether the internal events count too. */
+  readonly hasInternal?: boolean
 }
 
 const firstPauseMs = 20
@@ -139,6 +141,19 @@ export class RecoveredEvents {
       pauseMs = Math.min(maxPauseMs, pauseMs * 2)
     }
   }
+
+  /** The same, and then for the internal events that those decisions have stored, such as a fetched refund. */
+  async waitWithFollowUps(): Promise<void> {
+    const { db } = this.#deps
+    const [range, until] = [this.#undecided, performance.now() + this.maxWaitMs]
+    await this.waitUntilDecided()
+    if (range === null) return
+    const [row] = await db.query<{ last: string }>({
+      text: `select max(event_key)::text as last from ${db.schema}inbox_events`,
+    })
+    this.#undecided = { ...range, last: BigInt(row?.last ?? range.last), hasInternal: true }
+    await this.waitUntilDecided(until - performance.now())
+  }
 }
 
 export function eventMissing(
@@ -178,8 +193,9 @@ async function readUndecided(db: Database, range: KeyRange, leftMs: number): Pro
                 and f.told and f.leased_until is null and f.due_at > now() offset 0)) u
         cross join lateral (
           select i.via from ${schema}inbox_events i where i.event_key = u.event_key offset 0) e
-        where e.via = 'reconciliation' or u.waits_for = '${afterRollback}' limit 1000) some_events`,
-    values: [range.first.toString(), range.last.toString(), leftMs],
+        where e.via = 'reconciliation' or u.waits_for = '${afterRollback}' or $4::boolean and e.via = 'confirm'
+        limit 1000) some_events`,
+    values: [range.first.toString(), range.last.toString(), leftMs, range.hasInternal === true],
   })
   return row ?? { open: false, backing_off: false, error: null }
 }
