@@ -16,13 +16,15 @@ export function fileTime(value: unknown): Date {
   const text = typeof value === 'string' ? value.trim() : ''
   const [date = '', ...parts] = datePattern.exec(text) ?? []
   const clock = isoClock(text.slice(date.length))
-  const times = isoDates(parts).flatMap((day) => strictTime(day + clock, 'any year') ?? [])
+  const start = clock.replace(/^T24(?=:00(?::00(?:\.0+)?)?(?![:.\d]))/, 'T00')
+  const times = isoDates(parts).flatMap((day) => strictTime(day + start, 'any year') ?? [])
   const [time] = times
   if (time === undefined)
     throw new Error(`must be a time such as ${exampleTime}, with a year of four digits`)
   if (times.some((other) => +other !== +time))
     throw new Error('has an ambiguous order of day and month: write it as YYYY-MM-DD')
-  return time
+  // 24:00 is the end of its day.
+  return start === clock ? time : new Date(+time + 86_400_000)
 }
 
 /** Every way to read it. `01/02/2027` has two, and the second reading of `30/06/2027` is no date. */
