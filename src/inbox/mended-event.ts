@@ -30,7 +30,8 @@ export function toldAgainSql(schema: string, row: string, also: string): string 
 
 /**
  * The events in their order, those under another id whose own is dead with another body. Reads only; the same
- * body always gets the same id. A handler's settled event keeps its id, because its work was done by hand.
+ * body always gets the same id. A settled event without a workflow keeps its id, because nothing else would keep a
+ * handler from repeating what was done by hand.
  */
 export async function mendedEvents(
   db: Pick<Executor, 'query'>,
@@ -45,7 +46,7 @@ export async function mendedEvents(
       cross join lateral (select i.event_id, i.event_key, i.body_sha256 from ${schema}inbox_events i
         where i.source_id = $1 and i.event_id = k.id collate "C" offset 0) e
       where exists (select 1 from ${schema}inbox_dead x where x.event_key = e.event_key
-        and not (x.hook is not null and x.workflow is null and ${isSettledEventSql(schema, 'x.event_key')}) offset 0)`,
+        and not (x.workflow is null and ${isSettledEventSql(schema, 'x.event_key')}) offset 0)`,
     repeated: true,
     values: [sourceId, [...new Set(ids)]],
   })

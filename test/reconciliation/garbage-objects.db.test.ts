@@ -2,6 +2,7 @@
 /** Objects that cannot be true: nothing of them is stored, and what was poisoned before is told again. */
 import { afterEach, describe, expect, it } from 'vitest'
 import { stripe } from 'hookledger'
+import { settledUntil } from '../../src/core/settled.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import type { RunReport } from '../../src/reconciliation/report.ts'
 import { serveStripeDouble } from '../../src/simulators/stripe/serve.ts'
@@ -150,6 +151,16 @@ describe('facts that garbage has poisoned', () => {
     const { opened, closed, injected } = await made.pass()
     expect({ opened, closed, injected }).toEqual({ opened: 0, closed: 0, injected: 0 })
     expect(await made.rows(`select 1 from inbox_events`)).toHaveLength(4)
+  })
+
+  it('are not told again once they are settled, if no workflow is known for them', async () => {
+    const made = await poisoned()
+    // As after a crash, when nobody knows whether a handler had the event.
+    await made.rows(`update inbox_dead set hook = null, workflow = null`)
+    await made.rows(`update findings set state = 'dismissed', dismissed_evidence = evidence,
+      dismissed_until = '${settledUntil().toISOString()}' where kind = 'dead_event'`)
+    made.mend()
+    expect(await made.pass()).toMatchObject({ injected: 0 })
   })
 
   it('stay dead while the provider says the same garbage', async () => {

@@ -1,4 +1,5 @@
 /** `billing sync --keep-terms`: says once that a change of the catalogue is meant only for new buyers. */
+import { settledUntil } from '../../core/settled.ts'
 import { recordAction } from '../../ledger/operator-actions.ts'
 import { requireRecordable } from '../../reconciliation/findings/actions.ts'
 import { sellersOf, type BillingParts } from '../calls/sellers.ts'
@@ -39,9 +40,9 @@ export async function keepTerms(
     })
     if (by !== undefined && open.length > 0) {
       await tx.query({
-        text: `update ${s}findings set state = 'dismissed', dismissed_until = now() + interval '100 years', dismissed_evidence = evidence
+        text: `update ${s}findings set state = 'dismissed', dismissed_until = $2::timestamptz, dismissed_evidence = evidence
           where finding_id = any ($1::uuid[])`,
-        values: [open.map(({ id }) => id)],
+        values: [open.map(({ id }) => id), settledUntil().toISOString()],
       })
       await recordAction(s, tx, {
         action: 'billing sync',

@@ -79,9 +79,7 @@ export async function dismissFinding(
       event_key: event,
     } = await lockFinding(db.schema, tx, findingId)
     const report = { kind, state: 'dismissed', owner }
-    const isRepeat = isSettled(until)
-      ? isSettled(current)
-      : current !== null && new Date(current).getTime() === until.getTime()
+    const isRepeat = current !== null && new Date(current).getTime() === until.getTime()
     if (kind === 'dead_event' && event !== null && isSettled(until))
       await keepDead(db.schema, tx, event)
     if (skipRepeat && isRepeat) return { ...report, isUnchanged: true }
