@@ -3,6 +3,7 @@
  * that no event runs twice, and asks the owner to restore or to confirm it. Recovery waits for that answer.
  */
 import { findingId, findingsPart, type FindingPolicy } from '../ledger/findings.ts'
+import { configurationName } from '../ledger/register.ts'
 import type { Executor } from '../postgres/executor.ts'
 import { literal } from '../postgres/literal.ts'
 import { runParts } from '../postgres/write-parts.ts'
@@ -42,6 +43,7 @@ export async function registerAccounts(
   tx: Executor,
   config: AccountsConfig,
 ): Promise<void> {
+  await continueRenamed(running, tx, config)
   const keys = [...config.sources].map(([name, { source }]) => [name, source.records?.keyDigest])
   await tx.query({
     text: `insert into ${running.db.schema}source_accounts as a (provider, name, account, accepted, key_digest)
@@ -51,6 +53,48 @@ export async function registerAccounts(
     values: [JSON.stringify(Object.fromEntries(keys))],
   })
   await followAccounts(running, tx, config, true)
+  await separateAccounts(running.db.schema, tx, config)
+}
+
+/**
+ * If a deploy replaces one source of a provider with one of another name, the new one continues its row. A rename
+ * without any `account` is left out, because orders and billing follow that by themselves.
+ */
+async function continueRenamed(
+  { db: { schema: s }, configuration }: Running,
+  tx: Executor,
+  config: AccountsConfig,
+): Promise<void> {
+  await tx.query({
+    text: `with previous as (select event_types as members from ${s}workflow_versions where workflow = '${configurationName}' and version <> $1
+          order by greatest(seen_at, last_registered_at) desc limit 1),
+        earlier as (select split_part(m, ' ', 2) as name, split_part(m, ' ', 3) as provider from previous, unnest(members) m where m like 'source %'),
+        renamed as (select a.*, own.name as new_name, own.account as new_account, count(*) over (partition by provider) as pairs
+          from ${s}source_accounts a join earlier using (provider, name) join ${ownSources(config)} using (provider)
+          where a.name <> all ($2::text[]) and own.name not in (select name from earlier))
+      insert into ${s}source_accounts (provider, name, account, accepted, key_digest, key_seen_at, key_accepted_at)
+      select provider, new_name, account, case when accepted = name and provider = any ($3::text[]) then new_account else accepted end,
+        key_digest, key_seen_at, key_accepted_at
+      from renamed where pairs = 1 and (account <> name or new_account <> new_name) order by 1 on conflict (provider, name) do nothing`,
+    values: [configuration.version, [...config.sources.keys()], uniqueIdProviders],
+  })
+}
+
+/** A second source can take over a former account. Both then get each event, and neither copy is a repeat. */
+async function separateAccounts(s: string, tx: Executor, config: AccountsConfig): Promise<void> {
+  await tx.query({
+    text: `with linked as (select n.source_id, n.family from ${s}sources n join ${ownSources(config)}
+        on (n.provider, n.provider_account) = (own.provider, own.account) where n.family is not null)
+      update ${s}sources n set family = null from linked l
+      where n.source_id = l.source_id and exists (select from linked o where o.family = l.family and o.source_id < l.source_id)`,
+  })
+}
+
+/** The sources with an open question that the newest configuration lacks, as after the rollback of a rename. */
+function abandonedSql(running: Running, { sources }: AccountsConfig): string {
+  const names = `array[${[...sources.keys()].map(literal).join(', ')}]::text[]`
+  return `from ${running.db.schema}source_accounts a
+    where a.finding_id is not null and a.name <> all (${names}) and not exists (select ${newerVersions(running)})`
 }
 
 export function sourceAccountsJob(running: Running, config: AccountsConfig): Job {
@@ -58,7 +102,8 @@ export function sourceAccountsJob(running: Running, config: AccountsConfig): Job
   return {
     name: 'source accounts',
     phase: 'periodic',
-    condition: `exists (select ${changedSql(running, config, false)}) or exists (select ${confirmedSql(db.schema)})`,
+    condition: `exists (select ${changedSql(running, config, false)}) or exists (select ${confirmedSql(db.schema)})
+      or exists (select ${abandonedSql(running, config)})`,
     turn: () => db.transaction((tx) => followAccounts(running, tx, config, false)).then(() => true),
   }
 }
@@ -71,6 +116,12 @@ async function followAccounts(
 ): Promise<void> {
   const s = running.db.schema
   await acceptConfirmed(s, tx)
+  await tx.query({
+    text: `with gone as (delete ${abandonedSql(running, config)} returning *),
+      closed as (update ${s}findings set state = 'closed', closed_at = now(), closed_because = 'the source is no longer configured'
+        where finding_id in (select finding_id from gone) and state <> 'closed')
+      select ${s}link_accounts(provider, account, accepted) from gone where account <> accepted`,
+  })
   const changes = await tx.query<
     Record<'provider' | 'name' | 'former' | 'present' | 'accepted', string>
   >({

@@ -132,6 +132,86 @@ describe('a Stripe source that loses its account', () => {
     expect(await handled(shop)).toHaveLength(6)
   })
 
+  describe('together with its name', () => {
+    const named = (shop, name, account?) => ({
+      sources: { [name]: stripe({ ...shop.access, account }) },
+      orders: undefined,
+      handlers: [serving(name, 'checkout.session.completed')],
+    })
+
+    it.each([
+      [own, undefined, ['account_changed']],
+      [undefined, own, []],
+      [own, own, []],
+    ])('runs no event again from %s to %s', async (from, to, found) => {
+      const shop = await open({}, apps.handlers[0])
+      if (from) await deploy(shop, apps.handlers[0], from)
+      shop.buy()
+      await shop.deliver([...shop.events])
+      await shop.deploy({}, named(shop, 'cards', to))
+      await shop.deliver(undefined, { source: 'cards' })
+      await shop.hookledger.reconcile().then(shop.work)
+      expect([(await handled(shop)).length, await problems(shop)]).toEqual([1, found])
+    })
+
+    it.each([
+      ['its account is restored', 'cards'],
+      ['the deploy is rolled back', 'stripe'],
+    ])('is no problem once %s', async (_, name) => {
+      const shop = await openWith(apps.handlers[0])
+      shop.buy()
+      await shop.deliver([...shop.events])
+      await shop.deploy({}, named(shop, 'cards'))
+      shop.buy()
+      await shop.deliver([...shop.events], { source: 'cards' })
+      await shop.deploy({}, named(shop, name, own))
+      await shop.deliver(undefined, { source: name }).then(() => shop.reconcile())
+      expect([(await handled(shop)).length, await problems(shop)]).toEqual([2, []])
+    })
+  })
+
+  it('shares no events with a second source that takes its former account', async () => {
+    const shop = await open({}, apps.handlers[0])
+    shop.buy()
+    await shop.deliver().then(() => deploy(shop, apps.handlers[0], own))
+    await shop.deploy(
+      {},
+      {
+        orders: undefined,
+        sources: {
+          stripe: stripe({ ...shop.access, account: own }),
+          cards: stripe({ ...shop.access, account: 'stripe' }),
+        },
+        handlers: [...handlers, serving('cards', 'checkout.session.completed')],
+      },
+    )
+    shop.buy()
+    await shop.deliver([...shop.events]).then(() => shop.deliver(undefined, { source: 'cards' }))
+    expect(await handled(shop)).toHaveLength(3)
+  })
+
+  it.each(['creates', 'billing'])(
+    'reports no earlier sale of %s after a confirmed move',
+    async (app) => {
+      const [more, served] = apps[app]
+      const shop = await openWith(more)
+      shop.buy()
+      await shop.deliver().then(() => settle(shop))
+      const company = createStripeDouble({ signingSecret, account: 'acct_company' })
+      company.createPrice({ id: 'price_ebook', unitAmount: 4900 })
+      const server = await serveStripeDouble(company)
+      onTestFinished(() => server.close())
+      Object.assign(shop.access, { apiKey: 'sk_test_company', apiBase: server.url })
+      await deploy(shop, more, 'acct_company')
+      await shop.hookledger.reconcile({ deep: true })
+      expect(await problems(shop)).toEqual(['account_changed'])
+      await confirm(shop)
+      expect((await shop.hookledger.reconcile({ deep: true })).complete).toBe(true)
+      await settle(shop)
+      expect([await served(shop), await problems(shop)]).toEqual([1, []])
+    },
+  )
+
   it('is the first cause, and no other advises a replay', async () => {
     const failing = handle('stripe', 'checkout.session.completed', () =>
       Promise.reject(new Error('down')),
@@ -220,16 +300,19 @@ it('asks on another provider, and takes only an equal event for a repeat', async
 })
 
 describe('a new Stripe key', () => {
-  async function withOtherAccount() {
+  async function withOtherAccount(fault?) {
     const shop = await open()
     shop.buy()
     await shop.deliver().then(() => settle(shop))
-    const served = await serveStripeDouble(
-      createStripeDouble({ signingSecret, account: 'acct_company' }),
-    )
+    const company = createStripeDouble({ signingSecret, account: 'acct_company' })
+    const served = await serveStripeDouble(company)
     onTestFinished(() => served.close())
     const source = stripe({ ...shop.access, apiKey: 'sk_test_company', apiBase: served.url })
     await shop.deploy({}, { sources: { stripe: source } })
+    if (fault) {
+      const planted = company.fault(fault)
+      await shop.hookledger.reconcile().then(() => planted.remove())
+    }
     const before = await checkpoints(shop)
     await shop.hookledger.reconcile({ deep: true })
     expect([await shop.summary(), await checkpoints(shop)]).toEqual([
@@ -251,6 +334,10 @@ describe('a new Stripe key', () => {
     expect((await shop.hookledger.reconcile({ deep: true })).complete).toBe(true)
     await settle(shop)
     expect(await shop.summary()).toBe('paid delivered')
+  })
+
+  it('is not accepted by a run that could not try it', async () => {
+    await withOtherAccount({ respond: { status: 200, body: 'a proxy’s page' } })
   })
 
   it('of the same account is accepted quietly', async () => {

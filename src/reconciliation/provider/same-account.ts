@@ -32,17 +32,18 @@ export async function sameAccountSince(
     values: [source.provider, name, account],
   })
   const { keyDigest: key } = source.records
+  const since = new Date(stored?.keyAcceptedMs ?? 0)
   let isDoubted = stored?.isChanged === true
   if (stored !== undefined && key !== undefined && !isDoubted) {
     const isNew = ![null, key].includes(stored.key) && key !== stored.otherKey
-    let isOther = key === stored.otherKey
+    let isOther = isNew ? undefined : key === stored.otherKey
     if (isNew)
       await run.steps.attempt(
         `accounts of ${name}`,
         async () => void (isOther = await lacksRecords(deps, run)),
       )
     // A key that could not be tried is tried again in the next run.
-    if (run.steps.isStopped) return new Date(0)
+    if (isOther === undefined) return since
     await db.transaction(async (tx) => {
       // An answer since the first query wins.
       const changed = await tx.query({
@@ -55,7 +56,7 @@ export async function sameAccountSince(
     })
     isDoubted = isOther
   }
-  return isDoubted ? undefined : new Date(stored?.keyAcceptedMs ?? 0)
+  return isDoubted ? undefined : since
 }
 
 /** Whether a new key finds none of a few records from before it. That needs no permission to read the account. */
