@@ -4,7 +4,10 @@ alter table /* schema */hand_deliveries
   -- Set if a later sale could get the id, as after a mistyped row. A payment from this time on is not covered.
   add column covers_before timestamptz,
   -- No payment was recorded for it yet, so reconciliation watches it.
-  add column is_unmatched boolean not null default false;
+  add column is_unmatched boolean not null default false,
+  -- It names a checkout whose payment could not be found out yet. Earlier payments wait, because any could be that one.
+  add column is_untraced boolean not null default false;
+create index hand_deliveries_untraced_idx on /* schema */hand_deliveries (scope) where is_untraced;
 
 -- Generated from sql/ by "npm run migration". Edit the definitions there.
 

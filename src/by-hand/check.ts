@@ -1,6 +1,6 @@
 /** Watches the answers that were given before their sale was recorded, until a payment has matched each. */
 import { groupBy } from '../core/group-by.ts'
-import { orderScope, storeDeliveries } from '../ledger/hand-deliveries.ts'
+import { orderScope, storeDeliveries, type HandDelivery } from '../ledger/hand-deliveries.ts'
 import type { Database } from '../postgres/executor.ts'
 import { resolveOthers, type CheckDeps, type CheckResult } from '../reconciliation/checks/check.ts'
 import type { CheckRun } from '../reconciliation/checks/runner.ts'
@@ -35,19 +35,31 @@ export async function linkDeliveries(
   for (const each of await unmatched(db)) {
     if (each.scope === orderScope) continue
     run.signal.throwIfAborted()
-    const objects = linkedIds(each, await eventsNaming(config, db, each))
-    const isAsked = objects.length === 1 && (each.ageMs < dayMs || !run.isRoutine)
-    objects.push(...((isAsked && (await fetchIds(config, each))?.ids) || []))
-    if (objects.every((id) => each.objects.includes(id))) continue
-    await db.transaction(async (tx) => {
-      // An answer that was taken back meanwhile must not return.
-      const own = await tx.query({
-        text: `select from ${db.schema}hand_deliveries where (scope, object_id, sale) = ($1, $2, $2) for key share`,
-        values: [each.scope, each.sale],
-      })
-      if (own.length > 0) await storeDeliveries(db.schema, tx, [{ ...each, objects }])
-    })
+    await linkDelivery(config, db, each, each.ageMs < dayMs || !run.isRoutine)
   }
+}
+
+export async function linkDelivery(
+  config: TakingsConfig,
+  db: Database,
+  delivery: HandDelivery,
+  mayFetch: boolean,
+): Promise<void> {
+  const linked = linkedIds(delivery, await eventsNaming(config, db, delivery))
+  const hasOthers = linked.some((id) => id !== delivery.sale)
+  const fetched = !hasOthers && mayFetch ? await fetchIds(config, delivery) : undefined
+  const objects = [...linked, ...(fetched?.ids ?? [])]
+  const isTraced = delivery.isUntraced === true && (hasOthers || fetched !== undefined)
+  if (!isTraced && objects.every((id) => delivery.objects.includes(id))) return
+  await db.transaction(async (tx) => {
+    // An answer that was taken back meanwhile must not return.
+    const own = await tx.query({
+      text: `update ${db.schema}hand_deliveries set is_untraced = false where (scope, object_id, sale) = ($1, $2, $2) returning 1`,
+      values: [delivery.scope, delivery.sale],
+    })
+    if (own.length > 0)
+      await storeDeliveries(db.schema, tx, [{ ...delivery, objects, isUntraced: false }])
+  })
 }
 
 export async function checkDeliveries(
@@ -61,7 +73,7 @@ export async function checkDeliveries(
     const match = await matchOf(config, db, answer)
     if (match === 'paid')
       await db.query({
-        text: `update ${db.schema}hand_deliveries set is_unmatched = false where sale = $1 and is_unmatched`,
+        text: `update ${db.schema}hand_deliveries set is_unmatched = false, is_untraced = false where sale = $1 and is_unmatched`,
         values: [sale],
       })
     else if (match === 'nothing' ? answer.some(({ ageMs }) => ageMs > dayMs) : match !== 'open')

@@ -104,7 +104,7 @@ export function recordedDeliveries(
   values: (string | string[])[],
 ): Promise<RecordedDelivery[]> {
   return tx.query<RecordedDelivery>({
-    text: `select scope, sale, array_agg(object_id) as objects, bool_or(is_unmatched) as "isUnmatched",
+    text: `select scope, sale, array_agg(object_id) as objects, bool_or(is_unmatched) as "isUnmatched", bool_or(is_untraced) as "isUntraced",
         case when bool_and(covers_before is not null) then extract(epoch from max(covers_before))::float8 * 1000 end as "untilMs",
         extract(epoch from now() - min(marked_at))::float8 * 1000 as "ageMs"
       from ${s}hand_deliveries group by 1, 2 having ${having} order by min(marked_at) desc, 1, 2`,

@@ -66,28 +66,35 @@ export interface FetchedIds {
   readonly isRefunded: boolean
 }
 
-/** Undefined if no source of the provider has it, or none can be read: a revoked key is a usual reason to serve by hand. */
+/** Null if no source of the provider has it. Undefined if one cannot be read: a revoked key is a usual reason to serve by hand. */
 export async function fetchIds(
-  { sources }: TakingsConfig,
+  { sources, orders }: TakingsConfig,
   { scope, sale }: HandDelivery,
-): Promise<FetchedIds | undefined> {
+): Promise<FetchedIds | null | undefined> {
+  // It could be on a connected account, and those are not asked.
+  let isUnread = orders?.options.accounts === true
   for (const { source } of sources.values()) {
-    if (source.provider !== scope || source.payments === undefined) continue
+    if (source.provider !== scope) continue
     const found = await fetchFrom(source.payments, sale).catch(() => undefined)
-    if (found !== undefined) return found
+    if (found) return found
+    isUnread ||= found === undefined
   }
-  return undefined
+  return isUnread ? undefined : null
 }
 
-async function fetchFrom(api: Payments<never>, id: string): Promise<FetchedIds | undefined> {
+async function fetchFrom(
+  api: Payments<never> | undefined,
+  id: string,
+): Promise<FetchedIds | null | undefined> {
+  if (api?.sale === undefined && api?.fetch === undefined) return undefined
   const signal = AbortSignal.timeout(deadlines.promptRead)
   const found = await api.sale?.(id, signal)
-  if (found === null) return undefined
+  if (found === null) return null
   if (typeof found === 'object')
     return idsOf(found.payments, found.sale.checkout, found.sale.invoice)
   // A sale that is not paid yet may have a payment under way.
   const payment = await api.fetch?.(id, signal)
-  return payment ? idsOf([payment]) : found && idsOf([])
+  return payment ? idsOf([payment]) : found ? idsOf([]) : null
 }
 
 function idsOf(payments: readonly ProviderPayment[], ...more: (string | null)[]): FetchedIds {

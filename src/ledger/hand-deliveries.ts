@@ -1,6 +1,8 @@
 /** The sales that a person has delivered. Orders and billing look here before they deliver anything. */
 import { toJson } from '../core/json.ts'
+import { phrases } from '../core/stored-phrases.ts'
 import type { Executor } from '../postgres/executor.ts'
+import { NotYet } from '../workflow/built-in.ts'
 
 /** The scope of a delivery that is recorded under the id of one of the app's orders. */
 export const orderScope = 'order'
@@ -20,12 +22,48 @@ export interface HandDelivery {
   readonly untilMs?: number | null | undefined
   /** No payment was recorded for it yet, so reconciliation watches it. */
   readonly isUnmatched?: boolean | undefined
+  /** It names a checkout whose payment could not be found out yet. */
+  readonly isUntraced?: boolean | undefined
 }
 
 /** SQL that is true if a person has delivered a sale with one of these ids. Both arguments are SQL. */
 export function isDeliveredSql(s: string, scope: string, ids: string): string {
   return `exists (select from ${s}hand_deliveries hand where hand.scope = ${scope} and hand.object_id = any (${ids}) offset 0)`
 }
+
+/** The same for the order of one of billing's sales. */
+export function isBilledDeliveredSql(s: string, orderId: string): string {
+  const payments = `array(select payment_id from ${s}ledger_payments p where p.order_id = ${orderId})`
+  const ids = `split_part(${orderId}, ':sale:', 2) || ${payments}`
+  return isDeliveredSql(s, `split_part(${orderId}, ':', 1)`, ids)
+}
+
+/** Whether it is the id of one of Stripe's checkouts. Other providers' payments name their sale. */
+export function isCheckoutId(id: string): boolean {
+  return id.startsWith('cs_')
+}
+
+/** SQL for the time, in milliseconds, of the scope's newest answer for an untraced checkout. */
+export function untracedMsSql(s: string, scope: string): string {
+  return `(select extract(epoch from max(marked_at))::float8 * 1000 from ${s}hand_deliveries where is_untraced and scope = ${scope})`
+}
+
+/**
+ * The events of a payment or an invoice do not name its checkout, so a sale that was paid before such an answer may be
+ * the served one. It waits for the checkout's own event, or until reconciliation has traced the answer. The wait ends
+ * after an hour, because the sale is more likely another buyer's.
+ *
+ * @throws NotYet
+ */
+export function awaitTracing(untraced: Untraced | null | undefined, paidMs: number): void {
+  if (!untraced || paidMs > untraced.answeredMs || untraced.eventAgeMs > 3_600_000) return
+  throw new NotYet(
+    `${phrases.waiting} the payment of a checkout that was delivered by hand to be known`,
+    Math.min(250 + untraced.eventAgeMs / 2, 60_000),
+  )
+}
+
+export type Untraced = Readonly<Record<'answeredMs' | 'eventAgeMs', number>>
 
 /** SQL for the scope of the sales of a stored source. */
 export function scopeSql(s: string, sourceId: string): string {
@@ -42,9 +80,9 @@ export async function storeDeliveries(
   deliveries: readonly HandDelivery[],
 ): Promise<string[]> {
   const stored = await tx.query<{ sale: string; object_id: string }>({
-    text: `insert into ${s}hand_deliveries as h (scope, object_id, sale, question, covers_before, is_unmatched)
-      select distinct on (1, 2, 3) scope, id, sale, case when id = sale then question end, to_timestamp("untilMs" / 1000), "isUnmatched" is true
-      from jsonb_to_recordset($1::text::jsonb) g(scope text, sale text, objects text[], question jsonb, "untilMs" float8, "isUnmatched" boolean),
+    text: `insert into ${s}hand_deliveries as h (scope, object_id, sale, question, covers_before, is_unmatched, is_untraced)
+      select distinct on (1, 2, 3) scope, id, sale, case when id = sale then question end, to_timestamp("untilMs" / 1000), "isUnmatched" is true, "isUntraced" is true
+      from jsonb_to_recordset($1::text::jsonb) g(scope text, sale text, objects text[], question jsonb, "untilMs" float8, "isUnmatched" boolean, "isUntraced" boolean),
         unnest(objects || sale) id
       where id = sale or id not like 'sub\\_%' order by 1, 2, 3
       on conflict (scope, object_id, sale) do update set covers_before = null

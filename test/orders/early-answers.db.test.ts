@@ -8,7 +8,7 @@ import { handlerNotes } from '../../src/operator/takings/still-handled.ts'
 import { useTakingsShop } from '../takings/scene.ts'
 import { attempt, paid, useOwnShop } from './own-scene.ts'
 import { shopOrders } from './own-shop.ts'
-import { club } from './sales/scene.ts'
+import { club, ebook } from './sales/scene.ts'
 import { withoutCreates } from './sales/shop.ts'
 
 const by = { reason: 'checked', actor: 'ada' }
@@ -193,14 +193,92 @@ describe('a sale', () => {
     expect(await shop.rows('select from shop.delivered')).toEqual([])
   })
 
-  it('reports a checkout whose payment was fulfilled before the two could be linked', async () => {
+  describe('whose checkout is named while Stripe cannot be read', () => {
+    const only = (shop, wanted) => shop.events.filter(({ type }) => type === wanted)
+    const delivered = (shop) => shop.column('select id from shop.delivered')
+    const retry = (shop) => shop.rows('update inbox_delayed set due_at = now()').then(shop.work)
+    const buyCart = async (shop, cart) => {
+      const metadata = { hookledger_order: `shop:${cart}` }
+      await shop.rows('insert into shop.carts (id) values ($1)', [cart])
+      return shop.buy({ metadata, paymentIntentMetadata: metadata }).id
+    }
+    /** The buyer of `a` is served by hand, and that of `b` is not. */
+    async function answered() {
+      const shop = await open(withoutCreates)
+      await shop.deploy(withoutCreates, keyless(shop))
+      await buyCart(shop, 'b')
+      await mark(shop, await buyCart(shop, 'a'), true)
+      return shop
+    }
+
+    it.each([
+      ['its own event', (shop) => shop.deliver()],
+      ['reconciliation', (shop) => shop.deploy(withoutCreates).then(() => shop.reconcile())],
+    ])('is not shipped by its payment’s event, which waits for %s', async (_, trace) => {
+      const shop = await answered()
+      await shop.deliver(only(shop, 'payment_intent.succeeded'))
+      expect(await delivered(shop)).toEqual([])
+      await trace(shop).then(() => retry(shop))
+      expect([await shop.summary(), await delivered(shop)]).toEqual(['paid paid delivered', ['b']])
+    })
+
+    it('is not shipped by an event that fetches its sale', async () => {
+      const shop = await answered()
+      await shop.deploy({ ...withoutCreates, fetchSale: true })
+      await shop.deliver(only(shop, 'payment_intent.succeeded'))
+      expect([await shop.summary(), await delivered(shop)]).toEqual(['paid paid delivered', ['b']])
+    })
+
+    it('delays no later payment, and an earlier one by an hour at most', async () => {
+      const shop = await answered()
+      shop.agoMs = -2000
+      await buyCart(shop, 'c')
+      await shop.deliver(only(shop, 'payment_intent.succeeded'))
+      expect(await delivered(shop)).toEqual(['c'])
+      await shop.asOwner(
+        `update inbox_events set received_at = received_at - interval '61 minutes'`,
+      )
+      await retry(shop)
+      await shop.deliver().then(() => shop.deploy(withoutCreates))
+      await shop.reconcile()
+      expect(await shop.summary()).toBe(
+        'paid paid paid delivered delivered delivered delivery_unmatched',
+      )
+    })
+
+    it('is not granted by the invoice of its subscription', async () => {
+      const shop = await open({}, billing)
+      await shop.deploy({}, { ...keyless(shop), orders: undefined })
+      await mark(shop, shop.buy({ mode: 'subscription', lines: club }).id, true)
+      await shop.deploy({}, billing)
+      await shop.deliver(only(shop, 'invoice.paid'))
+      await shop.reconcile().then(() => retry(shop))
+      expect(
+        await shop.rows(`select from fulfillment_effects where effect_type = 'sale'`),
+      ).toHaveLength(1)
+      expect(await tokens(shop)).toBe(0)
+    })
+  })
+
+  it('does not wait for a checkout that Stripe does not have', async () => {
     const shop = await open(withoutCreates)
-    await shop.deploy(withoutCreates, keyless(shop))
     await shop.rows(`insert into shop.carts (id) values ('a')`)
-    await mark(shop, shop.buy({ metadata: tag, paymentIntentMetadata: tag }).id, true)
+    shop.buy({ metadata: tag, paymentIntentMetadata: tag })
+    await mark(shop, 'cs_test_mistyped', true)
     await shop.deliver(shop.events.filter(({ type }) => type === 'payment_intent.succeeded'))
-    await shop.deliver().then(() => shop.reconcile())
-    expect(await shop.summary()).toBe('paid delivered delivery_unmatched')
+    expect(await shop.summary()).toBe('paid delivered')
+  })
+
+  it('is held if its checkout is paid after the answer, and an app with rows must name the row', async () => {
+    const shop = await open(withoutCreates)
+    const { id } = shop.stripe.createSession({ lines: ebook })
+    await expect(mark(shop, id)).rejects.toThrow('name your row instead')
+    await shop.deploy()
+    await mark(shop, id)
+    shop.agoMs = 0
+    shop.stripe.completeSession(id, {})
+    await shop.deliver()
+    expect(await shop.summary()).toBe('held payment_held')
   })
 
   it.each([

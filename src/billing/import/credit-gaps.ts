@@ -1,4 +1,5 @@
 /** Where the credits of recorded sales differ from the catalogue, and what speaks against granting the difference. */
+import { readOrders } from '../../ledger/read-orders.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { presentSubject } from '../../postgres/present-subject.ts'
 import type { OrderLedger } from '../../workflow/order.ts'
@@ -48,6 +49,23 @@ export function soldLines(catalogue: Catalogue, source: string, record: SaleReco
     const lacks = Object.keys(product.credits).filter((credit) => !had.includes(credit))
     return { product: product.name, credits, former, lacks }
   })
+}
+
+/** Whether one of these orders is a sale whose product has gained a credit since. */
+export async function lacksCredits(
+  db: Database,
+  catalogue: Catalogue | undefined,
+  orderIds: readonly string[],
+): Promise<boolean> {
+  if (catalogue === undefined) return false
+  const orders = await readOrders(db.schema, db, orderIds)
+  return [...orders.values()]
+    .flatMap((order) => recordOf(order) ?? [])
+    .some((record) =>
+      [...catalogue.byId.keys()].some(
+        (source) => missingCredits(catalogue, source, record).length > 0,
+      ),
+    )
 }
 
 /** By order id, for the sales that differ. */

@@ -10,7 +10,7 @@ import {
   standingOfSale,
   type SaleRecord,
 } from '../rules/sale/record.ts'
-import { isDeliveredSql } from '../../ledger/hand-deliveries.ts'
+import { isBilledDeliveredSql } from '../../ledger/hand-deliveries.ts'
 import { Ledger } from '../../ledger/ledger.ts'
 import type { OrderLedger } from '../../workflow/order.ts'
 import type { MadeEvent } from '../../workflow/records.ts'
@@ -39,6 +39,8 @@ interface Gap {
   readonly spent?: string
   /** What the buyer was given by hand since the sale. */
   readonly manual_grants?: string
+  /** The owner has marked the sale as delivered. */
+  readonly delivered_by_hand?: true
 }
 
 /** What was changed, or would be. */
@@ -100,7 +102,7 @@ export async function syncBilling(parts: BillingParts, options: SyncOptions): Pr
         const gaps = await creditGaps(parts.database(), catalogue, seller.name, orders)
         const planned = page.flatMap((each) => {
           const { id: order, subject } = each.order
-          const credits = creditsToGrant({ order, subject }, gaps.get(order), options, report)
+          const credits = creditsToGrant(each, gaps.get(order), options, report)
           if (gaps.get(order)?.missing) renamed.add({ source: seller.name, order: each.order })
           const step = plan(catalogue, seller, kind, each, credits, options.problem)
           if (step !== undefined) report.changes.push({ order, subject, change: step.change })
@@ -124,17 +126,22 @@ export async function syncBilling(parts: BillingParts, options: SyncOptions): Pr
 
 /** Such as `500 tokens`, or empty. What is not granted goes into the report. */
 function creditsToGrant(
-  entry: Entry,
+  { order: { id: order, subject }, isDeliveredByHand }: ListedOrder,
   gap: CreditGap | undefined,
   { grantCredits, includeSkipped, problem }: SyncOptions,
   report: SyncReport,
 ): string {
   if (gap === undefined || (problem ?? 'credit_missing') !== 'credit_missing') return ''
   const { missing, changed, spent, manual } = gap
-  const about = { ...entry, ...(manual !== '' && { manual_grants: manual }) }
+  const about = {
+    order,
+    subject,
+    ...(manual !== '' && { manual_grants: manual }),
+    ...(isDeliveredByHand && { delivered_by_hand: true as const }),
+  }
   if (changed !== '') report.changed_amounts.push({ ...about, credits: changed })
   // A manual grant can have any cause, so only the advised command stops at one.
-  const mayRepeat = spent !== '' || (manual !== '' && problem !== undefined)
+  const mayRepeat = isDeliveredByHand || spent !== '' || (manual !== '' && problem !== undefined)
   const skipped = mayRepeat && includeSkipped !== true
   if (missing === '' || (grantCredits === true && !skipped)) return missing
   report.missing_credits.push({
@@ -173,7 +180,7 @@ async function* ordersOf(
             where n.source_id = any (array(select source_id from ${s}sources where provider = $5 and provider_account = $3))
               and n.kind = 'order_sale' and n.name = substring(o.order_id from ':sale:(.*)')
               and e.effect_type in ('fulfillment', 'sale') offset 0) as "isServedByOrders",
-          ${isDeliveredSql(s, '$5', `split_part(o.order_id, ':sale:', 2) || array(select payment_id from ${s}ledger_payments p where p.order_id = o.order_id)`)} as "isDeliveredByHand",
+          ${isBilledDeliveredSql(s, 'o.order_id')} as "isDeliveredByHand",
           $6::text is not null and exists (select from ${s}findings f where f.kind || '' = $6 and f.state = 'open'
             and f.order_id = any (o.order_id || array(select ${accountOfSale} from ${s}fulfillment_effects f
               where $6 <> 'unknown_price' and f.order_id = o.order_id and f.effect_type = 'sale')) offset 0) as "hasProblem",

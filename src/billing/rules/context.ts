@@ -1,5 +1,5 @@
 /** Reads what a billing decision needs from outside its own order, in one statement per batch. */
-import { isDeliveredSql } from '../../ledger/hand-deliveries.ts'
+import { isDeliveredSql, untracedMsSql, type Untraced } from '../../ledger/hand-deliveries.ts'
 import { silentMinutes } from '../../ledger/register.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { storable } from '../../postgres/storable-text.ts'
@@ -47,6 +47,8 @@ export interface BillingContext {
   readonly freeNames: readonly Name[]
   /** A person has served this sale, so it grants nothing more. */
   readonly isDeliveredByHand?: boolean
+  /** Set while an answer names a checkout of this provider whose payment is unknown. */
+  readonly untraced?: Untraced | null
   /** An inline handler may have done what the `paid` or `subscribed` hook does. `inline-served.ts` sets it. */
   readonly mayBeServedInline?: boolean
   /** Whether another order has recorded the payment. */
@@ -135,6 +137,8 @@ function contextSql(s: string, shared: BillingSetup['sharedNames']): string {
       exists (select from ${s}ledger_payments p
         where p.source_id = paid.source and p.payment_id = k.payment and p.order_id <> k.own offset 0) as "isPaymentTaken",
       ${isDeliveredSql(s, `split_part(k.own, ':', 1)`, `array[split_part(k.own, ':sale:', 2), k.payment] || ${saleNames}`)} as "isDeliveredByHand",
+      (select json_build_object('answeredMs', ms, 'eventAgeMs', extract(epoch from now() - k.received) * 1000)
+        from ${untracedMsSql(s, `split_part(k.own, ':', 1)`)} u(ms) where $6 and ms is not null) as untraced,
       (select p.order_id from ${s}ledger_payments p where p.source_id = paid.source and p.payment_id = k.payment and p.order_id <> k.own
         and (select bool_and(e.effect_type = 'sale' and e.data ->> 'record' = 'checkout.session') filter (where e.effect_type in ('sale', 'item'))
             or bool_and(e.effect_type = 'sale' and e.data @> '{"isAdHoc": true}') from ${s}fulfillment_effects e
@@ -198,6 +202,7 @@ export function contextLookup(
         version,
         mark,
         keys.map(({ key }) => key),
+        purpose === 'batch',
       ],
     })
     const firstOrders = new Map(keys.toReversed().map(({ payment, own }) => [payment, own]))

@@ -84,7 +84,7 @@ const syncCommand: CommandDef = command(
       'With --grant-credits, also grant to buyers who may have had those credits (default: list them and exit 3)',
     ),
     problem: oneOf(
-      'Give only what the orders with this open problem lack, and take nothing (default: all changes)',
+      'Give only what the orders with this open problem lack, and take nothing from a sale (default: all changes)',
       syncProblems,
     ),
     'keep-terms': flag(

@@ -27,7 +27,7 @@ export function rowsLines(report: RowsReport, asksToFinish: boolean): string[] {
     ...section('Unused columns', report.unused_columns ?? []),
     skipped > 0 && `Skipped: ${skipped} whose customer is in no row.`,
     report.unknown_prices.length > 0 &&
-      'Add those prices to the catalogue, then run "hookledger billing sync --apply".',
+      'Add those prices to the catalogue, then run "hookledger billing sync --apply --problem unknown_price".',
     ...Object.entries(titles).flatMap(([kind, title]) =>
       section(`${kind}: ${title}`, differences.filter((each) => each.kind === kind).map(lineOf)),
     ),
@@ -86,14 +86,16 @@ export function syncLines(report: SyncReport, problem?: string): string[] {
   const { checked, changes, missing_credits: missing, changed_amounts: changed } = report
   const isEmpty = changes.length + missing.length + changed.length === 0
   const gaps = (some: SyncReport['changed_amounts']): string[] =>
-    some.map(({ order, subject, credits, spent, manual_grants: manual }) =>
-      [
-        `${order} (${subject}): ${credits}`,
-        spent && `spent ${spent}`,
-        manual && `given ${manual} by hand since`,
-      ]
-        .filter(Boolean)
-        .join('; '),
+    some.map(
+      ({ order, subject, credits, spent, manual_grants: manual, delivered_by_hand: byHand }) =>
+        [
+          `${order} (${subject}): ${credits}`,
+          spent && `spent ${spent}`,
+          manual && `given ${manual} by hand since`,
+          byHand && 'marked as delivered by hand',
+        ]
+          .filter(Boolean)
+          .join('; '),
     )
   return [
     `Checked ${plural(checked, 'order')}${isEmpty ? ': nothing to change' : ''}.`,

@@ -12,6 +12,7 @@ import { commandEvent } from '../../orders/rules/route/read-report.ts'
 import type { HookledgerParts } from '../../parts.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
 import { databaseNow } from '../../reconciliation/provider/sources.ts'
+import { linkDelivery } from '../../by-hand/check.ts'
 import {
   coveredUntilMs,
   ordersOf,
@@ -40,6 +41,7 @@ export async function markDelivered(
 ): Promise<string[]> {
   const db = parts.database()
   const deliveries: HandDelivery[] = []
+  const undelivered: HandDelivery[] = []
   for (const id of ids) {
     const { refusal, isUnknown, ...found } = await findDelivery(parts.config, db, id)
     if (refusal)
@@ -52,9 +54,13 @@ export async function markDelivered(
         `${noSuchSale(id)}: check the id, and if its webhook has not arrived, repeat this with --unknown`,
       )
     deliveries.push(...found.deliveries)
+    if (!found.wasGranted) undelivered.push(...found.deliveries)
   }
   const sales = await setDelivered(parts, deliveries, true, by)
-  for (const each of deliveries.filter(({ sale }) => sales.includes(sale)))
+  // No other sale must wait for a checkout that the provider does not have.
+  for (const each of deliveries)
+    if (each.isUntraced) await linkDelivery(parts.config, db, each, true)
+  for (const each of undelivered.filter(({ sale }) => sales.includes(sale)))
     if (await wasAlsoDelivered(db.schema, db, [each]))
       throw new HookledgerError(
         'HKL_TAKINGS_INVALID',

@@ -1,11 +1,22 @@
 /** Finds the sale that an owner names as delivered, with every id by which it could be delivered again. */
+import { lacksCredits } from '../../billing/import/credit-gaps.ts'
 import { HookledgerError } from '../../core/errors.ts'
-import { orderScope, scopeSql, type HandDelivery } from '../../ledger/hand-deliveries.ts'
+import {
+  isCheckoutId,
+  orderScope,
+  scopeSql,
+  type HandDelivery,
+} from '../../ledger/hand-deliveries.ts'
 import { ordersWorkflowName } from '../../orders/rules/options/options.ts'
 import type { Database, Executor } from '../../postgres/executor.ts'
 import { databaseNow } from '../../reconciliation/provider/sources.ts'
 import { expectedIds, isRandomId, scopesOf } from '../../by-hand/id-forms.ts'
-import { ordersOf, recordedDeliveries, type NamedOrder } from '../../by-hand/ledger.ts'
+import {
+  ordersOf,
+  recordedDeliveries,
+  wasAlsoDelivered,
+  type NamedOrder,
+} from '../../by-hand/ledger.ts'
 import { eventsNaming, fetchIds, linkedIds } from '../../by-hand/trace.ts'
 import type { TakingsConfig } from '../../takings/coverage.ts'
 import { notFound } from '../shared/errors.ts'
@@ -34,6 +45,7 @@ interface Found extends HandDelivery {
 
 const served = 'Hookledger has delivered it'
 const unpaid = 'none of its money is kept'
+const withoutPayment = 'that checkout has no payment, so name your row instead'
 
 export interface Named {
   /** What to store or to remove. An id of unknown origin has one for each scope that it could be from. */
@@ -41,6 +53,8 @@ export interface Named {
   readonly refusal?: string | undefined
   /** Neither the ledger, a stored event, a row nor a provider knows the id. */
   readonly isUnknown?: boolean
+  /** Billing had granted its lines before this answer, which is about what a problem says that it lacks. */
+  readonly wasGranted?: boolean
 }
 
 /** Accepts the id of an order or a row, or any id of a sale. @throws HookledgerError HKL_NOT_FOUND or HKL_TAKINGS_INVALID */
@@ -81,6 +95,7 @@ export async function findDelivery(
       deliveries: recorded.map((each) => ({
         ...each,
         objects: [...each.objects, ...(isOwn(each) ? (traced?.objects ?? []) : [])],
+        isUntraced: false,
         ...(isSeen && { untilMs: null }),
       })),
     }
@@ -109,7 +124,13 @@ export async function findDelivery(
   ])
   const { refusal, ...found } = { ...sale, ...asked }
   const objects = [sale.sale, ...sale.objects, ...(asked?.objects ?? [])]
-  return { deliveries: [{ ...found, objects }], refusal }
+  const deliveries = [{ ...found, objects }]
+  const saleOrders = objects.map((each) => `${sale.scope}:sale:${each}`)
+  // An answer for a sale that billing has granted can be about a credit that it lacks.
+  const isOwed =
+    refusal === served && (await lacksCredits(db, config.billing?.catalogue, saleOrders))
+  const wasGranted = sale.isUnmatched !== true && (await wasAlsoDelivered(s, db, deliveries))
+  return { deliveries, refusal: isOwed ? undefined : refusal, wasGranted }
 }
 
 function refusalOf({ byHand, state }: NamedOrder): string | undefined {
@@ -139,12 +160,15 @@ async function unrecorded(
   config: TakingsConfig,
   db: Database,
   delivery: HandDelivery,
+  isUnpaid: boolean = false,
 ): Promise<HandDelivery> {
+  const { scope, sale, objects } = delivery
   const untilMs = Math.ceil(Number(await databaseNow(db)) / 1000) * 1000
   return {
     ...delivery,
     isUnmatched: true,
-    ...(!isRandomId(config, delivery.scope, delivery.sale) && { untilMs }),
+    isUntraced: !isUnpaid && isCheckoutId(sale) && objects.every((id) => id === sale),
+    ...((isUnpaid || !isRandomId(config, scope, sale)) && { untilMs }),
   }
 }
 
@@ -162,14 +186,18 @@ async function tracedSale(
     const given = { scope, sale: id, objects: [] }
     const events = await eventsNaming(config, db, given)
     const fetched = await fetchIds(config, given)
-    if (events.length === 0 && fetched === undefined) continue
+    if (events.length === 0 && !fetched) continue
     const objects = linkedIds({ ...given, objects: fetched?.ids ?? [] }, events)
-    for (const other of objects.filter((each) => each !== id)) {
+    const others = objects.filter((each) => each !== id)
+    for (const other of others) {
       const known = await recordedSale(db, other)
       if (known !== undefined) return { ...known, objects: [...known.objects, id, ...objects] }
     }
-    const refusal = fetched?.isRefunded ? unpaid : undefined
-    return { ...(await unrecorded(config, db, { ...given, objects })), refusal }
+    const isUnpaid = isCheckoutId(id) && fetched?.ids.length === 0 && others.length === 0
+    // The event of a later payment would not name this checkout, and could fulfill its row.
+    const isRefused = isUnpaid && config.orders?.rows.hasTable === true
+    const refusal = fetched?.isRefunded ? unpaid : isRefused ? withoutPayment : undefined
+    return { ...(await unrecorded(config, db, { ...given, objects }, isUnpaid)), refusal }
   }
   return undefined
 }

@@ -3,7 +3,8 @@ export const orderTables: Readonly<Record<string, string>> = {
   creates_answers:
     'select, insert (source_id, object_id, sale, accepted, items, paid), update (accepted, answered_at), delete',
   // Locking a row needs the right to update it.
-  hand_deliveries: 'select, insert, delete, update (marked_at, covers_before, is_unmatched)',
+  hand_deliveries:
+    'select, insert, delete, update (marked_at, covers_before, is_unmatched, is_untraced)',
   earlier_paid_rows: 'select, insert (bucket, hashes)',
   unsettled_orders: 'select, insert, delete, update (fetched_at)',
   waiting_orders: 'select, insert, delete, update (fetched_at)',

@@ -4,6 +4,7 @@ import { describe, expect, it } from 'vitest'
 import { keepTerms } from '../../../src/billing/import/keep-terms.ts'
 import { syncBilling } from '../../../src/billing/import/sync.ts'
 import { syncLines } from '../../../src/cli/format/import-text.ts'
+import { markDelivered } from '../../../src/operator/takings/delivered.ts'
 import { products, useStore } from '../store.ts'
 
 const openStore = useStore()
@@ -121,6 +122,28 @@ it('does not repeat a credit that the owner has given by hand', async () => {
   const report = await store.sync({ apply, grantCredits: true, problem: 'credit_missing' })
   expect(report.missing_credits).toMatchObject([{ manual_grants: '50 tokens', skipped: true }])
   expect(await store.credits('ada', 'tokens')).toBe(50)
+})
+
+it('does not grant or report a credit of a sale that is marked as delivered', async () => {
+  const store = await open()
+  const [served] = ['ada', 'bob'].map((subject) => store.buy('lifetime', as(subject)))
+  await store.deliver()
+  const mark = () => markDelivered(store.parts, [served.paymentIntent], apply)
+  await expect(mark()).rejects.toThrow('Hookledger has delivered it')
+  await store.change({ lifetime: { credits: { tokens: 50 } } })
+  expect(await store.problems()).toEqual(['credit_missing ada', 'credit_missing bob'])
+  expect(await mark()).toHaveLength(1)
+  expect(await store.problems()).toEqual(['credit_missing bob'])
+  const balances = () => Promise.all(['ada', 'bob'].map((each) => store.credits(each, 'tokens')))
+  const report = await store.sync({ apply, grantCredits: true })
+  expect(syncLines(report).at(-1)).toContain('(ada): 50 tokens; marked as delivered by hand')
+  expect([await balances(), await store.access(), await store.problems()]).toEqual([
+    [0, 50],
+    ['ada pro', 'bob pro'],
+    [],
+  ])
+  await store.sync({ apply, grantCredits: true, includeSkipped: true })
+  expect(await balances()).toEqual([50, 50])
 })
 
 it('lists the sales of an earlier amount, with the manual grants since', async () => {

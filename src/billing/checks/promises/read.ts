@@ -1,6 +1,7 @@
 /** Reads purchases and subscriptions together with what their buyers can use. */
 import type { ResolvedBilling } from '../../../config/billing.ts'
 import { groupBy } from '../../../core/group-by.ts'
+import { isBilledDeliveredSql } from '../../../ledger/hand-deliveries.ts'
 import type { RunDeps } from '../../../reconciliation/run-deps.ts'
 import { unlimited, type CatalogueProduct } from '../../rules/catalogue.ts'
 import { combineHoldings, type AccessRow } from '../../rules/credits/access.ts'
@@ -29,6 +30,8 @@ export interface Buyer extends Pick<
   /** Undefined for a purchase. */
   readonly memo: Subscription['memo'] | undefined
   readonly lots: readonly UnspentLot[]
+  /** Whether the owner has marked the sale with this order as delivered. */
+  isDeliveredByHand(orderId: string): boolean
   readonly partialRefund: 'keep' | 'revoke'
   /** Finds a product by the first of these ids that is listed, or else by its name. */
   productOf(ids: readonly string[], name?: string): CatalogueProduct | undefined
@@ -63,6 +66,11 @@ export async function readBuyers(
     text: lotsSql(s),
     values: [saleIds, versionOf(billing)],
   })
+  const marked = await tx.query<{ id: string }>({
+    text: `select id from unnest($1::text[]) k(id)
+      where (select max(marked_at) from ${s}hand_deliveries) is not null and ${isBilledDeliveredSql(s, 'k.id')}`,
+    values: [saleIds],
+  })
   const lots = groupBy(unspent, ({ orderId }) => orderId)
   const byOrder = new Map(accounts.map((each) => [each.orderId, each]))
   return access.flatMap(({ account, rows, others, ...order }): Buyer[] => {
@@ -83,6 +91,7 @@ export async function readBuyers(
         memo: 'memo' in of ? of.memo : undefined,
         isUnsettled: 'memo' in of && of.isUnsettled,
         lots: of.sales.flatMap(({ orderId }) => lots.get(orderId) ?? []),
+        isDeliveredByHand: (orderId) => marked.some(({ id }) => id === orderId),
         partialRefund: catalogue.partialRefund,
         productOf: (known, name = '') =>
           known.flatMap((id) => listed.get(id) ?? [])[0] ?? catalogue.products.get(name),

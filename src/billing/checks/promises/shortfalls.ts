@@ -117,6 +117,7 @@ export function missingCredits(buyer: Buyer, kept: readonly string[], nowMs: num
     const hasLostOne = had.some((credit) => !Object.hasOwn(product.credits, credit))
     if (
       sale.imported ||
+      buyer.isDeliveredByHand(sale.orderId) ||
       line.trial ||
       (isPast && !hasLostOne) ||
       buyer.productOf(line.ids) === undefined

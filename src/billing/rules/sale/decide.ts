@@ -1,6 +1,7 @@
 /** Decides an event about a sale. Pure. */
 import { PermanentError } from '../../../core/errors.ts'
 import { phrases } from '../../../core/stored-phrases.ts'
+import { awaitTracing } from '../../../ledger/hand-deliveries.ts'
 import {
   defer,
   effect,
@@ -185,6 +186,9 @@ function apply(
   const changes = new SaleChanges(catalogue, record)
   const addsLines = grants && (command?.problem ?? 'unknown_price') === 'unknown_price'
   const delivers = addsLines && !context?.isDeliveredByHand
+  // A subscription's checkout is recorded as its invoice.
+  if (delivers && command === undefined && sale.subscription !== undefined)
+    awaitTracing(context?.untraced, Date.parse(sale.paidAt))
   if (delivers) changes.addItems(source)
   addReturns(changes, input, payment, isSilent)
   // Reconciliation only reports them. A repair brings its own `fetched`, and applies them.

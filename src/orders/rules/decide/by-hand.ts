@@ -1,8 +1,9 @@
 /** A delivery by hand is the order's fulfillment, so nothing can fulfill it again. Pure. */
+import { awaitTracing, isCheckoutId } from '../../../ledger/hand-deliveries.ts'
 import { largest } from '../facts/amounts.ts'
 import type { OrderFacts } from '../facts/order-facts.ts'
 import { isHeldFor } from '../held-reasons.ts'
-import type { Command } from '../route/read-report.ts'
+import type { Command, Report } from '../route/read-report.ts'
 import type { RowContext } from '../rows/lock-rows.ts'
 import { anyRow, isFree } from '../sales/row.ts'
 import { snapshotOf, totalOf } from './state.ts'
@@ -32,6 +33,12 @@ export function followHandDelivery(
     isShipped: true,
     byHand: true,
   })
+}
+
+/** Call it before `fulfill` runs. A fetched sale has its checkout, and so has a checkout's own event. @throws NotYet */
+export function awaitCheckout(facts: OrderFacts, { untraced }: RowContext, report: Report): void {
+  if (report.command || report.hasSale || report.saleIds?.some(isCheckoutId)) return
+  awaitTracing(untraced, Math.min(...facts.captures.map((each) => facts.madeMs(each) ?? 0)))
 }
 
 /** `sales/doubts.ts` holds a payment that an answer does not cover. */

@@ -49,7 +49,7 @@ import { isFree, missedHook } from '../sales/row.ts'
 import type { OrdersSetup } from '../options/setup.ts'
 import { withoutDismissed } from './dismissals.ts'
 import { recordIfLate, recordIfLowered } from './after-fulfillment.ts'
-import { followHandDelivery } from './by-hand.ts'
+import { awaitCheckout, followHandDelivery } from './by-hand.ts'
 import { sum } from '../facts/amounts.ts'
 
 export interface OrderInput extends DecideInput {
@@ -172,16 +172,12 @@ const untold: readonly string[] = [
   'requestOverdue',
 ]
 
-function fulfillOrHold(
-  facts: OrderFacts,
-  row: AppRow,
-  context: RowContext,
-  { items }: Report,
-): void {
+function fulfillOrHold(facts: OrderFacts, row: AppRow, context: RowContext, report: Report): void {
   const held = context.holds.find((note) => note.hook === 'fulfill' && note.rowHash === row.hash)
   const hold = held ? { reason: held.reason, rowHash: row.hash } : lateDoubt(facts, row, context)
-  if (hold === undefined) addFulfillment(facts, row, items)
-  else facts.append('hold', hold)
+  if (hold !== undefined) return facts.append('hold', hold)
+  awaitCheckout(facts, context, report)
+  addFulfillment(facts, row, report.items)
 }
 
 interface Change {

@@ -56,8 +56,8 @@ export interface Report {
   readonly terms?: Terms | undefined
   /** The ids of all payments that a tagged invoice has for this row, if it has several. Each has its own event. */
   readonly together?: readonly string[] | undefined
-  /** The checkout or invoice, if the event names one without creating its order. */
-  readonly saleId?: string | undefined
+  /** The checkout and invoice that the event names, whether it creates their order or not. */
+  readonly saleIds?: readonly string[] | undefined
   /** Whether `fulfill` can get the sale without a fetch. */
   readonly hasSale?: boolean
   readonly items?: Pick<FactData['fulfillment'], 'itemsTotal' | 'itemsOf'> | undefined
@@ -79,12 +79,15 @@ export function readReport(
   const read = isOwn
     ? (event['payment'] as ProviderPayment | undefined)
     : payments?.read(event as never)
+  const saleIds = isOwn
+    ? [event['saleId'], (event['sale'] as Partial<Sale> | undefined)?.checkout]
+    : [payments?.saleOf?.(event)?.id]
   return {
     payment: read == null ? null : checkedPayment(read),
     command: isOwn ? (event['command'] as Command | undefined) : undefined,
     terms: isOwn ? (event['terms'] as Terms | undefined) : undefined,
     together: isOwn ? (event['together'] as string[] | undefined) : undefined,
-    saleId: isOwn ? (event['saleId'] as string | undefined) : payments?.saleOf?.(event)?.id,
+    saleIds: saleIds.filter((id) => typeof id === 'string'),
     hasSale: isOwn && event['sale'] !== undefined,
     items: isOwn
       ? ((event['items'] as Report['items']) ?? itemsOf(event['sale'] as Partial<Sale> | undefined))
@@ -94,8 +97,8 @@ export function readReport(
 }
 
 /** The provider's ids by which an owner could name what this event reports. */
-export function idsOf({ payment, terms, saleId }: Report): string[] {
-  return [payment?.id ?? [], payment?.replaces ?? [], terms?.names ?? [], saleId ?? []].flat()
+export function idsOf({ payment, terms, saleIds }: Report): string[] {
+  return [payment?.id ?? [], payment?.replaces ?? [], terms?.names ?? [], saleIds ?? []].flat()
 }
 
 /** A stored sale has its amounts as text. A repair's event has only this result, because its plan must not hold a sale. */

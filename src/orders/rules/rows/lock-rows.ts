@@ -1,5 +1,10 @@
 /** Locks and reads the rows of a batch's orders, before anything is decided about them. */
-import { orderScope, scopeSql } from '../../../ledger/hand-deliveries.ts'
+import {
+  orderScope,
+  scopeSql,
+  untracedMsSql,
+  type Untraced,
+} from '../../../ledger/hand-deliveries.ts'
 import { isHeldFor } from '../held-reasons.ts'
 import { storable } from '../../../postgres/storable-text.ts'
 import { describeDatabaseError } from '../../../postgres/sqlstate.ts'
@@ -54,6 +59,8 @@ export interface RowContext {
    * made before this time, and the time is infinite for most answers.
    */
   readonly answeredUntilMs?: number | undefined
+  /** Set in a batch while an answer names a checkout of this provider whose payment is unknown. */
+  readonly untraced?: Untraced | undefined
   readonly dismissals: readonly OrderDismissal[]
   /** The holds of the hooks that this event has already run. */
   readonly holds: readonly HoldNote[]
@@ -108,6 +115,7 @@ export function rowLookup(
       if (isBatch && found.has(orderId) && isUnsure) return 'leave'
       if (isBatch && rows.derives && ids.indexOf(orderId) < index) return 'leave'
       const next = following[index] ?? []
+      const answeredMs = isBatch ? read.untracedMs[index] : null
       return {
         row: locked.has(orderId) ? found.get(orderId) : undefined,
         requests: requests.filter(({ order }) => order === orderId),
@@ -125,6 +133,7 @@ export function rowLookup(
           order === orderId && !isHeldFor(reason, 'earlierDeposit') ? payments.split(', ') : [],
         ),
         answeredUntilMs: answeredUntilMs(read.answers, orderId),
+        untraced: answeredMs ? { answeredMs, eventAgeMs: nowMs - +event.receivedAt } : undefined,
         dismissals: read.dismissals.filter(({ order }) => order === orderId),
         holds: notes.filter((note) => note !== blockedNote) as HoldNote[],
         wasBlocked: notes.includes(blockedNote),
@@ -168,6 +177,8 @@ interface Surroundings extends Pick<
   readonly asking: readonly string[]
   readonly dismissed: readonly string[]
   readonly answers: readonly { order: string; untilMs: number | null }[]
+  /** For each input. It is empty if no answer was ever given. */
+  readonly untracedMs: readonly (number | null)[]
   readonly kept: readonly { order: string; evidence: { reason?: string; payments?: string } }[]
 }
 
@@ -212,6 +223,8 @@ async function readSurroundings(
               select name from ${s}order_names where order_id = k.id and kind || '' in ('${capturedName}', '${saleName}')))
             and (hand.scope <> '${orderScope}' or hand.object_id = k.id) offset 0 ${deliveryLock}) h
         where (select max(marked_at) from ${s}hand_deliveries) is not null),
+      'untracedMs', array(select ${untracedMsSql(s, scopeSql(s, 'k.source_id'))} from unnest($1::integer[]) with ordinality as k(source_id, place)
+        where (select max(marked_at) from ${s}hand_deliveries) is not null order by k.place),
       'kept', array(select json_build_object('order', order_id, 'evidence', coalesce(dismissed_evidence, evidence)) from ${s}findings f
         where order_id = any ($3::text[]) and kind in ('payment_held', 'payment_without_order')
           and exists (select from ${s}repairs r where r.finding_id = f.finding_id and r.plan ->> 'choice' = 'keep' offset 0)),
