@@ -10,10 +10,14 @@ export class BillingShop extends Shop {
   static providers = ['stripe', 'stripe', 'stripe', 'polar', 'paddle', 'lemon']
   static steps = ['subscribe', 'renew', 'edit', 'rename', 'sync', 'rollBack']
 
+  credit = 'tokens'
+  /** By subject. */
+  spent = new Map()
+
   options({ listed, entitlement }) {
     const productOf = (name) => ({
       ids: { shop: this.till.priceOf(name) },
-      credits: { tokens: credits },
+      credits: { [this.credit]: credits },
       ...(entitling.includes(name) && { entitlements: [entitlement] }),
     })
     return {
@@ -21,6 +25,7 @@ export class BillingShop extends Shop {
         products: Object.fromEntries(listed.map((name) => [name, productOf(name)])),
         sharedAccount: Boolean(this.drawn.sharedAccount),
         subject: ({ reference }) => reference,
+        ...(this.hasHook && { inTransaction: { paid: () => this.failIfBroken() } }),
       },
     }
   }
@@ -28,6 +33,60 @@ export class BillingShop extends Shop {
   open = () => this.deploy({ listed: ['book', 'course', 'plan'], entitlement: 'exports' })
   subscribe = (step) => this.buy({ ...step, product: 'plan' })
   rename = () => this.deploy({ entitlement: `${this.config.entitlement}_2` })
+
+  /**
+   * A buyer spends some credits, a deploy renames them, and another buyer pays. The owner may sync first, and then
+   * restores the name. That leaves the second buyer without credits that the app can spend.
+   */
+  async renameCredit({ who }) {
+    await this.step({ do: 'buy' })
+    const { subject } = this.purchases.at(-1)
+    await this.app.billing.spend({ subject, credit: 'tokens', amount: 40, key: 'job' })
+    this.spent.set(subject, 40)
+    this.credit = 'coins'
+    await this.deploy()
+    await this.buy({})
+    await this.wait({ hours: 25 })
+    const problem = (await this.problems()).find(({ kind }) => kind === 'credit_missing')
+    demand(problem?.action.includes('restore its name'), 'no advice restores a name', problem)
+    const { renamed_credits: renamed } = JSON.parse(await this.run('billing sync --json'))
+    const listed = renamed.flatMap((each) => each.bought_since.map((sale) => sale.subject))
+    const later = this.purchases.at(-1).subject
+    demand(listed.includes(later), 'a buyer under the new name is not listed', renamed)
+    if (who) await this.runAdvised(problem, /^billing sync --grant-credits/)
+    const { balances } = await this.app.billing.access(subject)
+    demand(balances.coins <= credits - 40, 'spent credits were given back', { subject, balances })
+    this.credit = 'tokens'
+    await this.deploy()
+  }
+
+  /** The bad deploy brings the app's first hook. */
+  outage(step) {
+    this.hasHook = true
+    return super.outage(step)
+  }
+
+  /** Lemon Squeezy counts its orders up, so with `who` the mistyped id is that of the next one. */
+  async mistype(step) {
+    if (!step.who || this.drawn.provider !== 'lemon') return super.mistype(step)
+    const buy = () => this.step({ do: 'buy' }).then(() => Number(this.purchases.at(-1).ids[1]))
+    const [first, second] = [await buy(), await buy()]
+    const next = 2 * second - first
+    await this.markUnknown(`order-${next}`)
+    demand((await buy()) === next, 'the simulator has given another id', next)
+  }
+
+  async takeBack(problem, id) {
+    await super.takeBack(problem, id)
+    if (problem.action.includes('billing sync')) await this.sync()
+  }
+
+  serveByHand = async ({ subject, ids, parcels }) => {
+    await this.run(`credits grant ${subject} tokens ${credits} --key ${ids[0]} --reason skipped`)
+    parcels.push('hand')
+  }
+
+  idsToAnswer = ({ ids }) => (this.drawn.provider === 'stripe' ? ids : ids.slice(0, 1))
 
   async sync() {
     const printed = await this.run('billing sync --apply')
@@ -84,12 +143,16 @@ export class BillingShop extends Shop {
    * served before an earlier payment, so those with a lot come first. Only the balance says how many were served.
    */
   async count() {
-    const lots = { about: await this.rows('select order_id from hookledger.credit_lots') }
+    const lots = {
+      about: await this.rows(`select order_id from hookledger.credit_lots where credit = 'tokens'`),
+    }
     const inTurn = this.purchases.toSorted((a, b) => names(lots, b) - names(lots, a))
     for (const subject of new Set(this.purchases.map((each) => each.subject))) {
       const own = inTurn.filter((each) => each.subject === subject)
       const { balances, entitlements } = await this.app.billing.access(subject)
-      let left = balances.tokens / credits - own.flatMap(({ parcels }) => parcels).length
+      let left =
+        (balances.tokens + (this.spent.get(subject) ?? 0)) / credits -
+        own.flatMap(({ parcels }) => parcels).length
       demand(Number.isInteger(left) && left >= 0, 'credits are missing', { subject, balances })
       for (const purchase of own) {
         const granted = purchase === own.at(-1) ? left : Math.min(left, 1 - purchase.parcels.length)
@@ -116,6 +179,8 @@ export class BillingShop extends Shop {
       return this.runAdvised({ ...problem, action: problem.about }, /^migrate --retire/)
     if (problem.kind === 'entitlement_missing')
       return named.some(({ lacks }) => lacks) && this.runAdvised(problem, /^billing sync --apply/)
+    if (problem.kind === 'credit_missing')
+      return this.runAdvised(problem, /^billing sync --grant-credits/)
     // On Lemon Squeezy, only the lost webhook had the buyer's tag.
     if (problem.kind === 'wait_overdue')
       return this.run(
@@ -126,10 +191,7 @@ export class BillingShop extends Shop {
     // Release 0.9.0 can mark only skipped sales.
     const canMark = problem.kind === 'buyers_skipped' || this.release.version !== '0.9.0'
     const served = byHand && canMark ? named.filter(({ received }) => received.length === 0) : []
-    for (const { subject, ids, parcels } of served) {
-      await this.run(`credits grant ${subject} tokens ${credits} --key ${ids[0]} --reason skipped`)
-      parcels.push('hand')
-    }
+    for (const purchase of served) await this.serveByHand(purchase)
     if (served.length > 0) await this.markDelivered(problem, served)
     if (served.length === 0 || problem.kind === 'unknown_price') await this.sync()
   }

@@ -39,6 +39,14 @@ export class HandlersShop extends Shop {
     return this.deliver({ lost: lost || (server === 'route' && !this.previous) })
   }
 
+  /** The advice lets a handler's event die before it is settled. */
+  async outage(step) {
+    await this.addHandler()
+    await super.outage({ ...step, retried: false })
+  }
+
+  idsToAnswer = ({ ids }) => ids.slice(0, 1)
+
   async addHandler() {
     this.till.subscribe?.(['*'])
     if (this.config.server !== 'handler') await this.deploy({ server: 'handler' })

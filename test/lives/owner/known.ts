@@ -9,6 +9,27 @@ const lose = { do: 'buy', lost: true }
 const byHand = { do: 'attend', byHand: true }
 
 export const known = {
+  'a row is served by hand while fulfill fails': life('rows', {}, 'outage'),
+  'a checkout is served by hand before its webhook comes': life(
+    'sales',
+    {},
+    { do: 'outage', lost: true },
+  ),
+  'credits are given by hand while a hook fails': life('billing', {}, 'outage'),
+  'one dead event is settled and redelivered, and another is postponed': life(
+    'handlers',
+    { from: 'stored' },
+    { do: 'outage', dismissal: 'dated', again: true },
+  ),
+  'a held payment is postponed': life('rows', {}, 'underpay', { do: 'attend', postpones: true }),
+  'a mistyped id matches nothing': life('sales', {}, 'mistype'),
+  'a mistyped id is the next sale of billing': life(
+    'billing',
+    { provider: 'lemon' },
+    { do: 'mistype', who: 1 },
+  ),
+  'a mistyped row is the next order': life('rows', {}, { do: 'mistype', who: 1 }),
+  'a credit is renamed after a spend': life('billing', {}, { do: 'renameCredit', who: 1 }),
   'a row is corrected after a delivery by hand': life('rows', {}, 'underpay', byHand, 'lowerTotal'),
   'a buyer reloads after a delivery by hand': life('sales', {}, buy('workbook'), byHand),
   'a sync follows credits by hand': life(

@@ -1,5 +1,7 @@
 // @module-tag isolated
 /** Random lives of shops whose owner acts. ../README.md describes them and their variables. */
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { day, hour } from '../books.ts'
 import { shrink } from '../play.ts'
@@ -10,7 +12,8 @@ import { generate, shops } from './script.ts'
 import { tables } from './shop.ts'
 import { tills } from './tills.ts'
 
-const { OWNER_LIVES = 'known orders:1-3 billing:1', OWNER_RELEASE, OWNER_SHRINK } = process.env
+const { OWNER_LIVES = 'known orders:1-3 billing:1' } = process.env
+const { OWNER_RELEASE, OWNER_SHRINK, OWNER_STORIES } = process.env
 
 function scriptsOf(word) {
   if (word === 'known') return Object.entries(known)
@@ -38,12 +41,11 @@ afterAll(async () => {
   await server?.stop()
 })
 
-async function play(script) {
+async function play(script, story = []) {
   await world.reset()
   await world.pool.query(
     'delete from shop.served; delete from shop.carts; delete from hookledger_events',
   )
-  const story = []
   const shop = new shops[script.kind]({
     ...{ world, release, lastRelease, url: server.url, drawn: script.shop },
     till: await tills[script.shop.provider](),
@@ -74,8 +76,10 @@ const lives = OWNER_LIVES.split(' ').flatMap(scriptsOf)
 it.for(lives.toSorted((a, b) => groupOf(a).localeCompare(groupOf(b))))(
   '%s',
   { timeout: 900_000 },
-  async ([, script]) => {
-    let failure = await play(script)
+  async ([name, script]) => {
+    const story = []
+    let failure = await play(script, story)
+    if (OWNER_STORIES) writeFileSync(join(OWNER_STORIES, `${name}.txt`), story.join('\n'))
     if (failure && OWNER_SHRINK) failure = await shrink(failure, play)
     if (failure)
       expect.fail(`${failure.message}\n  OWNER_LIVES='${JSON.stringify(failure.script)}'`)

@@ -24,6 +24,7 @@ export class RowsShop extends Shop {
         rows: 'select * from shop.carts',
         ...(this.drawn.notBefore && { columns: { notBefore: 'created_at' } }),
         fulfill: async ({ db, order, onCommit }) => {
+          this.failIfBroken()
           await db.query(`update shop.carts set state = 'paid' where id = $1`, [order.id])
           onCommit(() => void this.purchaseOf(order.id).parcels.push('fulfill'))
         },
@@ -72,6 +73,13 @@ export class RowsShop extends Shop {
     await this.rows('update shop.carts set total = 3900 where id = $1', [
       this.#settleShort(step)?.row,
     ])
+  }
+
+  /** With `who`, the mistyped id is that of the next order. */
+  async mistype(step) {
+    if (!step.who) return super.mistype(step)
+    await this.markUnknown(`cart${this.purchases.length}`)
+    await this.step({ do: 'buy' })
   }
 
   async dropTag(step) {
@@ -139,6 +147,8 @@ export class RowsShop extends Shop {
     if (problem.kind !== 'payment_held') return
     // The payment was for an earlier order with this id.
     if (named.some(({ due }) => due === 0)) return this.repair(problem, 'keep')
+    if (!byHand && problem.action?.includes('--undo') && this.typos.has(owed[0]?.row))
+      return this.takeBack(problem, owed[0].row)
     if (owed.length > 0 && !byHand) return this.repair(problem, 'accept')
     for (const { parcels } of owed) parcels.push('hand')
     await this.markDelivered(problem)

@@ -17,8 +17,10 @@ export class SalesShop extends Shop {
         app: 'shop',
         createsFrom: this.createsFrom,
         creates: ({ items }) => config[items[0].price.replace('price_', '')] === 'creates',
-        fulfill: ({ order, onCommit }) =>
-          onCommit(() => void this.purchaseOf(order.id).parcels.push('fulfill')),
+        fulfill: ({ order, onCommit }) => {
+          this.failIfBroken()
+          onCommit(() => void this.purchaseOf(order.id).parcels.push('fulfill'))
+        },
         changed() {},
       },
     }

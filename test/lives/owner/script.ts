@@ -47,5 +47,18 @@ export function generate(family, seed) {
     ...(name === 'attend' && maybe('mistake', 0.25)),
     ...(['attend', 'restore'].includes(name) && maybe('meanwhile', 0.4)),
   }))
-  return { kind, shop, steps }
+  for (const [name, share] of [
+    ['outage', 0.5],
+    ['mistype', 0.3],
+    ['renameCredit', kind === 'billing' ? 0.4 : 0],
+  ]) {
+    const step = { do: name, who: pick([0, 1, 2]) }
+    if (name === 'outage')
+      Object.assign(step, maybe('lost', 0.3), maybe('again', 0.5), maybe('retried', 0.2), {
+        dismissal: pick([undefined, 'settled', 'dated']),
+      })
+    if (random() < share) steps.splice(1 + Math.floor(random() * 13), 0, step)
+  }
+  for (const step of steps) if (step.do === 'attend') Object.assign(step, maybe('postpones', 0.3))
+  return { kind, shop: { ...shop, ...maybe('datesDismissals', 0.3) }, steps }
 }

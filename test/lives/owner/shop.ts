@@ -4,6 +4,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { hour, minute } from '../books.ts'
 import { demand } from '../oracle/history.ts'
 import { checkCovered, checkOnce, checkProblems, checkSettled, names } from './oracle.ts'
+import { outage } from './outage.ts'
 import { passTime } from './pass-time.ts'
 
 export const tables = `create schema shop;
@@ -13,6 +14,8 @@ export const tables = `create schema shop;
 
 /** These causes only summarize the findings and the skipped sales, which are judged one by one. */
 const summaries = ['finding_open', 'database_went_back', 'unexplained_money', 'buyers_skipped']
+/** Any dismissal of these is an answer, whatever its date. */
+const endedByDismissal = ['handler_removed', 'sale_unhandled', 'database_went_back']
 const rowsIn = (text) =>
   text
     .trim()
@@ -25,6 +28,8 @@ export class Shop {
   purchases = []
   /** The kinds of problem that the life has caused for the whole shop. */
   expected = new Set()
+  /** The ids that the owner has marked as delivered by mistake, and not taken back. */
+  typos = new Set()
 
   constructor(setting) {
     Object.assign(this, setting)
@@ -51,8 +56,10 @@ export class Shop {
   /** It writes to the database, so a restore takes its work back. */
   servingHandler(author, serves = (_event) => true) {
     return this.release.handle('shop', this.till.paidType, async ({ event, db }) => {
-      if (serves(event))
-        await db.query('insert into shop.served values ($1, $2)', [this.till.saleIn(event), author])
+      const sale = this.till.saleIn(event)
+      if (!serves(event) || this.purchaseOf(sale)?.isSkippedByHandler) return
+      this.failIfBroken()
+      await db.query('insert into shop.served values ($1, $2)', [sale, author])
     })
   }
 
@@ -74,7 +81,11 @@ export class Shop {
       acceptDurability: 'a test',
       gather: { callsPerSecond: 10_000, callsPerSecondPerAccount: 10_000 },
       reconcile: { callsPerSecond: 10_000, sliceMs: 1000 * hour },
-      limits: { partitionsAheadDays: 1, statementTimeoutMs: 60_000 },
+      limits: {
+        partitionsAheadDays: 1,
+        statementTimeoutMs: 60_000,
+        ...this.badDeploy?.limits,
+      },
       ...(this.drawn.from === 'inline' && { inlineTable: 'public.hookledger_events' }),
       ...this.options(this.config),
     })
@@ -108,16 +119,22 @@ export class Shop {
 
   async deliver({ lost = false } = {}) {
     const webhooks = this.till.takeWebhooks()
+    this.lastWebhooks = webhooks
     if (lost) this.hasLostWebhooks = true
     else await this.post(webhooks).then(this.work)
     return webhooks
   }
 
-  /** The exit codes 1 and 3 also mean that something is left to do, which the oracle judges by itself. */
-  async run(line) {
+  async attempt(line) {
     const instance = this.instance()
     const ran = await this.release.run(instance, line).finally(() => instance.stop())
     if (!line.includes('--json')) this.trace(line, ran)
+    return ran
+  }
+
+  /** The exit codes 1 and 3 also mean that something is left to do, which the oracle judges by itself. */
+  async run(line) {
+    const ran = await this.attempt(line)
     const command = line.split(' ').slice(0, 2).join(' ')
     demand(ran.code !== 2 && !ran.stderr.includes('HKL_'), `${command} fails`, { line, ...ran })
     return ran.stdout
@@ -146,7 +163,44 @@ export class Shop {
   }
 
   repair = ({ id }, choice) => this.run(`repair apply ${id} --choice ${choice} --reason checked`)
-  dismiss = ({ id }) => this.run(`findings dismiss ${id} --until 3650d --reason settled`)
+
+  /** Where the advice says to settle, an owner may still give a date, as earlier releases required. */
+  dismiss({ id, action = '' }, isDated = this.drawn.datesDismissals) {
+    const until = action.includes('as settled') && !isDated ? '' : ' --until 3650d'
+    return this.run(`findings dismiss ${id}${until} --reason settled`)
+  }
+
+  failIfBroken() {
+    if (this.badDeploy) throw new TypeError('a bad deploy')
+  }
+
+  outage(step) {
+    return outage(this, step)
+  }
+
+  serveByHand = ({ parcels }) => parcels.push('hand')
+  idsToAnswer = ({ ids }) => ids
+
+  /** The owner marks an id that no sale has. */
+  mistype(_step) {
+    const prefix = { stripe: 'pi_', mollie: 'tr_', lemon: 'order-' }[this.drawn.provider] ?? ''
+    return this.markUnknown(`${prefix}99${this.purchases.length}99`)
+  }
+
+  async markUnknown(id) {
+    const ran = await this.attempt(`payments delivered ${id}`)
+    demand(ran.code !== 0 && ran.stderr.includes('--unknown'), 'an unknown id needs no flag', ran)
+    await this.run(`payments delivered ${id} --unknown`)
+    this.typos.add(id)
+  }
+
+  #typoIn = (problem) => [...this.typos].find((id) => names(problem, { ids: [id] }))
+
+  /** The advice has a placeholder for the id. */
+  async takeBack({ kind, action }, id) {
+    demand(this.typos.delete(id), `false alarm (${kind})`, id)
+    await this.runAdvised({ kind, action: action.replaceAll(/SALE|ORDER/g, id) }, /--undo/)
+  }
 
   async problems() {
     const { causes } = JSON.parse(await this.run('status --json'))
@@ -205,7 +259,16 @@ export class Shop {
     await this.step({ do: 'wait' })
     const problems = await this.problems()
     checkCovered(this.purchases, problems)
-    checkProblems(this.purchases, problems, this.expected)
+    const isOfTypo = (each) => each.kind === 'delivery_unmatched' && this.#typoIn(each)
+    const others = problems.filter((each) => !isOfTypo(each))
+    checkProblems(this.purchases, others, this.expected)
+    // If a later sale has got the id, the rules about its buyer apply.
+    for (const id of [...this.typos].filter((each) => !this.purchaseOf(each)))
+      demand(
+        problems.some((each) => names(each, { ids: [id] })),
+        'no problem names a mistyped id',
+        id,
+      )
     return problems
   }
 
@@ -213,6 +276,7 @@ export class Shop {
   async attend(step) {
     let problems = await this.review()
     if (step.mistake && (await this.#markAndUndo(problems))) problems = await this.review()
+    if (step.postpones && (await this.#postpone(problems))) problems = await this.review()
     if (step.meanwhile && problems.length > 0) {
       await this.step({ ...step, do: 'buy' })
       await this.wait().then(() => this.wait())
@@ -221,12 +285,22 @@ export class Shop {
     const restores = problems.filter(({ kind }) => kind === 'database_went_back')
     for (const problem of problems.filter((each) => !restores.includes(each))) {
       await this.count()
-      await this.answer(problem, step)
+      await (problem.kind === 'delivery_unmatched'
+        ? this.takeBack(problem, problem.about.at(-1).sale)
+        : this.answer(problem, step))
       await this.work()
     }
     for (const problem of restores) await this.dismiss(problem)
     this.expected.delete('database_went_back')
     return problems
+  }
+
+  /** The owner asks to be reminded tomorrow, so the next review must find every waiting buyer covered again. */
+  async #postpone(problems) {
+    const findings = problems.filter(({ id, kind }) => id && !endedByDismissal.includes(kind))
+    for (const { id } of findings)
+      await this.run(`problems dismiss ${id} --until 1d --reason later`)
+    return findings.length > 0
   }
 
   /** The owner marks a buyer whom nobody has served, and takes that back after the buyer has come again. */

@@ -1,0 +1,72 @@
+/** A bad deploy fails every sale. The owner serves one buyer by hand, corrects the code, and replays as advised. */
+import { demand } from '../oracle/history.ts'
+
+/**
+ * @param step `lost` keeps the served buyer's webhooks back, and `again` sends them once the code is corrected. With
+ *   `retried`, no event dies. `dismissal` settles the served buyer's dead events, or postpones the next buyer's.
+ */
+export async function outage(shop, { who = 0, lost, again, retried, dismissal }) {
+  // A lost webhook of an earlier sale is recovered before the outage.
+  await shop.wait({ hours: 1 })
+  shop.badDeploy = { limits: retried ? {} : { maxAttempts: 1 } }
+  await shop.deploy()
+  const served = await failSale(shop, { lost })
+  const webhooks = shop.lastWebhooks
+  await shop.serveByHand(served)
+  const ids = shop.idsToAnswer(served)
+  await answer(shop, served, ids[who % ids.length], lost)
+  if (dismissal === 'settled') await dismissDead(shop, '')
+  const waiting = [await failSale(shop)]
+  if (dismissal === 'dated') {
+    await dismissDead(shop, ' --until 30d')
+    waiting.push(await failSale(shop))
+  }
+  const problem = (await shop.problems()).find(({ kind }) => kind === 'hook_fails')
+  demand(problem || retried, 'no problem reports the dead events')
+  shop.badDeploy = undefined
+  await shop.deploy()
+  if (again) await shop.post(webhooks)
+  await replay(shop, problem)
+  await shop.wait({ hours: 1 })
+  await shop.count()
+  for (const { ids: sale, received } of waiting)
+    demand(received.length > 0, 'the replay leaves a buyer unserved', sale)
+}
+
+async function failSale(shop, step = {}) {
+  await shop.buy(step)
+  await shop.pass(2000)
+  await shop.count()
+  const purchase = shop.purchases.at(-1)
+  demand(purchase.received.length === 0, 'a bad deploy has served a buyer', purchase.ids)
+  return purchase
+}
+
+/** The owner adds the flag only when asked for it, and stops a handler only when told that it would run. */
+async function answer(shop, purchase, id, isLost) {
+  const line = `payments delivered ${id}`
+  let ran = await shop.attempt(line)
+  if (isLost && ran.code !== 0 && ran.stderr.includes('--unknown'))
+    ran = await shop.attempt(`${line} --unknown`)
+  demand(ran.code === 0, 'the answer for a served buyer is refused', { line, ...ran })
+  if (ran.stderr.includes('have it skip this sale')) purchase.isSkippedByHandler = true
+  for (const [, command] of ran.stderr.matchAll(/settle that event with hookledger (.+?) "/g))
+    await shop.run(`${command} served`)
+}
+
+async function dismissDead(shop, until) {
+  const dead = `select finding_id as id from hookledger.findings where kind = 'dead_event' and state = 'open'`
+  for (const { id } of await shop.rows(dead))
+    await shop.run(`problems dismiss ${id}${until} --reason seen`)
+}
+
+/** Events that are still retried may be too young for a problem. */
+async function replay(shop, problem) {
+  if (!problem) return shop.run('replay --failed')
+  const printed = await shop.runAdvised(problem, /^replay/)
+  const [, counted] = /replay the (\d+) dead/.exec(problem.action) ?? []
+  demand(!counted || printed.startsWith(`${counted} event`), 'a replay differs from its advice', [
+    problem.action,
+    printed,
+  ])
+}
