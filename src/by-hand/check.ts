@@ -16,6 +16,7 @@ import {
   type RecordedDelivery,
 } from './ledger.ts'
 import { eventsNaming, fetchIds, linkedIds, reportsPayment } from './trace.ts'
+import { closeAnswered } from './unhandled.ts'
 
 const dayMs = 86_400_000
 
@@ -68,8 +69,11 @@ export async function checkDeliveries(
 ): Promise<CheckResult> {
   const { db } = deps
   const found: Discrepancy[] = []
+  const isWatching = (await unmatched(db)).length > 0
+  await closeAnswered(db.schema, db, isWatching)
+  const watched = isWatching ? await unmatched(db) : []
   // An id of unknown origin is stored in several scopes.
-  for (const [sale, answer] of groupBy(await unmatched(db), (each) => each.sale)) {
+  for (const [sale, answer] of groupBy(watched, (each) => each.sale)) {
     const match = await matchOf(config, db, answer)
     if (match === 'paid')
       await db.query({

@@ -10,6 +10,8 @@ interface IdForm {
   readonly isSequential?: true
   /** An id of another form is not refused, because simulators of the provider make their own. */
   readonly isUsual?: true
+  /** If events have the id without its prefix: each prefix, and how the types of its events begin. */
+  readonly prefixes?: readonly (readonly [prefix: string, types: string])[]
 }
 
 const forms: Readonly<Record<string, IdForm>> = {
@@ -26,6 +28,10 @@ const forms: Readonly<Record<string, IdForm>> = {
     sale: /^(?:order|invoice)-\d+$/,
     example: 'order-1 or invoice-1',
     isSequential: true,
+    prefixes: [
+      ['order-', 'order_'],
+      ['invoice-', 'subscription_payment_'],
+    ],
   },
 }
 
@@ -57,6 +63,18 @@ export function isRandomId(config: TakingsConfig, scope: string, id: string): bo
   return (
     form?.sale.test(id) === true && !form.isSequential && !scopesOf(config, id).includes(orderScope)
   )
+}
+
+/** The id by which events name this sale, if that is another one. */
+export function bareIdOf(provider: string, sale: string): string | undefined {
+  const [prefix] = formOf(provider)?.prefixes?.find(([each]) => sale.startsWith(each)) ?? []
+  return prefix === undefined ? undefined : sale.slice(prefix.length)
+}
+
+/** The id of the sale that an event of this type names. */
+export function saleIdOf(provider: string, type: string, bareId: string): string {
+  const [prefix = ''] = formOf(provider)?.prefixes?.find(([, each]) => type.startsWith(each)) ?? []
+  return prefix + bareId
 }
 
 /** The ids that this configuration's sales have, in words. */

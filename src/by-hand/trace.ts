@@ -7,6 +7,7 @@ import type { Payments, ProviderPayment } from '../orders/rules/options/payments
 import { appNames } from '../orders/rules/route/find-order.ts'
 import type { Database } from '../postgres/executor.ts'
 import type { TakingsConfig } from '../takings/coverage.ts'
+import { bareIdOf, saleIdOf } from './id-forms.ts'
 
 export interface NamingEvent {
   readonly key: string
@@ -42,6 +43,18 @@ export async function eventsNaming(
           [sale],
         ]
       : [ids, ids.map((id) => `${scope}:sale:${id}`)]
+  const events = await searchEvents(db, scope, searched)
+  const bare = bareIdOf(scope, sale)
+  if (bare === undefined) return events
+  // An order and an invoice can have the same number.
+  const more = (await searchEvents(db, scope, [[bare], []])).filter(
+    ({ key, type }) =>
+      saleIdOf(scope, type, bare) === sale && !events.some((each) => each.key === key),
+  )
+  return [...events, ...more]
+}
+
+function searchEvents(db: Database, scope: string, searched: string[][]): Promise<NamingEvent[]> {
   return db.query<NamingEvent>({
     text: `select e.event_key::text as key, n.provider, e.event_type as type, extract(epoch from e.happened_at)::float8 * 1000 as "atMs",
         e.is_unfinished as "isUnfinished", e.ids

@@ -11,6 +11,7 @@ import { diagnoseCauses } from '../../src/health/diagnose.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import { createTableSql } from '../../src/inbox/inline-table.ts'
 import { audit } from '../../src/operator/audit/audit.ts'
+import { markDelivered, undoDelivered } from '../../src/operator/takings/delivered.ts'
 import { handlerRecovery } from '../../src/providers/handler-recovery.ts'
 import { dismissFinding } from '../../src/reconciliation/findings/actions.ts'
 import { serveStripeDouble } from '../../src/simulators/stripe/serve.ts'
@@ -147,6 +148,7 @@ async function open(name, options?) {
         actor: 'ada',
       })
     },
+    parts: () => partsOf(hookledger),
     async diagnose() {
       await partsOf(hookledger).background()
       return (await diagnoseCauses(bench.db, partsOf(hookledger).config)).report
@@ -390,6 +392,45 @@ it('begins a Mollie URL at its first delivery', async () => {
   await app.deliver(app.sell(2, older))
   app.sell(1, older)
   expect([await app.reconcile(), await app.reconcile(everything())]).toEqual(['3', '4'])
+})
+
+describe.each([
+  ['Polar', ''],
+  ['Lemon Squeezy', 'order-'],
+])('an answer by hand on %s', (name, prefix) => {
+  const by = { reason: 'served', actor: 'ada' }
+  const idsIn = (webhooks) => {
+    const sales = webhooks.filter(({ body }) => /"order(?:\.paid|_created)"/.test(body))
+    return [prefix + JSON.parse(sales[0].body).data.id]
+  }
+  const passDays = () =>
+    bench.rows(`update hand_deliveries set marked_at = now() - interval '2 days'`)
+
+  it.each(['before', 'after'])(
+    'ends sale_unhandled if given %s it, until an undo',
+    async (when) => {
+      const app = await open(name)
+      await app.deploy()
+      const ids = idsIn(app.sell())
+      if (when === 'after') expect(await app.reconcile()).toBe('0 sale_unhandled')
+      await markDelivered(app.parts(), ids, by, true)
+      expect(await app.deliver()).toBe('0')
+      await passDays()
+      expect(await app.reconcile()).toBe('0')
+      await undoDelivered(app.parts(), ids, by)
+      expect(await app.deliver()).toBe('0 sale_unhandled')
+    },
+  )
+
+  it('knows the sale by its stored event', async () => {
+    const app = await open(name)
+    await app.deploy()
+    const webhooks = app.sell()
+    await app.deliver(webhooks)
+    await markDelivered(app.parts(), idsIn(webhooks), by)
+    await passDays()
+    expect(await app.reconcile()).toBe('1')
+  })
 })
 
 it('reports a Mollie payment that lacks a URL, until the owner answers', async () => {

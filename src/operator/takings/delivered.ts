@@ -19,6 +19,7 @@ import {
   wasAlsoDelivered,
   type NamedOrder,
 } from '../../by-hand/ledger.ts'
+import { closeAnswered, reopenUnanswered } from '../../by-hand/unhandled.ts'
 import { notFound } from '../shared/errors.ts'
 import { flag, text, time, type View } from '../shared/columns.ts'
 import { idText, reasonText } from '../shared/inputs.ts'
@@ -121,6 +122,7 @@ export async function setDelivered(
     // A run of takings must not derive its questions from the earlier answer.
     await tx.query({ text: `select from ${s}takings_sources order by source for update` })
     const sales = await (isDelivered ? store : remove)(s, tx, deliveries)
+    await (isDelivered ? closeAnswered(s, tx, false) : reopenUnanswered(s, tx))
     await tx.query({
       text: `${insertActions(s)} select 'takings delivered', 'order:' || sale, $2, $3, jsonb_build_object('undo', $4::boolean) from unnest($1::text[]) sale`,
       values: [sales, by.reason, by.actor, !isDelivered],

@@ -21,6 +21,16 @@ export const known = {
     { from: 'stored' },
     { do: 'outage', dismissal: 'dated', again: true },
   ),
+  'a buyer is served by hand, and Polar never sends the webhook': life(
+    'handlers',
+    { provider: 'polar', from: 'stored' },
+    { do: 'outage', lost: true },
+  ),
+  'a handler fails for an order of Lemon Squeezy': life(
+    'handlers',
+    { provider: 'lemon', from: 'stored' },
+    'outage',
+  ),
   'a held payment is postponed': life('rows', {}, 'underpay', { do: 'attend', postpones: true }),
   'a mistyped id matches nothing': life('sales', {}, 'mistype'),
   'a mistyped id is the next sale of billing': life(

@@ -1,0 +1,47 @@
+/** Where a lost webhook cannot be recovered, only `sale_unhandled` knows its sale. An answer ends that problem. */
+import type { Executor } from '../postgres/executor.ts'
+import { saleIdOf } from './id-forms.ts'
+
+type Sql = Pick<Executor, 'query'>
+
+const because = 'its sale was delivered by hand'
+const reports = `reports as (select * from jsonb_to_recordset($1::text::jsonb) r(id uuid, scope text, sale text, at timestamptz))`
+const covers = `(h.scope, h.object_id) = (r.scope, r.sale) and r.at < coalesce(h.covers_before, 'infinity')`
+
+/** The problems that meet this SQL condition, as the parameter of {@link reports}. */
+async function reportsWhere(s: string, tx: Sql, where: string): Promise<string> {
+  const rows = await tx.query<Record<'id' | 'scope' | 'type' | 'sale' | 'at', string>>({
+    text: `select finding_id::text as id, provider as scope, evidence ->> 'type' as type, evidence ->> 'sale' as sale, evidence ->> 'at' as at
+      from ${s}findings f join ${s}sources using (source_id) where kind = 'sale_unhandled' and ${where}`,
+  })
+  return JSON.stringify(
+    rows.map((each) => ({ ...each, sale: saleIdOf(each.scope, each.type, each.sale) })),
+  )
+}
+
+/**
+ * Closes the problems that an answer covers, and records that a payment has matched it. That locks the answer, so one
+ * that is taken back meanwhile closes nothing.
+ *
+ * @param withClosed whether to match those that have ended too, which no index finds
+ */
+export async function closeAnswered(s: string, tx: Sql, withClosed: boolean): Promise<void> {
+  const found = await reportsWhere(s, tx, withClosed ? 'true' : `f.state = 'open'`)
+  if (found === '[]') return
+  await tx.query({
+    text: `with ${reports}, answered as (select r.id, h.sale from reports r join ${s}hand_deliveries h on ${covers} for update of h),
+      matched as (update ${s}hand_deliveries set is_unmatched = false where is_unmatched and sale in (select sale from answered))
+      update ${s}findings set state = 'closed', closed_at = now(), closed_because = '${because}'
+      where state = 'open' and finding_id in (select id from answered)`,
+    values: [found],
+  })
+}
+
+/** A sale is reported only once, so its problem must return when the answer is taken back. */
+export async function reopenUnanswered(s: string, tx: Sql): Promise<void> {
+  await tx.query({
+    text: `with ${reports} update ${s}findings set state = 'open', closed_at = null, closed_because = null
+      where finding_id in (select id from reports r where not exists (select from ${s}hand_deliveries h where ${covers}))`,
+    values: [await reportsWhere(s, tx, `f.state = 'closed' and closed_because = '${because}'`)],
+  })
+}
