@@ -357,10 +357,11 @@ export class HookledgerParts {
 
   /** Records an operation of the app's in its own transaction. */
   async addOperation(tx: Executor, operation: AppOperation): Promise<'added' | 'existed'> {
+    const eventKey = userFunctionsOf(this).callingEvent()
     const { id } = await this.installation(tx)
     const { destinations } = this.config
     const add = operationAdder(this.database().schema, id, destinations, this.tracing)
-    const answer = await add(tx, operation)
+    const answer = await add(tx, operation, { eventKey })
     if (answer === 'added')
       this.signals.emit('outbox.operations.recorded', { destinations: [operation.to] })
     return answer

@@ -3,7 +3,7 @@ import { HookledgerError } from '../core/errors.ts'
 import { version } from '../core/version.ts'
 import type { Signals } from '../core/signals.ts'
 import type { EndListener, TransactionOutcome } from '../workflow/transaction-client.ts'
-import { outsideTransaction } from './call-scope.ts'
+import { currentScope, outsideTransaction, type CallScope } from './call-scope.ts'
 import { inCallersContext } from './own-context.ts'
 import { processWide } from './process-wide.ts'
 import { within } from './timeout.ts'
@@ -53,6 +53,8 @@ export class UserFunctions {
   readonly checkedPools: WeakMap<object, object | undefined> = new WeakMap()
   /** Hookledger's own pool or URL, whose custom settings a joinable client must not get. */
   database: object | string | undefined
+  /** The event of each running handler or hook. */
+  readonly eventKeys: WeakMap<CallScope['call'], bigint> = new WeakMap()
   readonly #signals: Signals
   readonly #prepare: Prepare | undefined
   readonly #running = new Map<Promise<void>, { readonly key: bigint; readonly at: number }>()
@@ -60,6 +62,12 @@ export class UserFunctions {
   constructor(signals: Signals, prepare: Prepare | undefined) {
     this.#signals = signals
     this.#prepare = prepare
+  }
+
+  /** Undefined outside a handler or hook, and in one of another instance, whose keys name other events. */
+  callingEvent(): bigint | undefined {
+    const call = currentScope()?.call
+    return call && this.eventKeys.get(call)
   }
 
   /** Await it outside any transaction. @throws HookledgerError HKL_PREPARE_FAILED, and the next call tries again */

@@ -1,5 +1,6 @@
 // @module-tag slow
 /** An event leads to the operations that its handler or hook queued, and each of them leads back. */
+import { handle } from 'hookledger'
 import { expect, it, onTestFinished } from 'vitest'
 import { migrationSql } from '../../src/postgres/schema/migrate.ts'
 import { migrations } from '../../src/postgres/schema/migrations.generated.ts'
@@ -27,6 +28,28 @@ async function sell(app) {
 it.each(['handlers', 'billing', undefined])('links both ways in an app of %s', async (shop) => {
   const { id, operations } = await sell({ shop })
   expect(await operations()).toMatchObject([{ operation_id: id, state: 'sent' }])
+})
+
+it('links hookledger.outbox.add in a handler, but not that of another instance', async () => {
+  const add = (hookledger, db, key) => hookledger.outbox.add(db, { to: 'email', key, body: {} })
+  const handler = handle('stripe', 'checkout.session.completed', async ({ db }) => {
+    await add(own, db, 'own')
+    await add(other, db, 'other')
+  })
+  const site = await open('cron', { shop: 'handlers', options: { handlers: [handler] } })
+  const [own, other] = [site.instance(), site.instance()]
+  onTestFinished(() => own.stop().then(() => other.stop()))
+  site.instance = () => own
+  await site.sell()
+  await add(other, site.bench.pool, 'outside')
+  expect(
+    await site.rows(`select name, event_type from outbox_operations left join operation_events using (operation_id)
+      left join inbox_events using (event_key) where destination = 'email' order by name`),
+  ).toEqual([
+    { name: 'other', event_type: null },
+    { name: 'outside', event_type: null },
+    { name: 'own', event_type: 'checkout.session.completed' },
+  ])
 })
 
 it('shows a resent copy under the same event', async () => {

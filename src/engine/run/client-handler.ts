@@ -74,6 +74,7 @@ export async function runOnClient(ctx: ClientContext, plain: Plain): Promise<Han
     }
     ctx.onClaimed?.()
     call = new ClientCall(`the handler of ${event.eventType}`, client, tx, outcome)
+    functions.eventKeys.set(call, event.key)
     const result = await callHandler(ctx, call, plain)
     if (result?.kind === 'not_ours' && ctx.ifDeclined) await client.execute(tx, ctx.ifDeclined)
     state = 'unknown'

@@ -70,6 +70,7 @@ export async function callFunction<T>(
 ): Promise<T> {
   const { watchdogMs } = ctx.limits
   const db = new UserSession(name, tx, listeners, appCodeOf(ctx.functions), earlier)
+  ctx.functions.eventKeys.set(db, key)
   const runToEnd = async (): Promise<T> => {
     const level = new Level(db, ctx.functions)
     const result = await inOwnContext(() => inScope(level, () => run(db)), key)
