@@ -1359,6 +1359,7 @@ interface Responses {
         result: string | null
         error: string | null
         answered_at: string | null
+        problem: string | null
       }[]
       next: string | null
     }
@@ -1727,6 +1728,7 @@ interface Responses {
           | 'acted'
         tone?: 'bad' | 'warn'
         text: string
+        plain_text?: string
         details: string[]
         event_id: string | null
         decision_id: string | null
@@ -1925,6 +1927,7 @@ interface Responses {
           | 'acted'
         tone?: 'bad' | 'warn'
         text: string
+        plain_text?: string
         details: string[]
         event_id: string | null
         decision_id: string | null
@@ -2193,6 +2196,7 @@ interface Responses {
           | 'acted'
         tone?: 'bad' | 'warn'
         text: string
+        plain_text?: string
         details: string[]
         event_id: string | null
         decision_id: string | null
@@ -2589,6 +2593,7 @@ interface Responses {
           | 'acted'
         tone?: 'bad' | 'warn'
         text: string
+        plain_text?: string
         details: string[]
         event_id: string | null
         decision_id: string | null
@@ -3306,6 +3311,8 @@ interface Responses {
         id: string
         order_id: string | null
         customer_id?: string
+        title?: string
+        advice?: string
       }[]
       orders: {
         order_id: string

@@ -1,8 +1,9 @@
-/** The main steps of a timeline, as the console and `explain` show it by default. */
+/** What the console and the commands show by default. The rest is behind Details or `--verbose`. */
 
 interface Step {
   readonly what: string
   readonly text: string
+  readonly plain_text?: string | undefined
   readonly details: readonly string[]
   readonly event_id: string | null
 }
@@ -19,4 +20,31 @@ export function mainSteps<Entry extends Step>(timeline: readonly Entry[]): Entry
     if (entry.what === 'decided') return !isRepeat(entry)
     return entry.what !== 'looked' && entry.what !== 'redelivered'
   })
+}
+
+/** A step with its reason, but without its effects and ids. */
+export function briefStep<Entry extends Step>(entry: Entry): Entry {
+  const details = entry.details.filter((line) => line.startsWith('because '))
+  return { ...entry, text: entry.plain_text ?? entry.text, details }
+}
+
+/** The lines of a repair's plan. Effects without an amount are details, unless nothing else says what it does. */
+export function mainChanges(summary: readonly string[]): string[] {
+  const changes = summary.filter((line) => !line.startsWith('provider record '))
+  const isDetail = /^(?:order \S+ stays \S+$|records effect (?!.*, [\d.]+ [A-Z]{3}$))/
+  const main = changes.filter((line) => !isDetail.test(line))
+  return (main.length > 0 ? main : changes).map((line) =>
+    line
+      .replace(/^records effect /, 'records ')
+      .replace(/^(sends .*), because of effect \S+$/, '$1')
+      .replace(/^(opens order .*) of workflow \S+,/, '$1,'),
+  )
+}
+
+/** A problem's evidence without the engine's records, and without `fix`, which its advice already gives. */
+export function mainEvidence(evidence: unknown): Record<string, unknown> {
+  const isDetail = /^fix$|(?:^|_)(?:effect|decision|workflow|hash|sha256)s?(?:_|$)/
+  return Object.fromEntries(
+    Object.entries(Object(evidence) as object).filter(([key]) => !isDetail.test(key)),
+  )
 }

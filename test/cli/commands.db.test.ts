@@ -94,7 +94,7 @@ describe('hookledger explain', () => {
     expect(stdout).toContain('order 1001 of workflow license is paid and grants access')
     expect(stdout).toContain('checkout.session.completed evt_paid: fulfilled, pending → paid')
     expect(stdout).toContain('because pending to paid: license')
-    expect(stdout).toContain('problem paid_twice (high severity, owner: ops)')
+    expect(stdout).toContain('Paid twice (high severity, owner: ops)')
     for (const id of ['evt_intent', 'pi_1', 're_1']) {
       expect((await hookledger('explain', id)).stdout).toContain('of order 1001')
     }
@@ -163,6 +163,13 @@ describe('hookledger findings', () => {
     for (const line of [['findings', 'show'], ['explain'], ['repair', 'plan']]) {
       const { stdout, stderr } = await hookledger(...line, id)
       expect(stdout + stderr).toContain('what to do: Refund or cancel one of the two.')
+    }
+    for (const line of [['problems'], ['problems', 'show', id], ['explain', '1001']]) {
+      const { stdout } = await hookledger(...line)
+      expect(stdout).toContain('Paid twice')
+      expect(stdout).toMatch(/ USD.* · \d{4}-/)
+      expect(stdout).not.toMatch(RegExp(`paid_twice|${id}`))
+      expect((await hookledger(...line, '--verbose')).stdout).toContain('paid_twice')
     }
     expect(await jsonRows('findings', 'list', '--overdue')).toEqual([])
     expect((await hookledger('findings', 'show', 'ffffff')).code).toBe(1)

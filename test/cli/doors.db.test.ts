@@ -219,7 +219,7 @@ describe('hookledger shadow', () => {
     expect(differs.code).toBe(3)
     expect(differs.stdout).toMatch(/user:9 +pro +only here +quantity 1, valid_until none +- +s-1/)
     expect((await hookledger('status')).stdout).toMatch(
-      /in shadow: license .*; 1 difference in 1 subject, compared/,
+      /in shadow: license .*; 1 difference in 1 customer, compared/,
     )
     await pool.query(`insert into app_gives values ('user:9', 'pro')`)
     expect((await shadow('list', '--last')).code).toBe(3)

@@ -30,7 +30,7 @@ it('shows a plan that changes nothing, and erases once the subject is typed agai
   expect((await pool.query('select from erasures')).rowCount).toBe(0)
   const done = await hookledger('erase', 'user:eve', '--apply', '--confirm', 'user:eve', ...why)
   expect([done.code, done.stderr]).toEqual([0, plan.stderr])
-  expect(done.stdout).toMatch(/the subject is now erased:[0-9a-f-]{36} in 1 order/)
+  expect(done.stdout).toMatch(/the customer is now erased:[0-9a-f-]{36} in 1 order/)
   expect((await pool.query(`select from orders where subject = 'user:eve'`)).rowCount).toBe(0)
   expect((await pool.query(`select actor from operator_acts where act = 'erase'`)).rows).toEqual([
     { actor: 'ada' },
@@ -40,7 +40,7 @@ it('shows a plan that changes nothing, and erases once the subject is typed agai
 
 it.each([
   ['--reason is missing', ['user:1', '--apply', '--confirm', 'user:1'], 2],
-  ['--confirm must be the subject', ['user:1', '--apply', '--confirm', 'user:2', ...why], 2],
+  ['--confirm must be the customer', ['user:1', '--apply', '--confirm', 'user:2', ...why], 2],
   ['HKL_NOT_FOUND', ['user:nobody'], 1],
   ['HKL_ERASE_INVALID', ['user:1', '--also', 'ada'], 2],
 ])('refuses with %s', async (says, line, code) => {

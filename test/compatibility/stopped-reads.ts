@@ -29,6 +29,8 @@ export const reworded = [
 const correctedInAll = [
   // A failed event without an order was counted as an unserved order.
   /^GET \/api\/overview \S+\.verdict: "Not every paid customer is served: /,
+  // A retry was offered for an operation whose content the service had rejected.
+  /\.problems\[\d+\]\.fix: "retry" became null$/,
   // The plan that repeats a request names its amount.
   /\.summary\[\d+\]: "makes the .* again" became "makes the .* again, for /,
   /: "takings need orders or billing.* became "payments are listed only with /,

@@ -6,6 +6,7 @@ import type { Role } from '../../src/config/console-options.ts'
 import { PermanentError } from '../../src/core/errors.ts'
 import { partsOf } from '../../src/hookledger.ts'
 import { fulfill, skip, type Decision } from '../../src/workflow/decision.ts'
+import { barriersOf, overhangOf } from '../support/barriers.ts'
 import { openBrowser, type ConsoleBrowser, type Seen } from '../support/browser.ts'
 import { createProbe, probe, probeWorkflow, type Probe, type ProbeHooks } from '../support/probe.ts'
 import { scripted, unknown } from '../support/scripted-destination.ts'
@@ -324,6 +325,31 @@ describe('acts on a subject', () => {
 })
 
 describe('a bulk act', () => {
+  it('skips an event that was settled in its dialog, but not one with a reminder', async () => {
+    await deadEvents('evt_1', 'evt_2')
+    const ids = await bench.rows('select finding_id as id from findings')
+    seen = await served.look({ as: 'operator', width: 390 })
+    const { page } = seen
+    const dialog = page.getByRole('dialog')
+    const submit = async () => {
+      await dialog.getByLabel('Reason').fill(reason)
+      expect([await overhangOf(page), await barriersOf(page)]).toEqual([0, []])
+      await dialog.locator('button[type=submit]').click()
+      await dialog.waitFor({ state: 'detached' })
+    }
+    for (const [index, name] of ['Settled', 'Remind me'].entries()) {
+      await seen.go(`/findings/${ids[index].id}`)
+      await page.getByRole('button', { name: 'Dismiss' }).click()
+      await dialog.getByRole('radio', { name }).check()
+      await submit()
+    }
+    await seen.go('/bulk')
+    await page.getByRole('button', { name: 'Plan a bulk action' }).click()
+    await submit()
+    await page.getByText('This skips 1 settled event.').waitFor()
+    expect(await page.locator('h1').innerText()).toBe('Replay 1 event')
+  })
+
   it('is planned with its count, approved by another person, run to its end', async () => {
     await deadEvents('evt_1', 'evt_2', 'evt_3')
     let page = await lookAs('operator', '/bulk')

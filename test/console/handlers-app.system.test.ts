@@ -74,11 +74,21 @@ it('shows what was sent, retries an email, resends it, replays an event and eras
   expect(await barriersOf(page)).toEqual([])
   await link('invoice.paid')
   await page.getByRole('table', { name: 'Operations' }).getByText('warehouse').waitFor()
-  expect(await page.locator('main').innerText()).not.toContain('Nothing was')
+  expect(await page.locator('main').innerText()).not.toMatch(
+    /Nothing was|decision \d|operation_dead/,
+  )
+  await page.getByRole('list', { name: 'Timeline' }).getByText('1 email is failing').waitFor()
+  await page.getByRole('button', { name: 'Show every step' }).click()
+  await shows(/decision \d/)
 
   // My email never came.
   app.isMailDown = false
   await search(ada)
+  await shows('1 email is failing.')
+  await shows('What to do: Check what was sent.')
+  // The same content would be rejected again, unless the cause was at the service.
+  expect(await page.getByRole('button', { name: 'Retry' }).count()).toBe(0)
+  await link('email')
   await act('Retry', 'Queued')
   await site.until(`not exists (select from outbox_operations where state = 'dead')`)
   await site.tick()

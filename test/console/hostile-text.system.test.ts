@@ -115,9 +115,10 @@ describe('text of strangers', () => {
         encodeURIComponent(values[key] ?? ''),
       )
       await seen.go(path)
-      if (name === 'order')
-        for (const more of ['Show every step', 'Details: ids'])
-          await seen.page.getByText(more).click()
+      if (name === 'order') await seen.page.getByText('Details: ids').click()
+      await expectNoHarm()
+      if (!['order', 'event', 'operation', 'finding'].includes(name)) return
+      await seen.page.getByText('Show every step').click()
       await expectNoHarm()
     },
   )

@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest'
 import { findingKinds } from '../../src/feature-registry/finding-kinds.ts'
 import { wordsFor } from '../../src/health/causes/finding-words.ts'
+import { findingCauses } from '../../src/health/causes/findings.ts'
 
 it('has plain words for every kind of finding, which quote none of its evidence', () => {
   const evidence = new Proxy({}, { get: () => 'customer Lovelace to be linked' })
@@ -13,3 +14,18 @@ it('has plain words for every kind of finding, which quote none of its evidence'
     expect(`${title} ${reason} ${action}`, kind).not.toMatch(/Lovelace|[{}]|\]\(/)
   }
 })
+
+it.each([
+  ['paid_twice', 'cancel one of the subscriptions', 'Cancel one of the subscriptions.'],
+  ['action_differs', 'Lovelace has no card; then void the invoice', 'Void the invoice.'],
+  ['key_refused', 'the key of Lovelace is revoked', 'key'],
+  ['own_kind', 'call Lovelace', 'Read the evidence'],
+])(
+  'notifies of %s with the advice of its check, unless that can name a buyer',
+  (kind, fix, advice) => {
+    const group = { kind, evidence: { fix }, count: 1, overdue: 0, since: 1, newestAt: 1 }
+    const [{ brief }] = findingCauses([{ ...group, money: [], order: null }])
+    expect(brief).toContain(advice)
+    expect(brief).not.toContain('Lovelace')
+  },
+)

@@ -6,11 +6,11 @@ import { useGet } from '../use-api.ts'
 import { visibleText } from '../visible-text.ts'
 
 /** Null while it loads, and if nothing is known, as for an order that was never opened. */
-export function usePaymentLine(order: string): string | null {
+export function usePaymentLine(order: string, enabled = true): string | null {
   const { data } = useGet(
     'GET /orders/{order_id}/purchase',
     { params: { order_id: order }, query: { required: 'false' } },
-    { refresh: 60 },
+    { refresh: 60, enabled },
   )
   return data?.line ? visibleText(data.line) : null
 }

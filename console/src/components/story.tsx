@@ -1,10 +1,12 @@
 /** The story that the API tells (of an order, an event, an operation) as a timeline with links and amounts. */
-import type { ReactNode } from 'react'
+import { useState, type ReactNode } from 'react'
 import { Link } from 'wouter'
+import { briefStep, mainSteps } from '../../../src/core/outline.ts'
 import { linkOf } from '../links.ts'
 import { visibleText } from '../visible-text.ts'
 import { wordsOf, type Tone } from '../words.ts'
 import { Money } from './money.tsx'
+import { Section } from './page.tsx'
 import { Timeline, type TimelineItem } from './timeline.tsx'
 
 /** An entry as the API tells it. */
@@ -13,6 +15,8 @@ export interface StoryEntry {
   readonly what: string
   readonly tone?: Tone
   readonly text: string
+  readonly plain_text?: string
+  readonly event_id: string | null
   readonly details: readonly string[]
   readonly decision_id: string | null
   readonly links: readonly { readonly kind: string; readonly id: string }[]
@@ -32,30 +36,49 @@ const tones: Readonly<Record<string, Tone>> = {
   acted: 'busy',
 }
 
-/** The story, the oldest first. */
+/** The section Timeline, oldest first. Effects, ids and evidence open on demand. */
 export function Story({
   entries,
   label,
   own,
+  note,
   evidenceOf,
 }: {
   entries: readonly StoryEntry[]
   label: string
   /** What the page itself is about: it is not linked to itself. */
-  own?: { readonly kind: string; readonly id: string }
+  own: { readonly kind: string; readonly id: string }
+  note?: string | undefined
   /** What is unfolded below an entry; undefined: nothing. */
   evidenceOf?(entry: StoryEntry): ReactNode
 }): ReactNode {
+  const [isFull, setFull] = useState(false)
+  // On an event's own page, its arrivals are main steps too.
+  const main =
+    own.kind === 'event' ? entries.filter(({ what }) => what !== 'looked') : mainSteps(entries)
+  const shown = isFull
+    ? entries
+    : main.map((entry) => ({ ...briefStep(entry), links: entry.links.slice(0, 1), figures: [] }))
   return (
-    <Timeline
-      label={label}
-      items={entries.map((entry, index) => {
-        const more = evidenceOf?.(entry)
-        const links = entry.links.filter(({ kind, id }) => kind !== own?.kind || id !== own.id)
-        const item = itemOf(entry, links, index)
-        return more === undefined ? item : { ...item, more, moreLabel: 'Evidence' }
-      })}
-    />
+    <Section
+      title="Timeline"
+      note={note}
+      aside={
+        <button type="button" className="button plain small" onClick={() => setFull(!isFull)}>
+          {isFull ? 'Show less' : 'Show every step'}
+        </button>
+      }
+    >
+      <Timeline
+        label={label}
+        items={shown.map((entry, index) => {
+          const more = isFull ? evidenceOf?.(entry) : undefined
+          const links = entry.links.filter(({ kind, id }) => kind !== own.kind || id !== own.id)
+          const item = itemOf(entry, links, index)
+          return more === undefined ? item : { ...item, more, moreLabel: 'Evidence' }
+        })}
+      />
+    </Section>
   )
 }
 
@@ -70,7 +93,7 @@ function itemOf(entry: StoryEntry, links: StoryEntry['links'], index: number): T
     at,
     kind: wordsOf(what),
     tone: entry.tone ?? tones[what] ?? 'calm',
-    title: visibleText(text),
+    title: visibleText(entry.plain_text ?? text),
     to: first === undefined ? null : linkOf(first.kind, first.id),
     details: [
       ...details.map((detail) => visibleText(detail)),

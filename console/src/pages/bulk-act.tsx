@@ -55,9 +55,10 @@ const columns: readonly Column<Item>[] = [
   { head: 'Time', align: 'end', cell: (item) => <Moment at={item.answered_at} /> },
 ]
 
-function Reference({ of: { reference, title } }: { of: Item }): ReactNode {
+function Reference({ of: { reference, title, problem } }: { of: Item }): ReactNode {
   const to = reference === null ? null : linkOf(reference.kind, reference.id)
-  return to === null ? <>{visibleText(title)}</> : <Link to={to}>{visibleText(title)}</Link>
+  const text = <span className="wraps">{visibleText(problem ?? title)}</span>
+  return to === null ? text : <Link to={to}>{text}</Link>
 }
 
 /** The page. */
@@ -148,7 +149,7 @@ function Notes({ of: { details } }: { of: Bulk }): ReactNode {
   const notes = [
     typeof until === 'string' &&
       isSettled(until) &&
-      'Each problem is settled, and reopens only if its evidence changes.',
+      'This settles each problem, which reopens only if its evidence changes.',
     typeof settled === 'number' &&
       `This skips ${countOf(settled, 'settled event')}. “Include settled events” replays those too.`,
     typeof conditions === 'number' &&

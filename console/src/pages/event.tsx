@@ -47,13 +47,11 @@ function EventBody({ record }: { record: EventRecord }): ReactNode {
       {order !== null && <PaymentLine order={order} />}
       <EventNow record={record} />
       <Operations operations={operations} />
-      <Section title="Timeline">
-        <Story
-          label="Timeline of this event"
-          entries={timeline}
-          own={{ kind: 'event', id: `${record.event.source}/${record.event.event_id}` }}
-        />
-      </Section>
+      <Story
+        label="Timeline of this event"
+        entries={timeline}
+        own={{ kind: 'event', id: `${record.event.source}/${record.event.event_id}` }}
+      />
       <details className="customer-details">
         <summary>Details: decisions, effects and deliveries</summary>
         <EventFacts record={record} />

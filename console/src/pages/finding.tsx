@@ -1,6 +1,7 @@
 /** One finding: what differs, since when, who answers for it until when, and what can be done about it. */
 import type { ReactNode } from 'react'
 import { Link } from 'wouter'
+import { mainEvidence } from '../../../src/core/outline.ts'
 import { isSettled } from '../../../src/core/settled.ts'
 import { noteKinds } from '../api.generated.ts'
 import type { Answer } from '../api.ts'
@@ -107,18 +108,31 @@ function FindingBody({ record }: { record: Record }): ReactNode {
             ]}
           />
         </Section>
-        <Section title="Evidence">
-          <JsonView value={finding.evidence} label="evidence" open={3} />
-        </Section>
+        <Evidence of={finding.evidence} />
       </div>
-      <Section title="Timeline">
-        <Story
-          label="Timeline of this problem"
-          entries={timeline}
-          own={{ kind: 'finding', id: finding.finding_id }}
-        />
-      </Section>
+      <Story
+        label="Timeline of this problem"
+        entries={timeline}
+        own={{ kind: 'finding', id: finding.finding_id }}
+      />
     </>
+  )
+}
+
+function Evidence({ of: evidence }: { of: unknown }): ReactNode {
+  const main = mainEvidence(evidence)
+  const shown = Object.keys(main).length
+  const isWhole = shown === Object.keys(evidence ?? {}).length
+  return (
+    <Section title="Evidence">
+      {(isWhole || shown > 0) && <JsonView value={main} label="evidence" open={3} />}
+      {!isWhole && (
+        <details className="more">
+          <summary>Details: all stored evidence</summary>
+          <JsonView value={evidence} label="stored evidence" open={3} />
+        </details>
+      )}
+    </Section>
   )
 }
 

@@ -79,13 +79,11 @@ function OperationBody({ record }: { record: Record }): ReactNode {
         />
       )}
       {timeline.length > 0 && (
-        <Section title="Timeline">
-          <Story
-            label="Timeline of this operation"
-            entries={timeline}
-            own={{ kind: 'operation', id: operation.operation_id }}
-          />
-        </Section>
+        <Story
+          label="Timeline of this operation"
+          entries={timeline}
+          own={{ kind: 'operation', id: operation.operation_id }}
+        />
       )}
       <details className="customer-details">
         <summary>Details: keys, times and guarantee</summary>

@@ -53,7 +53,7 @@ export const refundCommand: CommandDef = command(
 export const cancelCommand: CommandDef = command(
   'Cancel a subscription, if billing.operatorActions allows it',
   {
-    subject: positional('The subject, such as user:42'),
+    subject: positional('The customer, such as user:42'),
     subscription: option('Cancel this subscription (default: the only one that is running)', 'ID'),
     now: flag("End it at once (default: at the period's end)"),
     ...actionArgs,

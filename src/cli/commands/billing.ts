@@ -33,13 +33,15 @@ const importCommand: CommandDef = command(
       "Move this workflow's objects and access to billing (default: skip them)",
       'WORKFLOW',
     ),
-    link: flag('Link customers that have exactly one subject (default: false)'),
+    link: flag(
+      "Link each of the provider's customers that belongs to exactly one of yours (default: false)",
+    ),
     rows: option(
       "Link, grant and match balances from the app's rows: a .sql query, CSV or JSON",
       'FILE',
     ),
     settle: option(
-      'With --rows, skip subjects with a sale or refund this recent (default: 60s)',
+      'With --rows, skip customers with a sale or refund this recent (default: 60s)',
       'TIME',
     ),
     finish: flag('With --rows and --apply, end the move if nothing differs (default: false)'),

@@ -20,7 +20,7 @@ const previewNote = '\nThis was a preview. Add --apply to make the change.'
 export const takeBackCommand: CommandDef = command(
   'Take unspent credits back, once per key',
   {
-    subject: positional('The subject, such as user:42'),
+    subject: positional('The customer, such as user:42'),
     credit: positional('A credit of the catalogue'),
     amount: positional('How many to take'),
     key: option('Take nothing more if this key is repeated (required with --apply)'),
@@ -50,12 +50,12 @@ export const takeBackCommand: CommandDef = command(
 
 /** The command `billing move`. */
 export const moveCommand: CommandDef = command(
-  'Move a subscription and its unspent credits to another subject',
+  'Move a subscription and its unspent credits to another customer',
   {
     subscription: positional('Its id or order id'),
-    to: positional('The new subject, such as team:7'),
+    to: positional('The new customer, such as team:7'),
     'keep-customer': flag(
-      "Leave the provider's customer linked with the old subject (default: false)",
+      "Leave the provider's customer linked with the old owner (default: false)",
     ),
     ...applyArgs,
   },

@@ -12,7 +12,7 @@ import { byArgs, requireBy } from '../actor.ts'
 const grantCommand: CommandDef = command(
   'Give credits without a sale, once per key',
   {
-    subject: positional('The subject, such as user:42'),
+    subject: positional('The customer, such as user:42'),
     credit: positional('A credit of the catalogue'),
     amount: positional('How many to give'),
     key: option('Give nothing more if this key is repeated, such as a ticket number (required)'),
@@ -42,6 +42,6 @@ const grantCommand: CommandDef = command(
 
 /** The commands about credits. */
 export const creditsCommand: CommandDef = commandGroup(
-  'Give credits to a subject, or take them back',
+  'Give credits to a customer, or take them back',
   { grant: grantCommand, 'take-back': takeBackCommand },
 )

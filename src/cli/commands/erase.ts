@@ -13,12 +13,12 @@ import { byArgs, requireBy } from '../actor.ts'
 
 /** The command. */
 export const eraseCommand: CommandDef = command(
-  "Erase a subject's personal data; ids, hashes and decisions stay",
+  "Erase a customer's personal data; ids, hashes and decisions stay",
   {
-    subject: positional('The subject, such as user:42, or an email address'),
+    subject: positional('The customer, such as user:42, or an email address'),
     also: option('Also erase this text, such as another email address (repeatable)', 'TEXT'),
     apply: flag('Perform the erasure (default: preview)'),
-    confirm: option('Confirm --apply by typing the subject again', 'SUBJECT'),
+    confirm: option('Confirm --apply by typing the customer again', 'SUBJECT'),
     'give-up': flag('Abandon waiting and dead events, which need their bodies'),
     reason: option('Reason for the audit log (required with --apply)'),
     actor: byArgs.actor,
@@ -28,7 +28,7 @@ export const eraseCommand: CommandDef = command(
     const also = list('also')
     const by = args.apply ? requireBy(world, args, 'it is recorded with the erasure') : null
     if (by !== null && confirm !== subject)
-      throw usageError('--confirm must be the subject, typed again: erasure cannot be undone')
+      throw usageError('--confirm must be the customer, typed again: erasure cannot be undone')
     return withDatabase(world, args.config, async (db) => {
       if (![subject, ...also].some((name) => name.includes('@')))
         out.warn(
@@ -52,7 +52,7 @@ function planText(plan: ErasureReport): string {
     `${plan.subjects.join(', ')}: ${plural(plan.orders, 'order')}, ${plural(plan.events, 'event')}, ${plural(plan.decisions, 'decision')}`,
     plan.order_ids.length > 0 &&
       `orders, by which you find your own rows: ${plan.order_ids.join(', ')}${plan.orders > plan.order_ids.length ? ', …' : ''}`,
-    `would delete: ${bytesText(plan)}; the subject becomes a pseudonym`,
+    `would delete: ${bytesText(plan)}; the customer's id becomes a pseudonym`,
     ...plan.active.map(
       ({ order_id: order, entitlement }) =>
         `still active: ${entitlement} of order ${order}: the customer loses this access`,
@@ -67,7 +67,7 @@ function planText(plan: ErasureReport): string {
 }
 
 function doneText(done: ErasureReport): string {
-  return `erased: ${bytesText(done)}; the subject is now ${done.pseudonym} in ${plural(done.orders, 'order')} (audit entry ${done.act_id})`
+  return `erased: ${bytesText(done)}; the customer is now ${done.pseudonym} in ${plural(done.orders, 'order')} (audit entry ${done.act_id})`
 }
 
 function scanText({ remaining }: ErasureReport): string {

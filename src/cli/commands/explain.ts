@@ -1,6 +1,7 @@
 /** `hookledger explain ID`: the readable story of an order, event, name, payment, subject, customer, operation or finding. */
 import type { CommandDef } from 'citty'
 import { explain } from '../../operator/explain/explain.ts'
+import { presentWordsOf } from '../../operator/findings/present-words.ts'
 import { describeSchema } from '../../postgres/schema-name.ts'
 import { paymentLines, readerOf } from '../payment-lines.ts'
 import { flag, positional } from '../args.ts'
@@ -26,6 +27,7 @@ export const explainCommand: CommandDef = databaseCommand(
       parts.config.billing?.catalogue,
       parts.config.orders,
       readerOf(world),
+      presentWordsOf(db, parts.config),
     )
     if (found === null) {
       const near = await similarSubject(db, args.id)

@@ -3,8 +3,9 @@
  */
 import type { CommandDef } from 'citty'
 import { suggestion } from '../../core/unknown-options.ts'
+import { mainEvidence } from '../../core/outline.ts'
 import { isSettled } from '../../core/settled.ts'
-import { allKinds } from '../../feature-registry/finding-kinds.ts'
+import { allKinds, causeOf } from '../../feature-registry/finding-kinds.ts'
 import { recordOf } from '../../workflow/kinds/kind.ts'
 import type { Database } from '../../postgres/executor.ts'
 import {
@@ -13,16 +14,16 @@ import {
   type FindingView,
 } from '../../operator/findings/findings.ts'
 import { listFindings } from '../../operator/findings/list.ts'
-import { figures } from '../../operator/explain/timeline.ts'
+import { figures, isInternal } from '../../operator/explain/timeline.ts'
 import { flag, oneOf, option } from '../args.ts'
 import { command, commandGroup, usageError } from '../command.ts'
 import { warnUnknownOwner } from '../filter-warnings.ts'
-import { withPresentWords } from '../../operator/findings/present-words.ts'
+import { presentWordsOf, withPresentWords } from '../../operator/findings/present-words.ts'
 import { limitArg, rowLimit } from '../limit.ts'
 import type { Style } from '../format/output.ts'
 import { assignCommand, dismissCommand, idArg } from './finding-acts.ts'
 import { requireEnough, requireFinding } from '../named-finding.ts'
-import { paymentLine } from '../payment-lines.ts'
+import { paymentLine, paymentLines, type PaymentLines } from '../payment-lines.ts'
 import { databaseCommand, withDatabase } from '../project.ts'
 import { joinLines, moment, plural, relative, tableOf } from '../format/table.ts'
 
@@ -39,8 +40,9 @@ const listCommand: CommandDef = databaseCommand(
     account: option('Filter by connected account or merchant', 'ID'),
     overdue: flag('Show only overdue problems'),
     limit: limitArg,
+    verbose: flag("Also show each problem's kind and its order's id"),
   },
-  async ({ args, out, db, parts }) => {
+  async ({ args, out, world, db, parts }) => {
     const limit = rowLimit(args.limit)
     if (args.kind !== undefined) await requireKind(db, args.kind)
     if (args.owner !== undefined) await warnUnknownOwner(out, db, parts.config, args.owner)
@@ -54,20 +56,27 @@ const listCommand: CommandDef = databaseCommand(
       overdue: args.overdue === true,
       limit: limit + 1,
     })
-    out.rows(rows.slice(0, limit), listText)
+    const shown = rows.slice(0, limit)
+    const orders = shown.flatMap((row) => row.order_id ?? [])
+    const lineOf = out.json ? () => null : await paymentLines(db, parts, world, orders)
+    out.rows(shown, (safe, style) => listText(safe, lineOf, args.verbose === true, style))
     if (rows.length > limit) out.note(`only the first ${limit}: raise --limit to see more`)
   },
 )
 
 const showCommand: CommandDef = command(
   'Show a problem and its evidence',
-  { id: idArg },
+  {
+    id: idArg,
+    verbose: flag('Also show its kind, its full id, and the effects and decisions in its evidence'),
+  },
   async ({ args, out, world }) => {
     requireEnough(args.id)
     return withDatabase(world, args.config, async (db, { parts }) => {
-      const finding = await withPresentWords(db, parts.config, await requireFinding(db, args.id))
+      const wordsOf = presentWordsOf(db, parts.config)
+      const finding = await withPresentWords(db, wordsOf, await requireFinding(db, args.id))
       const payment = out.json ? null : await paymentLine(db, parts, world, finding.order_id)
-      out.result(finding, (safe, style) => findingText(safe, payment, style))
+      out.result(finding, (safe, style) => findingText(safe, payment, args.verbose === true, style))
     })
   },
 )
@@ -91,16 +100,23 @@ async function requireKind(db: Database, kind: string): Promise<void> {
   throw usageError(`no problem is of kind "${shown}"${suggestion(shown, known)}`)
 }
 
-function listText(rows: readonly FindingView[], style: Style): string {
+function listText(
+  rows: readonly FindingView[],
+  lineOf: PaymentLines,
+  isVerbose: boolean,
+  style: Style,
+): string {
   if (rows.length === 0)
     return 'no problems in this list; hookledger status also checks webhooks, hooks, disputes and skipped sales'
   const hasAccounts = new Set(rows.flatMap((row) => row.account ?? [])).size > 1
   const table = tableOf(rows, (row) => ({
     id: row.finding_id.slice(0, 8),
-    kind: row.kind,
+    problem: row.title,
+    ...(isVerbose && { kind: row.kind }),
     severity: row.severity,
     state: row.state,
-    about: aboutOf(row),
+    about: lineOf(row.order_id) ?? aboutOf(row),
+    ...(isVerbose && { order: row.order_id ?? '' }),
     ...(hasAccounts && { account: row.account ?? '' }),
     owner: row.owner,
     due: row.overdue ? style.bad(`overdue, ${relative(row.due_at)}`) : relative(row.due_at),
@@ -128,21 +144,27 @@ function aboutOf(row: FindingView): string {
   return row.record === null ? '' : `${row.record.kind} ${row.record.id}`
 }
 
-function findingText(row: FindingView, payment: string | null, style: Style): string {
+function findingText(
+  row: FindingView,
+  payment: string | null,
+  isVerbose: boolean,
+  style: Style,
+): string {
   const about = aboutOf(row)
+  const hasEvent =
+    row.event_id !== null && row.order_id !== null && (isVerbose || !isInternal(row.event_type))
   return joinLines([
-    `${style.strong(row.kind)} (${row.severity} severity) is ${row.state}`,
-    row.title,
-    about !== '' &&
-      `about ${about}${row.event_id === null || row.order_id === null ? '' : `, by ${row.event_type} ${row.event_id}`}`,
+    `${style.strong(row.title)} (${row.severity} severity, ${row.state})`,
+    causeOf(row) ?? false,
+    about !== '' && `about ${about}${hasEvent ? `, by ${row.event_type} ${row.event_id}` : ''}`,
     payment ?? false,
-    ...figures(row.evidence),
+    ...figures(isVerbose ? row.evidence : mainEvidence(row.evidence)),
     `first seen ${moment(row.first_seen_at)}, last ${moment(row.last_seen_at)}, ${plural(row.times_seen, 'time')}`,
     `owner ${row.owner}, due ${moment(row.due_at)} (${row.overdue ? style.bad(`overdue, ${relative(row.due_at)}`) : relative(row.due_at)})`,
     row.record !== null && `compared with ${row.record.kind} ${row.record.id}`,
     row.account !== null && !('account' in Object(row.evidence)) && `account ${row.account}`,
     ...endOf(row),
     `timeline: hookledger explain ${row.order_id ?? row.event_id ?? operationOf(row) ?? row.finding_id}`,
-    style.faint(row.finding_id),
+    isVerbose && style.faint(`${row.kind} ${row.finding_id}`),
   ])
 }

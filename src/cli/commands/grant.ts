@@ -19,7 +19,7 @@ type GrantedEntitlement = Parameters<typeof giveAway>[2]['entitlements'][number]
 export const grantCommand: CommandDef = command(
   'Grant an entitlement manually, or end a grant',
   {
-    subject: optionalPositional('The subject, such as user:42'),
+    subject: optionalPositional('The customer, such as user:42'),
     entitlement: option(
       'Grant this entitlement; NAME=N sets a quantity (repeat, or separate with commas)',
       'NAME',
@@ -35,7 +35,7 @@ export const grantCommand: CommandDef = command(
     const terms = [subject, args.entitlement, args.until, args.id]
     if (end !== undefined) {
       if (terms.some((each) => each !== undefined))
-        throw usageError('--end cannot be combined with a subject, --entitlement, --until or --id')
+        throw usageError('--end cannot be combined with a customer, --entitlement, --until or --id')
       return withDatabase(world, args.config, async (db) => {
         const outcome = await db.transaction((tx) => endGiven(db, tx, { id: end, ...by }))
         const told = outcome === 'ended' ? 'has ended' : 'had already ended; nothing changed'

@@ -9,7 +9,8 @@ import { differences, type GivenPlan, type Repairs } from '../../repair/findings
 import { HookledgerError } from '../../core/errors.ts'
 import { toJson } from '../../core/json.ts'
 import type { FindingView } from '../../operator/findings/findings.ts'
-import { option, positional } from '../args.ts'
+import { presentWordsOf, withPresentWords } from '../../operator/findings/present-words.ts'
+import { flag, option, positional } from '../args.ts'
 import { command, commandGroup, usageError, type CommandWorld } from '../command.ts'
 import type { Ending } from '../exit-codes.ts'
 import { requireFinding } from '../named-finding.ts'
@@ -31,9 +32,11 @@ const choiceArgs = {
   to: option('Move the order to this state, regardless of its transitions', 'STATE'),
 }
 
+const verbose = flag("Also show the provider's records, the effects and the ids")
+
 const planCommand: CommandDef = command(
   "Preview a problem's repair",
-  { problem: findingArg, ...choiceArgs },
+  { problem: findingArg, ...choiceArgs, verbose },
   async ({ args, out, world }) =>
     withRepairs(world, args, out, async (repairs, finding, payment) => {
       const { choice, to } = args
@@ -45,7 +48,10 @@ const planCommand: CommandDef = command(
         })
       const agreed = `the records now match: there is nothing to repair, and hookledger repair apply ${finding.finding_id.slice(0, 8)} closes the problem`
       if (plan === null) out.result({ finding_id: finding.finding_id, plan }, () => agreed)
-      else out.result(planJson(plan), (_, style) => planText(plan, finding, payment, style))
+      else
+        out.result(planJson(plan), (_, style) =>
+          planText(plan, finding, payment, args.verbose === true, style),
+        )
     }),
 )
 
@@ -59,6 +65,7 @@ const applyCommand: CommandDef = command(
       'FILE',
     ),
     ...byArgs,
+    verbose,
   },
   async ({ args, out, world }) => {
     const { choice, to } = args
@@ -70,7 +77,9 @@ const applyCommand: CommandDef = command(
       if (given !== undefined && given.findingId !== finding.finding_id)
         throw usageError(`the plan in ${args.plan} is for problem ${given.findingId}`)
       const report = await repairs.apply(finding.finding_id, by, { choice, to, given })
-      out.result(reportJson(report), (_, style) => reportText(report, style))
+      out.result(reportJson(report), (_, style) =>
+        reportText(report, finding, args.verbose === true, style),
+      )
     })
   },
 )
@@ -90,7 +99,10 @@ async function withRepairs(
   work: (repairs: Repairs, finding: FindingView, payment: string | null) => Promise<Ending>,
 ): Promise<Ending> {
   return withDatabase(world, args.config, async (db, { parts }) => {
-    const finding = await requireFinding(db, args.problem)
+    const stored = await requireFinding(db, args.problem)
+    const finding = out.json
+      ? stored
+      : await withPresentWords(db, presentWordsOf(db, parts.config), stored)
     const repairs = await parts.repairs(db)
     const payment = out.json ? null : await paymentLine(db, parts, world, finding.order_id)
     try {

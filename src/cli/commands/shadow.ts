@@ -23,13 +23,13 @@ const listCommand: CommandDef = databaseCommand(
     const limit = rowLimit(args.limit)
     if (args.last !== true) {
       const compared = await compareShadow(db, parts.config, (subjects) =>
-        out.progress(`${subjects} subjects compared`),
+        out.progress(`${subjects} customers compared`),
       )
       const young =
         compared.tooYoung === 0
           ? ''
           : `, ${compared.tooYoung} changed recently and will be compared next time`
-      out.note(`${plural(compared.subjects, 'subject')} compared${young}`)
+      out.note(`${plural(compared.subjects, 'customer')} compared${young}`)
     }
     const rows = await listShadowDifferences(db, limit + 1)
     out.rows(rows.slice(0, limit), differencesText)

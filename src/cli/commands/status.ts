@@ -193,7 +193,7 @@ function shadowText(shadow: StatusReport['shadow']): string[] {
   const compared =
     last === null
       ? 'not compared yet'
-      : `${plural(last.differences, 'difference')} in ${plural(last.subjects, 'subject')}, compared ${relative(last.compared_at)}`
+      : `${plural(last.differences, 'difference')} in ${plural(last.subjects, 'customer')}, compared ${relative(last.compared_at)}`
   return ['', `in shadow: ${names.join(', ')}; ${compared}: hookledger shadow list`]
 }
 

@@ -14,10 +14,10 @@ import type { Output } from '../format/output.ts'
 import { byArgs, requireBy } from '../actor.ts'
 
 const linkCommand: CommandDef = command(
-  "Link a provider's customer to a subject",
+  "Link a provider's customer to one of yours",
   {
     customer: positional("The provider's customer id, such as cus_1"),
-    subject: positional('The subject, such as org:7'),
+    subject: positional('Your customer, such as org:7'),
     source: option('Use this source (required if there are several)', 'NAME'),
     account: option("Use this provider account (default: the source's own)", 'ACCOUNT'),
     replace: flag('Replace an existing link'),
@@ -43,10 +43,10 @@ const linkCommand: CommandDef = command(
 )
 
 const mergeCommand: CommandDef = command(
-  'Merge two subjects permanently',
+  'Merge two customers permanently',
   {
-    from: positional('The subject to merge, such as user:42'),
-    into: positional('The subject that remains, such as org:7'),
+    from: positional('The customer to merge, such as user:42'),
+    into: positional('The customer that remains, such as org:7'),
     ...byArgs,
   },
   async ({ args, out, world }) => {
@@ -69,7 +69,7 @@ const mergeCommand: CommandDef = command(
 )
 
 /** The commands about subjects. */
-export const subjectCommand: CommandDef = commandGroup('Link customers and merge subjects', {
+export const subjectCommand: CommandDef = commandGroup('Link and merge customers', {
   link: linkCommand,
   merge: mergeCommand,
 })
@@ -77,5 +77,5 @@ export const subjectCommand: CommandDef = commandGroup('Link customers and merge
 async function warnOfTypo(db: Database, out: Output, subject: string): Promise<void> {
   const near = await similarSubject(db, subject)
   if (near !== null && near !== subject)
-    out.warn(printable(`the subject "${subject}" is new: did you mean "${near}"?`))
+    out.warn(printable(`the customer "${subject}" is new: did you mean "${near}"?`))
 }

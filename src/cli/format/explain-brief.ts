@@ -1,5 +1,5 @@
 /** What `explain` prints without `--verbose`: one line for each payment and event, and what is still open. */
-import { mainSteps } from '../../core/outline.ts'
+import { briefStep, mainSteps } from '../../core/outline.ts'
 import type { ExplainedRecord, Explanation } from '../../operator/explain/explain.ts'
 import { unmetAction } from '../../operator/outbox/story.ts'
 import type { OperationRecord } from '../../operator/outbox/views.ts'
@@ -113,10 +113,7 @@ function recordLines(
   style: Style,
 ): string[] {
   const { order, timeline } = record
-  const outline = mainSteps(timeline).map((entry) => ({
-    ...entry,
-    details: entry.details.filter((line) => line.startsWith('because ')),
-  }))
+  const outline = mainSteps(timeline).map(briefStep)
   const line = lineOf(order?.order_id ?? null)
   return [
     ...whatWasAsked(asked, record),

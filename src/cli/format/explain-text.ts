@@ -1,5 +1,6 @@
 /** What `explain --verbose` prints: what it is now, then the story, then what is still open. */
 import { unlimited } from '../../billing/rules/catalogue.ts'
+import { isSettled } from '../../core/settled.ts'
 import type { SubjectActView } from '../../operator/customers/acts-about-subjects.ts'
 import type { CustomerProblem } from '../../operator/customers/problems.ts'
 import {
@@ -44,7 +45,12 @@ export function explainText(found: Explanation, style: Style): string {
 export function openingLines(found: Explanation, style: Style): string[] {
   return [
     ...takingsStoryLines(found.takings, style),
-    ...found.problems.flatMap((problem) => [style.bad(problem.cause), `  ${fixOf(problem)}`, '']),
+    ...found.problems.flatMap(({ title, advice, ...problem }) => [
+      style.bad(title === undefined ? problem.cause : `${title}. ${problem.cause}`),
+      ...(advice === undefined ? [] : [`  what to do: ${advice}`]),
+      `  ${fixOf(problem)}`,
+      '',
+    ]),
   ]
 }
 
@@ -353,6 +359,11 @@ function openOperation(operation: OperationRecord, style: Style): string {
 export function openLines(record: ExplainedRecord, style: Style): string[] {
   const eventsIn = (state: EventView['state']) =>
     record.events.filter((each) => each.state === state)
+  const isDone = ({ event_key: key }: EventView): boolean =>
+    record.findings.some(
+      (each) =>
+        each.kind === 'dead_event' && each.event_key === key && isSettled(each.dismissed_until),
+    )
   return [
     ...eventsIn('deferred').map((event) => {
       const until =
@@ -361,11 +372,13 @@ export function openLines(record: ExplainedRecord, style: Style): string[] {
           : ` until ${moment(event.deadline_at)} (${relative(event.deadline_at)})`
       return `${event.event_type} ${event.event_id} waits for ${event.waits_for}${until}`
     }),
-    ...eventsIn('dead').map((event) =>
-      style.bad(
-        `${event.event_type} ${event.event_id} is dead: ${event.last_error}; try: hookledger replay ${event.event_id}`,
+    ...eventsIn('dead')
+      .filter((event) => !isDone(event))
+      .map((event) =>
+        style.bad(
+          `${event.event_type} ${event.event_id} is dead: ${event.last_error}; try: hookledger replay ${event.event_id}`,
+        ),
       ),
-    ),
     ...eventsIn('pending').map((event) => {
       const next =
         event.next_attempt_at === null ? '' : `, next attempt ${relative(event.next_attempt_at)}`
@@ -383,7 +396,7 @@ export function openLines(record: ExplainedRecord, style: Style): string[] {
           ? style.bad(`was due ${relative(finding.due_at)}`)
           : `due ${relative(finding.due_at)}`
         return [
-          `problem ${finding.kind} (${finding.severity} severity, owner: ${finding.owner}), ${due}: hookledger problems show ${finding.finding_id.slice(0, 8)}`,
+          `${finding.title} (${finding.severity} severity, owner: ${finding.owner}), ${due}: hookledger problems show ${finding.finding_id.slice(0, 8)}`,
           `  what to do: ${finding.advice}`,
         ]
       }),

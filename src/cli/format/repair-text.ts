@@ -1,6 +1,7 @@
 /** Plans and repairs as a person reads them, and as `--json` prints them. */
 import type { ChoiceOffer, RepairPlan, RepairReport } from '../../repair/findings/create-repairs.ts'
 import { deliveryLabel } from '../../core/labels.ts'
+import { mainChanges } from '../../core/outline.ts'
 import { printableData } from '../../observe/printable.ts'
 import type { FindingView } from '../../operator/findings/findings.ts'
 import type { Style } from './output.ts'
@@ -29,6 +30,7 @@ export function planText(
   given: RepairPlan,
   finding: FindingView,
   payment: string | null,
+  isVerbose: boolean,
   style: Style,
 ): string {
   const plan = printableData({ ...given, order: null })
@@ -36,21 +38,26 @@ export function planText(
   const others = plan.choices.filter(({ choice }) => choice !== plan.choice)
   const chosen = chosenText(given)
   return joinLines([
-    `${style.strong(finding.kind)} (${finding.severity} severity), owner ${finding.owner}, ${finding.state}`,
+    `${style.strong(printableData(finding.title))} (${finding.severity} severity), owner ${printableData(finding.owner)}, ${finding.state}`,
     payment ?? false,
     `what to do: ${printableData(finding.advice)}`,
     `planned changes (${plan.choice}):`,
-    ...plan.summary.map((line) => `  ${line}`),
-    // A repeated request is an effect, whose operation is added only when it is applied.
+    ...changeLines(plan.summary, isVerbose),
+    // A hook's operations, and that of a repeated request, are added only when the plan is applied.
     plan.operations.length === 0 &&
+      !plan.summary.some((line) => line.startsWith('runs your ')) &&
       !plan.effects.some(({ type }) => type === 'requestPlan') &&
       '  sends nothing',
     others.length > 0 && 'other options:',
     ...others.map(offerLine),
     `to apply: hookledger repair apply ${id}${chosen} --reason "…"`,
     `to apply only if nothing changes meanwhile: hookledger repair plan ${id}${chosen} --json > plan.json, then hookledger repair apply ${id} --plan plan.json --reason "…"`,
-    style.faint(plan.id),
+    isVerbose && style.faint(plan.id),
   ])
+}
+
+function changeLines(summary: readonly string[], isVerbose: boolean): string[] {
+  return (isVerbose ? summary : mainChanges(summary)).map((line) => `  ${line}`)
 }
 
 /** The choice is always named, because the finding may have another default, or none. */
@@ -65,7 +72,12 @@ function offerLine({ choice, does }: ChoiceOffer): string {
 }
 
 /** What a repair came to, for a person. */
-export function reportText(given: RepairReport, style: Style): string {
+export function reportText(
+  given: RepairReport,
+  { title }: FindingView,
+  isVerbose: boolean,
+  style: Style,
+): string {
   const { outcome, findingId } = given
   const { repair, plan, problem } = printableData(given)
   if (repair === null || outcome === 'agreed')
@@ -77,14 +89,14 @@ export function reportText(given: RepairReport, style: Style): string {
       : `: order ${order} ${repair.from === repair.to ? `stays ${repair.to}` : `${repair.from ?? 'is opened'} → ${repair.to}`}`
   const head =
     outcome === 'applied'
-      ? `${style.good('repaired')} ${repair.kind} by ${repair.choice}${moved}`
+      ? `${style.good('repaired')} “${printableData(title)}” by ${repair.choice}${moved}`
       : `this was repaired ${moment(repair.appliedAt.toISOString())} by ${repair.actor}, because ${repair.reason}${moved}; nothing was changed now`
   return [
     head,
-    ...(outcome === 'applied' ? (plan?.summary ?? []).slice(0, 12).map((line) => `  ${line}`) : []),
+    ...(outcome === 'applied' ? changeLines(plan?.summary ?? [], isVerbose).slice(0, 12) : []),
     findingLine(given, problem, style),
     `timeline: hookledger explain ${order ?? findingId.slice(0, 8)}`,
-    style.faint(repair.repairId),
+    ...(isVerbose ? [style.faint(repair.repairId)] : []),
   ].join('\n')
 }
 

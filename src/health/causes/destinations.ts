@@ -65,10 +65,15 @@ export function canRetryHelp(error: string): boolean {
   return callFailureOf(error) !== 'refused'
 }
 
-/** For one operation that is dead, or else uncertain with nothing left to try. */
-export function operationWords(destination: string, error: string, isDead: boolean): FailedWords {
+/** For one operation that is dead, or will be retried, or else is uncertain with nothing left to try. */
+export function operationWords(
+  destination: string,
+  error: string,
+  isDead: boolean,
+  isRetried: boolean = false,
+): FailedWords {
   return failedWords(
-    { destination, error, count: 1, dead: Number(isDead), unknown: Number(!isDead) },
+    { destination, error, count: 1, dead: Number(isDead), unknown: Number(!isDead && !isRetried) },
     false,
   )
 }

@@ -1,6 +1,6 @@
 /** One problem in the words of its cause, so that no page or command gives it another name or other advice. */
-import { adviceFor } from '../../feature-registry/finding-kinds.ts'
-import type { Evidence } from '../../workflow/kinds/kind.ts'
+import { adviceFor, allKinds } from '../../feature-registry/finding-kinds.ts'
+import { recordOf, type Evidence } from '../../workflow/kinds/kind.ts'
 import { originOf } from '../../workflow/kinds/operation.ts'
 import type { Cause, FoundCause } from './cause.ts'
 import { operationWords } from './destinations.ts'
@@ -17,6 +17,8 @@ export interface Problem {
         readonly error: string
         readonly hook?: string | null
         readonly order?: string | null
+        /** The operation has another attempt. */
+        readonly isRetried?: boolean
       }
     | null
     | undefined
@@ -31,9 +33,32 @@ export function problemWords({ kind, evidence: stored, failure }: Problem): Prob
   if (failure && kind === 'dead_event')
     return deadEventWords(failure.error, failure.hook ?? null, failure.order ?? null)
   if (failure)
-    return operationWords(String(evidence['destination']), failure.error, kind === 'operation_dead')
+    return operationWords(
+      String(evidence['destination']),
+      failure.error,
+      kind === 'operation_dead',
+      failure.isRetried,
+    )
   const { title, action } = wordsFor({ kind, evidence })
   return { title, action: 'fix' in evidence ? adviceFor({ kind, evidence }) : action }
+}
+
+/**
+ * The advice for a notification, which quotes no error and names no buyer. The `fix` of a workflow's own kind could do
+ * either, and that of a failed call begins with the provider's error.
+ */
+export function notifiedAdvice({
+  kind,
+  evidence,
+}: {
+  readonly kind: string
+  readonly evidence: Evidence
+}): string {
+  const { fix } = evidence
+  if (typeof fix !== 'string' || recordOf(allKinds, kind) === undefined || kind === 'key_refused')
+    return wordsFor({ kind, evidence }).action
+  const steps = kind === 'action_differs' ? fix.replace(/^.*; then /s, '') : fix
+  return adviceFor({ kind, evidence: { ...evidence, fix: steps } })
 }
 
 /**

@@ -5,7 +5,9 @@
 import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
 import { replayResults, replayResultsView } from '../events/failures.ts'
-import type { View } from '../shared/columns.ts'
+import { findingsWithIds } from '../findings/findings.ts'
+import { readPurchases } from '../orders/purchases.ts'
+import { text, type View } from '../shared/columns.ts'
 import { confirmText } from '../shared/inputs.ts'
 import { pageQuery, pageView } from '../shared/list.ts'
 import { actionRoute, defineRoute, readRoute, type ApiRoute } from '../shared/route.ts'
@@ -64,11 +66,24 @@ export const bulkRoutes: readonly ApiRoute[] = [
     shape: {
       params,
       query: pageQuery.extend({ state: bulkItemView.shape.state.optional() }),
-      answer: pageView(bulkItemView),
+      /** `problem` has a problem's title and its payment. It is null for other targets. */
+      answer: pageView(bulkItemView.extend({ problem: text.nullable() })),
     },
-    handle: async ({ db }, { params: { bulk_id: id }, query }) => {
+    handle: async ({ db, parts, identity }, { params: { bulk_id: id }, query }) => {
       await readBulk(db, id)
-      return listBulkItems(db, id, query)
+      const { items, next } = await listBulkItems(db, id, query)
+      const ids = items.flatMap(({ reference }) =>
+        reference?.kind === 'finding' ? reference.id : [],
+      )
+      const findings = await findingsWithIds(db, ids)
+      const orders = findings.flatMap((each) => each.order_id ?? [])
+      const purchaseOf = await readPurchases(db, parts.config.orders, orders, identity)
+      const named = items.map((item) => {
+        const found = findings.find((each) => each.finding_id === item.reference?.id)
+        const words = [found?.title, found && purchaseOf(found.order_id).line]
+        return { ...item, problem: words.filter(Boolean).join(' · ') || null }
+      })
+      return { items: named, next }
     },
   }),
   actionRoute({

@@ -1,5 +1,10 @@
 /** A customer's open problems, each with its cause in one sentence and the action that fixes it. */
 import { z } from 'zod'
+import { isSettledEventSql } from '../../core/settled.ts'
+import { canRetryHelp } from '../../health/causes/destinations.ts'
+import type { Problem } from '../../health/causes/problem-words.ts'
+import { eventFailureSql } from '../findings/findings.ts'
+import type { WordsOf } from '../findings/present-words.ts'
 import { allKinds, causeOf } from '../../feature-registry/finding-kinds.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { describeMissing } from '../../workflow/describe-missing.ts'
@@ -18,23 +23,30 @@ export const customerProblem = z.strictObject({
   order_id: text.nullable(),
   /** The provider's customer, if the fix is `link`. */
   customer_id: text.optional(),
+  /** The title and the advice of its cause. Absent for what has not failed, such as a waiting event. */
+  title: text.optional(),
+  advice: text.optional(),
 })
 export type CustomerProblem = View<typeof customerProblem>
 
 type Diagnosis = Pick<CustomerProblem, 'cause' | 'fix' | 'customer_id'>
+type Found = CustomerProblem & { readonly problem: Problem | null }
 
 /** Reads the problems, findings first. */
 export async function customerProblems(
   db: Database,
   match: CustomerMatch,
+  wordsOf: WordsOf,
 ): Promise<CustomerProblem[]> {
-  return (await Promise.all([findings(db, match), events(db, match), operations(db, match)])).flat()
+  const found = await Promise.all([findings(db, match), events(db, match), operations(db, match)])
+  return Promise.all(
+    found
+      .flat()
+      .map(async ({ problem, ...each }) => ({ ...each, ...(problem && (await wordsOf(problem))) })),
+  )
 }
 
-async function findings(
-  db: Database,
-  { orderIds, eventKeys }: CustomerMatch,
-): Promise<CustomerProblem[]> {
+async function findings(db: Database, { orderIds, eventKeys }: CustomerMatch): Promise<Found[]> {
   const s = db.schema
   const rows = await db.query<{
     id: string
@@ -61,7 +73,7 @@ async function findings(
         ? `An event was rejected: ${reason}.`
         : (causeOf({ kind, evidence }) ?? `The order was flagged: ${kind.replaceAll('_', ' ')}.`)
     const fix = chosenBy(known?.remedy ?? (known?.repairs === null ? null : 'repair'), evidence)
-    return { kind: 'finding', id, order_id, cause, fix }
+    return { kind: 'finding', id, order_id, cause, fix, problem: { kind, evidence } }
   })
 }
 
@@ -75,13 +87,12 @@ interface EventRow extends Record<
   readonly id: string
   readonly event_type: string
   readonly state: string
+  readonly failure: Problem['failure']
+  readonly is_overdue: boolean
 }
 
-/** Unfinished events, and the last skipped event of an order that has never been fulfilled. */
-async function events(
-  db: Database,
-  { orderIds, eventKeys }: CustomerMatch,
-): Promise<CustomerProblem[]> {
+/** Unfinished events that are not settled, and the last skipped event of an order that has never been fulfilled. */
+async function events(db: Database, { orderIds, eventKeys }: CustomerMatch): Promise<Found[]> {
   const s = db.schema
   const rows = await db.query<EventRow>({
     text: `with decided as materialized (select * from ${s}ledger_decisions where order_id = any ($1::text[])),
@@ -90,20 +101,24 @@ async function events(
           and not exists (select from decided o where o.order_id = d.order_id and o.kind not in ('skipped', 'opened', 'deferred', 'dead'))
         order by order_id, decision_id desc)
       select concat_ws(':', v.provider, v.provider_account, v.environment) || '/' || v.event_id as id,
-        v.event_type, v.state, v.order_id, v.last_error, v.waits_for, skipped.reason as skipped
+        v.event_type, v.state, v.order_id, v.last_error, v.waits_for, skipped.reason as skipped,
+        ${eventFailureSql(s, 'k.event_key')} as failure,
+        k.event_key in (select event_key from ${s}findings where state = 'open' and kind = 'wait_overdue' and event_key is not null) as is_overdue
       from (select unnest($2::bigint[]) union select event_key from decided where not final union select event_key from skipped) k(event_key)
       left join skipped using (event_key)
       cross join lateral (select * from ${s}webhook_inbox v where v.event_key = k.event_key offset 0) v
       where (v.state not in ('processed', 'ignored') or skipped.reason is not null)
         and not exists (select from ${s}inbox_deferred w where w.event_key = k.event_key and w.at_deadline = 'ignore')
+        and not (v.state = 'dead' and ${isSettledEventSql(s, 'k.event_key')})
       order by v.last_error is null, k.event_key limit 100`,
     values: [orderIds, eventKeys],
   })
-  const problems = rows.map((row): CustomerProblem => ({
+  const problems = rows.map((row): Found => ({
     kind: 'event',
     id: row.id,
     order_id: row.order_id,
     ...diagnoseEvent(row),
+    problem: problemOf(row),
   }))
   // One link fixes every event that waits for it, and those that wait for its sale.
   const needsLink = problems.some(({ fix }) => fix === 'link')
@@ -112,6 +127,21 @@ async function events(
       ? each === problems.find(({ customer_id: id }) => id === each.customer_id)
       : !(needsLink && each.fix === null && awaitsSale(rows[at]?.waits_for)),
   )
+}
+
+function problemOf({
+  last_error: error,
+  failure,
+  waits_for,
+  skipped,
+  is_overdue,
+}: EventRow): Problem | null {
+  if (skipped !== null) return null
+  if (error !== null) return { kind: 'dead_event', evidence: {}, failure }
+  const evidence = { waits_for }
+  return is_overdue || unlinkedCustomer(evidence) !== undefined
+    ? { kind: 'wait_overdue', evidence }
+    : null
 }
 
 function diagnoseEvent({
@@ -141,12 +171,17 @@ function diagnoseEvent({
   return { cause: `The ${type} event is waiting for a worker.`, fix: null }
 }
 
-async function operations(
-  db: Database,
-  { orderIds, eventKeys }: CustomerMatch,
-): Promise<CustomerProblem[]> {
-  return db.query<CustomerProblem>({
-    text: `select 'operation' as kind, o.operation_id::text as id, o.order_id, case when o.state = 'dead' then 'retry' end as fix,
+interface OperationRow extends Record<'id' | 'cause' | 'destination' | 'state', string> {
+  readonly order_id: string | null
+  readonly error: string | null
+  readonly is_retried: boolean
+  readonly is_paused: boolean
+}
+
+async function operations(db: Database, { orderIds, eventKeys }: CustomerMatch): Promise<Found[]> {
+  const rows = await db.query<OperationRow>({
+    text: `select o.operation_id::text as id, o.order_id, o.destination, o.state, o.last_error as error,
+        o.state <> 'dead' and (o.state <> 'uncertain' or o.next_attempt_at is not null) as is_retried, d.paused_at is not null as is_paused,
         format('%s: %s.', case when o.destination like 'billing:%'
             then format('The provider has not confirmed the %s, which %s',
               case o.name when 'cancel' then 'cancellation' when 'change' then 'plan change' when 'resume' then 'resumption' else o.name end,
@@ -159,4 +194,30 @@ async function operations(
       order by o.created_at limit 100`,
     values: [orderIds, eventKeys],
   })
+  return rows.map(
+    ({
+      id,
+      order_id,
+      cause,
+      destination,
+      state,
+      error,
+      is_retried: isRetried,
+      is_paused: isPaused,
+    }) => ({
+      kind: 'operation',
+      id,
+      order_id,
+      fix: state === 'dead' && canRetryHelp(error ?? '') ? 'retry' : null,
+      cause,
+      problem:
+        error === null || (isPaused && isRetried)
+          ? null
+          : {
+              kind: state === 'dead' ? 'operation_dead' : 'operation_uncertain',
+              evidence: { destination },
+              failure: { error, isRetried },
+            },
+    }),
+  )
 }

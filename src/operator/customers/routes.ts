@@ -20,6 +20,7 @@ import { grantRoutes } from './grants.ts'
 import { customerList } from './list.ts'
 import { moneyActionRoutes, operatorAction } from './money-actions.ts'
 import { pricesRoute } from './prices.ts'
+import { presentWordsOf } from '../findings/present-words.ts'
 import { customerProblem, customerProblems } from './problems.ts'
 import { readSubject, subjectView } from './subject-record.ts'
 import { removeTopUpRoute } from './top-ups.ts'
@@ -97,7 +98,7 @@ export const customerRoutes: readonly ApiRoute[] = [
         only === undefined ? [] : addressesOf(context, [only]),
         only === undefined || catalogue === undefined ? null : readAccount(db, parts.config, only),
         only === undefined ? null : readSubject(db, only),
-        customerProblems(db, match),
+        customerProblems(db, match, presentWordsOf(db, parts.config)),
         customerActivity(db, match),
         customerEvents(db, match),
       ])

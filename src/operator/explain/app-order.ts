@@ -4,6 +4,7 @@ import { inSnapshot } from '../../postgres/transactions.ts'
 import type { Identity } from '../../config/console-options.ts'
 import type { ResolvedOrders } from '../../config/orders.ts'
 import { externalRowAdvice } from '../../orders/rules/finding-kinds.ts'
+import { heldByApp, heldReasonOf } from '../../orders/rules/held-reasons.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import { formatMoney } from '../../core/money.ts'
 import { readOrders } from '../../ledger/read-orders.ts'
@@ -154,7 +155,10 @@ function viewOf({
   const problems = problemsOf(facts, row).map(
     ({ kind, figures }) => `${leads[kind] ?? 'The payment is held'}: ${figures?.['reason']}.`,
   )
-  if (facts.lastChange?.state === 'held' && row?.state === 'open' && holdOn(facts, row) !== null)
+  const hold =
+    facts.lastChange?.state === 'held' && row?.state === 'open' ? holdOn(facts, row) : null
+  // After Hookledger's own holds, as for a restore, accepting can serve the buyer twice.
+  if (row && hold !== null && heldReasonOf(hold) === heldByApp)
     problems.push(
       `Your fulfill hook holds the order. It runs again ${row.hash === derivedHash ? '' : 'when the row changes, or '}with the repair accept.`,
     )

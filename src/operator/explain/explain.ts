@@ -17,6 +17,7 @@ import {
   unindexedLimits,
   type CustomerMatch,
 } from '../customers/find-customer.ts'
+import { presentWordsOf, withPresentWords, type WordsOf } from '../findings/present-words.ts'
 import { customerProblems } from '../customers/problems.ts'
 import { readSavedCard, type SavedCardView } from '../customers/top-ups.ts'
 import { readUsagePeriods } from '../customers/usage.ts'
@@ -52,6 +53,7 @@ export async function explain(
   catalogue?: Catalogue,
   own: ResolvedOrders | null = null,
   reader?: Identity,
+  wordsOf: WordsOf = presentWordsOf(db, undefined),
 ) {
   const { asked: known, customer } = await findAnything(db, id)
   const takings = await takingsStory(db, id.trim())
@@ -65,7 +67,9 @@ export async function explain(
   for (const [index, orderId] of orders.entries()) {
     const eventKeys = index === 0 ? asked.event_keys : []
     const ids = index === 0 ? [...operations, ...queued] : operations
-    const record = await readRecord(db, orderId, eventKeys, ids, sequenced)
+    const stored = await readRecord(db, orderId, eventKeys, ids, sequenced)
+    const findings = stored.findings.map((each) => withPresentWords(db, wordsOf, each))
+    const record = { ...stored, findings: await Promise.all(findings) }
     const row = orderId === null ? undefined : await readAppOrder(db, own, orderId, reader)
     records.push({ ...record, ...(row && { app_order: row }), timeline: timelineOf(record) })
   }
@@ -99,7 +103,7 @@ export async function explain(
         due: Object.fromEntries(due),
       })
   }
-  const problems = customer === undefined ? [] : await customerProblems(db, customer)
+  const problems = customer === undefined ? [] : await customerProblems(db, customer, wordsOf)
   return {
     /** What was asked, and as what it was found. */
     asked,

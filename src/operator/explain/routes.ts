@@ -15,7 +15,7 @@ import { readRoute, type ApiRoute } from '../shared/route.ts'
 import { appOrderView, numberedOrders, readAppOrder } from './app-order.ts'
 import { eventDetail, eventRecord } from './event-record.ts'
 import { findOrder } from './find-order.ts'
-import { withPresentWords } from '../findings/present-words.ts'
+import { presentWordsOf, withPresentWords } from '../findings/present-words.ts'
 import { findingDetail, findingStory } from './finding-story.ts'
 import { orderGraph, orderGraphView } from './order-path.ts'
 import { readRecord, recordView } from './order-record.ts'
@@ -177,7 +177,7 @@ export const explainRoutes: readonly ApiRoute[] = [
     shape: { params: findingParams, answer: findingDetail },
     handle: async ({ db, parts }, { params }) => {
       const finding = await requireFinding(db, params.finding_id)
-      return findingStory(db, await withPresentWords(db, parts.config, finding))
+      return findingStory(db, await withPresentWords(db, presentWordsOf(db, parts.config), finding))
     },
   }),
 ]

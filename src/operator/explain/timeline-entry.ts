@@ -21,6 +21,8 @@ export const timelineEntry = z.strictObject({
   /** Set if a decision or an attempt did not succeed. */
   tone: z.enum(['bad', 'warn']).optional(),
   text: text,
+  /** `text` with a problem's title for its kind, or without an internal event's id. Absent if that changes nothing. */
+  plain_text: text.optional(),
   details: z.array(text),
   event_id: text.nullable(),
   decision_id: text.nullable(),

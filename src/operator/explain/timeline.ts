@@ -5,6 +5,7 @@
 import { wordsOf } from '../../core/labels.ts'
 import { inPresentWords } from '../../core/labels.ts'
 import { formatMoney } from '../../core/money.ts'
+import { isSettled } from '../../core/settled.ts'
 import { isSeenByPasses, type FindingView } from '../findings/findings.ts'
 import type { RunView } from '../findings/reconciliation.ts'
 import type { ActView, DecisionView, EffectView, EventView } from '../ledger/views.ts'
@@ -46,7 +47,7 @@ export function timelineOf(record: OrderRecord): TimelineEntry[] {
     ...record.answers.map((answer) => answerEntry(answer, named)),
     ...record.operations.flatMap(operationEntries),
     ...record.findings.flatMap((finding) => found(finding, record.runs)),
-    ...record.repairs.flatMap(repairEntries),
+    ...record.repairs.flatMap((repair) => repairEntries(repair, record.findings)),
     ...record.acts.filter((act) => !isToldAsRepair(record, act)).map((act) => acted(record, act)),
   ]
   return entries
@@ -107,12 +108,14 @@ function decided(
     `decision ${id} by ${decision.actor}${decision.workflow_version === null ? '' : `, version ${decision.workflow_version}`}${decision.attempts > 1 ? `, attempt ${decision.attempts}` : ''}`,
   ]
   const what = event === undefined ? '' : `${event.event_type} ${event.event_id}: `
+  const outcome = `${wordsOf(decision.kind)}${movement(decision.from_state, decision.to_state)}`
   return {
     at: decision.decided_at,
     what: 'decided',
     ...(['contradicted', 'dead'].includes(decision.kind) && { tone: 'bad' }),
     ...(decision.kind === 'deferred' && { tone: 'warn' }),
-    text: `${what}${wordsOf(decision.kind)}${movement(decision.from_state, decision.to_state)}`,
+    text: what + outcome,
+    ...(isInternal(event?.event_type ?? null) && { plain_text: outcome }),
     details,
     event_id: event?.event_id ?? null,
     decision_id: id,
@@ -124,6 +127,11 @@ function decided(
       amount === null || currency === null ? [] : [{ name, amount: amount.toString(), currency }],
     ),
   }
+}
+
+/** Hookledger's own events, such as the one that announces a sale, have a hash for an id. */
+export function isInternal(eventType: string | null): boolean {
+  return eventType?.startsWith('hookledger.') === true
 }
 
 /** A new decision tells which one it stands in the place of, and what it says of that event. */
@@ -144,7 +152,7 @@ function ownOperation(record: OrderRecord, kind: string, named: unknown): string
 }
 
 function found(finding: FindingView, runs: readonly RunView[]): TimelineEntry[] {
-  const { finding_id: id, kind } = finding
+  const { finding_id: id, kind, title } = finding
   const entry = entriesAbout({ kind: 'finding', id }, { event_id: finding.event_id })
   const times = finding.times_seen > 1 ? `, seen ${finding.times_seen} times` : ''
   const text = `problem ${kind} (${finding.severity} severity)${times}`
@@ -153,13 +161,15 @@ function found(finding: FindingView, runs: readonly RunView[]): TimelineEntry[] 
     ...figures(finding.evidence),
     ...seenBy(finding, finding.first_seen_at, runs),
   ])
-  if (finding.closed_at === null) return [opened]
+  const first = { ...opened, plain_text: `${title}${times}` }
+  if (finding.closed_at === null) return [first]
   const closed = entry('closed', finding.closed_at, `problem ${kind} ${finding.state}`, [
     ...(finding.closed_because === null ? [] : [`because ${finding.closed_because}`]),
     id,
     ...seenBy(finding, finding.closed_at, runs),
   ])
-  return [opened, closed]
+  const end = isSettled(finding.dismissed_until) ? 'settled' : finding.state
+  return [first, { ...closed, plain_text: `“${title}” was ${end}` }]
 }
 
 /** The pass that was under way: two that overlapped are both named. */
@@ -184,10 +194,13 @@ function isToldAsRepair({ repairs }: OrderRecord, { target, acted_at: at }: ActV
 }
 
 function acted(record: OrderRecord, act: OrderRecord['acts'][number]): TimelineEntry {
+  const problem = record.findings.find(({ finding_id: id }) => act.target === `finding:${id}`)
+  const command = act.act.replace(/^findings /, 'problems ')
   return {
     at: act.acted_at,
     what: 'acted',
     text: `${act.actor} ran ${act.act} on ${act.target}`,
+    ...(problem && { plain_text: `${act.actor} ran ${command} on “${problem.title}”` }),
     details: [`because ${act.reason}`, ...figures(act.request)],
     event_id: null,
     decision_id: null,

@@ -55,6 +55,17 @@ export async function findFindings(db: Database, id: string): Promise<FindingVie
   })
 }
 
+export async function findingsWithIds(
+  db: Database,
+  ids: readonly string[],
+): Promise<FindingView[]> {
+  return queryView(db, findingView, {
+    text: `${selectFindings(db.schema)} where t.finding_id = any ($1::uuid[])`,
+    values: [ids],
+    computed: findingWords,
+  })
+}
+
 /** The operation that a finding is about; null for one about something else. */
 export function operationOf({ evidence }: Pick<FindingView, 'evidence'>): string | null {
   return textIn(evidence, 'operation')
@@ -107,12 +118,16 @@ export function findingWords({
   return { title, advice: action }
 }
 
+/** The `failure` of the event with this key. */
+export function eventFailureSql(s: string, key: string): string {
+  return `(select json_build_object('error', ${lastErrorSql('x.reason')}, 'hook', x.hook, 'order', x.order_id)
+    from (select event_key, reason, hook, order_id from ${s}inbox_dead union all select event_key, last_error, hook, order_id from ${s}inbox_delayed) x
+    where x.event_key = ${key} limit 1)`
+}
+
 /** The `failure` of the finding `t`. An app's own `evidence` can have any text as its `operation`. */
 export function failureSql(s: string): string {
-  return `case when t.kind = 'dead_event' then (
-      select json_build_object('error', ${lastErrorSql('x.reason')}, 'hook', x.hook, 'order', x.order_id)
-      from (select event_key, reason, hook, order_id from ${s}inbox_dead union all select event_key, last_error, hook, order_id from ${s}inbox_delayed) x
-      where x.event_key = t.event_key limit 1)
+  return `case when t.kind = 'dead_event' then ${eventFailureSql(s, 't.event_key')}
     when t.kind in ('operation_dead', 'operation_uncertain') and t.evidence ->> 'operation' ~ '^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$' then (
       select json_build_object('error', coalesce(o.last_error, '')) from ${s}outbox_operations o
       where o.operation_id = (t.evidence ->> 'operation')::uuid and o.state in ('dead', 'uncertain')) end`

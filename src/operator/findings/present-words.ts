@@ -1,23 +1,34 @@
 /** Gives an open problem the title and the advice that the overview has for its cause now. */
 import type { ResolvedConfig } from '../../config/options.ts'
-import { presentWords, type Problem } from '../../health/causes/problem-words.ts'
+import { presentWords, problemWords, type Problem } from '../../health/causes/problem-words.ts'
 import { findCauses } from '../../health/diagnose.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { failureSql, type FindingView } from './findings.ts'
 
+export type WordsOf = (problem: Problem) => Promise<Pick<FindingView, 'title' | 'advice'>>
+
+/** It diagnoses once, and only if it is asked. Without a configuration, each problem keeps its own words. */
+export function presentWordsOf(db: Database, config: ResolvedConfig | undefined): WordsOf {
+  let diagnosed: ReturnType<typeof findCauses> | undefined
+  return async (problem) => {
+    const now = config && (await (diagnosed ??= findCauses(db, config)))
+    const { title, action } = now?.facts
+      ? presentWords(problem, now.found, now.facts.findings)
+      : problemWords(problem)
+    return { title, advice: action }
+  }
+}
+
 export async function withPresentWords(
   db: Database,
-  config: ResolvedConfig,
+  wordsOf: WordsOf,
   finding: FindingView,
 ): Promise<FindingView> {
   if (finding.state !== 'open') return finding
-  const { found, facts } = await findCauses(db, config)
-  if (facts === undefined) return finding
   const [row] = await db.query<{ failure: string | null }>({
     text: `select (${failureSql(db.schema)})::text as failure from ${db.schema}findings t where finding_id = $1::uuid`,
     values: [finding.finding_id],
   })
   const failure = JSON.parse(row?.failure ?? 'null') as Problem['failure']
-  const { title, action } = presentWords({ ...finding, failure }, found, facts.findings)
-  return { ...finding, title, advice: action }
+  return { ...finding, ...(await wordsOf({ ...finding, failure })) }
 }

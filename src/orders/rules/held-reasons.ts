@@ -111,7 +111,7 @@ const known: readonly (HeldReason & { readonly codes: readonly HeldCode[] })[] =
   },
 ]
 
-const heldByApp: HeldReason = {
+export const heldByApp: HeldReason = {
   title: 'Your fulfill holds a paid order',
   summary: 'It called hold(), as for a price that it does not know or an item that is sold out.',
 }

@@ -62,7 +62,10 @@ export function ReplayDialog({ event, close }: { event: ActedEvent; close(): voi
         }
       }}
     >
-      <p>The event is processed again by the current code. Nothing is fulfilled twice.</p>
+      <p>
+        The event is processed again by the current code, even if its problem is settled. If you
+        have served its buyer by hand, that can serve them again.
+      </p>
     </ConfirmDialog>
   )
 }

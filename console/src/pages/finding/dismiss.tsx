@@ -6,6 +6,7 @@ import { conditionKinds } from '../../api.generated.ts'
 import type { Answer } from '../../api.ts'
 import { Banner } from '../../components/banner.tsx'
 import { ConfirmDialog } from '../../components/confirm-dialog.tsx'
+import { usePaymentLine } from '../../components/payment-line.tsx'
 import { ProblemBanner } from '../../components/problem.tsx'
 import { countOf } from '../../figures.ts'
 import { linkTo } from '../../links.ts'
@@ -15,6 +16,9 @@ import { visibleText } from '../../visible-text.ts'
 type Releases = Answer<'GET /findings/{finding_id}'>['releases']
 
 const periods = [1, 7, 30, 90]
+
+/** Each payment's line takes a request, so further sales are listed by their id. */
+const mostNamed = 30
 
 export function DismissDialog({
   finding: { finding_id, kind },
@@ -120,12 +124,19 @@ function Released({ of: releases }: { of: Releases }): ReactNode {
         reconciliation fulfills. If a buyer was served before the restore, open that sale and choose
         Already delivered first.
       </p>
-      {releases.map(({ order_id: order, finding_id, kept }) => (
-        <p key={finding_id} className="wraps">
-          <Link to={linkTo('finding', { finding_id })}>{visibleText(order)}</Link>{' '}
-          {visibleText(kept)}
-        </p>
+      {releases.map((each, index) => (
+        <HeldSale key={each.finding_id} of={each} isNamed={index < mostNamed} />
       ))}
     </Banner>
+  )
+}
+
+function HeldSale({ of, isNamed }: { of: Releases[number]; isNamed: boolean }): ReactNode {
+  const { order_id: order, finding_id, kept } = of
+  const line = usePaymentLine(order, isNamed) ?? visibleText(`${order} ${kept}`)
+  return (
+    <p className="wraps">
+      <Link to={linkTo('finding', { finding_id })}>{line}</Link>
+    </p>
   )
 }

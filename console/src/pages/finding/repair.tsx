@@ -4,6 +4,7 @@
  */
 import { useState, type ReactNode } from 'react'
 import { deliveryLabel } from '../../../../src/core/labels.ts'
+import { mainChanges } from '../../../../src/core/outline.ts'
 import type { Answer } from '../../api.ts'
 import { ConfirmDialog, Dialog } from '../../components/confirm-dialog.tsx'
 import { DiffView } from '../../components/diff-view.tsx'
@@ -142,16 +143,11 @@ function Payment({ finding }: { finding: string }): ReactNode {
   return order != null && <PaymentLine order={order} />
 }
 
-/** Effects without an amount are details, unless nothing else says what the repair does. */
 function Changes({ plan }: { plan: Plan }): ReactNode {
-  const isDetail = (line: string): boolean =>
-    /^(?:provider record |order \S+ stays \S+$|records effect (?!.*, [\d.]+ [A-Z]{3}$))/.test(line)
-  const plain = plan.summary.filter((line) => !isDetail(line))
-  const shown = plain.length > 0 ? plain : plan.summary.slice(plan.records.length)
   return (
     <>
-      <ul>
-        {shown.map((line) => (
+      <ul className="changes">
+        {mainChanges(plan.summary).map((line) => (
           <li key={line}>{visibleText(line)}</li>
         ))}
       </ul>

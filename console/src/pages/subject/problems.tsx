@@ -48,9 +48,16 @@ export function Problems({ customer }: { customer: Customer }): ReactNode {
         tone={problem.fix === null ? 'warn' : 'bad'}
         action={mayOperate && action}
       >
-        <strong>{visibleText(problem.cause)}</strong>{' '}
+        {problem.title === undefined ? (
+          <strong>{visibleText(problem.cause)}</strong>
+        ) : (
+          <>
+            <strong>{visibleText(problem.title)}.</strong> {visibleText(problem.cause)}
+          </>
+        )}{' '}
         <Link to={linkOf(problem.kind, problem.id) ?? ''}>Details</Link>
         {problem.order_id !== null && <PaymentLine order={problem.order_id} />}
+        {problem.advice !== undefined && <p>What to do: {visibleText(problem.advice)}</p>}
       </Banner>
     )
   })

@@ -1,0 +1,47 @@
+// @module-tag slow
+/** A customer's page, its timelines and `explain` give a problem the title and advice of its own page. */
+import { PermanentError } from 'hookledger'
+import { expect, it, onTestFinished } from 'vitest'
+import { startApi } from '../support/console-api.ts'
+import { useSite } from './site.ts'
+
+const open = useSite()
+
+async function sell(broken) {
+  const site = await open('cron', { shop: 'handlers', ...broken })
+  const { customer_details: buyer } = await site.sell()
+  const hookledger = site.instance()
+  onTestFinished(() => hookledger.stop())
+  const api = await startApi(hookledger)
+  const [{ finding_id: id }] = (await api.get('/findings')).items
+  const { finding, timeline } = await api.get(`/findings/${id}`)
+  const problems = async () =>
+    (await api.get(`/subjects/${encodeURIComponent(buyer.email)}/summary`)).problems
+  const explain = async () => (await site.cli('explain', buyer.email)).stdout
+  return { api, finding, timeline, problems, explain }
+}
+
+it('offers no retry of an email whose content was rejected', async () => {
+  const { finding, timeline, problems, explain } = await sell({
+    mail: () => new Response('invalid address', { status: 422 }),
+  })
+  const { title, advice } = finding
+  expect(title).toBe('1 email is failing')
+  expect(await problems()).toMatchObject([{ title, advice, fix: null }])
+  expect(timeline).toMatchObject([{ plain_text: title }])
+  const text = await explain()
+  expect(text).toContain(`what to do: ${advice}`)
+  expect(text).not.toContain('outbox retry')
+})
+
+it('advises the replay of a dead event until its problem is settled', async () => {
+  const { api, finding, problems, explain } = await sell({
+    fulfill: () => Promise.reject(new PermanentError('no such user')),
+  })
+  const { title, advice, finding_id: id } = finding
+  expect(await problems()).toMatchObject([{ title, advice, fix: 'replay' }])
+  expect(await explain()).toContain(title)
+  await api.post(`/findings/${id}/dismiss`, { reason: 'served by hand' })
+  expect(await problems()).toEqual([])
+  expect(await explain()).not.toContain('replay')
+})
