@@ -24,7 +24,8 @@ const pick = <T>(...choices: T[]): T => choices[Math.floor(random() * choices.le
 /** `hook` kills the worker when a hook has written, and W5 when all have, before the commit. */
 const kills = ['W2', 'W4', 'hook', 'W5', 'W7']
 const perKill = Math.ceil(Number(process.env['HOOKLEDGER_LIVES'] ?? 160) / kills.length)
-const timeout = 7500 * perKill
+/** It takes 40 seconds on an idle machine, and like any test it must pass on one that is ten times slower. */
+const timeout = 20_000 * perKill
 /** The rows predate the first start. If all payments of one were later, Hookledger would ask about an earlier deposit. */
 const start = Date.now() - 60_000
 
