@@ -48,6 +48,7 @@ export async function consoleWork(
     ...apiRoutes
       .filter(({ method }) => method === 'GET')
       .map(({ path }) => (path === '/search' ? '/search?q={order_id}' : path)),
+    '/search?q=NO-SUCH-INVOICE',
     '/overview/series?window=7d',
     '/orders?all=false',
     '/customers?status=canceling&plan=pro',
