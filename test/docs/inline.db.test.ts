@@ -94,6 +94,18 @@ it('serves a sale once through the Pages Router’s route', async () => {
   expect([await sales(), shop.emails()]).toEqual([1, [email]])
 })
 
+it('serves a sale once if Stripe sends it under two event ids', async () => {
+  const shop = await openShop()
+  const { hookledger } = await shop.load('hookledger.config.ts')
+  onTestFinished(hookledger.stop)
+  const event = JSON.parse(shop.sell().body)
+  for (const id of ['evt_first', 'evt_second']) {
+    const rawBody = Buffer.from(JSON.stringify({ ...event, id }))
+    await hookledger.apply({ source: 'stripe', headers: {}, rawBody })
+  }
+  expect([await sales(), shop.emails()]).toEqual([1, [email]])
+})
+
 it('keeps the sale and sends one email if the mail server outlasts the request', async () => {
   const shop = await openShop()
   const config = readFileSync(join(shop.directory, 'hookledger.config.ts'), 'utf8')
