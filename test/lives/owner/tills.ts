@@ -22,7 +22,8 @@ const tillOf = (provider, account) => ({
 })
 
 async function stripe() {
-  const account = await stripeAccount()
+  // Stripe signs each redelivery anew, whereas a life posts the same request again.
+  const account = await stripeAccount({ toleranceSeconds: 3600 })
   const { double } = account
   const { fetch } = globalThis
   answerFetches(account.options.apiBase, (call) => replyOf(double, call))
