@@ -31,6 +31,10 @@ export type FindingKind =
   | 'credits_unusable'
   | 'price_unsellable'
 
+/** Such an invoice has no product of the catalogue, so its payment would look like that of a skipped buyer. */
+const markInvoice =
+  'Once any separate invoice is paid, run hookledger payments delivered INVOICE, so that it does not count as an unserved sale'
+
 export const billingFindingKinds: KindTable<FindingKind> = {
   ...genericKinds,
   ...refundKinds,
@@ -75,7 +79,7 @@ export const billingFindingKinds: KindTable<FindingKind> = {
     meaning:
       'An action [lost](../guides/actions.md#losses) usage or deferred prorations, a purchase was too small for Stripe to charge, or a subscription ended in the last 35 days with an upgrade that no invoice collected. It is low unless the amount is known to be 500 minor units or more. It closes if the cancellation is withdrawn, the provider bills it after all, or `usage_mismatch` reports the same units. Dismiss an upgrade that you gave without proration in a dashboard: only Stripe shows that, for 29 days.',
     cause: 'A change or cancellation left usage or prorations uncollected.',
-    advice: `Collect the amount at the provider or write it off, and ${thenDismiss}`,
+    advice: `Collect the amount at the provider or write it off. ${markInvoice}, and ${thenDismiss}`,
   },
   top_up_failed: {
     ...contradiction('medium'),
@@ -90,14 +94,14 @@ export const billingFindingKinds: KindTable<FindingKind> = {
       "The provider's meter or invoice has other [usage](../guides/usage.md#when-usage-is-not-billed) than the app reported, or nothing collects that invoice. A small loss is low.",
     cause:
       'The app reported {reported} {meter}, but the provider’s {compared_with} has {provider}.',
-    advice: `Collect the invoice, or invoice or credit the difference at the provider, and ${thenDismiss}`,
+    advice: `Collect the invoice, or invoice or credit the difference at the provider. ${markInvoice}, and ${thenDismiss}`,
   },
   usage_late: {
     ...contradiction('high'),
     meaning:
       'Usage had not reached the provider an hour after its period. It closes if the invoice has the units.',
     cause: '{units} {meter} were not sent in time for the invoice.',
-    advice: 'If the invoice lacks the units, invoice them and dismiss this.',
+    advice: `If the invoice lacks the units, invoice them and dismiss this. ${markInvoice}.`,
   },
   usage_withheld: {
     ...contradiction('high'),
@@ -105,8 +109,7 @@ export const billingFindingKinds: KindTable<FindingKind> = {
       'Usage was not sent, because two subscriptions have its meter, the customer is not linked, the plan was sold while a deploy had dropped its metered price, or it was reported before a worker had fetched the subscription with a new meter. To avoid the last case, run `billing sync` before the app reports a new meter.',
     cause:
       '{units} {meter} were not billed, because two subscriptions have this meter, the customer is not linked, or the subscription was sold or recorded without the meter.',
-    advice:
-      'Cancel the second subscription, link the customer or add the metered price. Then invoice the units, and dismiss this.',
+    advice: `Cancel the second subscription, link the customer or add the metered price. Then invoice the units, and dismiss this. ${markInvoice}.`,
   },
   usage_deducted: {
     ...contradiction('high'),
@@ -114,8 +117,7 @@ export const billingFindingKinds: KindTable<FindingKind> = {
       'After a restore, [usage was left out](../operations/restore.md#usage) because the provider had as many units from the lost period. Only you know whether it repeated those. The evidence names the latest batch.',
     cause:
       'After a restore, usage was not sent again because the provider already had as many units, most recently {units} {meter}. That is correct if the app has repeated its lost reports.',
-    advice:
-      'Ask your developer whether the app has repeated all its lost usage reports. If so, everything is billed: invoice nothing. If not, have them repeated with their original keys. Invoice only those that can never be repeated, as the guide to restores describes. Then dismiss this.',
+    advice: `Ask your developer whether the app has repeated all its lost usage reports. If so, everything is billed: invoice nothing. If not, have them repeated with their original keys. Invoice only those that can never be repeated, as the guide to restores describes. ${markInvoice}. Wait two hours after the last repeated report, because its batch would reopen this. Then dismiss this.`,
   },
   subject_differs: {
     ...contradiction('high'),
@@ -123,7 +125,7 @@ export const billingFindingKinds: KindTable<FindingKind> = {
       'A subscription got its [subject](../guides/entitlements.md#subjects) before the provider showed its checkout, which names another subject or app.',
     cause: 'A subscription went to another subject than its checkout names.',
     advice:
-      'Move the subscription to the subject in the evidence, or cancel it if it belongs to another app. Then dismiss this.',
+      'Move the subscription to the subject in the evidence with hookledger billing move. If the evidence names another app, move it to a subject that nobody uses. Do not cancel it, because that app’s buyer pays for it. Then dismiss this.',
   },
   credit_debt: {
     ...contradiction('medium'),

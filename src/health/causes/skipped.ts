@@ -58,7 +58,7 @@ function adviceFor({
           price === null
             ? 'The payments have no tag of this app, as when a deploy has dropped it from the checkout.'
             : `The payments have no tag of this app, and the catalogue lacks the price ${price}.`,
-          `${price === null ? 'restore the tag' : 'add the price'}, and refund these buyers, or serve them yourself and run ${command('delivered')}.`,
+          `${price === null ? 'restore the tag' : 'add the price'}, and refund these buyers, or serve them yourself and run ${command('delivered')}.${price === null ? '' : collected}`,
         ]
   const action = handlerRan
     ? `If your handler serves them, run hookledger payments mark ${group} --as handler. Otherwise ${fix}`
@@ -68,5 +68,8 @@ function adviceFor({
     action: `${action} If they are another app’s, run hookledger payments mark ${group}.`,
   }
 }
+
+/** The advice for lost usage or prorations is to send such an invoice. */
+const collected = ' If an invoice only collected a debt, refund nothing and run that command.'
 
 const mostNamed = 5
