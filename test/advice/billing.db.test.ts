@@ -3,43 +3,26 @@
 /** The advice about subscriptions, credits and usage. */
 import { expect } from 'vitest'
 import { day, hour, minute, products } from './shop.ts'
+import {
+  billing,
+  by,
+  faulty,
+  giveTokens,
+  link,
+  metered,
+  selling,
+  solo,
+  subscribed,
+  team,
+} from './subscriber.ts'
 import { useTable } from './table.ts'
 
 const { row } = useTable()
-const billing = { kind: 'billing' }
-const by = { reason: 'advised', actor: 'owner' }
-const [solo, team] = [
-  { pro: 1, tokens: 1000 },
-  { seats: 1, tokens: 4000 },
-]
 const dismiss = (problem) => problem.dismiss()
 /** For a cause that opens two problems, as a fault in the adapter also opens `record_differs`. */
 async function dismissAll(problem, shop) {
   await shop.pass(day)
   for (const { id } of await shop.findings()) await problem.dismiss(id)
-}
-const giveTokens = (shop, amount) =>
-  shop.billing.grantCredits({ subject: 'ada', credit: 'tokens', amount, key: 'gift', ...by })
-
-async function subscribed(shop, price = 'solo', input = {}) {
-  const subscription = shop.subscribe('ada', price, input)
-  await shop.deliver()
-  return subscription
-}
-
-/** Stripe's adapter with a fault in its translation of sales or subscriptions. */
-function faulty({ line = (each) => each, read = (each) => each }) {
-  const adapter = ({ sales, subscriptions }) => ({
-    sales: sales.map((events) => ({
-      ...events,
-      facts(event, data) {
-        const { sale, ...facts } = events.facts(event, data)
-        return { ...facts, sale: sale && { ...sale, lines: sale.lines.map(line) } }
-      },
-    })),
-    subscriptions: { ...subscriptions, read: (...all) => read(subscriptions.read(...all)) },
-  })
-  return { ...billing, adapter }
 }
 
 row('refund_failed', 'return it by bank transfer', {
@@ -216,8 +199,6 @@ row('deleted_there', 'end the access', {
   money: { ada: { tokens: 1000 } },
 })
 
-const selling = (changes) => ({ billing: { products: { ...products, ...changes } } })
-
 row('unknown_price', 'add the price and sync, which lowers nobody’s access', {
   app: {
     ...billing,
@@ -260,22 +241,6 @@ row('credit_missing', 'sync after a rename, which refills nothing that was spent
   money: { ada: { tokens: 100 } },
 })
 
-const meter = { ids: { stripe: 'price_events' }, meter: 'events' }
-
-async function metered(shop) {
-  const { id } = shop.stripe.createMeter({ eventName: 'app_events', valueKey: 'units' })
-  shop.stripe.createPrice({ id: 'price_events', unitAmount: 2, interval: 'month', meter: id })
-  await shop.deploy({ billing: { products: { ...products, events: meter } } })
-  return subscribed(shop, 'solo', { more: [{ price: 'price_events' }] })
-}
-
-const link = (shop, { customer }) =>
-  shop.hookledger.linkCustomer(shop.world.pool, {
-    source: 'stripe',
-    customer,
-    subject: 'ada',
-    ...by,
-  })
 const report = (shop) =>
   shop.billing.report({ subject: 'ada', meter: 'events', amount: 30, key: 'job' })
 

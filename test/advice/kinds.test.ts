@@ -20,12 +20,9 @@ const causesWithoutSteps = words(`
 /** These need a row, and have none yet. Do not add a new kind here. */
 const unwritten = words(`
   underpaid currency_differs not_accepted fulfilled_twice contradicted operation_uncertain environment_differs
-  account_unreadable sale_unhandled paid_there paid_here refunded_there order_stuck entitlement_without_state
-  dispute_unseen malformed_record mirror_differs order_unreadable reversal_unreturned unknown_proration hook_withheld
-  late_cancellation action_differs money_forfeited top_up_failed usage_deducted subject_differs credit_debt
-  access_unpaid paid_time_cut
-  cannot_start dispatch_late no_gatherer no_worker pass_left reconcile_late repairs_unverified retention_fails
-  rolled_back`)
+  account_unreadable sale_unhandled paid_there paid_here refunded_there order_stuck
+  dispute_unseen malformed_record mirror_differs order_unreadable
+  cannot_start dispatch_late no_gatherer no_worker reconcile_late`)
 
 function textsIn(folder, name) {
   const path = join(import.meta.dirname, folder)

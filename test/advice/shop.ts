@@ -41,7 +41,8 @@ export class Shop {
   /** The buyers that the mail service has written to. */
   emails = []
   stripe = createStripeDouble({ signingSecret, clock: () => Date.now() })
-  #buyers = new Set<string>()
+  /** Whose access `money` reports. */
+  buyers = new Set<string>()
 
   constructor(world, app) {
     Object.assign(this, { world, app })
@@ -138,7 +139,7 @@ export class Shop {
   /** Returns the paid session. The buyer's name is also the subject, and the id of a row. */
   async buy(buyer, price = 'book', session = {}, completion = {}) {
     const { kind } = this.app
-    this.#buyers.add(buyer)
+    this.buyers.add(buyer)
     if (kind === 'rows')
       await this.rows('insert into shop.carts (id) values ($1) on conflict do nothing', [buyer])
     const { id } = this.stripe.createSession({
@@ -152,7 +153,7 @@ export class Shop {
   }
 
   subscribe(buyer, price = 'solo', input = {}) {
-    this.#buyers.add(buyer)
+    this.buyers.add(buyer)
     const customer = this.stripe.createCustomer({ email: `${buyer}@example.com` }).id
     const metadata = { hookledger: `app:${buyer}` }
     return this.stripe.createSubscription({ customer, price: `price_${price}`, metadata, ...input })
@@ -233,7 +234,7 @@ export class Shop {
     }
     for (const { buyer } of await this.rows('select * from shop.served')) add(buyer, 'served', 1)
     for (const buyer of this.emails) add(buyer, 'emails', 1)
-    for (const buyer of this.#buyers)
+    for (const buyer of this.buyers)
       for (const { entitlement, quantity } of await this.hookledger.entitlements(buyer))
         add(buyer, entitlement, quantity)
     for (const each of await this.rows('select * from hookledger.credit_balances'))

@@ -6,6 +6,7 @@ import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { serveStripeDouble } from '../../src/simulators/stripe/serve.ts'
 import { openWorld } from '../lives/world.ts'
 import { createTestDatabase } from '../support/test-database.ts'
+import { until } from '../support/until.ts'
 import { day, hour, minute, Shop, tables } from './shop.ts'
 
 interface Row {
@@ -18,6 +19,8 @@ interface Row {
   readonly money: object
   /** Set if the problem is gone only after the daily run. */
   readonly endsDaily?: true
+  /** Set if the problem is that nothing runs. The cron route is then not called before the advice is followed. */
+  readonly isIdle?: true
 }
 
 /** A problem as its owner sees it. Each step fails unless the printed advice names it. */
@@ -112,11 +115,12 @@ export function useTable() {
   }
 
   /** @param name - A kind of finding, or the code of a cause. */
-  function row(name: string, title: string, { app, cause, follow, money, endsDaily }: Row) {
+  function row(name: string, title: string, { app, cause, follow, money, endsDaily, isIdle }: Row) {
     it(`${name}: ${title}`, async () => {
       const shop = await open(app)
       const caused = await cause(shop)
-      await follow(await awaitProblem(shop, name), shop, caused)
+      const problem = isIdle ? until(() => findProblem(shop, name)) : awaitProblem(shop, name)
+      await follow(await problem, shop, caused)
       await shop.pass(endsDaily ? day + hour : 11 * minute)
       await expectRight(shop, 'at once', money)
 

@@ -6,7 +6,7 @@ import { createServer } from 'node:http'
 import { crc32 } from 'node:zlib'
 
 const request =
-  'req -x509 -days 365 -newkey rsa:2048 -nodes -keyout - -subj /CN=messageverificationcerts.sandbox.paypal.com'
+  'req -x509 -days 7300 -newkey rsa:2048 -nodes -keyout - -subj /CN=messageverificationcerts.sandbox.paypal.com'
 const pem = execFileSync('openssl', request.split(' '), { encoding: 'utf8', stdio: 'pipe' })
 export const certificate = pem.slice(pem.indexOf('-----BEGIN CERT'))
 
