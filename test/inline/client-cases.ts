@@ -305,9 +305,10 @@ function oneMode(scene, own) {
         call: async ({ body }) => void sent.push(body),
       }),
     }
-    const run = async ({ event, outbox }) => {
+    const run = async ({ event, outbox, db }) => {
       await own.credit(event.name)
       await outbox.add({ to: 'mail', key: crypto.randomUUID(), body: event.name })
+      await app.outbox.add(db, { to: 'mail', key: crypto.randomUUID(), body: event.name })
       if (event.name === 'fails') return fail()
       expect(await scene.column(endClaim)).toEqual([true])
     }
@@ -315,7 +316,7 @@ function oneMode(scene, own) {
     for (const name of ['fails', 'works']) await deliver(app, signed({ name }))
     const pending = `select 1 from hookledger.webhook_inbox where state = 'pending'`
     await expect.poll(() => deliver(app).then(() => scene.column(pending))).toEqual([])
-    expect([await scene.credits(), sent]).toEqual([['works'], ['works']])
+    expect([await scene.credits(), sent]).toEqual([['works'], ['works', 'works']])
     const unlinked = `select 1 from hookledger.outbox_operations where operation_id not in (
       select operation_id from hookledger.operation_events join hookledger.inbox_events using (event_key))`
     expect(await scene.column(unlinked)).toEqual([])

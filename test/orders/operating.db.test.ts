@@ -53,7 +53,7 @@ it('shows operators a held payment, a row that has none, and a missing index', a
     'your row is open, with a total of 59.00 EUR\n49.00 EUR is kept, and fulfill has not run\nThe payment is held: the payments do not cover the total of 59.00 EUR.',
   )
   expect(await text('2')).toContain('no payment is recorded')
-  expect(await text('user:1')).toMatch(/^Payment held: the payments do not cover/)
+  expect(await text('user:1')).toMatch(/^A buyer paid less .+ Payment held: the payments do not/)
   expect((await gauges(db)).find(({ name }) => name === 'orders_waiting')?.values).toEqual([
     { labels: ['held'], value: 1 },
   ])
