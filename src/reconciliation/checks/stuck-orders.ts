@@ -1,4 +1,7 @@
-/** Finds orders that have stayed in their initial state for long, without a payment or an effect. */
+/**
+ * Finds orders that have stayed in their initial state for long, without a payment or an effect. One whose event was
+ * rejected is not abandoned, and has a finding already.
+ */
 import type { Executor } from '../../postgres/executor.ts'
 import { entitles, type Workflow } from '../../workflow/workflow.ts'
 import { ofOrder, type Discrepancy } from '../findings/discrepancy.ts'
@@ -19,6 +22,7 @@ export async function stuckOrders(
       where o.updated_at < now() - $4::bigint * interval '1 millisecond'
         and not exists (select 1 from ${s}ledger_payments p where p.order_id = o.order_id offset 0)
         and not exists (select 1 from ${s}fulfillment_effects f where f.order_id = o.order_id offset 0)
+        and not exists (select 1 from ${s}ledger_decisions d where d.order_id = o.order_id and d.kind = 'contradicted' offset 0)
       order by o.order_id`,
     values: [
       ids,
