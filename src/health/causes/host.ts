@@ -90,6 +90,8 @@ export function startCause({ invocations, roles }: Facts): FoundCause | undefine
     : undefined
 }
 
+const workerRoles = ['work', 'gather', 'dispatch', 'reconcile']
+
 export function notRunning(facts: Facts, host: Host): FoundCause | undefined {
   if (host.kind === 'cron') return noCron(facts, host)
   const { now, waiting, batch, roles, decidedAt } = facts
@@ -99,7 +101,9 @@ export function notRunning(facts: Facts, host: Host): FoundCause | undefined {
   const isSilent = seenAt !== null && now - seenAt > patienceMs
   if (roles['work']?.aliveSince != null || !(isSilent || isWaiting)) return undefined
   const about = { code: 'no_worker', explains: ['reconciliation_stalled'] }
-  const start = 'hookledger start --roles work, or hookledger.start() in your app'
+  // With `work` alone, a sale would wait for its fetch and an email for its dispatcher.
+  const missing = workerRoles.filter((role) => roles[role]?.aliveSince == null)
+  const start = `hookledger start --roles ${missing.join()}, or hookledger.start() in your app`
   if (seenAt === null)
     return cause({
       ...about,
