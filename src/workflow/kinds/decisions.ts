@@ -107,7 +107,7 @@ export const decisionKinds: KindTable<DecisionKind> = {
     advice: (evidence) =>
       isOneSale(evidence)
         ? `Both orders are the same sale, so do not refund it. Check that the buyer was served once, and ${thenDismiss}`
-        : 'Find out which order the buyer meant.',
+        : `Find out which order the buyer meant. There is only one payment, so do not refund it as a duplicate. Correct by hand what the buyer has got, and ${thenDismiss}`,
     repairs: { plain: null, others: ['refund', 'compensate', 'target', 'keep'] },
   },
   amount_differs: {
@@ -155,7 +155,8 @@ export const decisionKinds: KindTable<DecisionKind> = {
     label: 'rejected',
     meaning: '`decide` returned `contradict`. Nothing was granted.',
     cause: 'The workflow rejected an event, so nothing was granted.',
-    advice: 'Read the reason in the event, and then repair or dismiss this.',
+    advice:
+      'Read the reason in the event. If the workflow is right, dismiss this. Otherwise have a developer correct it, and plan a repair to accept the event. Do not serve the buyer by hand, because reconciliation can also apply the corrected workflow.',
     repairs: { plain: null, others: ['accept', 'refund', 'target', 'keep'] },
     unserved: 'the event contradicts the order',
   },

@@ -107,9 +107,8 @@ export const operationKinds: KindTable<OperationKind> = {
   },
   environment_differs: {
     ...contradiction('high'),
-    isCondition: true,
     meaning:
-      'Live events reached a test schema and were ignored. See [going live](../operations/going-live.md).',
+      'Live events of one day reached a test schema and were ignored. See [going live](../operations/going-live.md).',
     cause:
       'Live events reached a test database and were ignored, so real buyers may not be served.',
     advice: `Have a developer set up a live schema and run hookledger reconcile --from DAY, and ${thenDismiss}`,
