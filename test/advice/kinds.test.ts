@@ -19,10 +19,7 @@ const causesWithoutSteps = words(`
 
 /** These need a row, and have none yet. Do not add a new kind here. */
 const unwritten = words(`
-  underpaid currency_differs not_accepted fulfilled_twice contradicted operation_uncertain environment_differs
-  account_unreadable sale_unhandled paid_there paid_here refunded_there order_stuck
-  dispute_unseen malformed_record mirror_differs order_unreadable
-  cannot_start dispatch_late no_gatherer no_worker reconcile_late`)
+  reconcile_late`)
 
 function textsIn(folder, name) {
   const path = join(import.meta.dirname, folder)

@@ -31,6 +31,7 @@ export const products = {
  * `app` describes a deploy:
  * - `kind` is `sales` (orders.creates), `rows` (orders.rows), `billing` or `handlers`.
  * - `orders`, `billing`, `source` and `options` replace parts of its configuration. `adapter` changes Stripe's billing adapter.
+ * - `stripe` has options of the simulated Stripe.
  * - `serve` runs before a buyer is served, and `mail` instead of the mail service.
  */
 export class Shop {
@@ -40,12 +41,12 @@ export class Shop {
   delivered = []
   /** The buyers that the mail service has written to. */
   emails = []
-  stripe = createStripeDouble({ signingSecret, clock: () => Date.now() })
   /** Whose access `money` reports. */
   buyers = new Set<string>()
 
   constructor(world, app) {
     Object.assign(this, { world, app })
+    this.stripe = createStripeDouble({ signingSecret, clock: () => Date.now(), ...app.stripe })
     const prices = [
       ['book', 4900],
       ['pack', 1000],
@@ -62,6 +63,10 @@ export class Shop {
 
   /** Writes as a person with a SQL client can. */
   edit = (sql) => this.rows(`begin; set local session_replication_role = replica; ${sql}; commit`)
+
+  get schema() {
+    return partsOf(this.hookledger).config.schemaName
+  }
 
   get billing() {
     return this.hookledger.billing
@@ -170,13 +175,18 @@ export class Shop {
 
   work = () => this.hookledger.runOnce({ budgetMs: 120_000, checks: false })
 
-  async deliver(events = this.queued.splice(0), source = 'stripe') {
+  /** Stores webhooks, and processes nothing. */
+  async receive(events = this.queued.splice(0), source = 'stripe') {
     for (const event of events) {
       const rawBody = Buffer.from(JSON.stringify(event))
       const headers = signStripe(rawBody, signingSecret)
       expect((await this.hookledger.ingest({ source, headers, rawBody })).status).toBe(200)
       this.delivered.push([event, source])
     }
+  }
+
+  async deliver(events?, source?) {
+    await this.receive(events, source)
     await this.work()
   }
 
@@ -195,6 +205,8 @@ export class Shop {
     // A healthy account is never silent for long.
     if (ms > 5 * hour) this.stripe.createCustomer({})
     if (this.queued.length > 0) await this.deliver()
+    // The receiver's check would otherwise fall into the run by chance, and see a finding that the run itself closes.
+    await partsOf(this.hookledger).watch.close()
     await this.cron()
   }
 
@@ -220,7 +232,7 @@ export class Shop {
 
   findings(kind = null) {
     return this.rows(
-      `select finding_id as id, kind, order_id, evidence from hookledger.findings
+      `select finding_id as id, kind, order_id, evidence from ${this.schema}.findings
         where state in ('open', 'repairing') and kind = coalesce($1, kind) order by first_seen_at, event_key`,
       [kind],
     )
@@ -237,7 +249,7 @@ export class Shop {
     for (const buyer of this.buyers)
       for (const { entitlement, quantity } of await this.hookledger.entitlements(buyer))
         add(buyer, entitlement, quantity)
-    for (const each of await this.rows('select * from hookledger.credit_balances'))
+    for (const each of await this.rows(`select * from ${this.schema}.credit_balances`))
       add(each.subject, each.credit, Number(each.balance))
     for (const { status, amount } of this.stripe.all('refund'))
       if (status === 'succeeded') add('stripe', 'refunded', amount)

@@ -3,6 +3,7 @@
  * right after the next reconciliation, and eight days later. Each area has a test file, which `kinds.test.ts` reads.
  */
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
+import { findingKinds } from '../../src/feature-registry/finding-kinds.ts'
 import { serveStripeDouble } from '../../src/simulators/stripe/serve.ts'
 import { openWorld } from '../lives/world.ts'
 import { createTestDatabase } from '../support/test-database.ts'
@@ -63,7 +64,7 @@ class Problem {
 
 /** A finding's advice is read from its page, and that of any other cause from the overview. */
 export async function findProblem(shop, name) {
-  const [finding] = await shop.findings(name)
+  const [finding] = findingKinds.includes(name) ? await shop.findings(name) : []
   if (finding !== undefined) {
     const { summary } = await (await shop.api()).get(`/findings/${finding.id}`)
     return new Problem(shop, { ...finding, advice: summary.action })

@@ -1,0 +1,68 @@
+// @module-tag long
+// @module-tag isolated
+/** The advice about a schema that is missing, damaged or of the wrong environment. */
+import { expect } from 'vitest'
+import { hour, Shop } from './shop.ts'
+import { useTable } from './table.ts'
+
+const { row } = useTable()
+const served = { ada: { served: 1 } }
+const live = { apiKey: 'sk_live_advice' }
+
+row('environment_differs', 'go live in a new schema, and reconcile', {
+  app: { kind: 'handlers', source: live, stripe: { livemode: true, ...live } },
+  cause: (shop) => shop.buy('ada'),
+  async follow(problem, shop) {
+    problem.says(/environment: 'live', a live API key and a new HOOKLEDGER_SCHEMA/)
+    await shop.skip(hour)
+    shop.app = { ...shop.app, options: { environment: 'live', schema: 'live' } }
+    await problem.run(/^migrate/)
+    await shop.deploy()
+    await problem.run(/^reconcile --from/)
+  },
+  money: served,
+})
+
+row('environment_differs', 'dismiss it where the test schema stays in use', {
+  app: { kind: 'handlers' },
+  async cause(shop) {
+    const production = new Shop(shop.world, { stripe: { livemode: true } })
+    await production.buy('ada')
+    await shop.deliver(production.queued)
+  },
+  follow: (problem) => problem.dismiss(),
+  money: {},
+})
+
+row('cannot_start', 'migrate', {
+  app: { kind: 'sales' },
+  isIdle: true,
+  async cause(shop) {
+    await expect(shop.deploy({ options: { schema: 'unmigrated' } })).rejects.toThrow('migrate')
+    await shop.buy('ada')
+  },
+  follow: (problem) => problem.run(/^migrate/),
+  money: served,
+})
+
+row('cannot_start', 'restore what doctor names', {
+  app: { kind: 'sales' },
+  isIdle: true,
+  async cause(shop) {
+    await shop.rows(
+      'alter table hookledger.fulfillment_effects disable trigger fulfillment_effects_append_only',
+    )
+    await shop.deploy()
+    await expect(shop.hookledger.start()).rejects.toThrow('trigger')
+    await shop.buy('ada')
+  },
+  async follow(problem, shop) {
+    problem.says(/Restore what hookledger doctor names/)
+    const { stdout } = await shop.cli('doctor', { mayFail: true })
+    expect(stdout).toMatch(/trigger.+fulfillment_effects/)
+    await shop.rows(
+      'alter table hookledger.fulfillment_effects enable trigger fulfillment_effects_append_only',
+    )
+  },
+  money: served,
+})
