@@ -17,10 +17,6 @@ const causesWithoutSteps = words(`
   connect_endpoint_unfit database_blocked database_read_only database_unreachable dispute_open job_fails never_checked
   never_reconciled no_cron not_recovered pass_failed webhooks_missing webhooks_refused worker_stuck`)
 
-/** These need a row, and have none yet. Do not add a new kind here. */
-const unwritten = words(`
-  reconcile_late`)
-
 function textsIn(folder, name) {
   const path = join(import.meta.dirname, folder)
   const files = readdirSync(path).filter((file) => name.test(file))
@@ -33,7 +29,7 @@ const rows = namesIn(textsIn('.', /\.(db|system)\.test\.ts$/), /^row\(\s*'(\w+)'
 
 it('has a row for each kind and cause that is not listed, and lists none that has one', () => {
   const known = new Set([...findingKinds, ...causes])
-  const listed = [...kindsWithoutSteps, ...causesWithoutSteps, ...unwritten]
+  const listed = [...kindsWithoutSteps, ...causesWithoutSteps]
   expect([...known].filter((name) => !rows.includes(name)).sort()).toEqual(listed.sort())
   expect(rows.filter((name) => !known.has(name))).toEqual([])
 })

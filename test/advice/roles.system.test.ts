@@ -66,3 +66,15 @@ row(
   'start a dispatcher',
   starting(waitingIn(`outbox_operations where destination = 'email'`, 'work,gather')),
 )
+
+row(
+  'reconcile_late',
+  'start a reconciler',
+  starting(async (shop) => {
+    await shop.pass(11 * minute)
+    await shop.buy('ada')
+    shop.queued.length = 0
+    await shop.skip(120 * minute)
+    return start(shop, 'start --roles work,gather,dispatch')
+  }),
+)
