@@ -105,6 +105,25 @@ describe.each(['5.22.0', '6.19.0'])('Prisma %s', (version) => {
     expect([await scene.credits(), await scene.ids()]).toEqual([[], []])
   })
 
+  // Prisma 6.14 removed `$use`.
+  it.runIf(version < '6').each([
+    ['a statement', (client) => client.$queryRawUnsafe('select 1 / 0')],
+    ['the commit', (client) => client.$executeRawUnsafe(`insert into late values (1), (1)`)],
+    ['the claim', () => {}, { table: 'absent' }],
+  ])('answers 503 if a middleware swallows the error of %s', async (_, step, options = {}) => {
+    await scene.column('create table if not exists public.late (n int unique initially deferred)')
+    const { prisma, end } = installed.load('./open.cjs')(scene.database.url, 3)
+    onTestFinished(end)
+    prisma.$use((params, next) => next(params).catch(() => []))
+    const client = joinable(prisma)
+    const run = async () => {
+      await own.credit('a', client)
+      await step(client)
+    }
+    const { status } = await scene.inline(run, { client, ...options }).ingest(signed())
+    expect([status, await scene.credits(), await scene.ids()]).toEqual([503, [], []])
+  })
+
   it('stays connected if a handler disconnects', async () => {
     const client = own.client.$extends({})
     const run = () => own.credit('a', client).finally(() => client.$disconnect())

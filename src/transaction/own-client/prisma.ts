@@ -68,7 +68,7 @@ export function wrapPrisma(client: Prisma): Prisma {
 /**
  * Prisma resolves when PostgreSQL answers COMMIT with a rollback, as it does after an extension has swallowed an
  * error. So this commits first, and leaves Prisma an empty transaction. A raw statement does not return the answer's
- * tag, but after a statement that has succeeded, a COMMIT either commits or fails.
+ * tag, and a middleware of `$use` can swallow its error too, so only the transaction's status proves the commit.
  */
 async function commitChecked<T>(
   client: Prisma,
@@ -78,14 +78,18 @@ async function commitChecked<T>(
   let committed: { result: T } | undefined
   const run = async (tx: Prisma): Promise<T> => {
     const [result, plain] = [await work(tx), withoutExtensions(client, tx)]
-    await plain.$executeRawUnsafe('select').catch((cause: unknown) => {
-      if (sqlstateOf(cause) !== '25P02') throw cause
-      throw new Error(
-        "an extension or middleware of Prisma caught an SQL error that has aborted the event's transaction: rethrow it there, and catch it in your service",
-        { cause },
-      )
-    })
+    const read = async (expression: string, ...values: unknown[]): Promise<unknown> => {
+      const rows = await plain
+        .$queryRawUnsafe(`select ${expression}::text as value`, ...values)
+        .catch((cause: unknown) => {
+          throw sqlstateOf(cause) === '25P02' ? swallowed({ cause }) : cause
+        })
+      return (rows as Row[] | undefined)?.[0]?.['value']
+    }
+    const id = await read('pg_current_xact_id()')
+    if (id === undefined) throw swallowed()
     await plain.$executeRawUnsafe('commit and chain')
+    if ((await read('pg_xact_status($1::text::xid8)', id)) !== 'committed') throw swallowed()
     committed = { result }
     return result
   }
@@ -94,6 +98,12 @@ async function commitChecked<T>(
     return committed.result
   })
 }
+
+const swallowed = (options?: ErrorOptions): Error =>
+  new Error(
+    "an extension or middleware of Prisma caught an SQL error that has aborted the event's transaction: rethrow it there, and catch it in your service",
+    options,
+  )
 
 /** For these errors of a model's operation, Prisma gives only a code of its own. */
 const sqlstates: Record<string, string> = { P2002: '23505', P2003: '23503', P2034: '40P01' }
