@@ -133,6 +133,11 @@ function failures(scene, own, play) {
       caught('select pg_terminate_backend(pg_backend_pid())'),
       /./,
     ],
+    [
+      'continues after losing its connection',
+      () => caught('select pg_terminate_backend(pg_backend_pid())')().then(() => own.credit('b')),
+      /./,
+    ],
     ['commits on the client', caught('commit'), 'transaction control'],
     ['rolls back after another statement', caught('select 1; rollback'), 'transaction control'],
     [

@@ -41,6 +41,19 @@ describe('the oldest', () => {
     ['postgres', 'drizzle-orm'].map((name) => `${name}@${versionOf(name, 'oldest')}`),
   )
   describe.each(localClients)('%s', (name) => void describeAll(name, installed))
+
+  it('rejects a query with an undefined value, and continues', async () => {
+    const sql = joinable(installed.load('postgres')(scene.database.url))
+    onTestFinished(() => sql.end({ timeout: 0 }))
+    const codes = []
+    const run = async () => {
+      for (const id of [undefined, 'a'])
+        await sql`insert into credits values (${id})`.catch(({ code }) => codes.push(code))
+      await sql`select ${undefined}`.catch(({ code }) => codes.push(code))
+    }
+    await scene.inline(run, { client: sql }).apply(signed())
+    expect([codes, await scene.credits()]).toEqual([Array(2).fill('UNDEFINED_VALUE'), ['a']])
+  })
 })
 
 describe.each(['5.22.0', '6.19.0'])('Prisma %s', (version) => {

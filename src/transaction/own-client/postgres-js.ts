@@ -160,7 +160,10 @@ function route(sql: Sql, built: unknown, scopeOf: () => OwnScope<Sql> | undefine
       return query.reject(scope.fail(refusal('a cursor or stream')))
     const values: unknown[] = []
     const rawSql = rawSqlOf(sqlOf(query, values), values)
-    const sending = scope.send((tx) => sendOn(sql, tx, query), rawSql)
+    const sending = scope.send(async (tx) => {
+      await unanswered.get(tx)
+      return sendOn(sql, tx, query)
+    }, rawSql)
     // The scope knows of a failure, so a query that nobody awaits fails its event, and not the process.
     resultOf(query).catch(() => {})
     sending.catch((error: unknown) => query.reject(error))
@@ -207,6 +210,12 @@ function recognizePooler(sql: Sql, tx: Sql): void {
   )
 }
 
+/**
+ * By transaction of version 3, the statement that the app's next one waits for. If a query cannot be built, as with an
+ * undefined value, older releases reject the one ahead of it instead, and then give each answer to the wrong query.
+ */
+const unanswered = new WeakMap<Sql, Promise<unknown>>()
+
 /** Through `catch` or `watch`, `begin` would remember even an error that a savepoint has undone. */
 function sendOn(sql: Sql, tx: Sql, query: Query): Promise<RawRows> {
   // The driver repeats a prepared statement that a pooler's connection lacks, but a transaction is aborted by then.
@@ -218,7 +227,12 @@ function sendOn(sql: Sql, tx: Sql, query: Query): Promise<RawRows> {
   tx.unsafe('').handler(query)
   query.catch = usualCatch
   query.watch = watch
-  return resultOf(query)
+  const result = resultOf(query)
+  if (watch !== undefined || tx === sql) return result
+  const forget = (): unknown => unanswered.get(tx) === result && unanswered.delete(tx)
+  unanswered.set(tx, result)
+  result.then(forget, forget)
+  return result
 }
 
 /**
