@@ -2,6 +2,7 @@
 /** The option `client` on Prisma 5 and 6, and on the oldest postgres.js and Drizzle. */
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
+import { setImmediate } from 'node:timers/promises'
 import { joinable, outsideTransaction } from 'hookledger/inline'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { describeClient } from '../inline/client-cases.ts'
@@ -104,6 +105,21 @@ describe.each(['5.22.0', '6.19.0'])('Prisma %s', (version) => {
     await scene.inline(service, { client: own.client }).apply(signed())
     expect([codes, await scene.credits()]).toEqual(ordinary)
     expect([codes.length, ordinary[1]]).toEqual([3, ['a', 'c']])
+  })
+
+  it('loses no write when an extension catches a duplicate beside it', async () => {
+    await scene.column('create table public.seen as select 1 as n')
+    await scene.column('alter table seen add unique (n)')
+    onTestFinished(() => scene.column('drop table seen'))
+    const create = async ({ args, query }) => {
+      const noting = client.$executeRaw`insert into seen values (1)`.catch(() => {})
+      const [row] = await Promise.all([setImmediate().then(() => query(args)), noting])
+      return row
+    }
+    const client = own.client.$extends({ query: { credits: { create } } })
+    const { status } = await scene.inline(() => own.credit('a', client), { client }).ingest(signed())
+    expect([status, await scene.credits()]).toEqual([503, []])
+    expect(scene.errors).toEqual([expect.stringContaining('skipDuplicates')])
   })
 
   it('acknowledges nothing if an extension swallows an SQL error', async () => {

@@ -55,7 +55,8 @@ export class ClientCall {
   #failure: { readonly error: unknown } | undefined
   /** An error that may have aborted the transaction. */
   #suspect: { readonly error: unknown } | undefined
-  #lostStatement = false
+  /** The advice, if a rollback may have undone a statement that should have stayed. */
+  #loss: string | undefined
   #writes = 0
   /** The savepoint that stands for a BEGIN on `db`. */
   #ofDb: ClientSavepoint | undefined
@@ -78,10 +79,7 @@ export class ClientCall {
     this.close()
     if (this.#failure) throw this.#failure.error
     if (this.#ofDb) throw refused('finish the nested transaction before returning')
-    if (this.#lostStatement)
-      throw refused(
-        'a nested transaction rolled back a statement that ran beside it, so use its tx for that statement',
-      )
+    if (this.#loss) throw refused(this.#loss)
     // The commit would only report a rollback, without its cause.
     if (this.#suspect)
       await this.own.execute(this.#tx, { text: 'select 1' }).catch((error: unknown) => {
@@ -194,13 +192,16 @@ export class ClientCall {
     work: (tx: unknown) => PromiseLike<T>,
     what: RawSql | Write | undefined,
   ): Promise<T> {
-    // An extension of Prisma can start another write inside this one.
+    // An extension of Prisma can start one write inside another, whose statements may then run under its savepoint.
     const [name, writes] = [`hookledger_${turn.depth}`, this.#writes]
+    const isInside = this.#inFlight.size > 0
     await this.#controlAhead(turn, `savepoint ${name}`)
     const result = await this.#onConnection(turn, work).catch(async (error: unknown) => {
       if (what !== 'nested' && this.own.sqlstateOf(error) !== duplicate) throw error
       await turn.end()
-      this.#lostStatement ||= this.#writes !== writes
+      if (isInside || this.#writes !== writes)
+        this.#loss ??=
+          'an extension of Prisma ran two operations together, and undoing the one that failed could undo the other, so rethrow that error, or avoid it with upsert or skipDuplicates'
       await this.#control(turn, `rollback to ${name}`)
       this.#suspect = undefined
       await this.#controlAhead(turn, `release ${name}`)
@@ -294,7 +295,9 @@ export class ClientCall {
 
   async #rollBack(turn: ClientTurn, savepoint: ClientSavepoint): Promise<Result<object>> {
     savepoint.isUndone = true
-    this.#lostStatement ||= savepoint.hasOthers === true
+    if (savepoint.hasOthers)
+      this.#loss ??=
+        'a nested transaction rolled back a statement that ran beside it, so use its tx for that statement'
     await this.#control(turn, 'rollback to hookledger')
     return this.#control(turn, 'release hookledger')
   }
