@@ -5,6 +5,7 @@ import { HookledgerError, isPermanent, RetryAfter } from '../core/errors.ts'
 import { backoffMs } from '../core/backoff.ts'
 import type { Limits } from '../core/limits.ts'
 import { classify, describeDatabaseError, sqlstateOf } from '../postgres/sqlstate.ts'
+import { CaughtSqlError } from '../transaction/db/caught-sql-error.ts'
 import { NotYet } from '../workflow/built-in.ts'
 
 /** The SQL or function of one known event failed, so the others can continue without it. */
@@ -141,7 +142,8 @@ function isHopeless(error: unknown): boolean {
 
 /** The text to store. It omits a database error's details, which may quote values. */
 function describe(error: unknown): string {
-  if (sqlstateOf(error) !== undefined) return describeDatabaseError(error)
+  if (sqlstateOf(error) !== undefined && !(error instanceof CaughtSqlError))
+    return describeDatabaseError(error)
   if (error instanceof Error)
     return clean(`${error.name === 'Error' ? '' : `${error.name}: `}${error.message}`)
   return 'a value that is not an error was thrown'

@@ -100,6 +100,13 @@ export function describeInHandler(name: string, scene: Scene, library) {
       expect(await teams()).toEqual([1, 3])
     })
 
+    // Each query of Knex has a transaction of its own, which is that remedy.
+    it.skipIf(name === 'Knex')('names the remedy if it continues after an SQL error', async () => {
+      const state = await run((orm) => addTeam(orm, -4711).then(null, () => addTeam(orm, 1)))
+      expect(state.last_error).toMatch(/transaction of its own \(SQLSTATE 23514/)
+      expect(state.last_error).not.toContain('4711')
+    })
+
     it.each(['directly', 'nested'])('records the SQLSTATE and no values: %s', async (how) => {
       const add = (orm) => addTeam(orm, -4711)
       const state = await run(how === 'nested' ? (orm) => nested(orm, add) : add)

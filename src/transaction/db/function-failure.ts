@@ -1,6 +1,7 @@
 /** Decides whether a user function has failed, whatever it caught, and which error its event records. */
 import { HookledgerError } from '../../core/errors.ts'
-import { sqlstateOf } from '../../postgres/sqlstate.ts'
+import { classify, sqlstateOf } from '../../postgres/sqlstate.ts'
+import { CaughtSqlError } from './caught-sql-error.ts'
 import { refused, type Owner } from './nested-transactions.ts'
 
 /** The errors of one function's statements. */
@@ -10,6 +11,8 @@ export class FunctionFailure {
   /** An error that Hookledger has caused. It is recorded in place of whatever the function makes of it. */
   #engineError: unknown
   #lastError: unknown
+  /** The last error that only said that the transaction is aborted. */
+  #aborted: unknown
 
   /** No rollback clears this error, which it returns. */
   fail(error: unknown): unknown {
@@ -44,7 +47,14 @@ export class FunctionFailure {
     }
     if (error === this.#engineError || error instanceof HookledgerError) this.fail(error)
     this.first ??= { error, isRecoverable, by }
-    if (sqlstateOf(error) !== '25P02') this.#lastError = this.first.error
+    if (sqlstateOf(error) === '25P02') this.#aborted = error
+    else this.#lastError = this.first.error
+  }
+
+  /** For a function that has returned, throws the first error that no rollback has cleared. */
+  requireNone(): void {
+    if (this.first === null) return
+    throw this.first.by === undefined ? this.first.error : withRemedy(this.first.error)
   }
 
   /** The error to record. If PostgreSQL only says that the transaction is aborted, it is the one that aborted it. */
@@ -55,7 +65,7 @@ export class FunctionFailure {
     // Prisma copies the code of our own errors into one of its classes.
     if (first instanceof Error && 'retryable' in first && Reflect.get(first, 'code') === error.code)
       return first
-    return error.code === '25P02' ? (this.#lastError ?? error) : error
+    return error.code === '25P02' && this.#lastError ? withRemedy(this.#lastError) : error
   }
 
   /** The database error behind an ORM's wrapper, which hides the SQLSTATE and quotes values. */
@@ -67,10 +77,17 @@ export class FunctionFailure {
       (name) => Reflect.get(error, name) as unknown,
     )
     const isWrapper = 'sqlState' in error || 'driverError' in error || 'sql' in error
-    if (isWrapper && this.#lastError && originals.includes(this.#lastError)) return this.#lastError
+    const known = [this.#lastError, this.#aborted].find((each) => each && originals.includes(each))
+    if (isWrapper && known) return known
     // Prisma 7 keeps no reference to the original, which is the last one that was thrown here.
     const { meta } = error as { meta?: { driverAdapterError?: Error } }
-    const isFromPrisma = (meta?.driverAdapterError ?? error).name === 'DriverAdapterError'
-    return isFromPrisma ? (this.#lastError ?? error) : error
+    const { name, cause } = meta?.driverAdapterError ?? error
+    if (name !== 'DriverAdapterError') return error
+    return (sqlstateOf(cause) === '25P02' ? this.#aborted : this.#lastError) ?? error
   }
+}
+
+/** No savepoint would have helped against a lost connection or a failing server. */
+function withRemedy(error: unknown): unknown {
+  return ['unknown', 'unavailable'].includes(classify(error)) ? error : new CaughtSqlError(error)
 }

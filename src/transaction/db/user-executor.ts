@@ -120,7 +120,7 @@ export class UserSession {
     for (let last; last !== this.#queue || this.#pending.length > 0;)
       await (this.#pending.pop() ?? (last = this.#queue))
     this.close()
-    if (this.failure.first !== null) throw this.failure.first.error
+    this.failure.requireNone()
     if (this.hasTransaction('db')) throw refused('finish the nested transaction before returning')
     if (!this.sessions.isUsed) return
     await this.#triggers.finish()

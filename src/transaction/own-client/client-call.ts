@@ -14,7 +14,6 @@ import { invalid } from '../../core/config-problem.ts'
 import { HookledgerError } from '../../core/errors.ts'
 import { guardedClient } from '../../postgres/connection/guarded-client.ts'
 import type { Result, Statement } from '../../postgres/executor.ts'
-import { describeDatabaseError } from '../../postgres/sqlstate.ts'
 import { currentScope, inScope } from '../../runtime/call-scope.ts'
 import type {
   EndListener,
@@ -25,6 +24,7 @@ import type {
 import { LocalSettings } from './client-settings.ts'
 import { endsTransaction, isWrite, isWriteWithoutRows } from './client-sql.ts'
 import { isUndone, ClientTurn, type ClientSavepoint } from './client-turn.ts'
+import { CaughtSqlError } from '../db/caught-sql-error.ts'
 import { boundaryOf, refused } from '../db/nested-transactions.ts'
 import { withoutLeadingComments } from '../db/user-sql.ts'
 
@@ -252,10 +252,7 @@ export class ClientCall {
       .split('\n')
       .at(-1)
     const described = Object.assign(new Error(reason), { code: this.own.sqlstateOf(cause) })
-    return new Error(
-      `${this.name} caught an SQL error that has aborted the event's transaction: rethrow it, or run that statement in a transaction of its own (${describeDatabaseError(described)})`,
-      { cause },
-    )
+    return new CaughtSqlError(cause, described)
   }
 
   #control(turn: ClientTurn, text: string): Promise<Result<object>> {

@@ -362,6 +362,8 @@ describe('a plain handler', () => {
     await bench.work()
     expect(await credits('plain')).toBe(10)
     expect(await bench.rows(`select 1 from ledger_decisions where final`)).toHaveLength(11)
-    expect(await stateOf('evt_worse')).toMatchObject({ last_error: 'SQLSTATE 22012' })
+    expect(await stateOf('evt_worse')).toMatchObject({
+      last_error: expect.stringMatching(/transaction of its own \(SQLSTATE 22012\)$/),
+    })
   })
 })

@@ -174,7 +174,7 @@ const parts = [
 const refused = [
   {
     name: 'catches another SQL error',
-    refusal: /null value|23502/,
+    refusal: /transaction of its own.*23502/,
     run: ({ app }) =>
       app.query('insert into once values (null)').catch(() => app.query(note, ['invalid'])),
   },
