@@ -96,6 +96,16 @@ export function judgeEventFailure(
   }
 }
 
+/** A handler on the option `client` has reached a time limit after waiting for a lock. */
+export class LockWait extends Error {
+  /** PostgreSQL's code for a lock that is not available, by which `status` names the cause. */
+  readonly code = '55P03'
+
+  constructor(cause: unknown) {
+    super("the handler ran out of time after waiting for another transaction's lock", { cause })
+  }
+}
+
 /** The longest pause after a lock timeout. An event that is old when it first meets a lock waits no longer either. */
 const maxLockPauseMs = 30_000
 
@@ -112,7 +122,7 @@ export function judgeLockWait(
   // NOWAIT and RAISE use the same code.
   const hasWaited =
     sqlstateOf(error) === '55P03' && Reflect.get(error as object, 'routine') === 'ProcessInterrupts'
-  if (!hasWaited) return undefined
+  if (!hasWaited && !(error instanceof LockWait)) return undefined
   const firstMs = Math.max(firstRetryMs, Math.min(ageMs / 4, maxLockPauseMs))
   return { delayMs: backoffMs(1, Math.random(), { firstMs, maxMs: maxRetryMs }), error: message }
 }

@@ -73,7 +73,8 @@ export function claimIdWithLimits(
         set_config('idle_in_transaction_session_timeout', '${watchdogMs + deadlines.idleAfterFunction}', true),
         ${lockId === undefined ? '' : 'pg_advisory_xact_lock($6::text::bigint)::text,'} ${flushedCommit}] <> '{}'
       on conflict (${key}) do nothing
-      returning set_config('lock_timeout', current_setting('hookledger.lock_timeout'), true) as usual`,
+      returning set_config('lock_timeout', current_setting('hookledger.lock_timeout'), true) as usual,
+        pg_backend_pid()::text as pid`,
     values: [...keyOf(event), event.eventType, ...(lockId === undefined ? [] : [lockId])],
     repeated: true,
   }

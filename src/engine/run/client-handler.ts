@@ -16,9 +16,11 @@ import { handlerEvent } from '../../workflow/handler-event.ts'
 import type { HandlerOutbox } from '../../workflow/outbox-port.ts'
 import type { Resolution } from '../../workflow/resolution.ts'
 import type { TransactionOutcome } from '../../workflow/transaction-client.ts'
+import { LockWait } from '../batch-failure.ts'
 import type { Plain } from '../shared/batch-data.ts'
 import { ClientCall } from '../../transaction/own-client/client-call.ts'
 import { keyTurn, type KeyTurn } from './key-turn.ts'
+import { watchLocks } from './lock-watch.ts'
 
 export interface ClientContext {
   readonly client: OwnClient
@@ -32,8 +34,8 @@ export interface ClientContext {
   readonly addOperation: AddOperation
   /** The lock of its `oneAtATime` key. */
   readonly lockId: string | undefined
-  /** A worker also runs an event whose id is reserved. It has claimed the event on a connection of its own. */
-  readonly isWorker?: true
+  /** The transaction in which a worker has claimed the event. A worker also runs an event whose id is reserved. */
+  readonly worker?: Executor
   /** Called once the id is inserted. If it throws, the handler does not run. */
   readonly onClaimed?: () => void
   /** Runs in the transaction if the handler returns `notOurs`. */
@@ -53,21 +55,21 @@ export async function runOnClient(ctx: ClientContext, plain: Plain): Promise<Han
   let hasEnded = false
   let settle: (outcome: TransactionOutcome) => void = () => {}
   const outcome = new Promise<TransactionOutcome>((resolve) => (settle = resolve))
-  const connection = ctx.isWorker && secondConnection(limits.lockTimeoutMs)
+  const connection = ctx.worker && secondConnection(limits.lockTimeoutMs)
   const work = async (tx: unknown): Promise<Handled> => {
     connection?.stopWaiting()
     if (hasEnded) throw new Error('the transaction began too late')
-    const finds = async (statement: Statement): Promise<boolean> =>
-      (await client.execute(tx, statement)).rows.length > 0
+    const find = async (statement: Statement): Promise<{ pid: string } | undefined> =>
+      (await client.execute(tx, statement)).rows[0] as { pid: string } | undefined
     // A worker had the key before it began this transaction.
-    if (lockId !== undefined && !ctx.isWorker)
+    if (lockId !== undefined && !ctx.worker)
       await takeTurn(client, tx, keyTurn(table, lockId, limits))
     const claim = claimIdWithLimits(table, event, lockId, limits)
-    const isClaimed =
-      (await finds(claim)) ||
-      (ctx.isWorker && (await finds(endReservation(table, event))) && (await finds(claim)))
+    const claimed =
+      (await find(claim)) ??
+      (ctx.worker && (await find(endReservation(table, event))) && (await find(claim)))
     if (hasEnded) throw new Error('the transaction began too late')
-    if (!isClaimed) {
+    if (!claimed) {
       const { before = [], text: last } = flushEarlier(table)
       for (const text of [...(before as string[]), last]) await client.execute(tx, { text })
       return alreadyHandled
@@ -75,7 +77,7 @@ export async function runOnClient(ctx: ClientContext, plain: Plain): Promise<Han
     ctx.onClaimed?.()
     call = new ClientCall(`the handler of ${event.eventType}`, client, tx, outcome)
     functions.eventKeys.set(call, event.key)
-    const result = await callHandler(ctx, call, plain)
+    const result = await callHandler(ctx, call, plain, claimed.pid)
     if (result?.kind === 'not_ours' && ctx.ifDeclined) await client.execute(tx, ctx.ifDeclined)
     state = 'unknown'
     return result
@@ -144,9 +146,10 @@ async function takeTurn(client: OwnClient, tx: unknown, turn: KeyTurn): Promise<
 }
 
 async function callHandler(
-  { limits: { watchdogMs }, addOperation }: ClientContext,
+  { limits, addOperation, client, worker }: ClientContext,
   call: ClientCall,
   plain: Plain,
+  pid: string,
 ): Promise<Resolution | void> {
   const { event, handler } = plain
   const outbox = Object.freeze<HandlerOutbox>({
@@ -161,14 +164,20 @@ async function callHandler(
     },
   })
   const input = { db: call.client, outbox, onCommit: call.onCommit, ...handlerEvent(plain) }
+  const hasWaited = worker && watchLocks(worker, pid, limits)
+  let isOverdue = false
   try {
     const running = inOwnContext(() => call.run(() => handler.run(input)), event.key)
-    return await withTimeout(watchdogMs, running, () => {
-      throw new Error(`its function did not return within ${watchdogMs} ms`)
+    return await withTimeout(limits.watchdogMs, running, () => {
+      isOverdue = true
+      throw new Error(`its function did not return within ${limits.watchdogMs} ms`)
     })
   } catch (error) {
     call.close()
     await call.drained()
-    throw error
+    const isTimeout = isOverdue || client.sqlstateOf(error) === '57014'
+    throw isTimeout && (await hasWaited?.()) ? new LockWait(error) : error
+  } finally {
+    await hasWaited?.()
   }
 }

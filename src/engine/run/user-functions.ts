@@ -125,7 +125,7 @@ export async function runPlainHandler(
             functions,
             addOperation,
             lockId: inlineLockId(plain),
-            isWorker: true,
+            worker: scope.tx,
             ifDeclined: backdateId(table, plain.event),
           },
           plain,
