@@ -5,7 +5,8 @@ import type { InlineParts } from './options.ts'
 
 /**
  * Rejects a thin event whose snapshot has a handler, unless a snapshot of that type has been handled since the event
- * happened. Its body does not name its snapshot, and an older one could be from before the destination changed.
+ * happened. An older one could be from before the destination changed. One that has not arrived yet may never come,
+ * so only a retry is safe.
  */
 export async function requireSnapshots(
   { lookup, registry, connected, table, inTurn, environment }: InlineParts,
@@ -24,6 +25,6 @@ export async function requireSnapshots(
   const values = [source.account, source.environment, snapshot, occurredAt]
   if ((await inTurn(() => connected.database.query({ text, values }))).length > 0) return
   throw invalid(
-    `${eventType} is a thin event, which lacks the object that the handler of ${snapshot} needs: create an event destination with the snapshot payload style. If you have one, the retry of this event succeeds once its snapshot has arrived`,
+    `${eventType} is a thin event, which lacks the object that the handler of ${snapshot} needs: create an event destination with the snapshot payload style. If you have one, the retry of this event succeeds once its snapshot has been handled, and an empty handler for ${eventType} accepts it at once`,
   )
 }

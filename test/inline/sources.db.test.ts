@@ -119,6 +119,16 @@ it('accepts a thin event only while snapshots of its type arrive too', async () 
   expect(scene.errors).toEqual(Array(2).fill(expect.stringContaining('snapshot payload style')))
 })
 
+it('accepts a thin event before its snapshot if it has the empty handler that the error names', async () => {
+  const thin = fromStripe({ type: 'v1.invoice.paid', object: 'v2.core.event' })
+  const options = ofStripeAlone(handle('pay', 'invoice.paid', ({ db }) => add(db, 'paid')))
+  await expect(scene.inline(undefined, options).apply(thin)).rejects.toThrow(
+    'empty handler for v1.invoice.paid',
+  )
+  options.handlers.push(handle('pay', 'v1.invoice.paid', async () => {}))
+  expect((await scene.inline(undefined, options).ingest(thin)).status).toBe(200)
+})
+
 it('moves a Stripe gather up without an API key, unless it takes api', async () => {
   const run = ({ db, evidence }) => add(db, evidence)
   const open = (gather) =>
