@@ -5,6 +5,7 @@
 import { deadlines } from '../../core/deadlines.ts'
 import { version } from '../../core/version.ts'
 import { processWide } from '../../runtime/process-wide.ts'
+import { inSlot } from '../../runtime/slots.ts'
 import { within } from '../../runtime/timeout.ts'
 import { beforeClaims, type UserFunctions } from '../../runtime/user-functions.ts'
 import { isWorkerd } from '../../runtime/workerd.ts'
@@ -23,6 +24,9 @@ interface Readings {
   readonly started: WeakMap<object, Promise<unknown>>
   readonly finished: WeakMap<Pool, PoolReading>
 }
+
+/** An app with a pool for each tenant could otherwise use up the server's connections. */
+const atOnce = 4
 
 /** On Workers a pool belongs to one request, so there it is read when a function first uses it. */
 export function readEarly(pool: Pool | LaterPool): void {
@@ -66,7 +70,7 @@ async function read(
   // TypeORM has no pool until the app initializes it.
   if (pool === undefined) started.delete(given)
   else if (!checkedPools.has(pool) && !hasEnded(pool))
-    finished.set(pool, await readPool(pool, database))
+    finished.set(pool, await inSlot(pools, atOnce, () => readPool(pool, database)))
 }
 
 const hasEnded = (pool: object): boolean => Reflect.get(pool, 'ending') === true
