@@ -275,13 +275,22 @@ function oneMode(scene, own) {
   it.each([
     ['no attempt', 'a statement', { statementTimeoutMs: 1000 }, 'pending 0'],
     ['no attempt', 'the handler', { statementTimeoutMs: 1500, watchdogMs: 1000 }, 'pending 0'],
-    ['an attempt', 'a statement', { statementTimeoutMs: 1000 }, 'dead 1', 'select pg_sleep(9)::text'],
+    [
+      'an attempt',
+      'a statement',
+      { statementTimeoutMs: 1000 },
+      'dead 1',
+      'select pg_sleep(9)::text',
+    ],
   ])('uses %s if a lock or its own work times out %s', async (_, __, limits, state, slow = '') => {
     const [id, other] = [crypto.randomUUID(), await scene.pool.connect()]
     onTestFinished(() => other.release(true))
     await other.query('begin; lock table credits in share mode')
     const run = async () => void (await (slow ? own.rows(own.client, slow) : own.credit('a')))
-    const app = scene.engine(run, { client: own.client, limits: { ...limits, firstRetryMs: 60_000 } })
+    const app = scene.engine(run, {
+      client: own.client,
+      limits: { ...limits, firstRetryMs: 60_000 },
+    })
     await deliver(app, signed({ id }))
     const stored = `select state || ' ' || attempts from hookledger.webhook_inbox where event_id = '${id}'`
     expect(await scene.column(stored)).toEqual([state])

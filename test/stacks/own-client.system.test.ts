@@ -117,7 +117,9 @@ describe.each(['5.22.0', '6.19.0'])('Prisma %s', (version) => {
       return row
     }
     const client = own.client.$extends({ query: { credits: { create } } })
-    const { status } = await scene.inline(() => own.credit('a', client), { client }).ingest(signed())
+    const { status } = await scene
+      .inline(() => own.credit('a', client), { client })
+      .ingest(signed())
     expect([status, await scene.credits()]).toEqual([503, []])
     expect(scene.errors).toEqual([expect.stringContaining('skipDuplicates')])
   })
