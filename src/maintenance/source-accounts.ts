@@ -53,6 +53,12 @@ export async function registerAccounts(
     values: [JSON.stringify(Object.fromEntries(keys))],
   })
   await followAccounts(running, tx, config, true)
+  // A renamed source continues an open question, which has just closed under its former name.
+  const unasked = await tx.query<Record<'provider' | 'name', string>>({
+    text: `select provider, name from ${running.db.schema}source_accounts a join ${ownSources(config)} using (provider, name)
+      where a.account <> a.accepted and a.finding_id is null order by 1, 2 for update of a`,
+  })
+  for (const each of unasked) await askAboutAccount(running.db.schema, tx, config.findings, each)
   await separateAccounts(running.db.schema, tx, config)
 }
 
@@ -75,7 +81,7 @@ async function continueRenamed(
       insert into ${s}source_accounts (provider, name, account, accepted, key_digest, key_seen_at, key_accepted_at)
       select provider, new_name, account, case when accepted = name and provider = any ($3::text[]) then new_account else accepted end,
         key_digest, key_seen_at, key_accepted_at
-      from renamed where pairs = 1 and (account <> name or new_account <> new_name) order by 1 on conflict (provider, name) do nothing`,
+      from renamed where pairs = 1 and (account <> name or accepted <> name or new_account <> new_name) order by 1 on conflict (provider, name) do nothing`,
     values: [configuration.version, [...config.sources.keys()], uniqueIdProviders],
   })
 }
@@ -120,7 +126,9 @@ async function followAccounts(
     text: `with gone as (delete ${abandonedSql(running, config)} returning *),
       closed as (update ${s}findings set state = 'closed', closed_at = now(), closed_because = 'the source is no longer configured'
         where finding_id in (select finding_id from gone) and state <> 'closed')
-      select ${s}link_accounts(provider, account, accepted) from gone where account <> accepted`,
+      select ${s}link_accounts(provider, account, accepted) from gone where account <> accepted
+        and not exists (select from ${s}source_accounts heir join ${ownSources(config)} using (provider, name)
+          where (provider, heir.account) = (gone.provider, gone.account))`,
   })
   const changes = await tx.query<
     Record<'provider' | 'name' | 'former' | 'present' | 'accepted', string>

@@ -154,6 +154,25 @@ describe('a Stripe source that loses its account', () => {
       expect([(await handled(shop)).length, await problems(shop)]).toEqual([1, found])
     })
 
+    it.each(['acct_other', undefined])(
+      'keeps an open question about %s when the name changes later',
+      async (account) => {
+        const shop = await openWith(apps.handlers[0])
+        shop.buy()
+        await shop.deliver([...shop.events])
+        await deploy(shop, apps.handlers[0], account)
+        expect(await problems(shop)).toEqual(['account_changed'])
+        await shop.deploy({}, named(shop, 'cards', account))
+        await shop.deliver(undefined, { source: 'cards' })
+        const { complete } = await shop.hookledger.reconcile()
+        expect([complete, (await handled(shop)).length, await problems(shop)]).toEqual([
+          false,
+          1,
+          ['account_changed'],
+        ])
+      },
+    )
+
     it.each([
       ['its account is restored', 'cards'],
       ['the deploy is rolled back', 'stripe'],
