@@ -1,4 +1,5 @@
 /** What the console and the commands show by default. The rest is behind Details or `--verbose`. */
+import { phrases } from './stored-phrases.ts'
 
 interface Step {
   readonly what: string
@@ -30,7 +31,7 @@ export function briefStep<Entry extends Step>(entry: Entry): Entry {
 
 /** The lines of a repair's plan. Effects without an amount are details, unless nothing else says what it does. */
 export function mainChanges(summary: readonly string[]): string[] {
-  const changes = summary.filter((line) => !line.startsWith('provider record '))
+  const changes = summary.filter((line) => !line.startsWith(phrases.providerRecord))
   const isDetail = /^(?:order \S+ stays \S+$|records effect (?!.*, [\d.]+ [A-Z]{3}$))/
   const main = changes.filter((line) => !isDetail.test(line))
   return (main.length > 0 ? main : changes).map((line) =>

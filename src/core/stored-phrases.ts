@@ -24,6 +24,9 @@ export const phrases = {
   wholePeriod: 'this period',
   // The SQL function `order_sale` writes this one.
   buyerRead: 'see the buyer of order',
+  // Plans of repairs
+  providerRecord: 'provider record',
+  runsHook: 'runs your',
   // Calls
   timedOut: 'timed out',
   incompleteResponse: 'no complete response within',

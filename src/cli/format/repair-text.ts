@@ -2,6 +2,7 @@
 import type { ChoiceOffer, RepairPlan, RepairReport } from '../../repair/findings/create-repairs.ts'
 import { deliveryLabel } from '../../core/labels.ts'
 import { mainChanges } from '../../core/outline.ts'
+import { phrases } from '../../core/stored-phrases.ts'
 import { printableData } from '../../observe/printable.ts'
 import type { FindingView } from '../../operator/findings/findings.ts'
 import type { Style } from './output.ts'
@@ -45,7 +46,7 @@ export function planText(
     ...changeLines(plan.summary, isVerbose),
     // A hook's operations, and that of a repeated request, are added only when the plan is applied.
     plan.operations.length === 0 &&
-      !plan.summary.some((line) => line.startsWith('runs your ')) &&
+      !plan.summary.some((line) => line.startsWith(phrases.runsHook)) &&
       !plan.effects.some(({ type }) => type === 'requestPlan') &&
       '  sends nothing',
     others.length > 0 && 'other options:',

@@ -23,6 +23,7 @@ import { resendAdvice } from '../rules/finding-kinds.ts'
 import { orderOffers } from './order-choices.ts'
 import { planRefund } from './order-refund.ts'
 import { formatMoney } from '../../core/money.ts'
+import { phrases } from '../../core/stored-phrases.ts'
 import type { RequestFacts } from '../rules/requests/facts.ts'
 import { planRetry } from './order-retry.ts'
 import { repairSales } from '../rules/sales/for-fulfill.ts'
@@ -47,7 +48,8 @@ interface Repair extends Input {
 
 type Chosen = Pick<PlannedFrom, 'choice' | 'change' | 'refund' | 'choices'>
 
-const runsFulfill = 'runs your fulfill hook'
+const runsFulfill = `${phrases.runsHook} fulfill hook`
+const runsChanged = `${phrases.runsHook} changed hook`
 
 /** The plan's notes name the hooks that it runs. */
 export async function chooseOrderRepair(input: Input): Promise<Chosen> {
@@ -59,7 +61,7 @@ export async function chooseOrderRepair(input: Input): Promise<Chosen> {
   }
   const hooks: string[] = (change?.effects ?? []).flatMap(({ type, data }) => {
     if (type === 'fulfillment') return data['isShipped'] ? [] : runsFulfill
-    return data['runsHook'] === true && input.orders.options.changed ? 'runs your changed hook' : []
+    return data['runsHook'] === true && input.orders.options.changed ? runsChanged : []
   })
   if (chosen.choice === 'accept' && !hooks.includes(runsFulfill))
     hooks.unshift(

@@ -1,5 +1,6 @@
 /** Describes a plan for the operator, one change per line. */
 import { formatMoney, type Money } from '../../core/money.ts'
+import { phrases } from '../../core/stored-phrases.ts'
 import type { LedgerEffect } from '../../workflow/order.ts'
 import { changesLedger, type PlanContent } from './plan.ts'
 
@@ -12,7 +13,7 @@ export function summaryOf(
   return [
     ...plan.records.map(
       ({ reference, says }) =>
-        `provider record ${reference.kind} ${reference.id}: ${says === 'gone' ? 'there is none' : says}`,
+        `${phrases.providerRecord} ${reference.kind} ${reference.id}: ${says === 'gone' ? 'there is none' : says}`,
     ),
     ...orderLines(plan, isPermitted),
     ...plan.payments.map(

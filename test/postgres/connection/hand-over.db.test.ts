@@ -73,7 +73,8 @@ it('responds to an event that was handed over before its handler starts', async 
   const handler = handle('probe', 'sold', async ({ event }) => {
     wasAnswered.set(event.id, answered.has(event.id))
   })
-  const sources = { probe: stripe({ environment: 'test', signingSecrets: [probeSecret] }) }
+  const source = stripe({ environment: 'test', signingSecrets: [probeSecret] })
+  const sources = { probe: { ...source, misspelled: undefined } }
   const hookledger = createHookledger({
     database: pool,
     sources,

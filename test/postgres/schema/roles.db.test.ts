@@ -219,22 +219,21 @@ describe('every role', () => {
     )
     // a payment that was recorded and not applied may come to be: of which order and how much stays. Of an
     // answer, only whether it came late
-    expect(rows.filter(({ relname }) => relname !== 'evidence')).toEqual([
-      {
-        rolname: roleName(bench.schemaName, 'worker'),
-        relname: 'ledger_payments',
+    const rolname = roleName(bench.schemaName, 'worker')
+    expect(rows.toSorted((a, b) => a.relname.localeCompare(b.relname))).toEqual(
+      ['evidence', 'ledger_payments', 'sources'].map((relname) => ({
+        rolname,
+        relname,
         privilege: 'update',
-      },
-    ])
-    expect(rows.filter(({ relname }) => relname === 'evidence')).toEqual([
-      { rolname: roleName(bench.schemaName, 'worker'), relname: 'evidence', privilege: 'update' },
-    ])
+      })),
+    )
     const { rows: columns } = await bench.admin.query(
       `select string_agg(attname, ',' order by attname) as columns from pg_attribute
-       where attrelid = 'ledger_payments'::regclass and attnum > 0 and has_column_privilege($1, attrelid, attnum, 'update')`,
+       where attrelid in ('ledger_payments'::regclass, 'sources'::regclass) and attnum > 0 and has_column_privilege($1, attrelid, attnum, 'update')`,
       [roleName(bench.schemaName, 'worker')],
     )
-    expect(columns).toEqual([{ columns: 'applied,decision_id' }])
+    // Of a source, only its link to the other accounts of the same source may change.
+    expect(columns).toEqual([{ columns: 'applied,decision_id,family' }])
   })
 
   it('cannot truncate, make triggers or keys, or create anything', async () => {
