@@ -299,6 +299,27 @@ function oneMode(scene, own) {
     expect(await scene.credits()).toEqual(slow ? [] : ['a'])
   })
 
+  it.each([
+    ['no attempt', "the client's own lock timeout", 'lock table credits', 'pending 0'],
+    ['no attempt', 'that timeout in a query of the ORM', undefined, 'pending 0'],
+    ['an attempt', 'NOWAIT', 'lock table credits nowait', 'dead 1'],
+  ])('uses %s at %s', async (_, __, text, state) => {
+    const [id, other] = [crypto.randomUUID(), await scene.pool.connect()]
+    onTestFinished(() => other.release(true))
+    await other.query('begin; lock table credits in share mode')
+    const run = async () => {
+      await own.rows(own.client, `select set_config('lock_timeout', '20', true)`)
+      await (text ? own.rows(own.client, text) : own.credit('a'))
+    }
+    const app = scene.engine(run, { client: own.client, limits: { firstRetryMs: 60_000 } })
+    await deliver(app, signed({ id }))
+    const stored = `select state || ' ' || attempts from hookledger.webhook_inbox where event_id = '${id}'`
+    const found = await scene.column(stored)
+    await other.query('rollback; update hookledger.inbox_delayed set due_at = now()')
+    await deliver(app)
+    expect([found, await scene.credits()]).toEqual([[state], text ? [] : ['a']])
+  })
+
   it('names a missing table, and prunes', async () => {
     const options = { client: own.client, database: undefined }
     const missing = scene.inline(undefined, { ...options, table: 'absent' }).apply(signed())

@@ -20,7 +20,7 @@ import { LockWait } from '../batch-failure.ts'
 import type { Plain } from '../shared/batch-data.ts'
 import { ClientCall } from '../../transaction/own-client/client-call.ts'
 import { keyTurn, type KeyTurn } from './key-turn.ts'
-import { watchLocks } from './lock-watch.ts'
+import { isLockTimeout, watchLocks } from './lock-watch.ts'
 
 export interface ClientContext {
   readonly client: OwnClient
@@ -176,7 +176,8 @@ async function callHandler(
     call.close()
     await call.drained()
     const isTimeout = isOverdue || client.sqlstateOf(error) === '57014'
-    throw isTimeout && (await hasWaited?.()) ? new LockWait(error) : error
+    const isLockWait = isTimeout ? await hasWaited?.() : worker && isLockTimeout(client, error)
+    throw isLockWait ? new LockWait(error) : error
   } finally {
     await hasWaited?.()
   }

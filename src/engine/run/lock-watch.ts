@@ -1,9 +1,10 @@
 /**
  * Tells whether a handler on the app's own client has waited for another's lock. That client keeps its own lock
- * timeout, so such a wait ends in a statement timeout or in the watchdog's, and neither names its cause.
+ * timeout, so such a wait usually ends in a statement timeout or in the watchdog's, and neither names its cause.
  */
 import type { Limits } from '../../core/limits.ts'
 import type { Executor } from '../../postgres/executor.ts'
+import type { OwnClient } from '../../transaction/own-client/own-client.ts'
 
 /** A lock of the event's own claim does not count, because no retry would get it. */
 const text = `select from pg_blocking_pids($1::int) pids where pids <> '{}' and pg_backend_pid() <> all (pids)`
@@ -23,4 +24,14 @@ export function watchLocks(
     clearInterval(timer)
     return hasWaited
   }
+}
+
+/** Drizzle wraps the driver's error, and Prisma keeps only its text. NOWAIT has the same code, but has not waited. */
+export function isLockTimeout(client: OwnClient, error: unknown): boolean {
+  return [error, (error as Error | undefined)?.cause].some(
+    (each) =>
+      client.sqlstateOf(each) === '55P03' &&
+      (Reflect.get(Object(each), 'routine') === 'ProcessInterrupts' ||
+        String(each).includes('due to lock timeout')),
+  )
 }
