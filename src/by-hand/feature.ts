@@ -2,6 +2,7 @@
 import type { Feature } from '../app/feature.ts'
 import type { TakingsConfig } from '../takings/coverage.ts'
 import { checkDeliveries, linkDeliveries } from './check.ts'
+import { releaseRejectedReturns } from './rejected.ts'
 
 export function byHandFeature(config: TakingsConfig): Feature {
   return {
@@ -15,6 +16,11 @@ export function byHandFeature(config: TakingsConfig): Feature {
         name: 'deliveries by hand',
         stage: 'database',
         run: (setup) => checkDeliveries(config, setup),
+      },
+      {
+        name: 'refunds of rejected payments',
+        stage: 'database',
+        run: ({ db }) => releaseRejectedReturns(db),
       },
     ],
   }
