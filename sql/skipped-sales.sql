@@ -28,8 +28,8 @@ begin
 end $$;
 
 -- The events whose bodies have one of these ids, and the failing events of these orders. Of a body it returns only the
--- ids that Stripe gives for one sale, because its caller may not read bodies. Without an index entry, an id is found
--- only in new and unfinished events.
+-- ids that Stripe gives for one sale, or the number of Lemon Squeezy's object, because its caller may not read bodies.
+-- Without an index entry, an id is found only in new and unfinished events.
 create or replace function /* schema */events_of_sale(objects text[], orders text[])
 returns table (event_key bigint, source_id integer, event_type text, happened_at timestamptz, is_unfinished boolean, ids text[])
 language plpgsql stable security definer set search_path = pg_catalog, pg_temp set jit = off as $$
@@ -47,7 +47,9 @@ begin
       case when n.provider ~ '^stripe(@|$)' and e.event_type ~ '^(checkout|invoice|payment_intent|charge\.succeeded)' then array(
         select id from (select /* schema */readable_json(/* schema */readable_text(b.body)) #> '{data,object}' as o offset 0) j,
           unnest(array[o ->> 'id', o ->> 'invoice', o ->> 'payment_intent', o #>> '{payment,payment_intent}']) id
-        where id ~ '^(cs|in|pi)_\w+$') else '{}' end
+        where id ~ '^(cs|in|pi)_\w+$')
+      when n.provider ~ '^lemonsqueezy(@|$)' then coalesce(regexp_match(
+        /* schema */readable_json(/* schema */readable_text(b.body)) #>> '{data,id}', '^\d+$'), '{}') else '{}' end
     from candidates c cross join lateral (select * from /* schema */inbox_events x where x.event_key = c.event_key offset 0) e
     join /* schema */sources n on n.source_id = e.source_id
     cross join lateral (select coalesce(

@@ -1,6 +1,12 @@
 /** Watches the answers that were given before their sale was recorded, until a payment has matched each. */
 import { groupBy } from '../core/group-by.ts'
-import { orderScope, storeDeliveries, type HandDelivery } from '../ledger/hand-deliveries.ts'
+import {
+  isBilledDeliveredSql,
+  orderScope,
+  storeDeliveries,
+  tracingWait,
+  type HandDelivery,
+} from '../ledger/hand-deliveries.ts'
 import type { Database } from '../postgres/executor.ts'
 import { resolveOthers, type CheckDeps, type CheckResult } from '../reconciliation/checks/check.ts'
 import type { CheckRun } from '../reconciliation/checks/runner.ts'
@@ -26,7 +32,7 @@ function unmatched(db: Database): Promise<RecordedDelivery[]> {
 
 /**
  * Adds the ids that could not be found at the time of the answer. It precedes recovery, because a payment's event does
- * not name its checkout. After a day, only a deep run asks the provider again.
+ * not name its checkout. After a day, only a deep run asks the provider again, unless payments may be waiting.
  */
 export async function linkDeliveries(
   config: TakingsConfig,
@@ -36,7 +42,12 @@ export async function linkDeliveries(
   for (const each of await unmatched(db)) {
     if (each.scope === orderScope) continue
     run.signal.throwIfAborted()
-    await linkDelivery(config, db, each, each.ageMs < dayMs || !run.isRoutine)
+    await linkDelivery(
+      config,
+      db,
+      each,
+      each.isUntraced === true || each.ageMs < dayMs || !run.isRoutine,
+    )
   }
 }
 
@@ -80,13 +91,44 @@ export async function checkDeliveries(
         text: `update ${db.schema}hand_deliveries set is_unmatched = false, is_untraced = false where sale = $1 and is_unmatched`,
         values: [sale],
       })
+    else if (answer.some(({ isUntraced }) => isUntraced) && (await hasLongWait(db)))
+      found.push(
+        discrepancy(finding('delivery_unmatched', `sale:${sale}`, { sale, found: 'untraced' })),
+      )
     else if (match === 'nothing' ? answer.some(({ ageMs }) => ageMs > dayMs) : match !== 'open')
       found.push(discrepancy(finding('delivery_unmatched', `sale:${sale}`, { sale, found: match })))
   }
+  for (const { sale } of await stillWithheld(db))
+    found.push(
+      discrepancy(finding('delivery_unmatched', `sale:${sale}`, { sale, found: 'withheld' })),
+    )
   return resolveOthers(deps, found, {
     kinds: ['delivery_unmatched'],
     because: 'a payment has matched it, or it was taken back',
   })
+}
+
+/** Billing grants a withheld sale only in a sync, so its problem outlasts the answer that was taken back. */
+function stillWithheld(db: Database): Promise<{ sale: string }[]> {
+  const s = db.schema
+  return db.query({
+    text: `select distinct sale from (select evidence ->> 'sale' as sale from ${s}findings
+        where kind = 'delivery_unmatched' and (state = 'open' or state = 'dismissed') offset 0) f
+      cross join lateral (select order_id, state from ${s}orders
+        where order_id = any (array(select distinct provider || ':sale:' || f.sale from ${s}sources)) offset 0) o
+      where o.state = 'paid' and not ${isBilledDeliveredSql(s, 'o.order_id')}
+        and not exists (select from ${s}fulfillment_effects e where e.order_id = o.order_id and e.effect_type = 'item' offset 0)`,
+  })
+}
+
+/** Whether an event that came over an hour ago waits for a checkout to be traced. */
+async function hasLongWait(db: Database): Promise<boolean> {
+  const rows = await db.query({
+    text: `select from ${db.schema}inbox_delayed d join ${db.schema}inbox_events e using (event_key)
+      where d.last_error = $1 and e.received_at < now() - interval '1 hour' limit 1`,
+    values: [tracingWait],
+  })
+  return rows.length > 0
 }
 
 /** `open` is no problem, but not final: the payment is under way, or its event or its hold has a problem of its own. */
@@ -106,7 +148,7 @@ async function matchOf(
     if (sales.length > 0 || covered.some(({ isPaid }) => isPaid)) return 'paid'
     return covered.some(({ state }) => state === 'processing') ? 'open' : 'nothing'
   }
-  // Billing has no hold, and neither had release 0.10.0 for this case.
+  // Billing has recorded the sale and withheld its lines. Release 0.10.0 had no hold for such an order either.
   if (sales.length > 0 || orders.some(({ byHand }) => byHand)) return 'later'
   if (orders.some(({ wasPaidLater }) => wasPaidLater)) return 'open'
   const events = (await Promise.all(answer.map((each) => eventsNaming(config, db, each)))).flat()

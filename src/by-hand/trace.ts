@@ -1,12 +1,14 @@
 /** What the stored events and the provider know about a sale that the ledger may lack. */
 import { deadlines } from '../core/deadlines.ts'
-import { orderScope, type HandDelivery } from '../ledger/hand-deliveries.ts'
+import { isCheckoutId, orderScope, type HandDelivery } from '../ledger/hand-deliveries.ts'
 import { isSaleId } from '../orders/rules/finding-kinds.ts'
 import { refundedOf } from '../orders/rules/options/payment-records.ts'
 import type { Payments, ProviderPayment } from '../orders/rules/options/payments.ts'
 import { appNames } from '../orders/rules/route/find-order.ts'
 import type { Database } from '../postgres/executor.ts'
+import { idIn } from '../providers/stripe/records/json-fields.ts'
 import type { TakingsConfig } from '../takings/coverage.ts'
+import type { Records } from '../workflow/records.ts'
 import { bareIdOf, saleIdOf } from './id-forms.ts'
 
 export interface NamingEvent {
@@ -43,15 +45,12 @@ export async function eventsNaming(
           [sale],
         ]
       : [ids, ids.map((id) => `${scope}:sale:${id}`)]
-  const events = await searchEvents(db, scope, searched)
   const bare = bareIdOf(scope, sale)
-  if (bare === undefined) return events
-  // An order and an invoice can have the same number.
-  const more = (await searchEvents(db, scope, [[bare], []])).filter(
-    ({ key, type }) =>
-      saleIdOf(scope, type, bare) === sale && !events.some((each) => each.key === key),
+  if (bare === undefined) return searchEvents(db, scope, searched)
+  // Any field can have the same number, and so can an order and an invoice.
+  return (await searchEvents(db, scope, [[bare], []])).filter(
+    (each) => each.ids.includes(bare) && saleIdOf(scope, each.type, bare) === sale,
   )
-  return [...events, ...more]
 }
 
 function searchEvents(db: Database, scope: string, searched: string[][]): Promise<NamingEvent[]> {
@@ -86,9 +85,9 @@ export async function fetchIds(
 ): Promise<FetchedIds | null | undefined> {
   // It could be on a connected account, and those are not asked.
   let isUnread = orders?.options.accounts === true
-  for (const { source } of sources.values()) {
+  for (const { source, account } of sources.values()) {
     if (source.provider !== scope) continue
-    const found = await fetchFrom(source.payments, sale).catch(() => undefined)
+    const found = await fetchFrom(source, account, sale).catch(() => undefined)
     if (found) return found
     isUnread ||= found === undefined
   }
@@ -96,7 +95,11 @@ export async function fetchIds(
 }
 
 async function fetchFrom(
-  api: Payments<never> | undefined,
+  {
+    payments: api,
+    records,
+  }: { payments?: Payments<never> | undefined; records?: Records | undefined },
+  account: string,
   id: string,
 ): Promise<FetchedIds | null | undefined> {
   if (api?.sale === undefined && api?.fetch === undefined) return undefined
@@ -107,7 +110,11 @@ async function fetchFrom(
     return idsOf(found.payments, found.sale.checkout, found.sale.invoice)
   // A sale that is not paid yet may have a payment under way.
   const payment = await api.fetch?.(id, signal)
-  return payment ? idsOf([payment]) : found ? idsOf([]) : null
+  if (payment) return idsOf([payment])
+  if (found !== 'unpaid' || !isCheckoutId(id)) return found ? idsOf([]) : null
+  // A subscription's checkout has no payment of its own. Its debit belongs to its invoice.
+  const session = (await records?.fetch({ kind: 'checkout.session', id, account }, signal))?.object
+  return idsOf([], session?.['status'] === 'complete' ? idIn(session, 'invoice') : null)
 }
 
 function idsOf(payments: readonly ProviderPayment[], ...more: (string | null)[]): FetchedIds {

@@ -50,18 +50,17 @@ export function untracedMsSql(s: string, scope: string): string {
 
 /**
  * The events of a payment or an invoice do not name its checkout, so a sale that was paid before such an answer may be
- * the served one. It waits for the checkout's own event, or until reconciliation has traced the answer. The wait ends
- * after an hour, because the sale is more likely another buyer's.
+ * the served one. It waits for the checkout's own event, or until reconciliation has traced the answer. The wait has no
+ * deadline, because a delivery cannot be undone. After an hour, `delivery_unmatched` asks the owner to end it.
  *
  * @throws NotYet
  */
 export function awaitTracing(untraced: Untraced | null | undefined, paidMs: number): void {
-  if (!untraced || paidMs > untraced.answeredMs || untraced.eventAgeMs > 3_600_000) return
-  throw new NotYet(
-    `${phrases.waiting} the payment of a checkout that was delivered by hand to be known`,
-    Math.min(250 + untraced.eventAgeMs / 2, 60_000),
-  )
+  if (!untraced || paidMs > untraced.answeredMs) return
+  throw new NotYet(tracingWait, Math.min(250 + untraced.eventAgeMs / 2, 60_000))
 }
+
+export const tracingWait: string = `${phrases.waiting} the payment of a checkout that was delivered by hand to be known`
 
 export type Untraced = Readonly<Record<'answeredMs' | 'eventAgeMs', number>>
 

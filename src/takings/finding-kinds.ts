@@ -52,12 +52,14 @@ export const takingsFindingKinds: KindTable<TakingsKind> = {
     repairs: null,
     label: 'delivery by hand without its sale',
     meaning:
-      'A day after an id was [marked as delivered by hand](takings.md#deliver-a-sale-by-hand), no payment has matched it. It opens at once if the sale was paid after that answer, or was delivered despite it.',
+      'A day after an id was [marked as delivered by hand](takings.md#deliver-a-sale-by-hand), no payment has matched it. It opens at once if the sale was paid after that answer, or was delivered despite it, and after an hour if other payments wait for it.',
     cause: ({ found }) => `{sale} was marked as delivered by hand, but ${mismatchOf(found)}.`,
     advice({ found }) {
       const command = 'hookledger payments delivered SALE'
       if (found === 'delivered')
         return `Take back from the buyer what they have twice, and ${thenDismiss}`
+      if (found === 'withheld')
+        return 'Run hookledger billing sync, which previews the changes to all past sales. If they are right, add --apply.'
       if (found === 'later')
         return `If you have served this buyer, run ${command} again. If you meant another sale, name that one first, and then run ${command} --undo. An order is then fulfilled, and a sale of billing shows in the preview of hookledger billing sync.`
       return `Look up the buyer’s payment at the provider. If it has another id, mark that one as delivered first. Then, or if there is none, run ${command} --undo.`
@@ -67,6 +69,9 @@ export const takingsFindingKinds: KindTable<TakingsKind> = {
 
 function mismatchOf(found: unknown): string {
   if (found === 'delivered') return 'Hookledger has delivered it too'
+  if (found === 'withheld') return 'that was taken back, and billing has not granted it yet'
+  if (found === 'untraced')
+    return 'its payment cannot be read from Stripe, so earlier payments have waited for over an hour'
   return found === 'later'
     ? 'it was paid only afterwards, and its buyer has received nothing from Hookledger'
     : 'no payment has matched it'

@@ -229,21 +229,31 @@ describe('a sale', () => {
       expect([await shop.summary(), await delivered(shop)]).toEqual(['paid paid delivered', ['b']])
     })
 
-    it('delays no later payment, and an earlier one by an hour at most', async () => {
+    it.each([
+      ['it is traced', (shop) => shop.deploy(withoutCreates)],
+      [
+        'the row is named instead',
+        async (shop) => {
+          const checkouts = await shop.column('select sale from hand_deliveries')
+          await mark(shop, 'a').then(() => undoDelivered(shop.parts, checkouts, by))
+        },
+      ],
+    ])('delays no later payment, and reports an hour’s wait until %s', async (_, end) => {
       const shop = await answered()
       shop.agoMs = -2000
       await buyCart(shop, 'c')
       await shop.deliver(only(shop, 'payment_intent.succeeded'))
-      expect(await delivered(shop)).toEqual(['c'])
+      await shop.reconcile()
+      expect([await shop.summary(), await delivered(shop)]).toEqual(['paid delivered', ['c']])
       await shop.asOwner(
         `update inbox_events set received_at = received_at - interval '61 minutes'`,
       )
-      await retry(shop)
-      await shop.deliver().then(() => shop.deploy(withoutCreates))
-      await shop.reconcile()
-      expect(await shop.summary()).toBe(
-        'paid paid paid delivered delivered delivered delivery_unmatched',
-      )
+      await retry(shop).then(() => shop.reconcile())
+      expect(await shop.summary()).toBe('paid delivered delivery_unmatched')
+      await end(shop).then(() => shop.reconcile())
+      await retry(shop).then(() => shop.reconcile())
+      expect(await shop.summary()).toBe('paid paid paid delivered delivered')
+      expect(await delivered(shop)).toEqual(['c', 'b'])
     })
 
     it('is not granted by the invoice of its subscription', async () => {
@@ -267,6 +277,20 @@ describe('a sale', () => {
     await mark(shop, 'cs_test_mistyped', true)
     await shop.deliver(shop.events.filter(({ type }) => type === 'payment_intent.succeeded'))
     expect(await shop.summary()).toBe('paid delivered')
+  })
+
+  it('of a row is covered while the debit of its subscription is under way', async () => {
+    const shop = await open({ ...withoutCreates, fetchSale: true })
+    await shop.rows(`insert into shop.carts (id, total) values ('a', 900)`)
+    const session = { mode: 'subscription', lines: club, metadata: tag }
+    const { id } = shop.buy(session, { outcome: 'unpaid' })
+    expect(await mark(shop, id)).toEqual([id])
+    await aDayLater(shop).then(() => shop.reconcile())
+    expect(await shop.summary()).not.toContain('delivery_unmatched')
+    shop.agoMs = -2000
+    shop.stripe.asyncPaymentSucceeded(id)
+    await shop.deliver().then(() => shop.reconcile())
+    expect(await shop.summary()).toBe('paid')
   })
 
   it('is held if its checkout is paid after the answer, and an app with rows must name the row', async () => {
