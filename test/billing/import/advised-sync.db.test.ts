@@ -188,6 +188,45 @@ describe('a sync for one problem', () => {
     expect(await store.access()).toEqual(['ada ai', 'ada pro', 'bob workshop'])
   })
 
+  it.each([
+    [{ problem: 'entitlement_missing' }, ['ada ai', 'ada pro']],
+    [{ problem: 'credit_missing', grantCredits: true }, ['ada pro']],
+  ])('%j takes nothing from a sale with a refunded line', async (options, access) => {
+    const store = await open()
+    const { stripe } = store
+    const lines = [{ price: 'price_lifetime' }, { price: 'price_bundle' }]
+    const { id } = stripe.createInvoice({
+      customer: stripe.createCustomer().id,
+      lines,
+      ...as('ada'),
+    })
+    const [, bundle] = stripe.payInvoice(id).lines.data
+    stripe.createCreditNote({ invoice: id, line: bundle.id, refund: 3000 })
+    await store.deliver()
+    await store.change({ lifetime: { entitlements: ['ai'], credits: { tokens: 5 } } })
+    expect([(await store.problems()).length, await store.access()]).toEqual([2, ['ada pro']])
+    await store.sync({ apply, ...options })
+    expect(await store.access()).toEqual(access)
+  })
+
+  it('ends the access of a line whose refund it is the first to see', async () => {
+    const store = await open()
+    const { stripe } = store
+    const lines = [{ price: 'price_lifetime' }, { price: 'price_bundle' }]
+    const { id } = stripe.createInvoice({
+      customer: stripe.createCustomer().id,
+      lines,
+      ...as('ada'),
+    })
+    const [, bundle] = stripe.payInvoice(id).lines.data
+    await store.deliver()
+    await store.change({ lifetime: { credits: { tokens: 5 } } })
+    expect(await store.problems()).toEqual(['credit_missing ada'])
+    stripe.createCreditNote({ invoice: id, line: bundle.id, refund: 3000 })
+    await store.sync({ apply, problem: 'credit_missing', grantCredits: true })
+    expect(await store.access()).toEqual(['ada pro'])
+  })
+
   it('leaves the buyers whose terms are kept, and the problems of another kind', async () => {
     const store = await open()
     store.buy('lifetime')

@@ -280,21 +280,25 @@ function supplementsOf(
 /** Undefined leaves them as they are. A refund that names lines restates those that were granted. */
 function entitlementClaims(
   catalogue: Catalogue,
-  { event, entitlements }: SaleInput,
+  { event, entitlements, effects }: SaleInput,
   record: SaleRecord,
   { subject, grants }: Assessment,
 ): EntitlementClaim[] | undefined {
   const { sale, items, splits } = record
+  if (subject === undefined || !(grants || splits.size > 0)) return undefined
   const problem = commandOf(event)?.problem
-  if (subject === undefined || !((grants && problem !== 'credit_missing') || splits.size > 0))
-    return undefined
+  const revokedIn = (each: SaleRecord): string =>
+    standingOfSale(catalogue, each).revokedLines.join()
+  // The same fetch can bring a refund of a line, whose access must end.
+  const takesNothing =
+    problem !== undefined && revokedIn(record) === revokedIn(readRecord(effects) ?? record)
+  if (takesNothing && problem === 'credit_missing') return undefined
   const lines = sale.lines.map((line) =>
     items.some((item) => item.line === line.id) ? line : { ...line, quantity: 0 },
   )
   const granted = { ...record, sale: { ...sale, lines } }
   const quantities = entitlementsOfSale(catalogue, event.source.name ?? '', granted)
-  // The same fetch can bring a refund of a line, whose access must end.
-  if (problem !== undefined && standingOfSale(catalogue, record).revokedLines.length === 0)
+  if (takesNothing)
     for (const { entitlement, quantity } of entitlements)
       quantities.set(entitlement, Math.max(quantity, quantities.get(entitlement) ?? 0))
   return [...quantities].map(([entitlement, quantity]) => ({ subject, entitlement, quantity }))
