@@ -75,7 +75,8 @@ export function commandOf(event: AnyEvent): Command | undefined {
 
 /** How the table `command_events` names a catalogue. The version alone does not cover `billing.subject`. */
 export function catalogueMark(version: string, { subject }: Catalogue): string {
-  return `${version} ${fingerprint([String(subject)])}`
+  // The mark differs from that of earlier releases, whose workers would ignore a command's `problem`.
+  return `${version} ${fingerprint([String(subject), 'problem'])}`
 }
 
 /** The name of a generated workflow. */
