@@ -44,6 +44,10 @@ export type SignalName = keyof Signals
 
 export type Snapshot<Name extends SignalName> = Pick<Signals, Name> & { readonly now: number }
 
+/** These take money, although their sources only verify webhooks. A merchant's source has a name after `@`. */
+const otherPaymentProviders =
+  /^(?:adyen|gocardless|paystack|razorpay|revenuecat|shopify|square)(?:@|$)/
+
 /** Without `config`, the signals about configured sources are empty. */
 export async function readSnapshot<Name extends SignalName>(
   db: Pick<Database, 'schema' | 'query'>,
@@ -61,6 +65,7 @@ export async function readSnapshot<Name extends SignalName>(
       hasRecords: records !== undefined,
       takesMoney:
         (records ?? billing ?? payments) !== undefined ||
+        otherPaymentProviders.test(provider) ||
         [...(config?.registry.types.get(name) ?? [])].some(
           (type) => config?.registry.candidates(name, type)?.workflows.length,
         ),
