@@ -71,19 +71,47 @@ async function continueRenamed(
   tx: Executor,
   config: AccountsConfig,
 ): Promise<void> {
-  await tx.query({
+  const renames = await tx.query<
+    Record<'provider' | 'name' | 'accepted' | 'new_name' | 'new_account', string>
+  >({
     text: `with previous as (select event_types as members from ${s}workflow_versions where workflow = '${configurationName}' and version <> $1
           order by greatest(seen_at, last_registered_at) desc limit 1),
         earlier as (select split_part(m, ' ', 2) as name, split_part(m, ' ', 3) as provider from previous, unnest(members) m where m like 'source %'),
         renamed as (select a.*, own.name as new_name, own.account as new_account, count(*) over (partition by provider) as pairs
           from ${s}source_accounts a join earlier using (provider, name) join ${ownSources(config)} using (provider)
           where a.name <> all ($2::text[]) and own.name not in (select name from earlier))
-      insert into ${s}source_accounts (provider, name, account, accepted, key_digest, key_seen_at, key_accepted_at)
-      select provider, new_name, account, case when accepted = name and provider = any ($3::text[]) then new_account else accepted end,
-        key_digest, key_seen_at, key_accepted_at
-      from renamed where pairs = 1 and (account <> name or accepted <> name or new_account <> new_name) order by 1 on conflict (provider, name) do nothing`,
-    values: [configuration.version, [...config.sources.keys()], uniqueIdProviders],
+      select provider, name, accepted, new_name, new_account from renamed
+      where pairs = 1 and (account <> name or accepted <> name or new_account <> new_name) order by 1`,
+    values: [configuration.version, [...config.sources.keys()]],
   })
+  for (const each of renames) {
+    const accepted = (await mayAddAccount(s, tx, each)) ? each.new_account : each.accepted
+    await tx.query({
+      text: `insert into ${s}source_accounts (provider, name, account, accepted, key_digest, key_seen_at, key_accepted_at)
+        select provider, $3, account, $4, key_digest, key_seen_at, key_accepted_at from ${s}source_accounts
+        where (provider, name) = ($1, $2) on conflict (provider, name) do nothing`,
+      values: [each.provider, each.name, each.new_name, accepted],
+    })
+  }
+}
+
+/**
+ * Whether a source has had no `account`, and can get one without a question. On some providers, handlers and `orders`
+ * find what is stored under its name. Customer links, billing's actions and the app's own workflows do not.
+ */
+async function mayAddAccount(
+  s: string,
+  tx: Executor,
+  { provider, name, accepted }: Record<'provider' | 'name' | 'accepted', string>,
+): Promise<boolean> {
+  if (accepted !== name || !uniqueIdProviders.includes(provider)) return false
+  const leftBehind = await tx.query({
+    text: `select from ${s}sources n where (n.provider, n.provider_account) = ($1, $2)
+      and (exists (select from ${s}customer_links l where l.source_id = n.source_id and l.subject is not null offset 0)
+        or exists (select from ${s}orders o where o.source_id = n.source_id and o.workflow <> 'app-orders' offset 0))`,
+    values: [provider, name],
+  })
+  return leftBehind.length === 0
 }
 
 /** A second source can take over a former account. Both then get each event, and neither copy is a repeat. */
@@ -145,8 +173,7 @@ async function followAccounts(
       text: `select case when $4 then false else ${s}link_accounts($1, $2, $3) end as has_events`,
       values: [provider, former, present, isTaken],
     })
-    // On these providers, orders and billing find a payment under a source's name too.
-    const isAdded = accepted === name && uniqueIdProviders.includes(provider)
+    const isAdded = await mayAddAccount(s, tx, { provider, name, accepted })
     await tx.query({
       text: `update ${s}source_accounts set account = $3, accepted = $4 where (provider, name) = ($1, $2)`,
       values: [provider, name, present, linked?.has_events && !isAdded ? accepted : present],

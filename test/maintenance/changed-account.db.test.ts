@@ -285,6 +285,31 @@ it.each([
   expect(await shop.rows('select from shop.delivered')).toHaveLength(1)
 })
 
+it.each([
+  ['a sale of billing', 'stripe'],
+  ['a sale of billing', 'cards'],
+  ['a linked customer', 'stripe'],
+])('asks about an added account that would leave %s behind, on %s', async (what, name) => {
+  const selling = (source) => ({
+    orders: undefined,
+    billing: {
+      products: { ebook: { ids: { [source]: 'price_ebook' }, credits: { tokens: 1 } } },
+      subject: () => 'ada',
+    },
+  })
+  const shop = await open({}, selling('stripe'))
+  const { id: customer } = shop.stripe.createCustomer()
+  const link = { source: 'stripe', customer, subject: 'ada', reason: 'test', actor: 'test' }
+  await (what === 'a linked customer' ? shop.hookledger.linkCustomer(shop.pool, link) : shop.buy())
+  await shop.deliver()
+  const deploy = (account) =>
+    shop.deploy({}, { ...selling(name), sources: { [name]: stripe({ ...shop.access, account }) } })
+  await deploy(own)
+  expect(await problems(shop)).toEqual(['account_changed'])
+  await deploy(name === 'stripe' ? undefined : 'stripe')
+  expect(await problems(shop)).toEqual([])
+})
+
 it('asks on another provider, and takes only an equal event for a repeat', async () => {
   const signingSecrets = [`whsec_${Buffer.alloc(32, 1).toString('base64')}`]
   const sourced = (account?) => ({
