@@ -4,6 +4,7 @@ import { createHookledger, handle, standardWebhooks, stripe } from 'hookledger'
 import { mollie, paypal } from 'hookledger/providers'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { findCauses } from '../../src/health/diagnose.ts'
+import { adoptEvents } from '../../src/import/adopt/adopt-events.ts'
 import { serveStripeDouble } from '../../src/simulators/stripe/serve.ts'
 import { createStripeDouble } from '../../src/simulators/stripe/stripe-double.ts'
 import { signingSecret } from '../orders/sales/scene.ts'
@@ -344,6 +345,11 @@ it('asks on another provider, and takes only an equal event for a repeat', async
 })
 
 describe('a new Stripe key', () => {
+  const handlersOnly = {
+    orders: undefined,
+    handlers: [serving('stripe', 'checkout.session.completed')],
+  }
+
   async function withOtherAccount(fault?) {
     const shop = await open()
     shop.buy()
@@ -353,11 +359,11 @@ describe('a new Stripe key', () => {
     onTestFinished(() => served.close())
     const source = stripe({ ...shop.access, apiKey: 'sk_test_company', apiBase: served.url })
     await shop.deploy({}, { sources: { stripe: source } })
+    const before = await checkpoints(shop)
     if (fault) {
       const planted = company.fault(fault)
-      await shop.hookledger.reconcile().then(() => planted.remove())
+      await shop.hookledger.reconcile({ deep: true }).then(() => planted.remove())
     }
-    const before = await checkpoints(shop)
     await shop.hookledger.reconcile({ deep: true })
     expect([await shop.summary(), await checkpoints(shop)]).toEqual([
       'paid delivered account_changed',
@@ -383,6 +389,85 @@ describe('a new Stripe key', () => {
   it('is not accepted by a run that could not try it', async () => {
     await withOtherAccount({ respond: { status: 200, body: 'a proxy’s page' } })
   })
+
+  it.each([
+    ['a malformed answer', { status: 200, body: { object: 'event' } }],
+    ...[400, 401, 403].map((status) => [
+      status,
+      { status, body: { error: { type: 'invalid_request_error' } } },
+    ]),
+  ])('lists nothing if its check gets %s', async (_, respond) => {
+    await withOtherAccount({ match: { path: /\/(?:evt|pi)_/ }, respond })
+  })
+
+  it('of the same account is accepted although one record stays unreadable', async () => {
+    const shop = await open()
+    shop.buy()
+    await shop.deliver().then(() => settle(shop))
+    shop.stripe.fault({
+      match: { path: /\/evt_/ },
+      respond: { status: 200, body: { object: 'event' } },
+    })
+    const source = stripe({ ...shop.access, apiKey: 'sk_test_rolled' })
+    await shop.deploy({}, { sources: { stripe: source } })
+    expect((await shop.hookledger.reconcile()).complete).toBe(true)
+  })
+
+  it('of the same account is accepted if it finds its own events in an unexpected shape', async () => {
+    const shop = await open({}, handlersOnly)
+    shop.buy()
+    await shop.deliver().then(() => settle(shop))
+    for (const event of shop.stripe.all('event'))
+      shop.stripe.fault({
+        match: { path: `/v1/events/${event.id}` },
+        respond: { status: 200, body: { ...event, data: 7 } },
+      })
+    await shop.rows(`update source_accounts set key_digest = 'of an earlier key'`)
+    expect((await shop.hookledger.reconcile()).complete).toBe(true)
+  })
+
+  const twice = (event) => ['evt_1a', 'evt_1b'].map((id) => ({ id, livemode: false, ...event }))
+  const unretrievable = {
+    adopted(shop) {
+      const db = shop.parts.database()
+      const source = { provider: 'stripe', account: 'stripe', environment: 'test' }
+      const events = twice({ source, type: 'charge.succeeded', occurredAt: null })
+      return db.transaction((tx) =>
+        adoptEvents({ db, reason: 'moved', actor: 'owner' }, tx, events),
+      )
+    },
+    thin: (shop) =>
+      shop.deliver(
+        twice({
+          object: 'v2.core.event',
+          type: 'v1.billing.meter.error_report_triggered',
+          created: new Date().toISOString(),
+        }),
+      ),
+    expired: (shop) =>
+      shop.deliver(
+        twice({
+          object: 'event',
+          type: 'customer.created',
+          created: Math.floor(Date.now() / 1000) - 31 * 86_400,
+          data: { object: { id: 'cus_1' } },
+        }),
+      ),
+  }
+
+  it.each(Object.keys(unretrievable))(
+    'of the same account is accepted if the newest events are %s',
+    async (name) => {
+      const shop = await open({}, handlersOnly)
+      shop.buy()
+      await shop.deliver()
+      await unretrievable[name](shop).then(() => shop.reconcile())
+      const source = stripe({ ...shop.access, apiKey: 'sk_test_rolled' })
+      await shop.deploy({}, { ...handlersOnly, sources: { stripe: source } })
+      await shop.hookledger.reconcile()
+      expect(await problems(shop)).not.toContain('account_changed')
+    },
+  )
 
   it('of the same account is accepted quietly', async () => {
     const shop = await open()

@@ -4,7 +4,7 @@
  */
 import type { FindingPolicy } from '../../ledger/findings.ts'
 import { acceptConfirmed, askAboutAccount } from '../../maintenance/source-accounts.ts'
-import { KeyRefused, type RecordReference } from '../../workflow/records.ts'
+import { MalformedRecord, RecordsError, type RecordReference } from '../../workflow/records.ts'
 import type { RunDeps } from '../run-deps.ts'
 import type { SourceRun } from '../schedule/source-run.ts'
 
@@ -42,8 +42,11 @@ export async function sameAccountSince(
         `accounts of ${name}`,
         async () => void (isOther = await lacksRecords(deps, run)),
       )
-    // A key that could not be tried is tried again in the next run.
-    if (isOther === undefined) return since
+    if (isOther === undefined) {
+      if (!run.steps.isStopped)
+        run.steps.stop('the account of its new key could not be checked: the next run tries again')
+      return since
+    }
     await db.transaction(async (tx) => {
       // An answer since the first query wins.
       const changed = await tx.query({
@@ -74,7 +77,9 @@ async function lacksRecords({ db }: RunDeps, { source, client }: SourceRun): Pro
           where (n.provider, n.provider_account) = ($1, $3)),
         seen as (select key_seen_at as at from ${s}source_accounts where (provider, name) = ($1, $2)),
         events as not materialized (select * from ${s}inbox_events where source_id + 0 in (table own)
-          and event_id like 'evt\\_%' and event_id !~ '\\W' and received_at > now() - interval '25 days'),
+          and event_id like 'evt\\_%' and event_id !~ '\\W' and received_at > now() - interval '25 days'
+          -- Stripe keeps an event for 30 days after its creation, and serves thin events elsewhere.
+          and occurred_at > now() - interval '25 days' and via <> 'app' and event_type !~ '^v\\d+\\.'),
         earlier as ((select event_id as id from events where received_at <= (table seen) order by event_key desc limit 2)
           union all (select payment_id from ${s}ledger_payments where source_id in (table own) and recorded_at <= (table seen) limit 2))
       table earlier union all (select event_id from events where not exists (table earlier) order by event_key limit 2)`,
@@ -83,12 +88,18 @@ async function lacksRecords({ db }: RunDeps, { source, client }: SourceRun): Pro
   const references: RecordReference[] = rows.flatMap(
     ({ id }) => records.referenceOf('payment', id, account) ?? [],
   )
-  for (const reference of references)
-    if ((await client.fetch(reference).catch(unlessDenied)) !== null) return false
+  let unreadable: RecordsError | undefined
+  for (const reference of references) {
+    try {
+      if ((await client.fetch(reference)) !== null) return false
+    } catch (error) {
+      // The record has the requested id, so the key has found it.
+      if (error instanceof MalformedRecord) return false
+      if (!(error instanceof RecordsError) || error.trouble === 'unavailable') throw error
+      // A refusal or an unreadable answer proves nothing about the account, but the next record may.
+      unreadable = error
+    }
+  }
+  if (unreadable !== undefined) throw unreadable
   return references.length > 0
-}
-
-/** A missing permission proves nothing about the account, and the lists report it. */
-function unlessDenied(error: unknown): undefined {
-  if (!(error instanceof KeyRefused) || error.scope === 'key') throw error
 }
