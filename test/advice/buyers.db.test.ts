@@ -154,7 +154,6 @@ row('usage_deducted', 'repeat the lost report', {
   app: billing,
   async cause(shop) {
     await link(shop, await metered(shop))
-    await shop.pass(11 * minute)
     const restore = await backUpChecked(shop.world.pool, shop.hookledger)
     await report(shop, 'lost', 100)
     await shop.pass(hour + 11 * minute)

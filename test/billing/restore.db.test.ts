@@ -181,6 +181,29 @@ describe('usage', () => {
     expect(await shop.reconciled()).toMatchObject([{ kind: 'usage_deducted' }])
   })
 
+  it.each(['lost', 'kept'])(
+    'agrees with the meter if units of the period’s first partial minute were %s',
+    async (first) => {
+      const shop = await open()
+      await shop.skip(61_000 - (shop.store.clockMs % 60_000))
+      await shop.subscribe()
+      if (first === 'kept') await shop.report(7)
+      const restore = await backUpStore(shop.store)
+      if (first === 'kept') await shop.skip(hour / 6)
+      await send(shop, { a: 100 })
+      await restore()
+      await send(shop, {})
+      await send(shop, { a: 100, c: 30 })
+      await shop.skip(4 * day)
+      // The test has moved only billing's clock.
+      await shop.store.bench.rows(
+        `update incarnations set noticed_at = noticed_at - interval '4 days'`,
+      )
+      expect(total(shop)).toBe(first === 'kept' ? 137 : 130)
+      expect(await shop.reconciled()).toMatchObject([{ kind: 'usage_deducted' }])
+    },
+  )
+
   it('is billed once if its period has ended in the meantime', async () => {
     const { shop, subscription, restore } = await withLoss()
     await shop.closePeriod(subscription)

@@ -20,6 +20,8 @@ export interface Span {
 /** A batch, or the units that are in none yet. */
 export interface Units {
   readonly amount: number
+  /** The part of `amount` that was not sent, because the provider had it from before a restore. */
+  readonly deducted: number
   readonly reportedAt: number
   readonly sentAt: number | null
   /** The prices and the end of its own period. */

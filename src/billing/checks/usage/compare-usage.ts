@@ -113,11 +113,13 @@ function duePeriods(db: Database, source: string): Promise<DuePeriod[]> {
 function batchesOf(db: Database, { order, meter, start }: DuePeriod): Promise<Units[]> {
   const s = db.schema
   return db.query<Units>({
-    text: `select b.amount::float8, ${ms('b.reported_at')} as "reportedAt", ${ms('b.sent_at')} as "sentAt",
+    text: `select b.amount::float8, coalesce(b.deducted, 0)::float8 as deducted, ${ms('b.reported_at')} as "reportedAt", ${ms('b.sent_at')} as "sentAt",
         p.prices, ${ms('p.ends_at')} as "periodEnd"
       from ${s}usage_periods p cross join lateral (
-        select amount, reported_at, sent_at from ${s}usage_sends where period_id = p.period_id
-        union all select p.billable - coalesce(max(to_total), 0), p.last_at, null from ${s}usage_batches where period_id = p.period_id) b
+        select amount, reported_at, sent_at,
+          amount - (select (receipt ->> 'units')::bigint from ${s}outbox_operations where operation_id = u.operation_id) as deducted
+        from ${s}usage_sends u where period_id = p.period_id
+        union all select p.billable - coalesce(max(to_total), 0), p.last_at, null, null from ${s}usage_batches where period_id = p.period_id) b
       where p.order_id = $1 and p.meter = $2 and p.ends_at >= $3::timestamptz and b.amount > 0`,
     values: [order, meter, iso(start)],
   })
@@ -131,10 +133,14 @@ async function withSummary({ api, usage, meter, period, batches }: Comparison): 
   const end = Math.floor((now - hour) / minute) * minute
   if (end <= start) return { dueAt }
   const provider = await usage.summary(api, meter, { customer, start: iso(start), end: iso(end) })
-  const within = batches.filter(({ reportedAt }) => reportedAt >= start && reportedAt < end)
-  const reported = sum(within, () => true)
-  const settled = sum(within, ({ sentAt }) => sentAt !== null && sentAt < end)
-  const agree = provider >= settled && provider <= reported
+  const isWithin = ({ reportedAt }: Units): boolean => reportedAt >= start && reportedAt < end
+  const isSettled = (each: Units): boolean => isWithin(each) && (each.sentAt ?? end) < end
+  const reported = sum(batches, isWithin)
+  // At the provider, deducted units have the time of a lost batch, which may be inside or outside this span.
+  const deducted = batches.map((each) => ({ ...each, amount: each.deducted }))
+  const least = sum(batches, isSettled) - sum(deducted, isSettled)
+  const most = reported + sum(deducted, (each) => !isWithin(each))
+  const agree = provider >= least && provider <= most
   return { dueAt, figures: { reported, provider, agree } }
 }
 
