@@ -205,8 +205,6 @@ export class Shop {
     // A healthy account is never silent for long.
     if (ms > 5 * hour) this.stripe.createCustomer({})
     if (this.queued.length > 0) await this.deliver()
-    // The receiver's check would otherwise fall into the run by chance, and see a finding that the run itself closes.
-    await partsOf(this.hookledger).watch.close()
     await this.cron()
   }
 

@@ -93,6 +93,13 @@ async function expectRight(shop, when, money) {
   expect(found, when).toEqual({ money, alarms: [] })
 }
 
+/** The run that opens `event_missing` also closes it, so a notification shows a false one only by chance. */
+function lossesOf(shop) {
+  return shop.rows(
+    `select evidence from ${shop.schema}.findings where kind = 'event_missing' order by finding_id`,
+  )
+}
+
 /** One database for the file. `open` gives a shop to a test that is no row. */
 export function useTable() {
   let database, world
@@ -126,11 +133,13 @@ export function useTable() {
       await expectRight(shop, 'at once', money)
 
       shop.notifications.length = 0
+      const losses = await lossesOf(shop)
       await shop.pass(8 * day)
       // A provider may send any event again, and the takings wait before they report.
       shop.queued.push(...shop.delivered.flatMap(([event, to]) => (to === 'stripe' ? event : [])))
       await shop.pass(2 * hour)
       await expectRight(shop, 'eight days later', money)
+      expect(await lossesOf(shop), 'reported as missing').toEqual(losses)
       // A jump of the clock looks like a cron route that had stopped.
       const news = shop.notifications.filter(({ type }) => type !== 'reconciliation_stalled')
       expect(news.filter(({ status }) => status === 'firing')).toEqual([])

@@ -63,7 +63,7 @@ export function objectPages(
   }
 }
 
-/** The ids of the events whose order has a failed webhook of the same type. That webhook was not lost. */
+/** The ids of the events whose order has a failed or rejected webhook of the same type. That webhook was not lost. */
 async function failedBefore(
   { db }: CompareDeps,
   absent: readonly PreviewOutcome[],
@@ -72,7 +72,8 @@ async function failedBefore(
   const s = db.schema
   const rows = await db.query<{ order_id: string; event_type: string }>({
     text: `select f.order_id, e.event_type
-      from (select event_key, order_id from ${s}inbox_dead union all select event_key, order_id from ${s}inbox_delayed) f,
+      from (select event_key, order_id from ${s}inbox_dead union all select event_key, order_id from ${s}inbox_delayed
+          union all select event_key, order_id from ${s}ledger_decisions where kind = 'contradicted') f,
         lateral (select event_type, via from ${s}inbox_events where event_key = f.event_key offset 0) e
       where f.order_id = any ($1::text[]) and e.via = 'webhook'`,
     values: [absent.flatMap(({ orderId }) => orderId ?? [])],
