@@ -44,7 +44,10 @@ describe('hookledger findings assign', () => {
   it('gives it to somebody, recorded with who and why', async () => {
     const line = ['findings', 'assign', id.slice(0, 8), '--owner', 'bob', '--reason', 'knows them']
     const { code, stdout } = await hookledger(...line)
-    expect([code, stdout]).toEqual([0, expect.stringMatching(`${id.slice(0, 8)}.*ops.*bob`)])
+    expect([code, stdout]).toEqual([
+      0,
+      expect.stringMatching(`^“Paid twice” .${id.slice(0, 8)}.*ops.*bob`),
+    ])
     expect(await acts()).toEqual([
       {
         act: 'findings assign',

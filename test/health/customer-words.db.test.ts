@@ -18,7 +18,7 @@ async function sell(broken) {
   const problems = async () =>
     (await api.get(`/subjects/${encodeURIComponent(buyer.email)}/summary`)).problems
   const explain = async () => (await site.cli('explain', buyer.email)).stdout
-  return { api, finding, timeline, problems, explain }
+  return { site, api, finding, timeline, problems, explain }
 }
 
 it('offers no retry of an email whose content was rejected', async () => {
@@ -44,4 +44,39 @@ it('advises the replay of a dead event until its problem is settled', async () =
   await api.post(`/findings/${id}/dismiss`, { reason: 'served by hand' })
   expect(await problems()).toEqual([])
   expect(await explain()).not.toContain('replay')
+})
+
+it('advises no replay on the page of an event while a changed account is unanswered', async () => {
+  const { site, api, problems } = await sell({
+    fulfill: () => Promise.reject(new PermanentError('no such user')),
+  })
+  await site.rows(`insert into findings (finding_id, class, kind, severity, state, owner, evidence, due_at)
+    values (gen_random_uuid(), 'contradiction', 'account_changed', 'high', 'open', 'ops', '{"source":"stripe"}', now())`)
+  const [{ id, advice }] = await problems()
+  expect(advice).toContain('Run nothing again')
+  expect((await api.get(`/events/${id}`)).findings).toMatchObject([{ advice }])
+})
+
+it('lists, assigns and dismisses a symptom under the title of its cause', async () => {
+  const site = await open('cron', { shop: 'handlers' })
+  await site.sell(false)
+  await site.sell(false)
+  await site.keepRunning(11)
+  await site.tick()
+  const [{ code, title }] = (await site.overview()).causes
+  expect(code).toBe('webhooks_missing')
+  await site.rows(`update findings set state = 'open', closed_at = null, closed_because = null`)
+  const { items } = await site.invoke(async (app) => (await startApi(app)).get('/findings'))
+  expect(new Set(items.map((each) => each.title))).toEqual(new Set([title]))
+  const one = `${items[0].finding_id} --reason known --actor ada`
+  for (const line of [
+    'status',
+    'problems',
+    `problems assign ${one} --owner bob`,
+    `problems dismiss ${one} --until 1d`,
+  ]) {
+    const { stdout } = await site.cli(...line.split(' '))
+    expect(stdout).toContain(title)
+    expect(stdout).not.toMatch(/event.missing/i)
+  }
 })

@@ -139,7 +139,8 @@ function ReplayFailed({
     >
       <p>
         The events are processed again by the current code. If you have served one of their buyers
-        by hand, settle its problem first. “Remind me” does not keep an event from running.
+        by hand, first follow the advice on that event’s page. “Remind me” does not keep an event
+        from running.
       </p>
       {settled > 0 && (
         <label className="choice">

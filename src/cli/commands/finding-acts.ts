@@ -6,6 +6,7 @@ import type { CommandDef } from 'citty'
 import { isDismissalFinal } from '../../core/labels.ts'
 import { isSettled } from '../../core/settled.ts'
 import { dismissalEnd } from '../../operator/findings/dismiss.ts'
+import { presentWordsOf, withPresentTitle } from '../../operator/findings/present-words.ts'
 import { holdsReleasedBy, type ReleasedHold } from '../../orders/checks/released-holds.ts'
 import { assignFinding, dismissFinding } from '../../reconciliation/findings/actions.ts'
 import { flag, option, positional, type Positional } from '../args.ts'
@@ -13,7 +14,7 @@ import { ask, canAsk } from '../ask.ts'
 import { command, usageError } from '../command.ts'
 import { requireFinding } from '../named-finding.ts'
 import { withDatabase } from '../project.ts'
-import { printableData } from '../../observe/printable.ts'
+import { printable, printableData } from '../../observe/printable.ts'
 import { columns, moment, plural } from '../format/table.ts'
 import { optionalTime } from '../time-option.ts'
 import { byArgs, requireBy } from '../actor.ts'
@@ -34,14 +35,16 @@ export const assignCommand: CommandDef = command(
     if (owner === undefined || owner.trim() === '')
       throw usageError('--owner is missing: name the new owner')
     const by = requireBy(world, args)
-    return withDatabase(world, args.config, async (db) => {
-      const { finding_id: id, owner: from } = await requireFinding(db, args.id)
+    return withDatabase(world, args.config, async (db, { parts }) => {
+      const finding = await requireFinding(db, args.id)
+      const { finding_id: id, owner: from } = finding
+      const { title } = await withPresentTitle(presentWordsOf(db, parts.config), finding)
       const done = await assignFinding(db, id, owner, by)
       const said = { finding_id: id, kind: done.kind, state: done.state, from, owner: done.owner }
       out.result(
         said,
         (safe) =>
-          `${safe.kind} ${id.slice(0, 8)} was reassigned from ${safe.from} to ${safe.owner}`,
+          `“${printable(title)}” (${id.slice(0, 8)}) was reassigned from ${safe.from} to ${safe.owner}`,
       )
     })
   },
@@ -64,8 +67,10 @@ export const dismissCommand: CommandDef = command(
     if (date !== undefined && date.getTime() <= Date.now())
       throw usageError(`--until must be in the future, not ${args.until}`)
     const by = requireBy(world, args)
-    return withDatabase(world, args.config, async (db) => {
-      const { finding_id: id, kind } = await requireFinding(db, args.id)
+    return withDatabase(world, args.config, async (db, { parts }) => {
+      const finding = await requireFinding(db, args.id)
+      const { finding_id: id, kind } = finding
+      const { title } = await withPresentTitle(presentWordsOf(db, parts.config), finding)
       const until = dismissalEnd(kind, date, '--until')
       const releases = await holdsReleasedBy(db, [id])
       if (releases.length > 0 && args.yes !== true && !out.json && canAsk(world)) {
@@ -80,7 +85,7 @@ export const dismissCommand: CommandDef = command(
       const settled = day === null || isSettled(day)
       out.result({ finding_id: id, kind, state, owner, until: day, settled, releases }, (safe) =>
         [
-          `${safe.kind} ${id.slice(0, 8)} is ${endText(day)}`,
+          `“${printable(title)}” (${id.slice(0, 8)}) is ${endText(day)}`,
           ...(releases.length > 0 ? [releasesText(safe.releases)] : []),
         ].join('\n'),
       )

@@ -18,7 +18,11 @@ import { figures, isInternal } from '../../operator/explain/timeline.ts'
 import { flag, oneOf, option } from '../args.ts'
 import { command, commandGroup, usageError } from '../command.ts'
 import { warnUnknownOwner } from '../filter-warnings.ts'
-import { presentWordsOf, withPresentWords } from '../../operator/findings/present-words.ts'
+import {
+  presentWordsOf,
+  withPresentTitles,
+  withPresentWords,
+} from '../../operator/findings/present-words.ts'
 import { limitArg, rowLimit } from '../limit.ts'
 import type { Style } from '../format/output.ts'
 import { assignCommand, dismissCommand, idArg } from './finding-acts.ts'
@@ -56,7 +60,7 @@ const listCommand: CommandDef = databaseCommand(
       overdue: args.overdue === true,
       limit: limit + 1,
     })
-    const shown = rows.slice(0, limit)
+    const shown = await withPresentTitles(db, parts.config, rows.slice(0, limit))
     const orders = shown.flatMap((row) => row.order_id ?? [])
     const lineOf = out.json ? () => null : await paymentLines(db, parts, world, orders)
     out.rows(shown, (safe, style) => listText(safe, lineOf, args.verbose === true, style))

@@ -124,7 +124,7 @@ export function statusText(
     ),
     ...reconciliationText(report.reconciliation, isVerbose),
     ...shadowText(report.shadow),
-    ...findingsText(report),
+    ...findingsText(report, isVerbose),
     ...table(['source', 'rejected in 24 h', 'times'], isVerbose ? rejected : []),
     ...(report.rollback === undefined ? [] : ['', style.bad(report.rollback)]),
   ])
@@ -197,7 +197,7 @@ function shadowText(shadow: StatusReport['shadow']): string[] {
   return ['', `in shadow: ${names.join(', ')}; ${compared}: hookledger shadow list`]
 }
 
-function findingsText(report: StatusReport): string[] {
+function findingsText(report: StatusReport, isVerbose: boolean): string[] {
   if (report.findings.length === 0) return []
   const rows = report.findings.map((each) => [
     each.kind,
@@ -214,5 +214,5 @@ function findingsText(report: StatusReport): string[] {
     `${automatic} resolving automatically`,
     ...(failovers === 0 ? [] : [`${failovers} failover or restore (review, then dismiss)`]),
   ].join(', ')
-  return [...table(['problem', 'open', ''], rows), totals]
+  return [...table(['problem', 'open', ''], isVerbose ? rows : []), `recorded problems: ${totals}`]
 }

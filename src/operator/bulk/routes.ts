@@ -6,6 +6,7 @@ import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
 import { replayResults, replayResultsView } from '../events/failures.ts'
 import { findingsWithIds } from '../findings/findings.ts'
+import { withPresentTitles } from '../findings/present-words.ts'
 import { readPurchases } from '../orders/purchases.ts'
 import { text, type View } from '../shared/columns.ts'
 import { confirmText } from '../shared/inputs.ts'
@@ -75,7 +76,7 @@ export const bulkRoutes: readonly ApiRoute[] = [
       const ids = items.flatMap(({ reference }) =>
         reference?.kind === 'finding' ? reference.id : [],
       )
-      const findings = await findingsWithIds(db, ids)
+      const findings = await withPresentTitles(db, parts.config, await findingsWithIds(db, ids))
       const orders = findings.flatMap((each) => each.order_id ?? [])
       const purchaseOf = await readPurchases(db, parts.config.orders, orders, identity)
       const named = items.map((item) => {

@@ -1,6 +1,7 @@
 /** The page of one event. Its body is read only through `read_payload`, which is audited. */
 import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
+import { presentWordsOf, withPresentWords, type WordsOf } from '../findings/present-words.ts'
 import { eventView, type EventView } from '../ledger/views.ts'
 import { operationsAbout, type Sequenced } from '../outbox/operations.ts'
 import { describeOperation } from '../outbox/story.ts'
@@ -66,6 +67,7 @@ export async function eventRecord(
   db: Database,
   key: string,
   sequenced: Sequenced,
+  wordsOf: WordsOf = presentWordsOf(db, undefined),
 ): Promise<EventDetail | null> {
   const s = db.schema
   const own = await readRecord(db, null, [key], [], sequenced)
@@ -82,6 +84,9 @@ export async function eventRecord(
     queryTexts(db, askedSql, [decisions]),
   ])
   const operations = await operationsAbout(db, { orderId: null, ids, eventKeys: [key] }, sequenced)
+  const findings = await Promise.all(
+    own.findings.map((each) => withPresentWords(db, wordsOf, each)),
+  )
   const [cause] = own.decisions
     .filter(({ kind }) => kind !== 'canceled')
     .flatMap(({ evidence }) => textIn(evidence, 'operation') ?? [])
@@ -94,11 +99,11 @@ export async function eventRecord(
     operations: operations.map(describeOperation),
     verdict: verdictOf(event, own),
     decisions: own.decisions,
-    findings: own.findings,
+    findings,
     looks: own.looks,
     answers: own.answers,
     caused_by: cause === undefined ? null : { kind: 'operation', id: cause },
-    timeline: timelineOf({ ...own, effects, operations }),
+    timeline: timelineOf({ ...own, effects, findings, operations }),
   }
 }
 

@@ -15,7 +15,7 @@ import { readRoute, type ApiRoute } from '../shared/route.ts'
 import { appOrderView, numberedOrders, readAppOrder } from './app-order.ts'
 import { eventDetail, eventRecord } from './event-record.ts'
 import { findOrder } from './find-order.ts'
-import { presentWordsOf, withPresentWords } from '../findings/present-words.ts'
+import { presentWordsOf, withPresentTitles, withPresentWords } from '../findings/present-words.ts'
 import { findingDetail, findingStory } from './finding-story.ts'
 import { orderGraph, orderGraphView } from './order-path.ts'
 import { readRecord, recordView } from './order-record.ts'
@@ -110,7 +110,9 @@ export const explainRoutes: readonly ApiRoute[] = [
       const found = await findOrder(db, id)
       const own = await readAppOrder(db, parts.config.orders, id, identity)
       if (found === null && own === undefined) throw notFound(unknownOrder)
-      const record = await readRecord(db, id, found ?? [], [], sequencedOf(parts))
+      const stored = await readRecord(db, id, found ?? [], [], sequencedOf(parts))
+      const findings = await withPresentTitles(db, parts.config, stored.findings)
+      const record = { ...stored, findings }
       return {
         order_id: id,
         summary: await readSummary({ db, parts, identity }, id, record, own),
@@ -140,7 +142,7 @@ export const explainRoutes: readonly ApiRoute[] = [
     shape: { params: eventParams, answer: eventDetail },
     handle: async ({ db, parts }, { params }) => {
       const { event_key: key } = await requireEvent(db, params)
-      const found = await eventRecord(db, key, sequencedOf(parts))
+      const found = await eventRecord(db, key, sequencedOf(parts), presentWordsOf(db, parts.config))
       if (found === null) throw unknownEvent()
       return found
     },

@@ -20,6 +20,6 @@ export function dismissalEnd(kind: string, until: Date | undefined, name: string
   if (!conditionKinds.includes(kind)) return settledUntil()
   throw new HookledgerError(
     'HKL_CLI_USAGE',
-    `${name} is missing: ${kind} is about a condition that can last or return, so give the time at which the dismissal ends`,
+    `${name} is missing: this problem is about a condition that can last or return, so give the time at which the dismissal ends`,
   )
 }

@@ -13,6 +13,7 @@ import {
   findingWords,
   type FindingView,
 } from './findings.ts'
+import { withPresentTitles } from './present-words.ts'
 import { runColumns, runView } from './reconciliation.ts'
 import { isAlarmSql } from '../../feature-registry/finding-kinds.ts'
 
@@ -34,7 +35,8 @@ export const findingList = defineList({
     async read({ db, parts, identity }, items) {
       const ids = items.flatMap((each) => each.order_id ?? [])
       const purchaseOf = await readPurchases(db, parts.config.orders, ids, identity)
-      return items.map((each) => ({ payment: purchaseOf(each.order_id).line }))
+      const titled = await withPresentTitles(db, parts.config, items)
+      return titled.map((each) => ({ ...each, payment: purchaseOf(each.order_id).line }))
     },
   },
   page(db, { state, order_id: orderId, ...request }) {

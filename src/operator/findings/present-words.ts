@@ -32,3 +32,24 @@ export async function withPresentWords(
   const failure = JSON.parse(row?.failure ?? 'null') as Problem['failure']
   return { ...finding, ...(await wordsOf({ ...finding, failure })) }
 }
+
+/** The kinds that a cause with another title can explain. */
+const symptomKinds = ['event_missing', 'source_silent', 'fetch_overdue', 'key_refused']
+
+/** For a place that shows only the title. It needs no diagnosis unless the problem may be a symptom. */
+export async function withPresentTitle(
+  wordsOf: WordsOf,
+  finding: FindingView,
+): Promise<FindingView> {
+  if (finding.state !== 'open' || !symptomKinds.includes(finding.kind)) return finding
+  return { ...finding, ...(await wordsOf(finding)) }
+}
+
+export function withPresentTitles(
+  db: Database,
+  config: ResolvedConfig,
+  findings: readonly FindingView[],
+): Promise<FindingView[]> {
+  const wordsOf = presentWordsOf(db, config)
+  return Promise.all(findings.map((each) => withPresentTitle(wordsOf, each)))
+}

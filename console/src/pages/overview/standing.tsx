@@ -1,4 +1,4 @@
-/** How everything else stands: destinations, findings, checkpoints, processes, the schema. */
+/** How everything else stands: destinations, checkpoints, processes, the schema. */
 import type { ReactNode } from 'react'
 import { Link } from 'wouter'
 import type { Column } from '../../components/data-table.tsx'
@@ -14,16 +14,12 @@ import type { Overview } from '../types.ts'
 
 /** The sections; what there is nothing of is left out. */
 export function Standing({ overview }: { overview: Overview }): ReactNode {
-  const { findings, destinations, checkpoints, rejections, host } = overview
+  const { destinations, checkpoints, rejections, host } = overview
   return (
     <>
       {destinations.length > 0 && <Destinations of={destinations} />}
       {host.kind !== 'cron' && <Processes of={overview.processes} />}
       <div className="columns">
-        <div>
-          <Findings of={findings.by_kind} />
-          {rejections.length > 0 && <Rejections of={rejections} />}
-        </div>
         <div>
           {host.kind === 'cron' && (
             <Section title="Cron route">
@@ -37,39 +33,14 @@ export function Standing({ overview }: { overview: Overview }): ReactNode {
               />
             </Section>
           )}
-          {checkpoints.length > 0 && <Checkpoints of={checkpoints} />}
           <Schema overview={overview} />
+        </div>
+        <div>
+          {checkpoints.length > 0 && <Checkpoints of={checkpoints} />}
+          {rejections.length > 0 && <Rejections of={rejections} />}
         </div>
       </div>
     </>
-  )
-}
-
-type Kind = Overview['findings']['by_kind'][number]
-
-const kindColumns: readonly Column<Kind>[] = [
-  { head: 'Kind', cell: ({ kind }) => wordsOf(kind) },
-  { head: 'Open', align: 'end', cell: ({ open }) => <Count of={open} /> },
-  {
-    head: 'Overdue',
-    align: 'end',
-    cell: ({ overdue }) =>
-      overdue === 0 ? <span className="none">—</span> : <strong className="bad">{overdue}</strong>,
-  },
-]
-
-function Findings({ of }: { of: readonly Kind[] }): ReactNode {
-  return (
-    <Rows
-      title="Recorded problems"
-      label="Open problems by kind"
-      aside={<Link to={linkTo('findings')}>All</Link>}
-      none="No open problems."
-      columns={kindColumns}
-      rows={of}
-      keyOf={({ kind }) => kind}
-      linkOf={({ kind }) => linkTo('findings', {}, { kind, state: 'unfinished' })}
-    />
   )
 }
 

@@ -3,6 +3,7 @@ import { useState, type ReactNode } from 'react'
 import { Link } from 'wouter'
 import { Icon } from '../../components/icons.tsx'
 import { Moment } from '../../components/moment.tsx'
+import { usePaymentLine } from '../../components/payment-line.tsx'
 import { groupedText, shortId } from '../../figures.ts'
 import { linkOf } from '../../links.ts'
 import { visibleText } from '../../visible-text.ts'
@@ -63,19 +64,26 @@ export function Verdict({ overview }: { overview: Overview }): ReactNode {
 function Unserved({ of: { items, count } }: { of: Overview['unserved'] }): ReactNode {
   return (
     <ul className="rows unserved" aria-label="Not served">
-      {items.map(({ about, subject, why, since }) => (
-        <li key={`${about.kind} ${about.id}`}>
-          <Link to={linkOf(about.kind, about.id) ?? ''}>
-            {visibleText(subject ?? `${about.kind} ${shortId(about.id)}`)}
-          </Link>
-          <span className="muted">
-            {visibleText(why)}, <Moment at={since} />
-          </span>
-        </li>
+      {items.map((each) => (
+        <Waiting key={`${each.about.kind} ${each.about.id}`} of={each} />
       ))}
       {count > items.length && (
         <li className="muted">and {groupedText(count - items.length)} more</li>
       )}
     </ul>
+  )
+}
+
+function Waiting({ of }: { of: Overview['unserved']['items'][number] }): ReactNode {
+  const { about, order_id: order, subject, why, since } = of
+  const line = usePaymentLine(order ?? '', order !== null)
+  const name = `${about.kind === 'finding' ? 'problem' : about.kind} ${shortId(about.id)}`
+  return (
+    <li>
+      <Link to={linkOf(about.kind, about.id) ?? ''}>{line ?? visibleText(subject ?? name)}</Link>
+      <span className="muted">
+        {visibleText(why)}, <Moment at={since} />
+      </span>
+    </li>
   )
 }
