@@ -6,7 +6,7 @@ import type { Facts } from './facts.ts'
 
 type Words = readonly [reason: string, step: string]
 
-const wrongKey: Words = ['The service refuses the API key.', 'Deploy a valid key for it.']
+const wrongKey: Words = ['The service refuses the API key.', 'Deploy a valid key for the service.']
 const wrongUrl: Words = [
   'The service does not know the address, or redirects it.',
   'Correct the destination’s URL, and deploy.',
@@ -20,14 +20,17 @@ const failures: Readonly<Record<CallFailure, Words>> = {
   not_found: wrongUrl,
   forbidden: [
     'The service forbids it, as for an unverified sender or a key without the permission.',
-    'Allow it at that service.',
+    'Allow the sender or the key at the service.',
   ],
   rate_limit: [
     'The service’s quota or rate limit is used up.',
-    'Raise it, or wait until it resets.',
+    'Raise the service’s quota or rate limit, or wait until it resets.',
   ],
-  outage: ['The service has an outage.', 'Wait until it is back.'],
-  no_response: ['The service does not respond.', 'Check that it is running and can be reached.'],
+  outage: ['The service has an outage.', 'Wait until the service is back.'],
+  no_response: [
+    'The service does not respond.',
+    'Check that the service is running and can be reached.',
+  ],
   refused: ['The service rejects its content, such as an invalid address.', 'Check what was sent.'],
   threw: [
     'Your function threw without an HTTP status, so the service may never have been called, as when its API key is not set.',
@@ -44,7 +47,7 @@ function wordsOf(name: string, failure: CallFailure): Words {
   if (name === hookDestinationName)
     return [
       'Your afterCommit hook throws.',
-      'Its error is in your app’s log (outbox.attempt.failed). Fix the afterCommit hook and deploy.',
+      'The error is in your app’s log (outbox.attempt.failed). Fix the afterCommit hook and deploy.',
     ]
   if (isProvider(name) && failure === 'forbidden')
     return [

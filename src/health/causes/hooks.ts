@@ -10,6 +10,10 @@ const mostErrors = 3
 
 const failures: Readonly<Record<EventFailure, readonly [reason: string, step: string]>> = {
   gone: ['The events are gone, so no replay can succeed.', 'Follow their problems.'],
+  unreadable: [
+    'The webhook’s body cannot be read, so your code has not run.',
+    'Have the sender send JSON, or raise the limit that the error names. A stored body without JSON stays unreadable, so do its work by hand.',
+  ],
   crash: [
     'The event crashes or freezes the process.',
     'Find the cause in the process’s log, and deploy a fix.',
@@ -20,19 +24,28 @@ const failures: Readonly<Record<EventFailure, readonly [reason: string, step: st
   ],
   privilege: [
     'The database role lacks a privilege for its SQL.',
-    'Grant it on the table or schema that hookledger status names.',
+    'Grant the missing privilege on the table or schema that hookledger status names.',
   ],
-  locked: ['Another transaction keeps a row or table locked.', 'End that transaction.'],
+  locked: [
+    'Another transaction keeps a row or table locked.',
+    'End the transaction that holds the lock.',
+  ],
   constraint: [
     'A constraint of your tables rejects what it writes.',
     'Correct the data, such as the stock, or the code.',
   ],
-  database_full: ['The database is out of disk, memory or connections.', 'Free or add some.'],
+  database_full: [
+    'The database is out of disk, memory or connections.',
+    'Free or add disk, memory or connections for the database.',
+  ],
   slow: [
     'It hangs or takes too long, so it times out.',
     'Fix what it waits for, or move slow work to the outbox, and deploy.',
   ],
-  no_connection: ['A service that it calls cannot be reached.', 'Restore that service.'],
+  no_connection: [
+    'A service that it calls cannot be reached.',
+    'Restore the service that it calls.',
+  ],
   unknown: ['The code throws an error.', 'Fix the error and deploy.'],
 }
 

@@ -74,7 +74,7 @@ const keyAdvice: Partial<Record<CallFailure, Advice>> = {
   },
   other_account: {
     reason: 'The key seems to belong to another account than the one that sends the webhooks.',
-    action: 'Deploy a key of that account, and run hookledger reconcile.',
+    action: 'Deploy a key of the account that sends the webhooks, and run hookledger reconcile.',
   },
   other_mode: {
     reason: 'The key and the webhooks are of different modes, test and live.',
