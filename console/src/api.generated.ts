@@ -1633,6 +1633,10 @@ interface Responses {
         in_work: boolean
       }
       verdict: string
+      redecided: {
+        kind: string
+        reason: string
+      } | null
       deliveries: {
         delivery_id: string
         received_at: string

@@ -194,7 +194,8 @@ describe('acts on an event', () => {
     await page.getByRole('status').getByText('Re-evaluated').waitFor()
     await seen.settled()
     expect(await bench.rows('select effect_type from fulfillment_effects')).toHaveLength(1)
-    expect(await page.locator('main').innerText()).toContain('fulfilled')
+    expect(await page.locator('main').innerText()).toContain('Result: fulfilled')
+    expect(await page.getByRole('button', { name: 'Re-evaluate' }).count()).toBe(0)
   })
 
   it('reveals its body to whoever may, and writes down who looked and why', async () => {

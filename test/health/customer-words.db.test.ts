@@ -80,3 +80,29 @@ it('lists, assigns and dismisses a symptom under the title of its cause', async 
     expect(stdout).not.toMatch(/event.missing/i)
   }
 })
+
+it('names the payment of a sale whose hook fails, and gives its advice once', async () => {
+  const { api, finding, problems, explain } = await sell({
+    shop: undefined,
+    fulfill: () => Promise.reject(new PermanentError('no such user')),
+  })
+  const { order_id, advice } = finding
+  const { line } = await api.get(`/orders/${order_id}/purchase`)
+  expect(line).toMatch(/@\S+ · Product · 49\.00 USD · \d{4}-\d\d-\d\d$/)
+  expect(await problems()).toMatchObject([{ order_id }])
+  const text = await explain()
+  expect(text).toContain(`${line} (${order_id})`)
+  expect(text.split(advice)).toHaveLength(2)
+})
+
+it('names an order without a buyer or a description by its id', async () => {
+  const site = await open('cron', { shop: 'rows' })
+  await site.sell()
+  expect((await site.cli('explain', '0')).stdout).toContain('Order 0 · 49.00 USD · ')
+})
+
+it('does not blame the code for a body that cannot be read', async () => {
+  const site = await open('cron', { shop: 'handlers', options: { limits: { jsonKeys: 20 } } })
+  await site.sell()
+  expect((await site.overview()).causes[0].reason).toContain('your code has not run')
+})

@@ -98,7 +98,7 @@ export function BulkActPage({ params }: PageProps): ReactNode {
             </Section>
             <Section title="Filter">
               <JsonView
-                value={{ filter: bulk.filter, details: bulk.details }}
+                value={{ filter: bulk.filter, details: shownDetails(bulk) }}
                 label="filter"
                 open={3}
               />
@@ -136,6 +136,12 @@ function Outcome({ of: { state, results } }: { of: Bulk }): ReactNode {
   if (results.rejected + results.deferred + results.ignored > 0)
     return <StateBadge state="not all processed" tone="warn" />
   return <StateBadge state={state} />
+}
+
+/** The date that stands for “settled” is none that the operator chose. */
+function shownDetails({ details }: Bulk): Bulk['details'] {
+  const { until, ...others } = details
+  return typeof until === 'string' && isSettled(until) ? others : details
 }
 
 function approvalText(bulk: Bulk): ReactNode {

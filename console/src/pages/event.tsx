@@ -13,7 +13,7 @@ import { linkOf, linkTo } from '../links.ts'
 import type { PageProps } from './types.ts'
 import { useGet } from '../use-api.ts'
 import { visibleText } from '../visible-text.ts'
-import { EventActs } from './event/acts.tsx'
+import { EventActs, orderOf } from './event/acts.tsx'
 import { Decisions } from './event/decisions.tsx'
 import { Deliveries } from './event/deliveries.tsx'
 import { Effects, Operations } from './event/made.tsx'
@@ -41,7 +41,7 @@ export function EventPage({ params }: PageProps): ReactNode {
 
 function EventBody({ record }: { record: EventRecord }): ReactNode {
   const { decisions, deliveries, effects, operations, timeline } = record
-  const order = record.head.order_id
+  const order = orderOf(record)
   return (
     <>
       {order !== null && <PaymentLine order={order} />}

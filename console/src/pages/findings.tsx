@@ -80,7 +80,9 @@ const columns: readonly Column<Finding>[] = [
       ) : (
         <Moment
           at={
-            finding.state === 'closed' || noteKinds.includes(finding.kind) ? null : finding.due_at
+            ['closed', 'dismissed'].includes(finding.state) || noteKinds.includes(finding.kind)
+              ? null
+              : finding.due_at
           }
         />
       ),

@@ -24,12 +24,15 @@ const mostLines = 12
 export function briefText(found: Explanation, lineOf: PaymentLines, style: Style): string {
   const { asked, records } = found
   const isCustomer = asked.kind === 'subject' || asked.kind === 'customer'
+  const opening = openingLines(found, style, lineOf)
+  const open = records.flatMap((record) => openLines(record, style))
   return joinLines([
-    ...openingLines(found, style),
+    ...opening,
     ...(isCustomer
       ? customerLines(found, lineOf, style)
       : records.flatMap((record) => recordLines(found, record, lineOf, style))),
-    ...sections(style, { open: records.flatMap((record) => openLines(record, style)) }),
+    // The advice for a customer's problems is printed once.
+    ...sections(style, { open: open.filter((line) => !opening.includes(line)) }),
     '',
     style.faint('--verbose shows every step.'),
   ])

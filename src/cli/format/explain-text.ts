@@ -15,6 +15,7 @@ import type { EventView } from '../../operator/ledger/views.ts'
 import { openStates } from '../../operator/outbox/operations.ts'
 import { nextStep, operationName, unmetAction } from '../../operator/outbox/story.ts'
 import type { OperationRecord } from '../../operator/outbox/views.ts'
+import type { PaymentLines } from '../payment-lines.ts'
 import type { Style } from './output.ts'
 import { columns, joinLines, moment, relative } from './table.ts'
 import { takingsStoryLines } from './takings-text.ts'
@@ -42,11 +43,14 @@ export function explainText(found: Explanation, style: Style): string {
 }
 
 /** What the provider took, and the customer's problems. */
-export function openingLines(found: Explanation, style: Style): string[] {
+export function openingLines(found: Explanation, style: Style, lineOf?: PaymentLines): string[] {
   return [
     ...takingsStoryLines(found.takings, style),
     ...found.problems.flatMap(({ title, advice, ...problem }) => [
       style.bad(title === undefined ? problem.cause : `${title}. ${problem.cause}`),
+      ...(lineOf?.(problem.order_id)
+        ? [`  ${lineOf(problem.order_id)} ${style.faint(`(${problem.order_id})`)}`]
+        : []),
       ...(advice === undefined ? [] : [`  what to do: ${advice}`]),
       `  ${fixOf(problem)}`,
       '',

@@ -116,7 +116,7 @@ async function events(db: Database, { orderIds, eventKeys }: CustomerMatch): Pro
   const problems = rows.map((row): Found => ({
     kind: 'event',
     id: row.id,
-    order_id: row.order_id,
+    order_id: row.order_id ?? row.failure?.order ?? null,
     ...diagnoseEvent(row),
     problem: problemOf(row),
   }))

@@ -1,6 +1,7 @@
 /** The page of one event. Its body is read only through `read_payload`, which is audited. */
 import { z } from 'zod'
 import type { Database } from '../../postgres/executor.ts'
+import { supersedingOf } from '../../repair/redecide/redecide-target.ts'
 import { presentWordsOf, withPresentWords, type WordsOf } from '../findings/present-words.ts'
 import { eventView, type EventView } from '../ledger/views.ts'
 import { operationsAbout, type Sequenced } from '../outbox/operations.ts'
@@ -50,6 +51,8 @@ export const eventDetail = recordView
     head: eventHead,
     /** What became of the event, as a sentence. */
     verdict: text,
+    /** The result of its latest re-evaluation, which replaces its own decision. */
+    redecided: z.strictObject({ kind: text, reason: text }).nullable(),
     deliveries: z.array(deliveryView),
     waits: z.array(waitView),
     operations: z.array(operationDetail),
@@ -98,6 +101,10 @@ export async function eventRecord(
     effects,
     operations: operations.map(describeOperation),
     verdict: verdictOf(event, own),
+    redecided: await lastRedecision(
+      db,
+      own.decisions.find(({ final }) => final),
+    ),
     decisions: own.decisions,
     findings,
     looks: own.looks,
@@ -105,6 +112,17 @@ export async function eventRecord(
     caused_by: cause === undefined ? null : { kind: 'operation', id: cause },
     timeline: timelineOf({ ...own, effects, findings, operations }),
   }
+}
+
+async function lastRedecision(
+  db: Database,
+  of: Readonly<Record<'decision_id' | 'kind', string>> | undefined,
+): Promise<EventDetail['redecided']> {
+  if (of?.kind !== 'skipped' && of?.kind !== 'contradicted') return null
+  const next = await supersedingOf(db, of.decision_id)
+  if (next === null) return null
+  const { decision, kind, reason } = next
+  return (await lastRedecision(db, { ...decision, kind })) ?? { kind, reason }
 }
 
 function headSql(s: string): string {

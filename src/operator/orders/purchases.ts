@@ -47,11 +47,16 @@ export async function readPurchases(
     text: `select id, coalesce(t.workflow, $2) = $2 as is_own, ${ownerSql(s, 't.order_id')} as owner,
         case when t.workflow like 'billing-%-subscription' then ${planSql(s, 't.order_id')}
           when t.workflow like 'billing-%' then ${soldSql(s, 't.order_id')} else nullif(t.workflow, $2) end as product,
-        (select json_agg(json_build_object('amount', p.amount::text, 'currency', p.currency) order by p.recorded_at)
-          from ${s}ledger_payments p where p.order_id = t.order_id and p.amount is not null) as paid,
-        to_char(coalesce((select min(${paidAtSql(s)}) from ${s}ledger_payments p where p.order_id = t.order_id), t.opened_at)
+        coalesce((select json_agg(json_build_object('amount', p.amount::text, 'currency', p.currency) order by p.recorded_at)
+          from ${s}ledger_payments p where p.order_id = t.order_id and p.amount is not null), f.paid) as paid,
+        to_char(coalesce((select min(${paidAtSql(s)}) from ${s}ledger_payments p where p.order_id = t.order_id), t.opened_at, f.received_at)
           at time zone 'UTC', 'YYYY-MM-DD') as day
-      from unnest($1::text[]) id left join lateral (select * from ${s}orders where order_id = id offset 0) t on true`,
+      from unnest($1::text[]) id left join lateral (select * from ${s}orders where order_id = id offset 0) t on true
+      left join lateral (select (select received_at from ${s}inbox_events e where e.event_key = x.event_key),
+          case when amount is not null then json_build_array(json_build_object('amount', amount::text, 'currency', currency)) end as paid
+        from (select event_key, amount, currency from ${s}inbox_dead where order_id = id
+          union all select event_key, amount, currency from ${s}inbox_delayed where order_id = id) x
+        order by amount is null, event_key limit 1) f on true`,
     values: [[...new Set(ids)], ordersWorkflowName],
   })
   const own = rows.filter((row) => row.is_own).map(({ id }) => id)
@@ -67,7 +72,8 @@ export async function readPurchases(
     const paid = row?.paid?.map((each) => formatMoney({ ...each, amount: BigInt(each.amount) }))
     const parts = [
       address ?? buyer?.replace(/^erased:.*/s, 'Erased buyer'),
-      product,
+      // A row of the app's table may have neither a buyer nor a description.
+      product ?? (buyer === null && row?.day && `Order ${id}`),
       paid?.join(' + '),
       row?.day,
     ]

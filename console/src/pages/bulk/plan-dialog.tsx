@@ -69,7 +69,7 @@ const forms: Readonly<
   dismiss: {
     filter: findings,
     details: [{ name: 'until', label: 'Remind me on', type: 'datetime-local' }],
-    what: 'Dismisses problems until a date. Without one they are settled, except those about a condition, such as a key. Those about a removed handler or a payment without its webhook never reopen.',
+    what: 'Dismisses problems until a date. Without one they are settled, except those about a condition, such as a key. Those about a removed handler, a changed account or a payment without its webhook never reopen.',
   },
   repair: {
     filter: findings,

@@ -2,6 +2,7 @@
 import type { ReactNode } from 'react'
 import { Acts } from '../../components/acts.tsx'
 import { ConfirmDialog } from '../../components/confirm-dialog.tsx'
+import { PaymentLine } from '../../components/payment-line.tsx'
 import { RevealDialog } from '../../components/reveal-dialog.tsx'
 import { useMay } from '../../session.tsx'
 import { useAct } from '../../use-api.ts'
@@ -9,11 +10,16 @@ import type { EventRecord } from '../types.ts'
 import { RedecideDialog } from './redecide.tsx'
 import type { ActedEvent } from '../types.ts'
 
+/** An event whose hook failed has no order yet, but its problem names one. */
+export function orderOf({ head, findings }: EventRecord): string | null {
+  return head.order_id ?? findings.find(({ kind }) => kind === 'dead_event')?.order_id ?? null
+}
+
 /** The buttons that the reader may press, and what they open. */
 export function EventActs({ record }: { record: EventRecord }): ReactNode {
   const { event, head, decisions } = record
   const mayOperate = useMay('operate')
-  const decided = decisions.find(({ final }) => final)?.kind
+  const decided = (record.redecided ?? decisions.find(({ final }) => final))?.kind
   return (
     <Acts
       of={[
@@ -34,7 +40,7 @@ export function EventActs({ record }: { record: EventRecord }): ReactNode {
             name: 'Replay',
             icon: 'refresh',
             primary: true,
-            open: (close) => <ReplayDialog event={event} close={close} />,
+            open: (close) => <ReplayDialog event={event} order={orderOf(record)} close={close} />,
           },
       ]}
     />
@@ -42,7 +48,15 @@ export function EventActs({ record }: { record: EventRecord }): ReactNode {
 }
 
 /** Replays one event. */
-export function ReplayDialog({ event, close }: { event: ActedEvent; close(): void }): ReactNode {
+export function ReplayDialog({
+  event,
+  order,
+  close,
+}: {
+  event: ActedEvent
+  order: string | null
+  close(): void
+}): ReactNode {
   const replay = useAct('POST /events/{source}/{event_id}/replay')
   const { source, event_id } = event
   return (
@@ -62,6 +76,7 @@ export function ReplayDialog({ event, close }: { event: ActedEvent; close(): voi
         }
       }}
     >
+      {order !== null && <PaymentLine order={order} />}
       <p>
         The event is processed again by the current code, even if its problem is settled. If you
         have served its buyer by hand, that can serve them again.

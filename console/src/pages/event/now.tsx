@@ -28,7 +28,7 @@ interface Told {
 
 function told(record: EventRecord): Told {
   const { event, head, decisions } = record
-  const final = decisions.find((decision) => decision.final)
+  const final = record.redecided ?? decisions.find((decision) => decision.final)
   const failed = record.operations.filter(({ next }) => next.asks).length
   if (failed > 0 && final?.kind !== 'contradicted' && event.state === 'processed')
     return {
@@ -58,7 +58,8 @@ function told(record: EventRecord): Told {
             ) : (
               <p>
                 {visibleText(problem?.advice ?? '')}
-                {head.rearmed_by === 'redelivery' && ' It is retried if the provider resends it.'}
+                {head.rearmed_by === 'redelivery' &&
+                  ' Unless it is settled, it is retried if the provider resends it.'}
               </p>
             )}
           </>

@@ -54,7 +54,11 @@ export function RepairDialog({
               </>
             )
           : null}
-        {planned !== undefined && <p className="dialog-text">{visibleText(planned.why ?? '')}</p>}
+        {planned !== undefined && (
+          <p className="dialog-text">
+            {visibleText(planned.why ?? '').replace(/^[a-z]/, (first) => first.toUpperCase())}
+          </p>
+        )}
         {planned !== undefined && <Choices planned={planned} asked={asked} ask={setAsked} />}
         <div className="dialog-buttons">
           {read.error !== null && Object.keys(asked).length > 0 && (

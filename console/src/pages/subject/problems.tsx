@@ -92,7 +92,7 @@ function noAccessCause({
 }
 
 function actionOf(
-  { fix, id, customer_id: customerId }: Problem,
+  { fix, id, order_id: order, customer_id: customerId }: Problem,
   { access, sources }: Customer,
 ): Act | null {
   const slash = id.indexOf('/')
@@ -109,7 +109,10 @@ function actionOf(
         open: (close) => <RepairDialog id={id} suggested={{}} close={close} />,
       }
     case 'replay':
-      return { name: 'Replay', open: (close) => <ReplayDialog event={event} close={close} /> }
+      return {
+        name: 'Replay',
+        open: (close) => <ReplayDialog event={event} order={order} close={close} />,
+      }
     case 'redecide':
       return {
         name: 'Re-evaluate',
