@@ -39,8 +39,8 @@ const thresholds: Readonly<Record<string, number>> = {
   'one_statement local_lone 4_vs_round_trips': 1,
 }
 
-/** Code that runs once per batch is called rarely, so V8 still compiles it after 5,000 events. */
-const warmUpTurns = 6
+/** V8 optimizes code that runs once per event only after about 10,000 calls, as `--trace-opt` shows. */
+const warmUpTurns = 12
 
 type Side = Omit<Deployment, 'delayMs'> & { readonly name: string }
 
