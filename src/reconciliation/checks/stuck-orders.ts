@@ -1,7 +1,8 @@
 /**
  * Finds orders that have stayed in their initial state for long, without a payment or an effect. One whose event was
- * rejected is not abandoned, and has a finding already.
+ * rejected or settled is not abandoned, and has a finding already.
  */
+import { isSettledEventSql } from '../../core/settled.ts'
 import type { Executor } from '../../postgres/executor.ts'
 import { entitles, type Workflow } from '../../workflow/workflow.ts'
 import { ofOrder, type Discrepancy } from '../findings/discrepancy.ts'
@@ -23,6 +24,7 @@ export async function stuckOrders(
         and not exists (select 1 from ${s}ledger_payments p where p.order_id = o.order_id offset 0)
         and not exists (select 1 from ${s}fulfillment_effects f where f.order_id = o.order_id offset 0)
         and not exists (select 1 from ${s}ledger_decisions d where d.order_id = o.order_id and d.kind = 'contradicted' offset 0)
+        and o.order_id not in (select order_id from ${s}inbox_dead x where order_id is not null and ${isSettledEventSql(s, 'x.event_key')})
       order by o.order_id`,
     values: [
       ids,

@@ -14,6 +14,7 @@ import type { MadeEvent, ProviderRecord } from '../../workflow/records.ts'
 import { orderlessOutcome, type Orderless } from '../../workflow/orderless-outcome.ts'
 import type { Workflow } from '../../workflow/workflow.ts'
 import { recordedOutcomes, type RecordedOutcome } from './recorded-outcomes.ts'
+import { settledRejections } from './settled-rejections.ts'
 import { supplyInputs, type Previewed, type PreviewedGroup, type PreviewScope } from './inputs.ts'
 import { readSourceId, sourceKey, type ConfiguredSourceLike } from '../provider/sources.ts'
 import { inSnapshot } from '../../postgres/transactions.ts'
@@ -73,10 +74,13 @@ export class Preview {
       await supplyInputs(run, groups)
       await fold(run, groups, orders)
       const all = groups.flatMap(({ events }) => events)
+      const settled = await settledRejections(run, all)
+      for (const each of settled) each.outcome &&= { ...each.outcome, kind: 'contradicted' }
       const recordedOf = await recordedOutcomes(run, all, orders)
       return groups.map(({ events }) =>
         events.map((each) => {
           const { hasNews, ...recorded } = recordedOf(each)
+          recorded.known ||= settled.has(each)
           const { made, outcome, failure, orderId, needsFacts } = each
           const orderExists = orderId !== null && orders.has(orderId)
           const look = each.look === null ? null : { ...each.look, hasNews }

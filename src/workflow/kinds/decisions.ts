@@ -156,7 +156,7 @@ export const decisionKinds: KindTable<DecisionKind> = {
     meaning: '`decide` returned `contradict`. Nothing was granted.',
     cause: 'The workflow rejected an event, so nothing was granted.',
     advice:
-      'Read the reason in the event. If the workflow is right, dismiss this. Otherwise have a developer correct it, and plan a repair to accept the event. Do not serve the buyer by hand, because reconciliation can also apply the corrected workflow.',
+      'Read the reason in the event. If the workflow is right, dismiss this. Otherwise have a developer correct it, and plan a repair to accept the event. If you serve the buyer by hand instead, dismiss this before the workflow is corrected.',
     repairs: { plain: null, others: ['accept', 'refund', 'target', 'keep'] },
     unserved: 'the event contradicts the order',
   },
