@@ -1,10 +1,11 @@
 /** Where a lost webhook cannot be recovered, only `sale_unhandled` knows its sale. An answer ends that problem. */
+import { requeueIgnoredSql } from '../inbox/requeue-ignored.ts'
+import { deliveredByHand as because } from '../ledger/answered-sales.ts'
 import type { Executor } from '../postgres/executor.ts'
 import { saleIdOf } from './id-forms.ts'
 
 type Sql = Pick<Executor, 'query'>
 
-const because = 'its sale was delivered by hand'
 const reports = `reports as (select * from jsonb_to_recordset($1::text::jsonb) r(id uuid, scope text, sale text, at timestamptz))`
 const covers = `(h.scope, h.object_id) = (r.scope, r.sale) and r.at < coalesce(h.covers_before, 'infinity')`
 
@@ -37,11 +38,16 @@ export async function closeAnswered(s: string, tx: Sql, withClosed: boolean): Pr
   })
 }
 
-/** A sale is reported only once, so its problem must return when the answer is taken back. */
+/**
+ * A sale is reported only once, so its problem must return when the answer is taken back. A webhook that came meanwhile
+ * now runs its handler, and those of other answers are ignored again.
+ */
 export async function reopenUnanswered(s: string, tx: Sql): Promise<void> {
-  await tx.query({
+  const reopened = await tx.query({
     text: `with ${reports} update ${s}findings set state = 'open', closed_at = null, closed_because = null
-      where finding_id in (select id from reports r where not exists (select from ${s}hand_deliveries h where ${covers}))`,
+      where finding_id in (select id from reports r where not exists (select from ${s}hand_deliveries h where ${covers})) returning 1`,
     values: [await reportsWhere(s, tx, `f.state = 'closed' and closed_because = '${because}'`)],
   })
+  if (reopened.length > 0)
+    await tx.query({ text: `with ${requeueIgnoredSql(s, `i.reason = '${because}'`)} select` })
 }

@@ -89,10 +89,10 @@ row('sale_unhandled', 'resend the event', {
 
 row('sale_unhandled', 'serve by hand and dismiss', {
   ...lostWebhook,
-  async follow(problem, shop) {
-    problem.says(/until its retries have ended/)
+  async follow(problem, shop, retry) {
     await shop.serveByHand('ada')
     await problem.dismiss()
+    await retry()
   },
 })
 

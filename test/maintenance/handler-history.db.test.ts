@@ -12,6 +12,7 @@ import { partsOf } from '../../src/hookledger.ts'
 import { createTableSql } from '../../src/inbox/inline-table.ts'
 import { audit } from '../../src/operator/audit/audit.ts'
 import { markDelivered, undoDelivered } from '../../src/operator/takings/delivered.ts'
+import { handlerNotes } from '../../src/operator/takings/still-handled.ts'
 import { handlerRecovery } from '../../src/providers/handler-recovery.ts'
 import { dismissFinding } from '../../src/reconciliation/findings/actions.ts'
 import { serveStripeDouble } from '../../src/simulators/stripe/serve.ts'
@@ -87,11 +88,11 @@ const providers = {
     return { type, source, sell }
   },
   async Mollie(options) {
-    const { source, pay } = await mollieAccount(options)
+    const { source, pay, refund } = await mollieAccount(options)
     const sell = (agoMs, fields) => [
       posted(pay('paid', { webhookUrl, createdAt: ago(agoMs), ...fields })),
     ]
-    return { type: 'payment.updated', source, sell }
+    return { type: 'payment.updated', source, sell, refund }
   },
   Polar: seller(mockPolar, 'order.paid', 'checkouts', (id) => ({ products: [id], metadata: {} })),
   'Lemon Squeezy': seller(mockLemonSqueezy, 'order_created', 'checkouts', (id) => ({
@@ -103,7 +104,7 @@ const providers = {
 async function open(name, options?) {
   await emptyTables(bench.pool)
   await bench.rows('delete from workflow_versions')
-  const { type, source, sell } = await providers[name](options)
+  const { type, source, sell, refund } = await providers[name](options)
   let runs = 0
   let hookledger
   onTestFinished(() => hookledger?.stop())
@@ -115,6 +116,7 @@ async function open(name, options?) {
   const findings = () => bench.rows(`select * from findings where state <> 'closed' order by kind`)
   const app = {
     source,
+    refund,
     base,
     findings,
     sell: (minutesAgo = 1, fields?) => sell(minutesAgo * minuteMs, fields),
@@ -422,6 +424,18 @@ describe.each([
     },
   )
 
+  it('keeps a late webhook from its handler, until an undo', async () => {
+    const app = await open(name)
+    await app.deploy()
+    const late = app.sell()
+    await app.reconcile()
+    await markDelivered(app.parts(), idsIn(late), by, true)
+    expect(await handlerNotes(app.parts(), idsIn(late))).toEqual([])
+    expect([await app.deliver(late), await app.reconcile()]).toEqual(['0', '0'])
+    await undoDelivered(app.parts(), idsIn(late), by)
+    expect(await app.reconcile()).toBe('1')
+  })
+
   it('knows the sale by its stored event', async () => {
     const app = await open(name)
     await app.deploy()
@@ -431,6 +445,31 @@ describe.each([
     await passDays()
     expect(await app.reconcile()).toBe('1')
   })
+})
+
+it.each(['Polar', 'Lemon Squeezy', 'Mollie'])(
+  'keeps a late webhook of %s from its handler after a dismissal',
+  async (name) => {
+    const app = await open(name)
+    await app.deploy()
+    const [first, second] = [app.sell(), app.sell()]
+    expect(await app.reconcile()).toBe('0 sale_unhandled sale_unhandled')
+    for (const { finding_id: id } of await app.findings())
+      await cli(`problems dismiss ${id} --reason served`)
+    expect(await app.deliver(first).then(() => app.reconcile())).toBe('0')
+    expect(await app.deliver([...second, ...app.sell()])).toBe('1')
+    expect(await app.reconcile()).toBe('1')
+  },
+)
+
+it('runs the handler for a refund of a dismissed Mollie payment', async () => {
+  const app = await open('Mollie')
+  await app.deploy()
+  const webhooks = app.sell()
+  await app.reconcile().then(app.dismiss)
+  expect(await app.deliver(webhooks).then(() => app.reconcile())).toBe('0')
+  app.refund(new URLSearchParams(webhooks[0].body).get('id'), 100)
+  expect(await app.deliver(webhooks)).toBe('1')
 })
 
 it('reports a Mollie payment that lacks a URL, until the owner answers', async () => {

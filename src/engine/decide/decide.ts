@@ -9,6 +9,7 @@
  * - Emit no signal about a decision, because it may still roll back.
  */
 import { reach } from '../../core/failpoints.ts'
+import { withoutAnswered } from '../../ledger/answered-sales.ts'
 import type { Executor } from '../../postgres/executor.ts'
 import type { InboxEvent } from '../../workflow/event.ts'
 import { nameKey } from '../../workflow/order.ts'
@@ -72,11 +73,12 @@ export async function decideBatch(
     meanwhile: isOptimistic ? (early) => loader.guess(early) : undefined,
   })
   const moved = await moveEarly(db.schema, tx, claimed.selection, resolved)
+  const unanswered = await withoutAnswered(ctx.ledger, db.schema, tx, resolved)
   const staying = await handlersFirst(
     registry,
     db.schema,
     tx,
-    resolved.filter(({ event }) => !moved.has(event.key)),
+    unanswered.filter(({ event }) => !moved.has(event.key)),
   )
   const unbound = openNew ? [] : staying.flatMap((each) => unboundOf(each, bound))
   const unboundKeys = new Set(unbound.map(({ key }) => key))

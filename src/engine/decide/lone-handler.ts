@@ -1,4 +1,5 @@
 /** The direct path: a lone event that only a plain handler wants needs no order, no name and no query. */
+import { reportedSaleOf } from '../../ledger/answered-sales.ts'
 import { resolveEvent } from '../../workflow/resolve-event.ts'
 import type { ClaimedBatch, DecidedBatch } from '../shared/batch-data.ts'
 import type { DecideContext } from './route-and-fold.ts'
@@ -12,6 +13,8 @@ export function decideLoneHandler(
 ): DecidedBatch | undefined {
   const [only] = claimed.open
   if (claimed.rows.length > 1 || only === undefined) return undefined
+  // The owner may have served this sale by hand.
+  if (reportedSaleOf(only.event) !== undefined) return undefined
   const { source, eventType } = only.event
   if (registry.candidates(source.name ?? '', eventType)?.workflows.length !== 0) return undefined
   const plain = resolveEvent(only.event, { registry, environment, mayIgnore: false })

@@ -19,6 +19,6 @@ export const handlerKinds: KindTable<'handler_removed' | 'sale_unhandled'> = {
     cause:
       'The payment {sale} at {source} succeeded, but its {type} never arrived, so your handler has not run.',
     advice:
-      'Check the webhook’s URL and secret, and resend the event from the provider’s dashboard. On Mollie, post the payment’s id to your webhook. This closes after it arrives. If the buyer was served in another way, dismiss this and resend nothing. The handler still runs if the provider retries the webhook, so serve nobody by hand until its retries have ended.',
+      'Check the webhook’s URL and secret, and resend the event from the provider’s dashboard. On Mollie, post the payment’s id to your webhook. This closes after it arrives. If the buyer was served in another way, dismiss this. The handler then never runs for this sale, even if its webhook arrives later.',
   },
 }

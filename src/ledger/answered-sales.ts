@@ -1,0 +1,60 @@
+/** Recognizes the late webhook of a sale whose `sale_unhandled` the owner has answered. Its handler must not run. */
+import type { Executor } from '../postgres/executor.ts'
+import type { InboxEvent } from '../workflow/event.ts'
+import type { Resolved } from '../workflow/resolve-event.ts'
+import type { Ledger } from './ledger.ts'
+
+/** Stored as the reason why the problem was closed, and why the event was ignored. */
+export const deliveredByHand = 'its sale was delivered by hand'
+
+/** The events that announce a sale of `paidSaleOf`, and the kind of record under which it is reported. */
+const recordKinds = new Map([
+  ['polar order.paid', 'order'],
+  ['polar order.created', 'order'],
+  ['lemonsqueezy order_created', 'order'],
+  ['lemonsqueezy subscription_payment_success', 'subscription-invoice'],
+  ['mollie payment.updated', 'event'],
+])
+
+interface SaleData {
+  readonly id?: unknown
+  readonly _embedded?: Partial<Record<'refunds' | 'chargebacks', readonly unknown[]>>
+}
+
+/** What a `sale_unhandled` for this event would be about. Undefined if there can be none. */
+export function reportedSaleOf({ source, eventType, content }: InboxEvent): string | undefined {
+  const kind = recordKinds.get(`${source.provider.replace(/@.*/, '')} ${eventType}`)
+  if (kind === undefined || !content.readable) return undefined
+  const { id, _embedded: returns } = Object(content.value['data']) as SaleData
+  // Mollie announces refunds and chargebacks with the same type.
+  return returns?.refunds?.length || returns?.chargebacks?.length
+    ? undefined
+    : `${kind}:${String(id)}`
+}
+
+/** Takes the handler from each such event. A workflow still decides it. Other events need no query. */
+export async function withoutAnswered(
+  ledger: Ledger,
+  schema: string,
+  tx: Executor,
+  resolved: readonly Resolved[],
+): Promise<readonly Resolved[]> {
+  const ids = resolved.map((each) => {
+    const hasHandler = each.kind === 'plain' || ('companion' in each && each.companion)
+    const sale = hasHandler ? reportedSaleOf(each.event) : undefined
+    const { provider, account, environment } = each.event.source
+    return sale && ledger.findingId('sale_unhandled', `${provider}:${account}:${environment}`, sale)
+  })
+  if (ids.every((id) => id === undefined)) return resolved
+  const answered = await tx.query<{ id: string }>({
+    text: `select finding_id::text as id from ${schema}findings
+      where finding_id = any ($1::uuid[]) and state <> 'open' and (dismissed_until is not null or closed_because = $2)`,
+    values: [ids.filter((id) => id !== undefined), deliveredByHand],
+  })
+  return resolved.map((each, index): Resolved => {
+    if (!answered.some(({ id }) => id === ids[index])) return each
+    return 'companion' in each
+      ? { ...each, companion: undefined }
+      : { kind: 'ignored', event: each.event, reason: deliveredByHand }
+  })
+}
