@@ -36,6 +36,8 @@ const correctedInAll = [
   /: "takings need orders or billing.* became "payments are listed only with /,
   // A cause has one text, and texts call a finding a problem.
   /\.(causes\[\d+\]|todo\[\d+\]|first)\.(title|text|action): /,
+  /\.open\[\d+\]\.text: ".* (\(\w+ severity, owner: \w+\))" became ".* \1"$/,
+  /\.(next|open\[\d+\])\.text: ".*fix the cause, then: hookledger outbox retry .* became "/,
   /\.(timeline\[\d+\]\.(text|details\[\d+\])|headline|means|says|action|happened|reason|message): ".*finding.* became ".*problem/,
   /\.summary\.action: .*(billing sync|grantCredits)/,
   // A restored dump is now noticed without the file, so this note names only disk snapshots.
