@@ -1,6 +1,7 @@
 -- Gives these ready events a final decision if their source has stored them before, under another account. A provider
 -- with unique ids can change a body between two deliveries. Any other may number the events of each account from 1.
--- An event that is not new yields only to an earlier one, because a later one may be its own copy.
+-- An event that is not new yields only to an earlier one, because a later one may be its own copy. So do two copies
+-- that one statement stores, or neither would run.
 create or replace function /* schema */skip_repeated_events(keys bigint[], are_new boolean) returns void
 language sql volatile set search_path = pg_catalog, pg_temp set enable_seqscan = off set jit = off as $$
   with skipped as (
@@ -8,7 +9,7 @@ language sql volatile set search_path = pg_catalog, pg_temp set enable_seqscan =
       select e.event_key from /* schema */inbox_events e join /* schema */sources n using (source_id)
       join /* schema */sources f on f.family = n.family and f.source_id <> n.source_id
       join /* schema */inbox_events x on x.source_id = f.source_id and x.event_id = e.event_id
-      where e.event_key = any (keys) and (are_new or x.event_key < e.event_key)
+      where e.event_key = any (keys) and (x.event_key < e.event_key or are_new and x.event_key <> all (keys))
         and e.via in ('webhook', 'reconciliation') and e.event_type !~ '^hookledger[.]' and e.event_id not like 'object:%'
         and (n.provider in ('stripe', 'mollie', 'paypal') or x.body_sha256 = e.body_sha256 or x.occurred_at = e.occurred_at))
     returning event_key)

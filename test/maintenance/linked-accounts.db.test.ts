@@ -1,0 +1,27 @@
+import { handle } from 'hookledger'
+import { expect, it } from 'vitest'
+import { deliver, useScene } from '../inline/scene.ts'
+import { credit, signed, sourceWith } from '../inline/sender.ts'
+
+const scene = useScene()
+
+const deploy = (sources) =>
+  scene.engine(credit, {
+    inlineTable: undefined,
+    sources,
+    handlers: Object.keys(sources).map((name) => handle(name, 'paid', credit)),
+  })
+
+it('runs an event that one statement stores under two linked accounts', async () => {
+  const [former, present] = [sourceWith({ account: 'a' }), sourceWith({ account: 'b' })]
+  await deliver(deploy({ pay: former }), signed())
+  await deliver(deploy({ pay: present }), signed())
+  const request = signed({ id: 'both' })
+  // The first requests keep the receiver busy, so that it stores the last two together.
+  const requests = [signed(), signed(), signed(), request, { ...request, source: 'other' }]
+  await deliver(deploy({ pay: present, other: former }), ...requests)
+
+  const copies = `hookledger.inbox_events e join hookledger.ledger_decisions using (event_key) where event_id = 'both'`
+  expect(await scene.column(`select distinct e.xmin::text from ${copies}`)).toHaveLength(1)
+  expect(await scene.column(`select kind from ${copies}`)).toContain('handled')
+})
