@@ -40,6 +40,7 @@ const correctedInAll = [
   /\.(next|open\[\d+\])\.text: ".*fix the cause, then: hookledger outbox retry .* became "/,
   /\.(timeline\[\d+\]\.(text|details\[\d+\])|headline|means|says|action|happened|reason|message): ".*finding.* became ".*problem/,
   /\.summary\.action: .*(billing sync|grantCredits)/,
+  /\.summary\.action: .* became ".*hookledger (outbox retry|replay) --/,
   // A restored dump is now noticed without the file, so this note names only disk snapshots.
   /^doctor \S+: "HOOKLEDGER_FENCE_FILE is not set: .* became "HOOKLEDGER_FENCE_FILE is not set: /,
   // A repair was offered for kinds that have none.
