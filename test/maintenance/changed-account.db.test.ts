@@ -68,6 +68,8 @@ describe('a Stripe source that loses its account', () => {
   )('serves each buyer of %s once, after it is %s', async (app, answer) => {
     const [more, served] = apps[app]
     const shop = await openWith(more)
+    // The lost sale follows the redelivered ones within a minute, which must not get it held.
+    shop.agoMs = 2000
     const webhooks = []
     const sell = () => (shop.buy(), webhooks.push(...shop.events), shop.deliver())
     await sell().then(() => settle(shop))

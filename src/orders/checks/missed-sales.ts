@@ -29,6 +29,9 @@ const overlapMs = 300_000
 /** The events that complete one sale can be this far apart. */
 const saleSpanMs = 60_000
 
+/** The reason that `skip_repeated_events` (sql/source-accounts.sql) gives. No deployment has run such an event. */
+const repeatedEvent = 'it is stored under another account of its source'
+
 /** The reconciliations that have caught up. Each is known by the signal that the runs of its sources share. */
 const caughtUp = new WeakSet<AbortSignal>()
 
@@ -187,7 +190,7 @@ function missedSql(s: string): string {
       where e.event_key = d.event_key and d.workflow is distinct from '${ordersWorkflowName}' and e.source_id = any ($3::integer[])
         and e.event_type = any ($4::text[]) and case when e.event_type = any ($6::text[]) then d.order_id is null
               else coalesce(e.occurred_at, e.received_at) >= $2::timestamptz end
-            and not ${isMarked('m.final')} and not ${isMarked('not m.final')}
+            and d.reason <> '${repeatedEvent}' and not ${isMarked('m.final')} and not ${isMarked('not m.final')}
       union all select 'order', x.order_id, (x.data ->> 'source')::integer, d.decision_id::text, null
       from ${s}fulfillment_effects x
       where d.workflow = '${ordersWorkflowName}' and d.workflow_version is distinct from $5::text
