@@ -102,7 +102,7 @@ describe('hookledger findings list --kind', () => {
     ])
     await fixture.finding({ kind: 'address_odd', order: '1001', evidence: {} })
     const own = await hookledger('findings', 'list', '--kind', 'address_odd')
-    expect([own.code, own.stdout]).toEqual([0, expect.stringContaining('address_odd') as string])
+    expect([own.code, own.stdout]).toEqual([0, expect.stringContaining('Address odd') as string])
   })
 
   it('says what is wrong with a limit below zero', async () => {
