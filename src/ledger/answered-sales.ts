@@ -1,4 +1,5 @@
 /** Recognizes the late webhook of a sale whose `sale_unhandled` the owner has answered. Its handler must not run. */
+import { settledUntil } from '../core/settled.ts'
 import type { Executor } from '../postgres/executor.ts'
 import type { InboxEvent } from '../workflow/event.ts'
 import type { Resolved } from '../workflow/resolve-event.ts'
@@ -46,10 +47,11 @@ export async function withoutAnswered(
     return sale && ledger.findingId('sale_unhandled', `${provider}:${account}:${environment}`, sale)
   })
   if (ids.every((id) => id === undefined)) return resolved
+  // A dismissal with a date does not say that the buyer was served, so the owner can still resend the event.
   const answered = await tx.query<{ id: string }>({
     text: `select finding_id::text as id from ${schema}findings
-      where finding_id = any ($1::uuid[]) and state <> 'open' and (dismissed_until is not null or closed_because = $2)`,
-    values: [ids.filter((id) => id !== undefined), deliveredByHand],
+      where finding_id = any ($1::uuid[]) and state <> 'open' and (dismissed_until = $3::timestamptz or closed_because = $2)`,
+    values: [ids.filter((id) => id !== undefined), deliveredByHand, settledUntil().toISOString()],
   })
   return resolved.map((each, index): Resolved => {
     if (!answered.some(({ id }) => id === ids[index])) return each

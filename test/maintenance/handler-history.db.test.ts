@@ -462,11 +462,20 @@ it.each(['Polar', 'Lemon Squeezy', 'Mollie'])(
   },
 )
 
+it('runs the handler for a webhook that is resent after a dismissal with a date', async () => {
+  const app = await open('Polar')
+  await app.deploy()
+  const webhooks = app.sell()
+  await app.reconcile().then(app.dismiss)
+  expect([await app.reconcile(), await app.deliver(webhooks)]).toEqual(['0', '1'])
+})
+
 it('runs the handler for a refund of a dismissed Mollie payment', async () => {
   const app = await open('Mollie')
   await app.deploy()
   const webhooks = app.sell()
-  await app.reconcile().then(app.dismiss)
+  const [{ finding_id: id }] = await app.reconcile().then(app.findings)
+  await cli(`problems dismiss ${id} --reason served`)
   expect(await app.deliver(webhooks).then(() => app.reconcile())).toBe('0')
   app.refund(new URLSearchParams(webhooks[0].body).get('id'), 100)
   expect(await app.deliver(webhooks)).toBe('1')

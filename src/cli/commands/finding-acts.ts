@@ -56,7 +56,7 @@ export const dismissCommand: CommandDef = command(
   {
     id: idArg,
     until: option(
-      'Reopen it at this time, such as 30d; required for a condition such as a key, and ignored for handler_removed, sale_unhandled and account_changed (default: settle it)',
+      'Reopen it at this time, such as 30d; required for a condition such as a key; handler_removed, sale_unhandled and account_changed never reopen (default: settle it)',
       'TIME',
     ),
     yes: flag('Release the sales that are held for a restore without asking'),
