@@ -30,6 +30,8 @@ export interface SoldLine {
   readonly former: readonly string[]
   /** The credits that its product has gained. */
   readonly lacks: readonly string[]
+  /** It paid for a subscription's period that is over. */
+  readonly hasEnded: boolean
 }
 
 const isUsable = ({ expiresAt }: SaleLot): boolean =>
@@ -47,8 +49,23 @@ export function soldLines(catalogue: Catalogue, source: string, record: SaleReco
     const former = credits.filter((credit) => !Object.hasOwn(product.credits, credit))
     const had = [...credits, ...Object.keys(item.rates ?? {})]
     const lacks = Object.keys(product.credits).filter((credit) => !had.includes(credit))
-    return { product: product.name, credits, former, lacks }
+    const hasEnded = line.recurring && Date.parse(line.period?.end ?? '') <= Date.now()
+    return { product: product.name, credits, former, lacks, hasEnded }
   })
+}
+
+/** Whether a sale lacks credits only for periods that have ended. `credit_missing` counts those only after a rename. */
+export function lacksOnlyPastCredits(
+  catalogue: Catalogue,
+  source: string,
+  order: OrderLedger,
+): boolean {
+  const record = recordOf(order)
+  const lines = record === undefined ? [] : soldLines(catalogue, source, record)
+  const lacking = lines.filter(({ lacks }) => lacks.length > 0)
+  return (
+    lacking.length > 0 && lacking.every(({ hasEnded, former }) => hasEnded && former.length === 0)
+  )
 }
 
 /** Whether one of these orders is a sale whose product has gained a credit since. */

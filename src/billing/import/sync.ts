@@ -18,7 +18,7 @@ import { askerOf, beginCommand, commandEvent, finish, retryWaiting, submit } fro
 import type { CommandOptions, Unfinished } from './commands.ts'
 import { billingOf, sellersOf, type BillingParts, type Seller } from '../calls/sellers.ts'
 import { accountOfSale } from '../checks/money/read.ts'
-import { creditGaps, type CreditGap } from './credit-gaps.ts'
+import { creditGaps, lacksOnlyPastCredits, type CreditGap } from './credit-gaps.ts'
 import { RenamedCredits, type RenamedCredit, type Sold } from './renamed-credits.ts'
 
 /** The options of {@link syncBilling}. */
@@ -98,7 +98,11 @@ export async function syncBilling(parts: BillingParts, options: SyncOptions): Pr
     for (const kind of ['subscription', 'sale'] as const) {
       for await (const all of ordersOf(parts, seller, kind, options.problem)) {
         const page = all.filter(({ hasProblem }) => hasProblem || options.problem === undefined)
-        const orders = page.map(({ order }) => order)
+        const orders = page
+          .map(({ order }) => order)
+          .filter(
+            (order) => !options.problem || !lacksOnlyPastCredits(catalogue, seller.name, order),
+          )
         const gaps = await creditGaps(parts.database(), catalogue, seller.name, orders)
         const planned = page.flatMap((each) => {
           const { id: order, subject } = each.order

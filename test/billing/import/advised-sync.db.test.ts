@@ -111,6 +111,23 @@ describe('a renamed credit', () => {
   })
 })
 
+it('gives a subscriber a new credit only for the present period, unlike a plain sync', async () => {
+  const store = await open()
+  const { clockMs } = store
+  store.clockMs -= 40 * 86_400_000
+  const { id } = store.subscribe('solo')
+  store.clockMs = clockMs
+  store.stripe.renewSubscription(id)
+  await store.deliver()
+  await store.change({ solo: { credits: { ...products.solo.credits, gems: 5 } } })
+  expect(await store.problems()).toEqual(['credit_missing ada'])
+  const report = await store.sync({ apply, grantCredits: true, problem: 'credit_missing' })
+  expect(await store.credits('ada', 'gems')).toBe(5)
+  expect([report.missing_credits, await store.problems()]).toEqual([[], []])
+  await store.sync({ apply, grantCredits: true })
+  expect(await store.credits('ada', 'gems')).toBe(10)
+})
+
 it('does not repeat a credit that the owner has given by hand', async () => {
   const store = await open()
   store.buy('lifetime')
