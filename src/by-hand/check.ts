@@ -91,11 +91,15 @@ export async function checkDeliveries(
         text: `update ${db.schema}hand_deliveries set is_unmatched = false, is_untraced = false where sale = $1 and is_unmatched`,
         values: [sale],
       })
-    else if (answer.some(({ isUntraced }) => isUntraced) && (await hasLongWait(db)))
+    else if (answer.some(({ isUntraced }) => isUntraced) && (await hasLongWait(db))) {
+      // A dismissal does not end the buyers' wait, so the changing number reopens the problem each day.
+      const days = Math.floor(Math.max(...answer.map(({ ageMs }) => ageMs)) / dayMs)
       found.push(
-        discrepancy(finding('delivery_unmatched', `sale:${sale}`, { sale, found: 'untraced' })),
+        discrepancy(
+          finding('delivery_unmatched', `sale:${sale}`, { sale, found: 'untraced', days }),
+        ),
       )
-    else if (match === 'nothing' ? answer.some(({ ageMs }) => ageMs > dayMs) : match !== 'open')
+    } else if (match === 'nothing' ? answer.some(({ ageMs }) => ageMs > dayMs) : match !== 'open')
       found.push(discrepancy(finding('delivery_unmatched', `sale:${sale}`, { sale, found: match })))
   }
   for (const { sale } of await stillWithheld(db))

@@ -3,8 +3,10 @@
 import { handle, stripe } from 'hookledger'
 import { describe, expect, it, vi } from 'vitest'
 import { syncBilling } from '../../src/billing/import/sync.ts'
+import { settledUntil } from '../../src/core/settled.ts'
 import { markDelivered, undoDelivered } from '../../src/operator/takings/delivered.ts'
 import { handlerNotes } from '../../src/operator/takings/still-handled.ts'
+import { dismissFinding } from '../../src/reconciliation/findings/actions.ts'
 import { useTakingsShop } from '../takings/scene.ts'
 import { attempt, paid, useOwnShop } from './own-scene.ts'
 import { shopOrders } from './own-shop.ts'
@@ -254,6 +256,18 @@ describe('a sale', () => {
       await retry(shop).then(() => shop.reconcile())
       expect(await shop.summary()).toBe('paid paid paid delivered delivered')
       expect(await delivered(shop)).toEqual(['c', 'b'])
+    })
+
+    it('reports the wait again a day after its dismissal', async () => {
+      const shop = await answered()
+      await shop.deliver(only(shop, 'payment_intent.succeeded'))
+      await shop.asOwner(`update inbox_events set received_at = received_at - interval '2 hours'`)
+      await shop.reconcile()
+      const [id] = await shop.column(`select finding_id from findings where state = 'open'`)
+      await dismissFinding(shop.parts.database(), id, settledUntil(), by)
+      expect(await shop.reconcile().then(() => shop.summary())).toBe('')
+      await aDayLater(shop).then(() => shop.reconcile())
+      expect(await shop.summary()).toBe('delivery_unmatched')
     })
 
     it('is not granted by the invoice of its subscription', async () => {
