@@ -8,6 +8,8 @@ import { toJson } from '../core/json.ts'
 import { priority, type Priority } from '../core/priority.ts'
 import type { Executor } from '../postgres/executor.ts'
 import type { FollowUp } from '../workflow/built-in.ts'
+import { uniqueIdProviders } from '../workflow/own-accounts.ts'
+import type { MadeEvent } from '../workflow/records.ts'
 
 /** An event to be put into the inbox. */
 export interface InjectedEvent {
@@ -104,22 +106,33 @@ function injectSql(schema: string, hasConditions: boolean): string {
 select event_key::text as event_key, event_id from stored order by stored.event_key`
 }
 
-/** Which of these events are in the inbox, through whichever door they came, and under whichever account of their source. */
+/**
+ * Which of these events are in the inbox, under any account of their source. A sender may number each account's events
+ * from 1, so one that another account received well before this one occurred is a different event. Bodies cannot tell,
+ * because a listed event need not have its webhook's bytes.
+ */
 export async function knownEvents(
   tx: Pick<Executor, 'query'>,
   schema: string,
   sourceId: number,
-  eventIds: readonly string[],
+  events: readonly Pick<MadeEvent, 'eventId' | 'occurredAt'>[],
 ): Promise<ReadonlySet<string>> {
-  if (eventIds.length === 0) return new Set()
+  if (events.length === 0) return new Set()
   const rows = await tx.query<{ event_id: string }>({
-    text: `select e.event_id from unnest($2::text[]) n(event_id)
+    text: `select e.event_id from unnest($2::text[], $3::timestamptz[]) n(event_id, occurred_at)
       cross join lateral (
         select i.event_id from ${schema}inbox_events i
         where i.source_id = any ($1::integer || array(select source_id from ${schema}sources
             where family = (select family from ${schema}sources where source_id = $1)))
-          and i.event_id = n.event_id collate "C" offset 0) e`,
-    values: [sourceId, eventIds],
+          and i.event_id = n.event_id collate "C"
+          and (i.source_id = $1 or (i.received_at < n.occurred_at - interval '5 minutes') is not true
+            or (select provider from ${schema}sources where source_id = $1) = any ($4::text[])) offset 0) e`,
+    values: [
+      sourceId,
+      events.map(({ eventId }) => eventId),
+      events.map(({ occurredAt }) => occurredAt?.toISOString() ?? null),
+      uniqueIdProviders,
+    ],
   })
   return new Set(rows.map((row) => row.event_id))
 }

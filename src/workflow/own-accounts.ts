@@ -14,3 +14,8 @@ export function isSourceName(provider: string, account: string): boolean {
 
 /** The same for a row of `sources`. It is the condition of the index `sources_named_idx`. */
 export const isSourceNameSql: string = `provider in ('${uniqueIdProviders.join("', '")}') and provider_account !~ '${othersPattern}'`
+
+/** Stripe names the account only in a connected account's events. That tells a seller from a mistaken `account` with its id. */
+export function isSellersEvent(provider: string, body: unknown): boolean {
+  return provider === 'stripe' && typeof Reflect.get(Object(body), 'account') === 'string'
+}

@@ -5,6 +5,7 @@ import { mollie, paypal } from 'hookledger/providers'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { findCauses } from '../../src/health/diagnose.ts'
 import { adoptEvents } from '../../src/import/adopt/adopt-events.ts'
+import { customRecords } from '../../src/providers/custom-records.ts'
 import { serveStripeDouble } from '../../src/simulators/stripe/serve.ts'
 import { createStripeDouble } from '../../src/simulators/stripe/stripe-double.ts'
 import { signingSecret } from '../orders/sales/scene.ts'
@@ -94,6 +95,36 @@ describe('a Stripe source that loses its account', () => {
     expect([await served(shop), await problems(shop)]).toEqual([4, []])
     await shop.expectAudited()
   })
+
+  it.each(['rows', 'creates', 'billing'])(
+    'does not let a seller that was its account by mistake pay for %s',
+    async (app) => {
+      const [more, served] = apps[app] ?? apps.creates
+      const orders = app === 'rows' ? withoutCreates : {}
+      const shop = await open(orders, more)
+      const use = (account) =>
+        shop.deploy(orders, {
+          ...more,
+          sources: { stripe: stripe({ ...shop.access, account, connect: ['acct_ann'] }) },
+        })
+      await shop.rows(`insert into shop.carts (id) values ('a'), ('b'), ('c'), ('d')`)
+      const buy = (row, seller?) =>
+        shop.buy(app === 'rows' ? { metadata: shop.hookledger.orders.tag(row) } : {}, {}, seller)
+      await use(own)
+      await (buy('a'), shop.deliver())
+      await use('acct_ann')
+      await (buy('b'), shop.deliver([...shop.events]))
+      await use(own)
+      await (buy('c', shop.stripe.forAccount('acct_ann')), shop.deliver())
+      // The webhooks of this sale are lost.
+      buy('d', shop.stripe.forAccount('acct_ann'))
+      await settle(shop)
+      const failing = await shop.column(
+        'select last_error from inbox_delayed union all select last_error from fetches',
+      )
+      expect([await served(shop), failing]).toEqual([2, []])
+    },
+  )
 
   it('follows a refund of an earlier sale meanwhile', async () => {
     const shop = await openWith({})
@@ -344,6 +375,47 @@ it('asks on another provider, and takes only an equal event for a repeat', async
   ])
   await confirm(shop).then(() => shop.hookledger.runOnce({ budgetMs: 60_000 }))
   expect(await shop.column('select state from findings')).toEqual(['closed'])
+})
+
+it('recovers an event whose number a former account has used, and no earlier event', async () => {
+  const signingSecrets = [`whsec_${Buffer.alloc(32, 1).toString('base64')}`]
+  const listed = []
+  const records = customRecords({
+    kinds: [{ kind: 'event', holds: 'events' }],
+    list: async ({ from, to }) => ({
+      records: listed.filter(({ createdAt }) => createdAt >= from && createdAt < to),
+      next: null,
+    }),
+    fetch: async () => null,
+  })
+  const sourced = (account) => ({
+    orders: undefined,
+    sources: { pay: standardWebhooks({ signingSecrets, account, records }) },
+    handlers: [serving('pay', 'paid')],
+  })
+  const paid = (id) => ({ type: 'paid', data: { object: { id } } })
+  const shop = await open({}, sourced('first'))
+  for (const id of ['1', '2']) {
+    const body = JSON.stringify(paid(`first ${id}`), null, 2)
+    const { headers } = standardWebhooks({ signingSecrets }).sign(
+      { body, id, type: 'paid' },
+      Date.now(),
+    )
+    await shop.hookledger
+      .ingest({ source: 'pay', headers, rawBody: Buffer.from(body) })
+      .then(shop.work)
+  }
+  await shop.asOwner(
+    `update inbox_events set received_at = now() - interval '1 day' where event_id = '2'`,
+  )
+  await shop.deploy({}, sourced('second'))
+  const createdAt = new Date(Date.now() - 2001)
+  listed.push(
+    { id: '1', createdAt, object: paid('first 1') },
+    { id: '2', createdAt, object: paid('second 2') },
+  )
+  await confirm(shop).then(() => settle(shop))
+  expect(await handled(shop)).toEqual(['first 1', 'first 2', 'second 2'])
 })
 
 describe('a new Stripe key', () => {

@@ -3,6 +3,7 @@ import { fingerprint } from '../../core/fingerprint.ts'
 import type { SharedNames } from '../../workflow/built-in.ts'
 import { keyText } from '../../workflow/checked-text.ts'
 import type { Name } from '../../workflow/order.ts'
+import { isSellersEvent } from '../../workflow/own-accounts.ts'
 import type { PlainHandler } from '../../workflow/registry.ts'
 import { name, notOurs, type Resolution } from '../../workflow/resolution.ts'
 import type { AnyEvent } from '../../workflow/workflow.ts'
@@ -106,7 +107,7 @@ export function orderResolver(
     if (
       account !== source &&
       account !== accounts.get(source ?? '') &&
-      !wasOwn?.(source ?? '', account)
+      (!wasOwn?.(source ?? '', account) || isSellersEvent(provider, event))
     )
       return notOurs('billing does not cover connected accounts')
     const { opens, names, subscription, tag, ignore } = events.route(event)

@@ -72,7 +72,7 @@ function handlerMaker(setup: OrdersSetup): (isInternal: boolean) => AnyHandler {
     unclaimedAfterMs: 60_000,
     order({ event }) {
       const { name } = event.source
-      const account = otherAccount(setup.sources, event.source)
+      const account = otherAccount(setup.sources, event.source, event)
       const source = setup.sources.get(name ?? '')
       // A connected account could put our tag on a payment to itself.
       if (account !== undefined && setup.options.accounts !== true)

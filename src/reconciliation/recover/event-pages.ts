@@ -59,8 +59,7 @@ export function eventPages(
       (event) => settings.events === 'all' || isHandled(event) || isFollowed(event),
     )
     listed.forEach(requireStorable)
-    const ids = listed.map(({ eventId }) => eventId)
-    const known = await knownEvents(db, db.schema, list.sourceId, ids)
+    const known = await knownEvents(db, db.schema, list.sourceId, listed)
     const unknown = listed.filter(({ eventId }) => !known.has(eventId))
     const { queued, ignored } = await scope.divide(
       await lostChanges({ db, own }, run, list, unknown),

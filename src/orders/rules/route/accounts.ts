@@ -17,7 +17,7 @@ import { tagKey } from '../options/options.ts'
 import type { ProviderPayment } from '../options/payments.ts'
 import { refundedOf } from '../options/payment-records.ts'
 import type { OrdersSetup } from '../options/setup.ts'
-import { isSourceName } from '../../../workflow/own-accounts.ts'
+import { isSellersEvent, isSourceName } from '../../../workflow/own-accounts.ts'
 import { ownAccounts, type Sources } from './own-sources.ts'
 
 /** The account as providers' calls and hooks take it: undefined for the source's own. Only a stored source has a `provider`. */
@@ -28,12 +28,14 @@ export function otherAccount(
     account,
     provider,
   }: Pick<SourceIdentity, 'name' | 'account'> & { readonly provider?: string },
+  body?: unknown,
 ): string | undefined {
   const source = sources.get(name ?? '')
   if (source === undefined) return account
   const isFormerName =
     provider !== undefined &&
-    (isSourceName(provider, account) || source.formerAccounts?.has(account) === true)
+    (isSourceName(provider, account) ||
+      (source.formerAccounts?.has(account) === true && !isSellersEvent(provider, body)))
   return isFormerName || ownAccounts(name ?? '', source).includes(account) ? undefined : account
 }
 

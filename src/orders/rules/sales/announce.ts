@@ -32,8 +32,8 @@ export function followedTypes({ saleTypes = [], returns }: Payments): string[] {
 export function announcer(setup: OrdersSetup): FollowUps {
   const { sources, options } = setup
   const prefixes = appNames(options).map((app) => `${app}:`)
-  const isCovered = (source: Parameters<FollowUps['of']>[0]): boolean =>
-    options.accounts === true || otherAccount(sources, source) === undefined
+  const isCovered = (source: Parameters<FollowUps['of']>[0], body?: unknown): boolean =>
+    options.accounts === true || otherAccount(sources, source, body) === undefined
   const isInTime = (at: Date | null): boolean =>
     (at?.getTime() ?? Date.now()) >= createsFromMs(setup)
   return {
@@ -41,7 +41,7 @@ export function announcer(setup: OrdersSetup): FollowUps {
     // The next configuration may have `accounts` or an earlier `createsFrom`, and must then find the others.
     marks: options.creates && ((source, at) => isCovered(source) && isInTime(at)),
     of(source, { body, occurredAt }, late) {
-      if (!isCovered(source)) return undefined
+      if (!isCovered(source, body)) return undefined
       const notice = sources.get(source.name ?? '')?.payments.saleOf?.(body)
       if (notice == null) return undefined
       const { id: object, payment, metadata, receiptAmount, usedCredit } = notice
