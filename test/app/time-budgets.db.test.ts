@@ -3,6 +3,7 @@
 /** Every job that has a time budget gets one that is too small. Time passes only when a chosen statement or request is sent. */
 import { Socket } from 'node:net'
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { deadlines as defaults } from '../../src/core/deadlines.ts'
 import { advance } from '../billing/credits/store.ts'
 import { useLossShop } from '../billing/loss-shop.ts'
 import { useStore } from '../billing/store.ts'
@@ -34,7 +35,8 @@ function slowDown(slow, share) {
   const [{ timeout }, { write }] = [AbortSignal, Socket.prototype]
   const [deadlines, sent] = [new Map(), []]
   vi.spyOn(AbortSignal, 'timeout').mockImplementation((ms) => {
-    if (ms <= 60_000) return timeout(ms)
+    // The deadline of one request is no budget.
+    if (ms <= 60_000 || Object.values(defaults).includes(ms)) return timeout(ms)
     const controller = new AbortController()
     deadlines.set(controller, performance.now() + ms)
     return controller.signal
