@@ -113,15 +113,20 @@ export async function checkDeliveries(
 }
 
 /** Billing grants a withheld sale only in a sync, so its problem outlasts the answer that was taken back. */
-function stillWithheld(db: Database): Promise<{ sale: string }[]> {
+async function stillWithheld(db: Database): Promise<{ sale: string }[]> {
   const s = db.schema
+  const reported = await db.query<{ sale: string }>({
+    text: `select evidence ->> 'sale' as sale from ${s}findings
+      where kind = 'delivery_unmatched' and (state = 'open' or state = 'dismissed')`,
+  })
+  if (reported.length === 0) return []
   return db.query({
-    text: `select distinct sale from (select evidence ->> 'sale' as sale from ${s}findings
-        where kind = 'delivery_unmatched' and (state = 'open' or state = 'dismissed') offset 0) f
+    text: `select distinct sale from unnest($1::text[]) f(sale)
       cross join lateral (select order_id, state from ${s}orders
         where order_id = any (array(select distinct provider || ':sale:' || f.sale from ${s}sources)) offset 0) o
       where o.state = 'paid' and not ${isBilledDeliveredSql(s, 'o.order_id')}
         and not exists (select from ${s}fulfillment_effects e where e.order_id = o.order_id and e.effect_type = 'item' offset 0)`,
+    values: [reported.map(({ sale }) => sale)],
   })
 }
 
