@@ -94,8 +94,7 @@ async function choose(input: Input): Promise<Chosen> {
   const isPlain = choices[0]?.choice === 'provider' || finding.kind === 'tampered'
   const typed =
     asked.choice ?? (asked.to === undefined ? (isPlain ? choices[0]?.choice : undefined) : 'target')
-  if (typed === undefined)
-    throw new ChoiceNeeded(`a problem of kind ${finding.kind} needs your decision`, choices)
+  if (typed === undefined) throw new ChoiceNeeded('this problem needs your decision', choices)
   if (asked.to !== undefined && (typed !== 'target' || finding.kind !== 'paid_here'))
     throw new ChoiceNeeded(
       "--to cannot be used here, because the order's state follows from its payments",

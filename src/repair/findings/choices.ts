@@ -21,7 +21,7 @@ export function choicesOf(
 ): KindRepairs {
   const record = recordOf(kinds, kind)
   if (record?.repairs !== null) return record?.repairs ?? anyRepair
-  throw impossible(`a problem of kind ${kind} has no repair. ${adviceOf(record, evidence)}`)
+  throw impossible(`this problem has no repair. ${adviceOf(record, evidence)}`)
 }
 
 /** What the offered choices depend on. */
@@ -103,9 +103,7 @@ function whyNot(name: string, from: OfferContext): string | null {
   if (plain === 'restore' && name === 'provider')
     return "the provider's records do not determine the order's state"
   if (name !== plain && !others.some((each) => each === name))
-    return choiceNames.includes(name)
-      ? `it does not resolve a problem of kind ${finding.kind}`
-      : null
+    return choiceNames.includes(name) ? 'it does not resolve this problem' : null
   if (limits) return limits.refusal(name) ?? (name === 'refund' ? limits.advice : null)
   switch (name) {
     case 'refund':

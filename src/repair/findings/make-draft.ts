@@ -76,16 +76,11 @@ export async function makeDraft(
  *
  * @throws HookledgerError HKL_REPAIR_CHOICE if the operator must choose
  */
-function plainName({ finding, repairs, offers, restoring, limits }: Choosing): ChoiceName {
-  const { kind } = finding
+function plainName({ repairs, offers, restoring, limits }: Choosing): ChoiceName {
   const { plain, others } = repairs
   if (plain === null && limits !== null && others.includes('refund'))
-    throw new ChoiceNeeded(
-      `a problem of kind ${kind} needs your decision: ${limits.advice}`,
-      offers,
-    )
-  if (plain === null)
-    throw new ChoiceNeeded(`a problem of kind ${kind} has several possible repairs`, offers)
+    throw new ChoiceNeeded(`this problem needs your decision: ${limits.advice}`, offers)
+  if (plain === null) throw new ChoiceNeeded('this problem has several possible repairs', offers)
   if (restoring === null || restoring.doubt === null) return plain
   if (restoring.provided !== null) return 'provider'
   throw new ChoiceNeeded(`${restoring.doubt}, ${restoring.unsaid}`, offers)

@@ -43,7 +43,7 @@ describe('a choice that cannot be made', () => {
   })
 
   it('says that it does not end a finding of this kind', () => {
-    expect(choose('accept', about)).toThrow('does not resolve a problem of kind paid_twice')
+    expect(choose('accept', about)).toThrow('does not resolve this problem')
   })
 
   it('names the nearest where it is misspelled', () => {
