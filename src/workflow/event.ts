@@ -60,3 +60,6 @@ export type EventContent =
 
 /** Ends the id of a recovered copy that only workflows get, because the app lacked its handler when it occurred. */
 export const withoutHandler = ':without-handler'
+
+/** The reason that `skip_repeated_events` (sql/source-accounts.sql) gives. No deployment has run such an event. */
+export const repeatedEvent = 'it is stored under another account of its source'

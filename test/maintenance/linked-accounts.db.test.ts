@@ -1,5 +1,7 @@
 import { handle } from 'hookledger'
 import { expect, it } from 'vitest'
+import { partsOf } from '../../src/hookledger.ts'
+import { findLastWord } from '../../src/repair/redecide/redecide-target.ts'
 import { deliver, useScene } from '../inline/scene.ts'
 import { credit, signed, sourceWith } from '../inline/sender.ts'
 
@@ -24,4 +26,15 @@ it('runs an event that one statement stores under two linked accounts', async ()
   const copies = `hookledger.inbox_events e join hookledger.ledger_decisions using (event_key) where event_id = 'both'`
   expect(await scene.column(`select distinct e.xmin::text from ${copies}`)).toHaveLength(1)
   expect(await scene.column(`select kind from ${copies}`)).toContain('handled')
+})
+
+it('does not re-evaluate the skipped copy of an event', async () => {
+  const request = signed({ id: 'repeated' })
+  await deliver(deploy({ pay: sourceWith({ account: 'c' }) }), request)
+  const moved = sourceWith({ account: 'd' })
+  const app = deploy({ pay: moved })
+  await deliver(app, request)
+  await expect(
+    findLastWord(partsOf(app).database(), { id: 'repeated', source: `${moved.provider}:d` }),
+  ).rejects.toThrow('repeated is a copy')
 })

@@ -10,7 +10,7 @@ import { readByTime } from '../../reconciliation/read-by-time.ts'
 import { RecoveredEvents } from '../../reconciliation/recover/recovered-events.ts'
 import type { RecordList } from '../../reconciliation/scan/page.ts'
 import type { SourceRun } from '../../reconciliation/schedule/source-run.ts'
-import { withoutHandler } from '../../workflow/event.ts'
+import { repeatedEvent, withoutHandler } from '../../workflow/event.ts'
 import type { MadeEvent } from '../../workflow/records.ts'
 import { commandEvent } from '../rules/route/read-report.ts'
 import { twinsSql } from '../rules/route/own-sources.ts'
@@ -28,9 +28,6 @@ const overlapMs = 300_000
 
 /** The events that complete one sale can be this far apart. */
 const saleSpanMs = 60_000
-
-/** The reason that `skip_repeated_events` (sql/source-accounts.sql) gives. No deployment has run such an event. */
-const repeatedEvent = 'it is stored under another account of its source'
 
 /** The reconciliations that have caught up. Each is known by the signal that the runs of its sources share. */
 const caughtUp = new WeakSet<AbortSignal>()

@@ -5,7 +5,7 @@
 import { HookledgerError } from '../../core/errors.ts'
 import type { ActReason } from '../../core/recorded-text.ts'
 import type { Database } from '../../postgres/executor.ts'
-import type { InboxEvent } from '../../workflow/event.ts'
+import { repeatedEvent, type InboxEvent } from '../../workflow/event.ts'
 import { findReplayable, type RecordedDecision } from '../replay/replay-lookup.ts'
 import { eventOf, type EventReading, type StoredEvent } from '../../engine/shared/stored-events.ts'
 import { ownSource } from '../../inbox/own-event.ts'
@@ -64,6 +64,12 @@ export async function findLastWord(
     throw new HookledgerError(
       'HKL_INBOX_NOT_REPLAYABLE',
       `${event.id} was ${decision.kind} (decision ${decision.decision_id}): only skipped or contradicted events can be re-evaluated, because others would take effect twice`,
+    )
+  }
+  if (decision.reason === repeatedEvent) {
+    throw new HookledgerError(
+      'HKL_INBOX_NOT_REPLAYABLE',
+      `${event.id} is a copy, and could take effect twice: ${repeatedEvent}, so name that one with --source`,
     )
   }
   let word: LastWord = { decision, kind: decision.kind, reason: decision.reason }
