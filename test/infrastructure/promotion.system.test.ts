@@ -74,7 +74,7 @@ it('notices a promotion in the middle of a check, and does not report lost commi
   expect(status).toContain('0 resolving automatically')
   expect(status).toContain('1 failover or restore (review, then dismiss)')
   for (const text of [status, await cli('doctor')]) {
-    expect(text).toMatch(/[Tt]he database was promoted.*A synchronous standby loses nothing/)
+    expect(text).toMatch(/[Tt]he database was promoted.*a synchronous standby, nothing is lost/s)
     expect(text).not.toContain('lost commits')
   }
   expect(
