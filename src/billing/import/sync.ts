@@ -66,8 +66,7 @@ interface Planned {
   readonly problem?: SyncProblem | undefined
 }
 
-interface ListedOrder {
-  readonly order: OrderLedger
+interface ListedOrder extends Omit<Sold, 'source'> {
   /** Whether its latest decision used this catalogue, and no finding says that it lacks an entitlement. */
   readonly isCurrent: boolean
   /** Whether `orders` has fulfilled the same checkout or invoice, or has an order for it that it may still fulfill. */
@@ -107,7 +106,7 @@ export async function syncBilling(parts: BillingParts, options: SyncOptions): Pr
         const planned = page.flatMap((each) => {
           const { id: order, subject } = each.order
           const credits = creditsToGrant(each, gaps.get(order), options, report)
-          if (gaps.get(order)?.missing) renamed.add({ source: seller.name, order: each.order })
+          if (gaps.get(order)?.missing) renamed.add({ ...each, source: seller.name })
           const step = plan(catalogue, seller, kind, each, credits, options.problem)
           if (step !== undefined) report.changes.push({ order, subject, change: step.change })
           return step ?? []
@@ -160,7 +159,7 @@ function creditsToGrant(
 async function* salesOf(parts: BillingParts, sellers: readonly Seller[]): AsyncGenerator<Sold> {
   for (const seller of sellers)
     for await (const page of ordersOf(parts, seller, 'sale'))
-      for (const { order } of page) yield { source: seller.name, order }
+      for (const each of page) yield { ...each, source: seller.name }
 }
 
 async function* ordersOf(
@@ -185,6 +184,8 @@ async function* ordersOf(
               and n.kind = 'order_sale' and n.name = substring(o.order_id from ':sale:(.*)')
               and e.effect_type in ('fulfillment', 'sale') offset 0) as "isServedByOrders",
           ${isBilledDeliveredSql(s, 'o.order_id')} as "isDeliveredByHand",
+          (select coalesce(min(e.decision_id), 0)::float8 from (select decision_id from ${s}fulfillment_effects
+            where order_id = o.order_id and effect_type = 'item' offset 0) e) as "grantedBy",
           $6::text is not null and exists (select from ${s}findings f where f.kind || '' = $6 and f.state = 'open'
             and f.order_id = any (o.order_id || array(select ${accountOfSale} from ${s}fulfillment_effects f
               where $6 <> 'unknown_price' and f.order_id = o.order_id and f.effect_type = 'sale')) offset 0) as "hasProblem",

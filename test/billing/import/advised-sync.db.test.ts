@@ -92,6 +92,22 @@ describe('a renamed credit', () => {
     expect([await Promise.all(balances), await store.problems()]).toEqual([[100, 500, 500], []])
   })
 
+  it('lists the first buyer if that webhook comes after the rename', async () => {
+    const store = await open()
+    store.buy('pack', as('ada'))
+    const late = store.take()
+    store.clockMs += 5000
+    store.buy('pack', as('bob'))
+    await store.deliver()
+    await store.change(renamed)
+    await store.deliver(late)
+    expect((await store.sync({})).renamed_credits).toMatchObject([
+      { from: 'tokens', to: 'gems', bought_since: [{ subject: 'ada' }] },
+    ])
+    await store.change({})
+    expect((await store.sync({})).renamed_credits).toEqual([])
+  })
+
   it('gives a subscriber only the periods that are unspent', async () => {
     const store = await open({ solo: { credits: { tokens: 500 } } })
     const { id } = store.subscribe('solo')
