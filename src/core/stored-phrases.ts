@@ -9,6 +9,7 @@ export const phrases = {
   unlinked: 'to be linked',
   lastError: 'times, last:',
   crashed: 'it crashed its worker',
+  unreadableBody: 'unreadable: the body',
   payloadExpired: 'payload expired',
   eventGone: 'the provider no longer has event',
   unhandled: 'nothing handles',

@@ -98,7 +98,7 @@ export type EventFailure =
 export function eventFailureOf(error: string): EventFailure {
   const state = /SQLSTATE (\w{5})/.exec(error)?.[1] ?? ''
   if (isBodyGone(error)) return 'gone'
-  if (error.startsWith('unreadable: the body')) return 'unreadable'
+  if (startsWithPhrase(error, 'unreadableBody')) return 'unreadable'
   if (startsWithPhrase(error, 'crashed')) return 'crash'
   if (['42P01', '42703', '42883', '3F000'].includes(state)) return 'missing_table'
   if (state === '42501') return 'privilege'

@@ -16,17 +16,19 @@ it('leaves no search for our own wording in the code', () => {
       (path) => /\.(?:tsx?|sql)$/.test(path) && !/generated|^src\/(?:dev|simulators)/.test(path),
     )
     .flatMap((path) => [...read(path).matchAll(search)].map(([, words]) => words))
-  // These come from pg_dump, Polar and server-only, which give no code.
+  // These come from pg_dump, Polar, Prisma and server-only, which give no code.
   expect(found.sort()).toEqual([
     '-- PostgreSQL database dump',
     'Remaining time on ',
     'Remaining time on %',
+    'due to lock timeout',
     'from a Client Component',
   ])
 })
 
 it('agrees with the writers that do not import it', () => {
   expect(read('sql/search.sql')).toContain(phrases.buyerRead)
+  expect(read('src/engine/shared/stored-events.ts')).toContain(phrases.unreadableBody)
   expect(read('src/engine/run/user-functions.ts')).toContain(phrases.functionHung)
 })
 
