@@ -1,11 +1,11 @@
 // @module-tag slow
 // @module-tag isolated
 /** The advice about deliveries by hand, and about a source whose account has changed. */
-import { onTestFinished } from 'vitest'
+import { expect, onTestFinished } from 'vitest'
 import { serveStripeDouble } from '../../src/simulators/stripe/serve.ts'
 import { createStripeDouble } from '../../src/simulators/stripe/stripe-double.ts'
 import { hour, minute, signingSecret } from './shop.ts'
-import { useTable } from './table.ts'
+import { findProblem, useTable } from './table.ts'
 
 const { row } = useTable()
 const once = { served: 1 }
@@ -22,6 +22,26 @@ row('hook_fails', 'answer for a row that was served by hand, and replay', {
   },
   money: { ada: once, bob: once },
 })
+
+for (const kind of ['rows', 'sales'])
+  row('dead_event', `follow the warning after settling a sale of ${kind}`, {
+    app: { kind, serve: broken },
+    cause: (shop) => shop.buy('ada'),
+    async follow(problem, shop, { id }) {
+      await shop.serveByHand('ada')
+      const { stdout } = await shop.cli(`problems dismiss ${problem.id} --reason served`)
+      expect(stdout).toMatch(/payments delivered SALE", and replay the event by its id/)
+      await shop.cli(`payments delivered ${id}`)
+      await shop.deploy({ serve: undefined })
+      const dead = await shop.rows(
+        'select event_id from hookledger.inbox_events join hookledger.inbox_dead using (event_key)',
+      )
+      for (const { event_id } of dead) await shop.cli(`replay ${event_id}`)
+      await shop.work()
+      expect(await shop.rows('select state from hookledger.orders')).toEqual([{ state: 'paid' }])
+    },
+    money: { ada: once },
+  })
 
 row('delivery_unmatched', 'take back a mistyped id', {
   app: { kind: 'sales' },
@@ -63,8 +83,25 @@ row('account_changed', 'restore the option', {
 row('account_changed', 'confirm the change', {
   app: { kind: 'sales', source: own },
   cause: withoutAccount,
-  follow: (problem) => problem.dismiss(),
+  follow: async (problem) =>
+    expect((await problem.dismiss()).stdout).toMatch(/recovery now resumes/),
   money: { ada: once, bob: once },
+})
+
+row('account_changed', 'replay a dead event only afterwards', {
+  app: { kind: 'handlers', source: own, serve: broken },
+  async cause(shop) {
+    await shop.buy('ada')
+    await shop.pass(hour)
+    await shop.deploy({ source: {}, serve: undefined })
+  },
+  async follow(problem, shop) {
+    const { items } = await (await shop.api()).get('/findings?kind=dead_event')
+    expect(items).toMatchObject([{ advice: expect.stringMatching(/^Run nothing again/) }])
+    await problem.dismiss()
+    await (await findProblem(shop, 'dead_event')).run(/^replay/)
+  },
+  money: { ada: once },
 })
 
 row('account_changed', 'restore the key', {

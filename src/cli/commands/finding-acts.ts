@@ -83,9 +83,12 @@ export const dismissCommand: CommandDef = command(
       const { state, owner } = await dismissFinding(db, id, until, by)
       const day = isDismissalFinal(kind) ? null : until.toISOString()
       const settled = day === null || isSettled(day)
+      const mayBeSale =
+        kind === 'dead_event' && Boolean(parts.config.orders ?? parts.config.billing)
       out.result({ finding_id: id, kind, state, owner, until: day, settled, releases }, (safe) =>
         [
-          `“${printable(title)}” (${id.slice(0, 8)}) is ${endText(day)}`,
+          `“${printable(title)}” (${id.slice(0, 8)}) is ${endText(kind, day)}`,
+          ...(settled && mayBeSale ? [settledSale] : []),
           ...(releases.length > 0 ? [releasesText(safe.releases)] : []),
         ].join('\n'),
       )
@@ -93,7 +96,12 @@ export const dismissCommand: CommandDef = command(
   },
 )
 
-function endText(day: string | null): string {
+const settledSale =
+  'If this is a sale of orders or billing, its payment is not recorded, and another event can still deliver it. If you have served its buyer, run "hookledger payments delivered SALE", and replay the event by its id once the error is fixed.'
+
+function endText(kind: string, day: string | null): string {
+  if (kind === 'account_changed')
+    return 'confirmed: recovery now resumes, and brings the webhooks that were lost meanwhile'
   if (day === null)
     return 'dismissed permanently: it does not reopen, so make sure that its buyers are served'
   return `${isSettled(day) ? 'settled' : `dismissed until ${moment(day)}`}, unless its evidence changes`

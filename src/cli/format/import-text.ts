@@ -122,7 +122,7 @@ export function syncLines(report: SyncReport, problem?: string): string[] {
       gaps(missing.filter(({ skipped }) => !skipped)),
     ),
     ...section(
-      'Sales that --grant-credits skips, because the buyer may have had those credits; give what is left with "hookledger credits grant", or everything with --include-skipped',
+      'Sales that --grant-credits skips, because the buyer may have had those credits; give what is left with "hookledger credits grant" and dismiss the problem as settled, or give everything with --include-skipped',
       gaps(missing.filter(({ skipped }) => skipped)),
     ),
     ...section(

@@ -45,11 +45,20 @@ export async function withPresentTitle(
   return { ...finding, ...(await wordsOf(finding)) }
 }
 
-export function withPresentTitles(
+/** For a list. While an account has changed, the usual advice of any problem may be unsafe. */
+export async function withPresentTitles(
   db: Database,
   config: ResolvedConfig,
   findings: readonly FindingView[],
 ): Promise<FindingView[]> {
   const wordsOf = presentWordsOf(db, config)
-  return Promise.all(findings.map((each) => withPresentTitle(wordsOf, each)))
+  if (findings.every(({ state }) => state !== 'open')) return [...findings]
+  const changed = await db.query({
+    text: `select from ${db.schema}findings where kind = 'account_changed' and state = 'open' limit 1`,
+  })
+  return Promise.all(
+    findings.map((each) =>
+      changed.length > 0 ? withPresentWords(db, wordsOf, each) : withPresentTitle(wordsOf, each),
+    ),
+  )
 }
