@@ -62,7 +62,10 @@ export const takingsFindingKinds: KindTable<TakingsKind> = {
         return 'Run hookledger billing sync, which previews the changes to all past sales. If they are right, add --apply.'
       if (found === 'later')
         return `If you have served this buyer, run ${command} again. If you meant another sale, name that one first, and then run ${command} --undo. An order is then fulfilled, and a sale of billing shows in the preview of hookledger billing sync.`
-      return `Look up the buyer’s payment at the provider. If it has another id, mark that one as delivered first. Then, or if there is none, run ${command} --undo.`
+      // Once the checkout can be traced, its payment has the same answer, and --undo would take back both.
+      if (found === 'untraced')
+        return `Run hookledger reconcile. If this stays open, look up the buyer’s payment at Stripe, and mark its id as delivered. Then, or if the buyer has not paid, run ${command} --undo.`
+      return `Look up the buyer’s payment at the provider. If the marked id belongs to it, its event can still come, so keep the answer and dismiss this. If the id is wrong, mark the right one as delivered first. Then, or if the buyer has not paid, run ${command} --undo.`
     },
   },
 }

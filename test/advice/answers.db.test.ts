@@ -50,6 +50,45 @@ row('delivery_unmatched', 'take back a mistyped id', {
   money: {},
 })
 
+/** Stripe refuses the key, and has sent no webhook. The owner serves the buyer, and names the sale by this id. */
+async function answerBlindly(shop, id) {
+  const body = { error: { type: 'invalid_request_error' } }
+  const fault = shop.stripe.fault({ respond: { status: 401, body } })
+  const sale = await shop.buy('ada')
+  const events = shop.queued.splice(0)
+  await shop.serveByHand('ada')
+  await shop.cli(`payments delivered ${sale[id]} --unknown`)
+  return { fault, events }
+}
+
+row('delivery_unmatched', 'keep the answer for a payment whose event has not come', {
+  app: { kind: 'rows' },
+  cause: (shop) => answerBlindly(shop, 'paymentIntent'),
+  async follow(problem, shop, { fault }) {
+    problem.says(/belongs to it.* keep the answer/)
+    await problem.dismiss()
+    fault.remove()
+    await shop.cli('reconcile')
+  },
+  money: { ada: once },
+})
+
+row('delivery_unmatched', 'keep the answer for a checkout that can be traced again', {
+  app: { kind: 'rows' },
+  async cause(shop) {
+    const { fault, events } = await answerBlindly(shop, 'id')
+    await shop.deliver(events.filter(({ type }) => type === 'payment_intent.succeeded'))
+    return fault
+  },
+  async follow(problem, shop, fault) {
+    fault.remove()
+    problem.says(/^Run hookledger reconcile\. If this stays open/)
+    await problem.run(/^reconcile/)
+    expect(await findProblem(shop, 'delivery_unmatched')).toBeUndefined()
+  },
+  money: { ada: once },
+})
+
 row('payment_held', 'take back an answer whose id was that of the next order', {
   app: { kind: 'rows' },
   async cause(shop) {
