@@ -27,12 +27,16 @@ export interface Diagnosed<Also extends SignalName> {
   readonly unchecked: readonly NeverRun[]
 }
 
-/** @param also - Further signals that the caller needs from the same statement. */
+/**
+ * @param also - Further signals that the caller needs from the same statement.
+ * @param countsBacklog - False for a list, whose cost must not grow with the waiting events.
+ */
 export async function findCauses<Also extends SignalName = never>(
   db: Database,
   config: ResolvedConfig,
   also: readonly Also[] = [],
   hidesProducts: boolean = false,
+  countsBacklog: boolean = true,
 ): Promise<Diagnosed<Also>> {
   const server = await readServer(db)
   const lock = server.locks.some(({ stopsReads }) => stopsReads) && databaseCause(server, true)
@@ -42,7 +46,9 @@ export async function findCauses<Also extends SignalName = never>(
   }
   const unfit = await schemaCause(db)
   if (unfit) return { found: [unfit], unchecked: [] }
-  const snapshot = await readSnapshot(db, [...causeSignals, ...also], config)
+  const names = [...causeSignals, ...also].filter((name) => countsBacklog || name !== 'waiting')
+  const read = await readSnapshot(db, names, config)
+  const snapshot = countsBacklog ? read : { ...read, waiting: null }
   const rollback = isWaiting(snapshot) ? await describeRollback(runningOf(db, config)) : undefined
   const facts = { ...snapshot, config, server, rollback, hidesProducts }
   return { found: causesOf(facts), facts, unchecked: neverRun(facts, hostOf(facts)) }

@@ -8,10 +8,14 @@ import { failureSql, type FindingView } from './findings.ts'
 export type WordsOf = (problem: Problem) => Promise<Pick<FindingView, 'title' | 'advice'>>
 
 /** It diagnoses once, and only if it is asked. Without a configuration, each problem keeps its own words. */
-export function presentWordsOf(db: Database, config: ResolvedConfig | undefined): WordsOf {
+export function presentWordsOf(
+  db: Database,
+  config: ResolvedConfig | undefined,
+  countsBacklog: boolean = true,
+): WordsOf {
   let diagnosed: ReturnType<typeof findCauses> | undefined
   return async (problem) => {
-    const now = config && (await (diagnosed ??= findCauses(db, config)))
+    const now = config && (await (diagnosed ??= findCauses(db, config, [], false, countsBacklog)))
     const { title, action } = now?.facts
       ? presentWords(problem, now.found, now.facts.findings)
       : problemWords(problem)
@@ -51,11 +55,12 @@ export async function withPresentTitles(
   config: ResolvedConfig,
   findings: readonly FindingView[],
 ): Promise<FindingView[]> {
-  const wordsOf = presentWordsOf(db, config)
   if (findings.every(({ state }) => state !== 'open')) return [...findings]
   const changed = await db.query({
     text: `select from ${db.schema}findings where kind = 'account_changed' and state = 'open' limit 1`,
   })
+  // No cause of a symptom depends on the backlog.
+  const wordsOf = presentWordsOf(db, config, changed.length > 0)
   return Promise.all(
     findings.map((each) =>
       changed.length > 0 ? withPresentWords(db, wordsOf, each) : withPresentTitle(wordsOf, each),
