@@ -266,6 +266,8 @@ describe('a sale', () => {
       const [id] = await shop.column(`select finding_id from findings where state = 'open'`)
       await dismissFinding(shop.parts.database(), id, settledUntil(), by)
       expect(await shop.reconcile().then(() => shop.summary())).toBe('')
+      // Only the answer is moved back, so a retry would take the payment for a later one.
+      await shop.rows(`update inbox_delayed set due_at = now() + interval '1 day'`)
       await aDayLater(shop).then(() => shop.reconcile())
       expect(await shop.summary()).toBe('delivery_unmatched')
     })
