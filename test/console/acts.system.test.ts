@@ -187,6 +187,10 @@ describe('acts on an event', () => {
     await dialog.getByLabel('Reason').fill(reason)
     await dialog.getByRole('button', { name: 'Show the plan' }).click()
     await dialog.getByText('decision: fulfilled').waitFor()
+    // A reason can quote a checkout's id, which is wider than a phone.
+    expect(
+      await page.evaluate(`getComputedStyle(document.querySelector('.dialog-text')).overflowWrap`),
+    ).toBe('anywhere')
     expect(await bench.rows('select 1 from fulfillment_effects')).toEqual([])
     const typed = dialog.getByLabel(/to confirm/)
     if ((await typed.count()) > 0) await typed.fill('o1')

@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished } from 'vitest'
 import { paid, refund, useOwnShop } from '../orders/own-scene.ts'
-import { barriersOf } from '../support/barriers.ts'
+import { barriersOf, overhangOf } from '../support/barriers.ts'
 import { openBrowser } from '../support/browser.ts'
 
 const openShop = useOwnShop()
@@ -55,8 +55,13 @@ it.each([1100, 390])('speaks to the support staff of a shop at %i px', async (wi
     /^Payment held: the row is closed\..*\s+.*49\.00 EUR · \d{4}-.*\s+What to do: Plan a repair/,
   )
   expect(await barriersOf(page)).toEqual([])
+  await page.getByRole('button', { name: 'Dismiss' }).click()
+  await page.getByRole('dialog').getByText('49.00 EUR').waitFor()
 
+  await shop.play(paid(4900, 'pi_3C2kfDu1dikRkTK9P1GYoyeU'))
   await go('/orders/1')
+  await page.getByRole('button', { name: 'Refund pi_' }).waitFor()
+  expect(await overhangOf(page)).toBe(0)
   expect(await page.locator('main').innerText()).not.toContain('effect change')
   await go('/grant')
   expect(await page.getByRole('heading', { level: 1 }).innerText()).toMatch(/Grant/)

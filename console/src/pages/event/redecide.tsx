@@ -6,6 +6,7 @@ import { useState, type ReactNode } from 'react'
 import type { Answer } from '../../api.ts'
 import { ConfirmDialog, Dialog } from '../../components/confirm-dialog.tsx'
 import { DiffView } from '../../components/diff-view.tsx'
+import { PaymentLine } from '../../components/payment-line.tsx'
 import { amountText } from '../../figures.ts'
 import { useAct } from '../../use-api.ts'
 import { visibleText } from '../../visible-text.ts'
@@ -59,6 +60,7 @@ export function RedecideDialog({ event, close }: { event: ActedEvent; close(): v
           : 'Already re-evaluated; nothing changed'
       }}
     >
+      <PaymentLine order={plan.order.id} />
       <p>
         The current code returns <strong>{plan.kind}</strong>: {visibleText(plan.because)}
       </p>

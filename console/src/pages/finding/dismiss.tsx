@@ -6,7 +6,7 @@ import { conditionKinds } from '../../api.generated.ts'
 import type { Answer } from '../../api.ts'
 import { Banner } from '../../components/banner.tsx'
 import { ConfirmDialog } from '../../components/confirm-dialog.tsx'
-import { usePaymentLine } from '../../components/payment-line.tsx'
+import { PaymentLine, usePaymentLine } from '../../components/payment-line.tsx'
 import { ProblemBanner } from '../../components/problem.tsx'
 import { countOf } from '../../figures.ts'
 import { linkTo } from '../../links.ts'
@@ -36,6 +36,7 @@ export function DismissDialog({
     kind === 'database_went_back' ? { refresh: 2 } : {},
   )
   const releases = read.data?.releases ?? []
+  const order = read.data?.finding.order_id
   const isCondition = conditionKinds.includes(kind)
   const [settles, setSettles] = useState(!isCondition)
   const [days, setDays] = useState(7)
@@ -54,6 +55,7 @@ export function DismissDialog({
       }}
     >
       <ProblemBanner problem={read.error} />
+      {order != null && <PaymentLine order={order} />}
       <Released of={releases} />
       <fieldset className="choices">
         <legend className="unseen">For how long</legend>
