@@ -1637,6 +1637,11 @@ interface Responses {
         kind: string
         reason: string
       } | null
+      retrying: {
+        title: string
+        advice: string
+        order_id: string | null
+      } | null
       deliveries: {
         delivery_id: string
         received_at: string

@@ -43,6 +43,21 @@ it('shows a shop with a cron route its causes as text, and leads to all failures
   await page.emulateMedia({ colorScheme: 'dark' })
   await capture('narrow')
   expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(390)
+  const purchase = page.locator('.cause-purchase', { hasText: '49.00 USD' }).first()
+  expect(await purchase.evaluate((line) => line.scrollWidth - line.clientWidth)).toBe(0)
   await page.getByRole('link', { name: /fulfill fails/ }).click()
   expect(page.url()).toContain('/inbox/failures')
+
+  const [{ event_id: id }] = await site.rows(
+    'select event_id from inbox_delayed join inbox_events using (event_key)',
+  )
+  await go(`/events/stripe:stripe:test/${id}`)
+  await expect
+    .poll(() => page.locator('main').innerText())
+    .toMatch(
+      /@.+ · 49\.00 USD · [^]+fulfill fails for 2 sales\. TypeError[^]+Fix the error and deploy/,
+    )
+  await site.rows(`update inbox_delayed set attempts = 0, last_error = 'waits for its row'`)
+  await go(`/events/stripe:stripe:test/${id}`)
+  expect(await page.locator('.banner-text').innerText()).toMatch(/^Waiting/)
 })

@@ -291,12 +291,38 @@ it('ends a long backoff with the advised replay, and says what is still open bef
   expect(site.notifications.at(-1).text).toMatch(/^Resolved: fulfill fails/)
 })
 
+it('gives each buyer the title of their own error, if a hook fails with two', async () => {
+  const site = await open('cron')
+  const buyers = []
+  for (const [at, error] of ['no key for', 'no key for', 'no stock for'].entries()) {
+    site.broken.fulfill = ({ order }) => Promise.reject(new TypeError(`${error} ${order.id}`))
+    const { id } = site.stripe.createSession({ lines: [{ price: 'price_ebook' }] })
+    buyers.push(`buyer${at}@example.com`)
+    site.stripe.completeSession(id, { email: buyers[at] })
+    await site.rows(`update inbox_delayed set due_at = now() + interval '1 hour'`)
+    await site.deliver()
+  }
+  await site.pass(6, ['invocations'])
+  const summaries = await site.invoke(async (hookledger) => {
+    const api = await startApi(hookledger)
+    return Promise.all(buyers.map((each) => api.get(`/subjects/${each}/summary`)))
+  })
+  expect(summaries.map(({ problems }) => problems[0].title)).toEqual(
+    ['2 sales', '2 sales', '1 sale'].map((count) => `fulfill fails for ${count}`),
+  )
+})
+
 it('ends the backoff of a fetch with the advised reconciliation', async () => {
   const site = await open('cron', { creates: (sale) => sale.nothing.id })
-  await site.sell()
+  const { email } = (await site.sell()).customer_details
   await site.pass(6, ['invocations'])
   await site.rows(`update fetches set due_at = now() + interval '5 minutes', told = false`)
-  expect((await site.overview()).causes[0].action).toContain('hookledger reconcile')
+  const [{ action }] = (await site.overview()).causes
+  expect(action).toContain('hookledger reconcile')
+  const { problems } = await site.invoke(async (hookledger) =>
+    (await startApi(hookledger)).get(`/subjects/${email}/summary`),
+  )
+  expect(problems[0]).toMatchObject({ title: 'creates fails', advice: action })
   site.broken = {}
   await site.invoke((hookledger) => hookledger.reconcile())
   await site.tick()

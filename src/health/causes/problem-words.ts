@@ -24,6 +24,13 @@ export interface Problem {
     | undefined
 }
 
+/** An event with an error but no stored failure is waiting for a fetch that fails. */
+export function failingEventProblem(error: string, failure: Problem['failure']): Problem {
+  return failure
+    ? { kind: 'dead_event', evidence: {}, failure }
+    : { kind: 'fetch_overdue', evidence: { error } }
+}
+
 export type ProblemWords = Pick<Cause, 'title' | 'action'> &
   Partial<Pick<Cause, 'code' | 'name' | 'reason'>>
 
@@ -71,12 +78,19 @@ export function presentWords(
   groups: Facts['findings'],
 ): Pick<Cause, 'title' | 'action'> {
   const own = problemWords(problem)
-  const cause = found.find((each) => isCauseOf(each, problem, own))
+  const causes = found.filter((each) => isCauseOf(each, problem, own))
+  // One hook can fail with several errors, each of which is a cause.
+  const error = withoutIds(problem.failure?.error ?? '')
+  const cause = causes.find(({ reason }) => withoutIds(reason).includes(error)) ?? causes[0]
   const group = groups.find(({ id, kind }) => id === cause?.id && kind === cause.name)
   // A group's ordinary advice is that of its first case, and can have that one's ids.
   const isOrdinary = group !== undefined && problemWords(group).action === cause?.action
   if (cause === undefined || isOrdinary) return own
   return { title: group === undefined ? cause.title : own.title, action: cause.action }
+}
+
+function withoutIds(text: string): string {
+  return text.replace(/\S+/g, (word) => (/[\d@]/.test(word) ? '' : word))
 }
 
 function isCauseOf(cause: FoundCause, { kind, evidence }: Problem, own: ProblemWords): boolean {

@@ -2,7 +2,7 @@
 import { z } from 'zod'
 import { isSettledEventSql } from '../../core/settled.ts'
 import { canRetryHelp } from '../../health/causes/destinations.ts'
-import type { Problem } from '../../health/causes/problem-words.ts'
+import { failingEventProblem, type Problem } from '../../health/causes/problem-words.ts'
 import { eventFailureSql } from '../findings/findings.ts'
 import type { WordsOf } from '../findings/present-words.ts'
 import { allKinds, causeOf } from '../../feature-registry/finding-kinds.ts'
@@ -137,7 +137,7 @@ function problemOf({
   is_overdue,
 }: EventRow): Problem | null {
   if (skipped !== null) return null
-  if (error !== null) return { kind: 'dead_event', evidence: {}, failure }
+  if (error !== null) return failingEventProblem(error, failure)
   const evidence = { waits_for }
   return is_overdue || unlinkedCustomer(evidence) !== undefined
     ? { kind: 'wait_overdue', evidence }

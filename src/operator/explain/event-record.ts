@@ -1,7 +1,11 @@
 /** The page of one event. Its body is read only through `read_payload`, which is audited. */
 import { z } from 'zod'
+import { phrases } from '../../core/stored-phrases.ts'
+import { failingEventProblem, type Problem } from '../../health/causes/problem-words.ts'
+import { isWaitSql } from '../../health/stored-errors.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { supersedingOf } from '../../repair/redecide/redecide-target.ts'
+import { eventFailureSql } from '../findings/findings.ts'
 import { presentWordsOf, withPresentWords, type WordsOf } from '../findings/present-words.ts'
 import { eventView, type EventView } from '../ledger/views.ts'
 import { operationsAbout, type Sequenced } from '../outbox/operations.ts'
@@ -53,6 +57,8 @@ export const eventDetail = recordView
     verdict: text,
     /** The result of its latest re-evaluation, which replaces its own decision. */
     redecided: z.strictObject({ kind: text, reason: text }).nullable(),
+    /** The cause of an event that has failed and will be retried. It has no finding yet. */
+    retrying: z.strictObject({ title: text, advice: text, order_id: text.nullable() }).nullable(),
     deliveries: z.array(deliveryView),
     waits: z.array(waitView),
     operations: z.array(operationDetail),
@@ -105,6 +111,7 @@ export async function eventRecord(
       db,
       own.decisions.find(({ final }) => final),
     ),
+    retrying: await readRetrying(db, event, wordsOf),
     decisions: own.decisions,
     findings,
     looks: own.looks,
@@ -112,6 +119,22 @@ export async function eventRecord(
     caused_by: cause === undefined ? null : { kind: 'operation', id: cause },
     timeline: timelineOf({ ...own, effects, findings, operations }),
   }
+}
+
+async function readRetrying(
+  db: Database,
+  { event_key: key, state, attempts, last_error: error }: EventView,
+  wordsOf: WordsOf,
+): Promise<EventDetail['retrying']> {
+  if (error === null || error === phrases.retryRequested || state === 'dead') return null
+  const [row] = await db.query<Pick<Problem, 'failure'>>({
+    text: `select ${eventFailureSql(db.schema, '$1::bigint')} as failure
+      where $2::integer > 0 or not ${isWaitSql('$3::text')}`,
+    values: [key, attempts, error],
+  })
+  if (row === undefined) return null
+  const words = await wordsOf(failingEventProblem(error, row.failure))
+  return { ...words, order_id: row.failure?.order ?? null }
 }
 
 async function lastRedecision(

@@ -11,8 +11,9 @@ import { RedecideDialog } from './redecide.tsx'
 import type { ActedEvent } from '../types.ts'
 
 /** An event whose hook failed has no order yet, but its problem names one. */
-export function orderOf({ head, findings }: EventRecord): string | null {
-  return head.order_id ?? findings.find(({ kind }) => kind === 'dead_event')?.order_id ?? null
+export function orderOf({ head, findings, retrying }: EventRecord): string | null {
+  const problem = retrying ?? findings.find(({ kind }) => kind === 'dead_event')
+  return head.order_id ?? problem?.order_id ?? null
 }
 
 /** The buttons that the reader may press, and what they open. */

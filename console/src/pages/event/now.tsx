@@ -41,6 +41,8 @@ function told(record: EventRecord): Told {
         </strong>
       ),
     }
+  if (record.retrying !== null)
+    return { tone: 'warn', icon: 'alert', text: <Retrying {...record.retrying} event={event} /> }
   const problem = record.findings.find(({ kind }) => kind === 'dead_event')
   switch (event.state) {
     case 'dead':
@@ -99,6 +101,28 @@ function told(record: EventRecord): Told {
         ),
       }
   }
+}
+
+function Retrying({
+  title,
+  advice,
+  event,
+}: {
+  title: string
+  advice: string
+  event: EventRecord['event']
+}): ReactNode {
+  return (
+    <>
+      <strong>{visibleText(title)}.</strong> {visibleText(event.last_error ?? '')}
+      <p>{visibleText(advice)}</p>
+      {event.next_attempt_at !== null && (
+        <p>
+          Next attempt <Moment at={event.next_attempt_at} />.
+        </p>
+      )}
+    </>
+  )
 }
 
 function Waiting({ record: { event, waits } }: { record: EventRecord }): ReactNode {
