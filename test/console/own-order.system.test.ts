@@ -62,6 +62,7 @@ it.each([1100, 390])('speaks to the support staff of a shop at %i px', async (wi
   await go('/orders/1')
   await page.getByRole('button', { name: 'Refund pi_' }).waitFor()
   expect(await overhangOf(page)).toBe(0)
+  expect(await page.locator('main').innerText()).toMatch(/Open problems[^]+What to do: Plan a/)
   expect(await page.locator('main').innerText()).not.toContain('effect change')
   await go('/grant')
   expect(await page.getByRole('heading', { level: 1 }).innerText()).toMatch(/Grant/)

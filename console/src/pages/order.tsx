@@ -89,7 +89,7 @@ function OrderBody({ id, record }: { id: string; record: OrderRecord }): ReactNo
       <DisputeDeadline record={record} />
       {needsReason(record) && <Why record={record} />}
       <OrderSummary record={record} />
-      {open.length > 0 && <OpenThings open={open} />}
+      {open.length > 0 && <OpenThings record={record} />}
       {own && <OrderRequests of={own} />}
       <Operations operations={record.operations} />
       <OrderTimeline record={record} />

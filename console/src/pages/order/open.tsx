@@ -9,12 +9,16 @@ import { visibleText } from '../../visible-text.ts'
 import type { OrderRecord } from '../types.ts'
 
 /** What asks for a person comes first, as the API sorts it. */
-export function OpenThings({ open }: { open: OrderRecord['open'] }): ReactNode {
+export function OpenThings({ record: { open, findings } }: { record: OrderRecord }): ReactNode {
   return (
     <Section title="Open problems" flush>
       <ul className="rows">
-        {open.map(({ about, text, at, asks }, index) => {
+        {open.map(({ about, text, at, asks: isAsking }, index) => {
           const to = about === null ? null : linkOf(about.kind, about.id)
+          const problem = findings.find(
+            ({ finding_id: id, state }) => id === about?.id && state === 'open',
+          )
+          const asks = isAsking || problem?.kind === 'dead_event'
           return (
             <li key={index}>
               <StateBadge
@@ -31,6 +35,7 @@ export function OpenThings({ open }: { open: OrderRecord['open'] }): ReactNode {
                   {asks ? 'due' : 'next'} <Moment at={at} />
                 </span>
               )}
+              {problem && <p className="advice">What to do: {visibleText(problem.advice)}</p>}
             </li>
           )
         })}
