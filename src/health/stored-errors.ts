@@ -39,6 +39,10 @@ export const lastErrorSql = (reason: string): string =>
 export const isWaitSql = (error: string): string =>
   `(${error} like '${phrases.waiting} %' or ${error} like '% ${phrases.paymentPending}')`
 
+/** Whether an unfinished event's last error is a failure, and not a wait or a delay that the provider asked for. */
+export const hasFailedSql = (attempts: string, error: string): string =>
+  `(${error} <> '${phrases.retryRequested}' and (${attempts} > 0 or not ${isWaitSql(error)}))`
+
 /** The error's class, SQLSTATE or Hookledger's code. None of them can name a buyer. */
 export function classIn(error: string): string | undefined {
   return /(?<=^|threw )[A-Z][A-Za-z]*Error\b|SQLSTATE [0-9A-Z]{5}\b|(?<=\()HKL_[A-Z_]+(?=\)$)/.exec(

@@ -95,6 +95,18 @@ it('names the payment of a sale whose hook fails, and gives its advice once', as
   expect(text.split(advice)).toHaveLength(2)
 })
 
+it('does not call an event that only waits a failure', async () => {
+  const { site, problems } = await sell({
+    fulfill: () => Promise.reject(new PermanentError('no such user')),
+  })
+  await site.rows(`with dead as (delete from inbox_dead returning *)
+    insert into inbox_delayed (event_key, received_on, attempts, due_at, last_error)
+    select event_key, received_on, 0, now() + interval '1 hour', 'waits for its row' from dead`)
+  const [problem] = await problems()
+  expect(problem).toMatchObject({ cause: expect.stringContaining('is waiting'), fix: null })
+  expect(problem).not.toHaveProperty('advice')
+})
+
 it('names an order without a buyer or a description by its id', async () => {
   const site = await open('cron', { shop: 'rows' })
   await site.sell()

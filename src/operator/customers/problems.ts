@@ -3,6 +3,7 @@ import { z } from 'zod'
 import { isSettledEventSql } from '../../core/settled.ts'
 import { canRetryHelp } from '../../health/causes/destinations.ts'
 import { failingEventProblem, type Problem } from '../../health/causes/problem-words.ts'
+import { hasFailedSql } from '../../health/stored-errors.ts'
 import { eventFailureSql } from '../findings/findings.ts'
 import type { WordsOf } from '../findings/present-words.ts'
 import { allKinds, causeOf } from '../../feature-registry/finding-kinds.ts'
@@ -101,7 +102,8 @@ async function events(db: Database, { orderIds, eventKeys }: CustomerMatch): Pro
           and not exists (select from decided o where o.order_id = d.order_id and o.kind not in ('skipped', 'opened', 'deferred', 'dead'))
         order by order_id, decision_id desc)
       select concat_ws(':', v.provider, v.provider_account, v.environment) || '/' || v.event_id as id,
-        v.event_type, v.state, v.order_id, v.last_error, v.waits_for, skipped.reason as skipped,
+        v.event_type, v.state, v.order_id, v.waits_for, skipped.reason as skipped,
+        case when v.state = 'dead' or ${hasFailedSql('v.attempts', 'v.last_error')} then v.last_error end as last_error,
         ${eventFailureSql(s, 'k.event_key')} as failure,
         k.event_key in (select event_key from ${s}findings where state = 'open' and kind = 'wait_overdue' and event_key is not null) as is_overdue
       from (select unnest($2::bigint[]) union select event_key from decided where not final union select event_key from skipped) k(event_key)

@@ -1,8 +1,7 @@
 /** The page of one event. Its body is read only through `read_payload`, which is audited. */
 import { z } from 'zod'
-import { phrases } from '../../core/stored-phrases.ts'
 import { failingEventProblem, type Problem } from '../../health/causes/problem-words.ts'
-import { isWaitSql } from '../../health/stored-errors.ts'
+import { hasFailedSql } from '../../health/stored-errors.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { supersedingOf } from '../../repair/redecide/redecide-target.ts'
 import { eventFailureSql } from '../findings/findings.ts'
@@ -126,10 +125,10 @@ async function readRetrying(
   { event_key: key, state, attempts, last_error: error }: EventView,
   wordsOf: WordsOf,
 ): Promise<EventDetail['retrying']> {
-  if (error === null || error === phrases.retryRequested || state === 'dead') return null
+  if (error === null || state === 'dead') return null
   const [row] = await db.query<Pick<Problem, 'failure'>>({
     text: `select ${eventFailureSql(db.schema, '$1::bigint')} as failure
-      where $2::integer > 0 or not ${isWaitSql('$3::text')}`,
+      where ${hasFailedSql('$2::integer', '$3::text')}`,
     values: [key, attempts, error],
   })
   if (row === undefined) return null
