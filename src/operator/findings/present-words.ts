@@ -1,7 +1,7 @@
 /** Gives an open problem the title and the advice that the overview has for its cause now. */
 import type { ResolvedConfig } from '../../config/options.ts'
 import { presentWords, problemWords, type Problem } from '../../health/causes/problem-words.ts'
-import { findCauses } from '../../health/diagnose.ts'
+import { findCauses, type Diagnosed } from '../../health/diagnose.ts'
 import type { Database } from '../../postgres/executor.ts'
 import { failureSql, type FindingView } from './findings.ts'
 
@@ -13,7 +13,7 @@ export function presentWordsOf(
   config: ResolvedConfig | undefined,
   countsBacklog: boolean = true,
 ): WordsOf {
-  let diagnosed: ReturnType<typeof findCauses> | undefined
+  let diagnosed: Promise<Diagnosed<never>> | undefined
   return async (problem) => {
     const now = config && (await (diagnosed ??= findCauses(db, config, [], false, countsBacklog)))
     const { title, action } = now?.facts

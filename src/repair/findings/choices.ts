@@ -98,7 +98,7 @@ export function checkedChoice(
 
 /** Why a valid choice is not offered here. Null if there is no such choice at all. */
 function whyNot(name: string, from: OfferContext): string | null {
-  const { finding, workflow, canRefund, limits } = from
+  const { workflow, canRefund, limits } = from
   const { plain, others } = from.repairs
   if (plain === 'restore' && name === 'provider')
     return "the provider's records do not determine the order's state"
