@@ -67,9 +67,10 @@ export async function markDelivered(
         'HKL_TAKINGS_INVALID',
         `your answer is stored, but Hookledger delivered ${each.sale} while you gave it: its buyer has been served twice`,
       )
-  // A payment that is made after this returns must be later than the answer's limit.
+  // A payment that is made after this returns must be later than the answer's limit. A timer can fire a millisecond early.
   const limitMs = Math.max(0, ...deliveries.map(({ untilMs }) => untilMs ?? 0))
-  if (limitMs > 0) await sleep(Math.min(1000, Math.max(0, limitMs - Number(await databaseNow(db)))))
+  if (limitMs > 0)
+    await sleep(Math.min(1000, Math.max(0, limitMs - Number(await databaseNow(db)))) + 5)
   return sales
 }
 
