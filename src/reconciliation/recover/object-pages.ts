@@ -63,23 +63,33 @@ export function objectPages(
   }
 }
 
-/** The ids of the events whose order has a failed or rejected webhook of the same type. That webhook was not lost. */
+/**
+ * The ids of the events whose order has a failed or rejected webhook of the same type. That webhook was not lost. Nor
+ * was one that has waited as this event would, such as `refund.created` for the `refund.updated` of a listed refund.
+ */
 async function failedBefore(
   { db }: CompareDeps,
   absent: readonly PreviewOutcome[],
 ): Promise<Set<string>> {
   if (absent.length === 0) return new Set()
   const s = db.schema
-  const rows = await db.query<{ order_id: string; event_type: string }>({
-    text: `select f.order_id, e.event_type
-      from (select event_key, order_id from ${s}inbox_dead union all select event_key, order_id from ${s}inbox_delayed
-          union all select event_key, order_id from ${s}ledger_decisions where kind = 'contradicted') f,
+  const rows = await db.query<{ order_id: string; event_type: string; has_waited: boolean }>({
+    text: `select f.order_id, e.event_type, f.has_waited
+      from (select event_key, order_id, false as has_waited from ${s}inbox_dead union all select event_key, order_id, false from ${s}inbox_delayed
+          union all select event_key, order_id, kind = 'deferred' from ${s}ledger_decisions where kind in ('contradicted', 'deferred')) f,
         lateral (select event_type, via from ${s}inbox_events where event_key = f.event_key offset 0) e
       where f.order_id = any ($1::text[]) and e.via = 'webhook'`,
     values: [absent.flatMap(({ orderId }) => orderId ?? [])],
   })
-  const failed = absent.filter(({ orderId, made }) =>
-    rows.some((row) => row.order_id === orderId && row.event_type === made.eventType),
+  const objectOf = (type: string): string => type.replace(/\.[^.]*$/, '')
+  const failed = absent.filter(({ orderId, made, outcome }) =>
+    rows.some(
+      ({ order_id, event_type: type, has_waited }) =>
+        order_id === orderId &&
+        (has_waited
+          ? outcome?.kind === 'deferred' && objectOf(type) === objectOf(made.eventType)
+          : type === made.eventType),
+    ),
   )
   return new Set(failed.map(({ made }) => made.eventId))
 }
