@@ -5,6 +5,7 @@ import { expect, it, onTestFinished } from 'vitest'
 import { run } from '../cli/memory-world.ts'
 import { runProcess, Spawned } from '../cli/spawned-dev.ts'
 import { root } from '../docs/pages.ts'
+import { withDeadlines } from '../support/deadlines.ts'
 import { oncePool } from '../support/once-pool.ts'
 import { createTestDatabase } from '../support/test-database.ts'
 
@@ -25,7 +26,7 @@ it.each(['--inline', '--inline --hmac X-Signature', '--handlers --hmac x-signatu
   'follows the steps of init %s',
   async (flags) => {
     const { cwd, stdout, config } = await init(flags)
-    const env = { HOOKLEDGER_DATA_DIR: folderIn(tmpdir()) }
+    const env = { ...withDeadlines({}), HOOKLEDGER_DATA_DIR: folderIn(tmpdir()) }
     const dev = new Spawned(['dev', '--no-console', ...config], env)
     onTestFinished(async () => {
       dev.child.kill()
@@ -56,14 +57,19 @@ it.each(['--inline', '--handlers'])(
     writeFileSync(config[1], second + text)
     const database = await createTestDatabase()
     onTestFinished(() => database.drop())
-    const env = { HOOKLEDGER_DATA_DIR: folderIn(tmpdir()), DATABASE_URL: database.url }
+    const env = {
+      ...withDeadlines({}),
+      HOOKLEDGER_DATA_DIR: folderIn(tmpdir()),
+      DATABASE_URL: database.url,
+    }
     const dev = new Spawned(['dev', '--no-console', ...config], env)
     onTestFinished(async () => {
       dev.child.kill()
       await dev.ended
     })
     await dev.until(() => /watching .* not in your app/.test(dev.stdout))
-    await runProcess(['send', 'stripe', 'invoice.paid', ...config], env)
+    const sent = await runProcess(['send', 'stripe', 'invoice.paid', ...config], env)
+    expect(sent.stdout).toContain('1 accepted')
     await dev.until(() =>
       /insert into paid_invoices.* outside the event's/.test(dev.stdout + dev.stderr),
     )
