@@ -76,7 +76,9 @@ async function failedBefore(
   const rows = await db.query<{ order_id: string; event_type: string; has_waited: boolean }>({
     text: `select f.order_id, e.event_type, f.has_waited
       from (select event_key, order_id, false as has_waited from ${s}inbox_dead union all select event_key, order_id, false from ${s}inbox_delayed
-          union all select event_key, order_id, kind = 'deferred' from ${s}ledger_decisions where kind in ('contradicted', 'deferred')) f,
+          union all select event_key, order_id, kind = 'deferred' from ${s}ledger_decisions d where kind in ('contradicted', 'deferred')
+            -- Recovery knows a rejected payment that is recorded, so an absent one is another.
+            and not exists (select from ${s}ledger_payments p where p.decision_id = d.decision_id offset 0)) f,
         lateral (select event_type, via from ${s}inbox_events where event_key = f.event_key offset 0) e
       where f.order_id = any ($1::text[]) and e.via = 'webhook'`,
     values: [absent.flatMap(({ orderId }) => orderId ?? [])],
