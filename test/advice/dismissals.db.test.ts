@@ -22,6 +22,7 @@ it('skips a settled event in every replay that names none, and counts one that i
   const { shop, dismiss, dead } = await withDeadEvents('ada', 'bob', 'eve')
   expect((await dismiss(dead[0])).stdout).toContain('is settled')
   expect((await shop.cli(`problems show ${dead[0].id}`)).stdout).toContain('settled, unless')
+  expect((await shop.cli('dead')).stdout).toContain('try again only if it is not settled')
   await dismiss(dead[1], ' --until 9999-01-01')
   const problem = await findProblem(shop, 'hook_fails')
   problem.says(

@@ -106,7 +106,8 @@ function listText(rows: readonly DeadEvent[], style: Style): string {
     attempts: String(row.attempts),
     reason: `${row.reason}${row.has_body ? '' : style.faint(' (payload expired)')}${row.settled ? style.faint(' (settled)') : ''}`,
   }))
-  return `${table}\n${plural(rows.length, 'dead event')}; try again: hookledger dead replay EVENT`
+  const which = rows.some(({ settled }) => settled) ? ' only if it is not settled' : ''
+  return `${table}\n${plural(rows.length, 'dead event')}; try again${which}: hookledger dead replay EVENT`
 }
 
 function deadLines(dead: DeadEvent, style: Style): string[] {
