@@ -4,6 +4,7 @@ import { createHookledger, handle, standardWebhooks, stripe } from 'hookledger'
 import { mollie, paypal } from 'hookledger/providers'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { findCauses } from '../../src/health/diagnose.ts'
+import { repeatedSources } from '../../src/health/setup/repeated-sources.ts'
 import { adoptEvents } from '../../src/import/adopt/adopt-events.ts'
 import { customRecords } from '../../src/providers/custom-records.ts'
 import { serveStripeDouble } from '../../src/simulators/stripe/serve.ts'
@@ -313,6 +314,7 @@ it.each([
   await shop.deploy(withoutCreates, sourced({ account }))
   await post(provider.webhooks.splice(0)).then(() => settle(shop))
   expect([runs.length, await handled(shop), await problems(shop)]).toEqual([1, runs, []])
+  expect(await repeatedSources(shop.parts.database(), shop.parts.config)).toEqual([])
   provider.refund(payment, 4900)
   await post(provider.webhooks)
   expect(await shop.column('select state from orders')).toEqual(['refunded'])

@@ -29,7 +29,9 @@ export async function repeatedSources(
     )
     const name = peers.find((each) => each.account === account)?.name
     if (name === undefined) {
-      if (peers[0] !== undefined && isSourceName(provider, account))
+      // A source that has kept its name has only gained an account, which `account_changed` reports if it matters.
+      const isRenamed = peers.length > 0 && peers.every((each) => each.name !== account)
+      if (isRenamed && isSourceName(provider, account))
         warnings.push(
           `The database has events of a source "${account}", which is no longer configured. If ${peers.map((each) => `"${each.name}"`).join(' or ')} is its new name, give that source the option account: '${account}'. ${twice}`,
         )
