@@ -7,6 +7,7 @@ import Stripe from 'stripe'
 import { expect, onTestFinished, test } from 'vitest'
 import { makeTestDir, removeDataDir } from '../support/data-dirs.ts'
 import { createTestDatabase } from '../support/test-database.ts'
+import { withUsersDeadlines } from '../support/deadlines.ts'
 import { run } from './memory-world.ts'
 import { Spawned, untilReady } from './spawned-dev.ts'
 
@@ -14,6 +15,7 @@ async function startDev(config: string) {
   const dataDir = makeTestDir()
   const database = await createTestDatabase()
   const dev = new Spawned(['dev', '--no-console', '--config', config], {
+    ...withUsersDeadlines,
     HOOKLEDGER_DATA_DIR: dataDir,
     DATABASE_URL: database.url,
   })

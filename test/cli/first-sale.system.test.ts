@@ -9,6 +9,7 @@ import { listen } from '../cases/case-stripe.ts'
 import { launchBrowser } from '../support/browser.ts'
 import { makeTestDir, removeDataDir } from '../support/data-dirs.ts'
 import { createTestDatabase } from '../support/test-database.ts'
+import { withUsersDeadlines } from '../support/deadlines.ts'
 import { Spawned } from './spawned-dev.ts'
 
 test('buys, renews, refunds and advances, then forwards webhooks to the app after a restart', async () => {
@@ -18,7 +19,7 @@ test('buys, renews, refunds and advances, then forwards webhooks to the app afte
   async function startDev(...flags: string[]) {
     const dev = new Spawned(
       ['dev', '--no-console', '--config', 'examples/catalogue/hookledger.config.ts', ...flags],
-      { HOOKLEDGER_DATA_DIR: dataDir, DATABASE_URL: database.url },
+      { ...withUsersDeadlines, HOOKLEDGER_DATA_DIR: dataDir, DATABASE_URL: database.url },
     )
     const stop = async () => void (dev.child.kill() && (await dev.ended))
     onTestFinished(stop)

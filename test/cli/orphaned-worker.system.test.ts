@@ -4,6 +4,7 @@ import { once } from 'node:events'
 import { expect, it, onTestFinished } from 'vitest'
 import { compiledCli } from '../support/compiled.ts'
 import { createHookledgerDatabase } from '../support/hookledger-database.ts'
+import { withDeadlines } from '../support/deadlines.ts'
 
 it.each(['before', 'while'])('registers nothing if its parent leaves %s it loads', async (when) => {
   const database = await createHookledgerDatabase()
@@ -12,7 +13,7 @@ it.each(['before', 'while'])('registers nothing if its parent leaves %s it loads
   const worker = fork(main, args, {
     execArgv: [],
     stdio: ['ignore', 'pipe', 'inherit', 'ipc', 'pipe'],
-    env: { PATH: process.env['PATH'], DATABASE_URL: database.url },
+    env: { PATH: process.env['PATH'], ...withDeadlines({}), DATABASE_URL: database.url },
   })
   onTestFinished(async () => {
     worker.kill('SIGKILL')

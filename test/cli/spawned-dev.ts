@@ -4,6 +4,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { signStripe } from '../../src/simulators/sign.ts'
 import { compiledCli } from '../support/compiled.ts'
+import { withDeadlines } from '../support/deadlines.ts'
 import { until } from '../support/until.ts'
 
 const root = join(import.meta.dirname, '../..')
@@ -29,7 +30,13 @@ export class Spawned {
   constructor(line: readonly string[], env: Readonly<Record<string, string>>) {
     this.child = spawn(process.execPath, compiledCli(line), {
       cwd: root,
-      env: { PATH: process.env['PATH'], HOME: process.env['HOME'], PORT: '0', ...env },
+      env: {
+        PATH: process.env['PATH'],
+        HOME: process.env['HOME'],
+        PORT: '0',
+        ...withDeadlines({}),
+        ...env,
+      },
       stdio: ['ignore', 'pipe', 'pipe'],
     })
     this.child.stdout?.on('data', (chunk) => (this.stdout += String(chunk)))

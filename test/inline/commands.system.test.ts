@@ -5,7 +5,6 @@ import { expect, it, onTestFinished } from 'vitest'
 import { run } from '../cli/memory-world.ts'
 import { runProcess, Spawned } from '../cli/spawned-dev.ts'
 import { root } from '../docs/pages.ts'
-import { withDeadlines } from '../support/deadlines.ts'
 import { oncePool } from '../support/once-pool.ts'
 import { createTestDatabase } from '../support/test-database.ts'
 
@@ -26,7 +25,7 @@ it.each(['--inline', '--inline --hmac X-Signature', '--handlers --hmac x-signatu
   'follows the steps of init %s',
   async (flags) => {
     const { cwd, stdout, config } = await init(flags)
-    const env = { ...withDeadlines({}), HOOKLEDGER_DATA_DIR: folderIn(tmpdir()) }
+    const env = { HOOKLEDGER_DATA_DIR: folderIn(tmpdir()) }
     const dev = new Spawned(['dev', '--no-console', ...config], env)
     onTestFinished(async () => {
       dev.child.kill()
@@ -58,7 +57,6 @@ it.each(['--inline', '--handlers'])(
     const database = await createTestDatabase()
     onTestFinished(() => database.drop())
     const env = {
-      ...withDeadlines({}),
       HOOKLEDGER_DATA_DIR: folderIn(tmpdir()),
       DATABASE_URL: database.url,
     }
