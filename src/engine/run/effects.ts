@@ -1,6 +1,6 @@
 /** Runs the functions of a decision: each new effect's `apply` or `reverse`, and then the workflow's `changed`. */
 import { conditionalFindings, type FoundDiscrepancy } from '../../ledger/findings.ts'
-import type { Executor } from '../../postgres/executor.ts'
+import type { Executor, Statement } from '../../postgres/executor.ts'
 import { functionOf, hasEffectSql, stateFunction } from '../../workflow/effect-functions.ts'
 import { operationsOf, viewEffects } from '../../workflow/fold-context.ts'
 import { reversedSuffix, type LedgerEffect, type OrderLedger } from '../../workflow/order.ts'
@@ -11,9 +11,7 @@ import { runProjections } from '../write/write.ts'
 import { callFunction, type FunctionContext, type FunctionScope } from './user-functions.ts'
 
 /** A statement, or a finding with the SQL condition under which it opens. */
-export type Closer =
-  | { readonly text: string; readonly orderId: string }
-  | (FoundDiscrepancy & { readonly condition: string })
+export type Closer = Statement | (FoundDiscrepancy & { readonly condition: string })
 
 /** Runs `apply` once for each effect that this batch newly inserted, in the order of the decisions. */
 export async function applyEffects(
@@ -35,7 +33,7 @@ export async function applyEffects(
         onCommit: db.onCommit,
         ledger,
         event: outcome.event,
-        beforeCommit: (text) => void scope.closing.push({ text, orderId: order.id }),
+        beforeCommit: (text) => void scope.closing.push({ text, values: [[order.id]], repeated: true }),
         flagIf: (condition, draft) => void scope.closing.push({ condition, draft, ...about }),
         order: { ...order },
         effect: viewOf(effect, ledger),
@@ -62,8 +60,7 @@ export async function runClosers(
 ): Promise<void> {
   const later = (error: unknown): unknown => error
   for (const closer of closers) {
-    if ('text' in closer)
-      await tx.query({ text: closer.text, values: [[closer.orderId]], repeated: true, later })
+    if ('text' in closer) await tx.query({ later, ...closer })
     else {
       const part = ledger.findingsPart([closer])
       if (part !== null) await tx.query({ ...conditionalFindings(part, closer.condition), later })

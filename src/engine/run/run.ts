@@ -131,7 +131,7 @@ async function runAlone(
     if (handler && ctx.client) ignored = await runPlainHandler(scope, handler)
     if (outcome !== undefined) {
       const order = batch.after.get(outcome.orderId ?? '')
-      await write(savepoint.engine, batch)
+      await write(savepoint.engine, batch, (statement) => closing.push(statement))
       await applyEffects(scope, outcome, order?.stored === true ? order : undefined)
     }
     if (handler && !ctx.client) ignored = await runPlainHandler(scope, handler)

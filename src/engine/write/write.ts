@@ -10,8 +10,8 @@ import type { FoundDiscrepancy } from '../../ledger/findings.ts'
 import type { Ledger } from '../../ledger/ledger.ts'
 import { operationParts } from '../../outbox/operations-part.ts'
 import type { Destinations } from '../../outbox/outbox-port.ts'
-import type { Database, Executor } from '../../postgres/executor.ts'
-import { runParts } from '../../postgres/write-parts.ts'
+import type { Database, Executor, Statement } from '../../postgres/executor.ts'
+import { checkedWrite, runParts } from '../../postgres/write-parts.ts'
 import { linkedOutcome } from '../../workflow/caused-by.ts'
 import type { OrderLedger } from '../../workflow/order.ts'
 import { deadOutcome } from '../../workflow/orderless-outcome.ts'
@@ -41,15 +41,24 @@ export interface WriteContext {
   readonly worker: string
 }
 
-/** Writes a batch. A second call replaces a first one that was rolled back. */
-export type Write = (tx: Executor, part: DecidedBatch) => Promise<void>
+/**
+ * Writes a batch. A second call replaces a first one that was rolled back.
+ *
+ * Inside a savepoint, pass `afterRelease` and run what it receives. A row that is locked outside a savepoint and
+ * deleted inside it gets a multixact, which every claim would look up again until the next vacuum.
+ */
+export type Write = (
+  tx: Executor,
+  part: DecidedBatch,
+  afterRelease?: (statement: Statement) => void,
+) => Promise<void>
 
 /** The writer for one transaction. */
 export function batchWriter(ctx: WriteContext, { onEnd }: Executor, tracer?: BatchTracer): Write {
   const { db, ledger, limits, versions } = ctx
   let mistakes: readonly FoundDiscrepancy[] = []
   onEnd?.((end) => end === 'committed' && versions.reported(mistakes))
-  return async (tx, part) => {
+  return async (tx, part, afterRelease) => {
     const handled = onlyHandled(ctx, part)
     if (handled !== undefined) return writeHandled(db.schema, tx, handled, ctx.worker)
     const { claimed, settled, retried } = part
@@ -62,16 +71,20 @@ export function batchWriter(ctx: WriteContext, { onEnd }: Executor, tracer?: Bat
     const wakes = wakesOf(part, learned)
     // It precedes the write, so that it cannot wake the event that the write defers.
     if (part.isOptimistic && wakes.length > 0) await tx.execute(wakeLater(db.schema, wakes))
+    const inbox = inboxParts(db.schema, {
+      selection: claimed.selection,
+      taken: [...claimed.finished, ...rowsOf(part)],
+      settled,
+      retried,
+      defaultDeferralMs: limits.deferralMs,
+    })
+    // An event that moves to another table must leave now, because a function can wake it.
+    if (inbox.every(({ name }) => name === 'taken'))
+      afterRelease?.(checkedWrite(db.schema, inbox.splice(0)))
     const parts = [
       ...operationParts(ctx, settled, (key) => tracer?.contextOf(key) ?? null),
       ...fetchParts(db.schema, part),
-      ...inboxParts(db.schema, {
-        selection: claimed.selection,
-        taken: [...claimed.finished, ...rowsOf(part)],
-        settled,
-        retried,
-        defaultDeferralMs: limits.deferralMs,
-      }),
+      ...inbox,
       ...(part.isOptimistic ? [] : wakeParts(db.schema, wakes)),
     ]
     await reach('W4')
