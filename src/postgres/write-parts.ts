@@ -53,19 +53,18 @@ async function runStatement(
   parts: readonly WritePart[],
   repeated: boolean,
 ): Promise<ReadonlyMap<string, number>> {
-  const { text, values } = combined(parts)
   const counts = parts.map((part) => `(select count(*)::integer from ${part.name}) as ${part.name}`)
   const [row] = await tx.query<Record<string, number>>({
-    text: `${text}\nselect ${counts.join(', ')}`,
+    text: combined(parts, `select ${counts.join(', ')}`),
     repeated,
-    values,
+    values: parts.flatMap(({ values }) => values),
   })
   return new Map(parts.map((part) => [part.name, row?.[part.name] ?? 0]))
 }
 
 /** The parts as a write that nobody waits for. It fails the transaction if a count is not as expected. */
 export function checkedWrite(schema: string, parts: readonly WritePart[]): Statement {
-  const { text, values } = combined(parts)
+  const values = parts.flatMap((part) => part.values)
   const count = (name: string): string => `(select count(*) from ${name})`
   const tests = parts.flatMap(({ name, expected, atLeast }) => [
     ...(expected === undefined ? [] : [`${count(name)} = $${values.push(expected)}::bigint`]),
@@ -73,7 +72,7 @@ export function checkedWrite(schema: string, parts: readonly WritePart[]): State
   ])
   // The function raises 40001 unless its argument is true.
   const check = `select from ${schema}require_same_row(${tests.join(' and ') || 'true'})`
-  return { text: `${text}\n${check}`, values, repeated: true, later: asLostClaim }
+  return { text: combined(parts, check), values, repeated: true, later: asLostClaim }
 }
 
 /** A failed check or a taken key means that the batch must be decided again. */
@@ -86,22 +85,21 @@ export function asLostClaim(error: unknown): unknown {
   )
 }
 
-/** Recent texts by the names of their parts. Each event's transaction would otherwise number the same SQL again. */
+/** Recent texts by their parts' names and their end. Each event's transaction would otherwise number and hash the same SQL again. */
 const texts = new Map<string, { readonly sql: readonly string[]; readonly text: string }>()
 const mostTexts = 200
 
-function combined(parts: readonly WritePart[]): { text: string; values: Value[] } {
-  const values: Value[] = []
-  const offsets = parts.map((part) => values.push(...part.values) - part.values.length)
-  const key = parts.map(({ name }, index) => `${name} ${offsets[index]}`).join()
+function combined(parts: readonly WritePart[], end: string): string {
+  let count = 0
+  const offsets = parts.map(({ values }) => (count += values.length) - values.length)
+  const key = parts.map(({ name }, index) => `${name} ${offsets[index]}`).join() + end
   const known = texts.get(key)
-  if (known?.sql.every((sql, index) => sql === parts[index]?.sql))
-    return { text: known.text, values }
+  if (known?.sql.every((sql, index) => sql === parts[index]?.sql)) return known.text
   const queries = parts.map(({ sql }, index) =>
     sql.replace(/:(\d+)\b/g, (_, n: string) => `$${(offsets[index] ?? 0) + Number(n)}`),
   )
-  const text = `with ${queries.join(',\n')}`
+  const text = `with ${queries.join(',\n')}\n${end}`
   if (texts.size >= mostTexts) texts.clear()
   texts.set(key, { sql: parts.map(({ sql }) => sql), text })
-  return { text, values }
+  return text
 }

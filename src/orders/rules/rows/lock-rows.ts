@@ -1,31 +1,18 @@
 /** Locks and reads the rows of a batch's orders, before anything is decided about them. */
-import {
-  orderScope,
-  scopeSql,
-  untracedMsSql,
-  type Untraced,
-} from '../../../ledger/hand-deliveries.ts'
+import type { Untraced } from '../../../ledger/hand-deliveries.ts'
 import { isHeldFor } from '../held-reasons.ts'
-import { storable } from '../../../postgres/storable-text.ts'
 import { describeDatabaseError } from '../../../postgres/sqlstate.ts'
-import {
-  blockedNote,
-  NotYet,
-  type BuiltInSql,
-  type Lookup,
-  type LookupInput,
-} from '../../../workflow/built-in.ts'
+import { blockedNote, NotYet, type Lookup } from '../../../workflow/built-in.ts'
 import type { AnyEvent } from '../../../workflow/workflow.ts'
-import { noHistory, readHistories, type RequestHistory } from '../requests/history.ts'
-import { requestJsonSql, type OpenRequest } from '../requests/open.ts'
-import { hasReturns, idsOf, type Report } from '../route/read-report.ts'
+import { noHistory, type RequestHistory } from '../requests/history.ts'
+import type { OpenRequest } from '../requests/open.ts'
+import { hasReturns, type Report } from '../route/read-report.ts'
 import type { HoldNote } from '../hooks/hold.ts'
-import { capturedName, saleName } from '../route/find-order.ts'
 import { isBrokenQuery, type AppRow } from './app-rows.ts'
 import type { OrdersSetup } from '../options/setup.ts'
 import type { OrderDismissal } from '../decide/dismissals.ts'
 import type { SameSources } from '../facts/fact-data.ts'
-import { twinsSql } from '../route/own-sources.ts'
+import { surroundingsReader, type Surroundings } from './surroundings.ts'
 
 /** What a decision knows besides its order and its event. */
 export interface RowContext {
@@ -76,7 +63,7 @@ export function rowLookup(
   reportOf: (event: AnyEvent) => Report,
 ): Lookup<AnyEvent> {
   const { rows } = setup
-  const twins = twinsSql(setup)
+  const readSurroundings = surroundingsReader(setup, reportOf)
   const lookup: Lookup<AnyEvent> = async (sql, inputs, purpose) => {
     const isBatch = purpose === 'batch'
     const ids = inputs.map(({ orderId }) => orderId)
@@ -84,12 +71,10 @@ export function rowLookup(
     // They run in this order, in one round trip.
     const [locked, read, found] = await Promise.all([
       purpose === 'preview' ? new Set(ids) : selected.lock(isBatch ? 'skip' : 'wait'),
-      readSurroundings(sql, inputs, reportOf, twins, purpose === 'preview' ? '' : 'for key share'),
+      readSurroundings(sql, inputs, purpose),
       selected.read(),
     ])
-    const { nowMs, startedMs, awaited, requests, asking, dismissed, lostPeriods } = read
-    const keys = inputs.map(({ key }) => key)
-    const histories = asking.length > 0 ? await readHistories(sql, setup, asking, keys) : undefined
+    const { nowMs, startedMs, awaited, requests, histories, lostPeriods } = read
     // After a rollback or an outage, a payment and its later refund can be ready at once.
     const isOld = (event: AnyEvent): boolean => nowMs - sinceMs(event, reportOf) > 3_600_000
     const following = await Promise.all(
@@ -128,7 +113,7 @@ export function rowLookup(
         isFollowed: isBatch && next.length > 0,
         isBatch,
         lostPeriods,
-        wasDismissed: dismissed.includes(orderId),
+        wasDismissed: read.dismissed.includes(orderId) || read.dismissedAsSale.includes(orderId),
         keptPayments: read.kept.flatMap(({ order, evidence: { reason, payments = '' } }) =>
           order === orderId && !isHeldFor(reason, 'earlierDeposit') ? payments.split(', ') : [],
         ),
@@ -160,87 +145,4 @@ function answeredUntilMs(answers: Surroundings['answers'], orderId: string): num
 function sinceMs(event: AnyEvent, reportOf: (event: AnyEvent) => Report): number {
   const { paidAt } = (event.synthetic && reportOf(event).payment) || {}
   return Math.min(event.receivedAt.getTime(), paidAt?.getTime() ?? Infinity)
-}
-
-interface Surroundings extends Pick<
-  RowContext,
-  'startedMs' | 'requests' | 'lostPeriods' | 'dismissals' | 'twins'
-> {
-  readonly nowMs: number
-  /** Whether more events are ready than the inputs. */
-  readonly hasOthers: boolean
-  /** The orders whose fulfillment may be waiting for their next event. */
-  readonly paused: readonly string[]
-  /** The indexes of the inputs for whose payment other events wait. */
-  readonly awaited: readonly number[]
-  /** The orders that have ever had a request. */
-  readonly asking: readonly string[]
-  readonly dismissed: readonly string[]
-  readonly answers: readonly { order: string; untilMs: number | null }[]
-  /** For each input. It is empty if no answer was ever given. */
-  readonly untracedMs: readonly (number | null)[]
-  readonly kept: readonly { order: string; evidence: { reason?: string; payments?: string } }[]
-}
-
-/**
- * A promotion that may have lost nothing counts as a loss until its finding is dismissed. A period starts a second
- * early, because providers give whole seconds. A finding from before its sale had an order is found through its lines.
- * Taking back a delivery by hand waits for `deliveryLock`, and then finds the fulfillment that this decision records.
- */
-async function readSurroundings(
-  sql: BuiltInSql,
-  inputs: readonly LookupInput<AnyEvent>[],
-  reportOf: (event: AnyEvent) => Report,
-  twins: string,
-  deliveryLock: string,
-): Promise<Surroundings> {
-  const s = sql.schema
-  const [read] = await sql.query<{ found: string }>({
-    text: `select json_build_object('nowMs', extract(epoch from now()) * 1000,
-      'startedMs', extract(epoch from coalesce((select recorded_at from ${s}earlier_paid_rows where bucket = -1), now())) * 1000,
-      'awaited', array(select k.place - 1 from unnest($1::integer[], $2::text[]) with ordinality as k(source_id, name, place)
-        where exists (select from ${s}inbox_waits w
-          where w.kind = '${capturedName}' and w.source_id = k.source_id and w.name = k.name offset 0)),
-      'hasOthers', (select max(event_key) is not null from ${s}inbox_ready where event_key <> all ($4::bigint[])),
-      'paused', array(select order_id from ${s}orders where order_id = any ($3::text[]) and state || '' = 'processing'),
-      'requests', array(select ${requestJsonSql(s)} from ${s}order_requests r
-        where r.order_id = any ($3::text[]) and r.due_at is not null order by r.sequence),
-      'twins', array(select to_json(ids) from (${twins}) t),
-      'asking', array(select distinct order_id from ${s}order_requests where order_id = any ($3::text[])),
-      'dismissed', array(select order_id from ${s}findings
-        where order_id = any ($3::text[]) and kind in ('payment_held', 'unexplained_money') and dismissed_until is not null
-        union all select k.id from unnest($1::integer[], $2::text[], $3::text[]) as k(source_id, payment, id)
-        cross join lateral (
-          select finding_id from ${s}takings_lines l where l.source_id = k.source_id and l.id = any (array[k.id,
-            (select invoice from ${s}takings_objects o where o.source_id = k.source_id and o.object_id = k.id)])
-          union all select finding_id from ${s}takings_lines l where l.source_id = k.source_id and l.payments[1] = any (
-            k.payment || array(select payment_id from ${s}ledger_payments p where p.order_id = k.id)) offset 0) l
-        where exists (select from ${s}findings f where f.finding_id = l.finding_id and f.dismissed_until is not null offset 0)),
-      'answers', array(select json_build_object('order', k.id, 'untilMs', extract(epoch from h.covers_before) * 1000)
-        from unnest($1::integer[], $3::text[], $5::text[]) as k(source_id, id, objects) cross join lateral (
-          select covers_before from ${s}hand_deliveries hand where hand.scope = any (array['${orderScope}', ${scopeSql(s, 'k.source_id')}])
-            and hand.object_id = any (k.id || array(select json_array_elements_text(k.objects::json)) || array(
-              select name from ${s}order_names where order_id = k.id and kind || '' in ('${capturedName}', '${saleName}')))
-            and (hand.scope <> '${orderScope}' or hand.object_id = k.id) offset 0 ${deliveryLock}) h
-        where (select max(marked_at) from ${s}hand_deliveries) is not null),
-      'untracedMs', array(select ${untracedMsSql(s, scopeSql(s, 'k.source_id'))} from unnest($1::integer[]) with ordinality as k(source_id, place)
-        where (select max(marked_at) from ${s}hand_deliveries) is not null order by k.place),
-      'kept', array(select json_build_object('order', order_id, 'evidence', coalesce(dismissed_evidence, evidence)) from ${s}findings f
-        where order_id = any ($3::text[]) and kind in ('payment_held', 'payment_without_order')
-          and exists (select from ${s}repairs r where r.finding_id = f.finding_id and r.plan ->> 'choice' = 'keep' offset 0)),
-      'dismissals', array(select json_build_object('order', order_id, 'kind', kind, 'state', state, 'evidence', dismissed_evidence) from ${s}findings
-        where order_id = any ($3::text[]) and kind in ('payment_held', 'refund_failed', 'refund_excess') and dismissed_until > now()),
-      'lostPeriods', array(select json_build_array(coalesce(extract(epoch from known_until) - 1, 0) * 1000, extract(epoch from noticed_at) * 1000)
-        from ${s}incarnations where lost is not null
-          and (lost or exists (select from ${s}findings where kind = 'database_went_back' and state in ('open', 'repairing')))))::text as found`,
-    values: [
-      inputs.map(({ sourceId }) => sourceId),
-      inputs.map(({ event }) => reportOf(event).payment?.id ?? null),
-      inputs.map(({ orderId }) => orderId),
-      inputs.map(({ key }) => String(key)),
-      inputs.map(({ event }) => storable(JSON.stringify(idsOf(reportOf(event))))),
-    ],
-    repeated: true,
-  })
-  return JSON.parse(String(read?.found)) as Surroundings
 }
