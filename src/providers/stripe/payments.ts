@@ -109,12 +109,11 @@ export function stripePayments(records: Records, access: StripeAccess): Payments
       },
     },
     async sale(id, signal, account, rank) {
-      const api = calls.client(accountOf(account), signal, rank) as Stripe
-      const objects = await fetchSaleObjects(api, id).catch(failed)
+      // The result may be kept for the sale's next event, and a client of about 80 KB must not stay with it.
+      const api = (): Stripe => calls.client(accountOf(account), signal, rank) as Stripe
+      const objects = await fetchSaleObjects(api(), id).catch(failed)
       if (objects === null || typeof objects === 'string') return objects
-      const fetching = objects.intents.map((intent) =>
-        wholePayment(() => api, intent, records, true),
-      )
+      const fetching = objects.intents.map((intent) => wholePayment(api, intent, records, true))
       const payments = await Promise.all(fetching).catch(failed)
       return {
         ...translateSale(objects),
@@ -122,10 +121,10 @@ export function stripePayments(records: Records, access: StripeAccess): Payments
         async attachedTo() {
           const [intent] = objects.session?.['mode'] === 'payment' ? objects.intents : []
           if (intent === undefined || 'invoice' in intent) return idIn(intent ?? {}, 'invoice')
-          return invoiceOfIntent(api, String(intent['id'])).catch(failed)
+          return invoiceOfIntent(api(), String(intent['id'])).catch(failed)
         },
-        isFirstCharge: () => isFirstCharge(api, objects).catch(failed),
-        catalogueIds: () => catalogueIds(api, objects).catch(failed),
+        isFirstCharge: () => isFirstCharge(api(), objects).catch(failed),
+        catalogueIds: () => catalogueIds(api(), objects).catch(failed),
       }
     },
   }
