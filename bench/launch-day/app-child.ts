@@ -3,7 +3,7 @@ import type { AddressInfo } from 'node:net'
 import { pathToFileURL } from 'node:url'
 import express, { type RequestHandler } from 'express'
 import pg from 'pg'
-import Stripe from 'stripe'
+import type Stripe from 'stripe'
 import type * as Mount from '../../src/http/express.ts'
 import type * as Package from '../../src/index.ts'
 
@@ -17,9 +17,11 @@ const apiKey = 'sk_live_bench'
 const deliver = `insert into ${schema}.delivered values ($1, $2)`
 const app = express()
 
-function ownRoute(): RequestHandler[] {
+async function ownRoute(): Promise<RequestHandler[]> {
+  // Hookledger requires the SDK's CommonJS build, so a static import would load an unused second copy on its side.
+  const { default: Sdk } = await import('stripe')
   const { hostname: host, port } = new URL(apiBase)
-  const api = new Stripe(apiKey, { host, port, protocol: 'http', telemetry: false })
+  const api = new Sdk(apiKey, { host, port, protocol: 'http', telemetry: false })
   const handle = async (event: Stripe.Event): Promise<void> => {
     if (event.type !== 'checkout.session.completed') return
     const { id, line_items: items } = await api.checkout.sessions.retrieve(event.data.object.id, {
@@ -31,7 +33,7 @@ function ownRoute(): RequestHandler[] {
     express.raw({ type: () => true }),
     ({ body, headers }, response) => {
       const signature = headers['stripe-signature'] ?? ''
-      handle(Stripe.webhooks.constructEvent(body as Buffer, signature, benchSecret)).then(
+      handle(Sdk.webhooks.constructEvent(body as Buffer, signature, benchSecret)).then(
         () => response.json({ received: true }),
         () => response.sendStatus(500),
       )
@@ -39,7 +41,7 @@ function ownRoute(): RequestHandler[] {
   ]
 }
 
-if (name === 'baseline') app.post('/webhooks/stripe', ...ownRoute())
+if (name === 'baseline') app.post('/webhooks/stripe', ...(await ownRoute()))
 else {
   const { createHookledger, stripe } = (await built('index.js')) as typeof Package
   const { createExpressHandler } = (await built('http/express.js')) as typeof Mount
