@@ -118,10 +118,12 @@ async function run(
 ): Promise<unknown> {
   const { handler, source, kind, objectId, order } = fetch
   const event = fetch.event()
-  const input = { source: source.name, account: source.account, signal }
-  let made: unknown
-  const client = (): never =>
-    (made ??= api?.client(source.account, signal, fetch.priority)) as never
+  const input = {
+    source: source.name,
+    account: source.account,
+    api: api?.client(source.account, signal, fetch.priority) as never,
+    signal,
+  }
   const [{ mirror }, key] = [handler, BigInt(fetch.eventKey)]
   if (mirror !== undefined)
     return inCallersContext(
@@ -133,21 +135,11 @@ async function run(
           ...(event !== null && { event }),
           ...(fetch.isSuspect === true && { isSuspect: true }),
           ...input,
-          api: client(),
         }),
       key,
     )
   if (event === null) throw new Error("the event's payload has expired or is unreadable")
-  // A sale's fetch does not use `api`, and a client of Stripe's SDK has hundreds of objects.
-  const given = {
-    event,
-    order,
-    ...input,
-    get api(): never {
-      return client()
-    },
-  }
-  return inOwnContext(() => handler.gather?.(given), key)
+  return inOwnContext(() => handler.gather?.({ event, order, ...input }), key)
 }
 
 /** Serializes a result, and checks that a worker will read the same value from those bytes. */
