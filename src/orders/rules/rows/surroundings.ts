@@ -22,8 +22,6 @@ interface Common {
   readonly paused: readonly string[]
   /** The indexes of the inputs for whose payment other events wait. */
   readonly awaited: readonly number[]
-  /** The orders that have ever had a request. */
-  readonly asking: readonly string[]
   /** The orders with a dismissed finding from before their sale had an order. */
   readonly dismissedAsSale: readonly string[]
   readonly lostPeriods: readonly (readonly [number, number])[]
@@ -34,6 +32,8 @@ interface Common {
 /** What most orders of most shops lack. */
 interface Rare {
   readonly requests: readonly OpenRequest[]
+  /** The orders that have ever had a request. */
+  readonly asking: readonly string[]
   readonly twins: SameSources
   readonly dismissed: readonly string[]
   readonly answers: readonly { order: string; untilMs: number | null }[]
@@ -45,6 +45,7 @@ interface Rare {
 
 const nothingRare: Rare = {
   requests: [],
+  asking: [],
   twins: [],
   dismissed: [],
   answers: [],
@@ -88,10 +89,9 @@ export function surroundingsReader(
       expectsRare ? readRare() : undefined,
     ])
     expectsRare = read.hasRare || !read.hasOthers
-    const [more, histories] = await Promise.all([
-      early ?? (read.hasRare ? readRare() : nothingRare),
-      read.asking.length > 0 ? readHistories(sql, setup, read.asking, keys) : undefined,
-    ])
+    const more = early ?? (read.hasRare ? await readRare() : nothingRare)
+    const { asking } = more
+    const histories = asking.length > 0 ? await readHistories(sql, setup, asking, keys) : undefined
     return { ...read, ...more, histories }
   }
 }
@@ -113,7 +113,6 @@ function commonSql(s: string): string {
           where w.kind = '${capturedName}' and w.source_id = k.source_id and w.name = k.name offset 0)),
       'hasOthers', (select max(event_key) is not null from ${s}inbox_ready where event_key <> all ($4::bigint[])),
       'paused', array(select order_id from ${s}orders where order_id = any ($3::text[]) and state || '' = 'processing'),
-      'asking', array(select distinct order_id from ${s}order_requests where order_id = any ($3::text[])),
       'dismissedAsSale', array(select k.id from unnest($1::integer[], $2::text[], $3::text[]) as k(source_id, payment, id)
         cross join lateral (
           select finding_id from ${s}takings_lines l where l.source_id = k.source_id and l.id = any (array[k.id,
@@ -136,6 +135,7 @@ function rareSql(setup: OrdersSetup, deliveryLock: string): string {
   const s = setup.schema
   return `select json_build_object('requests', array(select ${requestJsonSql(s)} from ${s}order_requests r
         where r.order_id = any ($2::text[]) and r.due_at is not null order by r.sequence),
+      'asking', array(select distinct order_id from ${s}order_requests where order_id = any ($2::text[])),
       'twins', array(select to_json(ids) from (${twinsSql(setup)}) t),
       'dismissed', array(select order_id from ${s}findings
         where order_id = any ($2::text[]) and kind in ('payment_held', 'unexplained_money') and dismissed_until is not null),
