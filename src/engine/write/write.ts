@@ -1,6 +1,6 @@
 /**
- * Stage 4: writes decisions and removes their events from the ready list, in one statement. The `*-parts.ts`
- * files build its parts. Names are written first, so that the statement sees every event that waits for them.
+ * Stage 4: writes decisions and removes their events from the ready list, usually in one statement. The
+ * `*-parts.ts` files build its parts. Names are written first, so that the statement sees every event that waits for them.
  */
 import { reach } from '../../core/failpoints.ts'
 import type { Limits } from '../../core/limits.ts'
