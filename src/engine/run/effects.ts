@@ -33,7 +33,8 @@ export async function applyEffects(
         onCommit: db.onCommit,
         ledger,
         event: outcome.event,
-        beforeCommit: (text) => void scope.closing.push({ text, values: [[order.id]], repeated: true }),
+        beforeCommit: (text) =>
+          void scope.closing.push({ text, values: [[order.id]], repeated: true }),
         flagIf: (condition, draft) => void scope.closing.push({ condition, draft, ...about }),
         order: { ...order },
         effect: viewOf(effect, ledger),
