@@ -197,7 +197,7 @@ async function replayable(
   })
   return ignored.map(
     (row) =>
-      `${row.events} ignored events of type ${row.event_type}, which ${by} handles now: hookledger replay --type ${row.event_type} --state ignored --source ${row.account}`,
+      `${row.events} ignored events of type ${row.event_type}, which ${by} handles now. If nothing else has served them, run: hookledger replay --type ${row.event_type} --state ignored --source ${row.account}`,
   )
 }
 

@@ -191,7 +191,7 @@ describe('a start', () => {
     const { warnings } = await process(newer)
     expect(warnings).toContainEqual(
       expect.stringContaining(
-        '2 ignored events of type note, which workflow "probe" handles now: hookledger replay --type note --state ignored --source stripe:probe',
+        '2 ignored events of type note, which workflow "probe" handles now. If nothing else has served them, run: hookledger replay --type note --state ignored --source stripe:probe',
       ),
     )
     expect((await process(newer)).warnings.join()).not.toContain('ignored events')
@@ -206,7 +206,7 @@ describe('a start', () => {
     })
     expect(warnings).toContainEqual(
       expect.stringContaining(
-        '1 ignored events of type plain, which a handler handles now: hookledger replay --type plain --state ignored --source stripe:probe',
+        '1 ignored events of type plain, which a handler handles now. If nothing else has served them, run: hookledger replay --type plain --state ignored --source stripe:probe',
       ),
     )
   })

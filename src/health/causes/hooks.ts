@@ -108,9 +108,15 @@ export function deadEventWords(
   return { ...words, action }
 }
 
-/** Another event can bring the same sale, so settling one of them would not keep it from being served again. */
+/**
+ * Another event can bring the same sale, so settling one of them would not keep it from being served again.
+ * An event without an order may still be a sale's, as when it has crashed its workers.
+ */
 function byHandAdvice(hasOrder: boolean): string {
-  return `If you have served a buyer by hand, ${hasOrder ? 'record that first with hookledger payments delivered SALE' : 'first dismiss the problem of its event as settled'}.`
+  const record = 'hookledger payments delivered SALE'
+  return hasOrder
+    ? `If you have served a buyer by hand, record that first with ${record}.`
+    : `If you have served a buyer by hand, first dismiss the problem of its event as settled. For a sale of orders or billing, run ${record} instead.`
 }
 
 function eventCause(

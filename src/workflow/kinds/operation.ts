@@ -209,5 +209,5 @@ function deadAdvice({ reason }: Evidence): string {
   if (!isBodyGone(reason))
     return 'Have a developer fix the error, and then replay the event. If you have served a sale of orders or billing by hand, first run hookledger payments delivered SALE, so that the replay only records its payment. If you do any other event’s work by hand, dismiss this, so that no replay runs it.'
   const step = RegExp(`${phrases.eventGone} \\S+: (.+)$`).exec(String(reason))?.[1]
-  return `The event is gone, so no replay can succeed. Instead, ${step ?? 'check at the provider what it reported, and do its work by hand'}. Then dismiss this.`
+  return `The event is gone, so no replay can succeed. Instead, ${step ?? 'check at the provider what it reported, do its work by hand, and record a sale of orders or billing with hookledger payments delivered SALE'}. Then dismiss this.`
 }
