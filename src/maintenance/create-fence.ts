@@ -1,4 +1,5 @@
 /** Tells the fence what a configuration can recover after the database loses commits. */
+import { promiseOf } from '../outbox/promise.ts'
 import { Fence, type FenceParts } from './fence.ts'
 import type { StartConfig } from './start-config.ts'
 
@@ -13,9 +14,9 @@ export function fenceOf(
     unaskedSources: [...sources.values()]
       .filter(({ source }) => reconcile === null || source.records === undefined)
       .map(({ name }) => name),
-    destinations: [...destinations].map(([name, { contract }]) => ({
+    destinations: [...destinations].map(([name, destination]) => ({
       name,
-      knowsForMs: contract.idempotency === 'none' ? 0 : contract.retentionMs,
+      knowsForMs: promiseOf(destination) === 'once' ? destination.contract.retentionMs : 0,
     })),
     file: fenceFile,
     isTest: environment === 'test',
