@@ -72,27 +72,33 @@ export function surroundingsReader(
   setup: OrdersSetup,
   reportOf: (event: AnyEvent) => Report,
 ): Read {
-  const common = commonSql(setup.schema)
-  const [rare, rareUnlocked] = [rareSql(setup, 'for key share'), rareSql(setup, '')]
+  const statementOf = (...parts: string[]): string =>
+    `select json_build_object(${[commonSql(setup.schema), ...parts].join(', ')})::text as found`
+  const common = statementOf()
+  const whole = statementOf(rareSql(setup, 'for key share'))
+  const wholeUnlocked = statementOf(rareSql(setup, ''))
   let expectsRare = true
   return async (sql, inputs, purpose) => {
-    const sourceIds = inputs.map(({ sourceId }) => sourceId)
-    const ids = inputs.map(({ orderId }) => orderId)
     const keys = inputs.map(({ key }) => key)
-    const payments = inputs.map(({ event }) => reportOf(event).payment?.id ?? null)
-    const readRare = (): Promise<Rare> => {
+    const values = [
+      inputs.map(({ sourceId }) => sourceId),
+      inputs.map(({ event }) => reportOf(event).payment?.id ?? null),
+      inputs.map(({ orderId }) => orderId),
+      keys.map(String),
+    ]
+    const readWhole = (): Promise<Common & Rare> => {
       const objects = inputs.map(({ event }) => storable(JSON.stringify(idsOf(reportOf(event)))))
-      return readJson(sql, purpose === 'preview' ? rareUnlocked : rare, [sourceIds, ids, objects])
+      return readJson(sql, purpose === 'preview' ? wholeUnlocked : whole, [...values, objects])
     }
-    const [read, early] = await Promise.all([
-      readJson<Common>(sql, common, [sourceIds, payments, ids, keys.map(String)]),
-      expectsRare ? readRare() : undefined,
-    ])
+    const readCommonFirst = async (): Promise<Common & Rare> => {
+      const found = await readJson<Common>(sql, common, values)
+      return found.hasRare ? readWhole() : { ...found, ...nothingRare }
+    }
+    const read = await (expectsRare ? readWhole() : readCommonFirst())
     expectsRare = read.hasRare || !read.hasOthers
-    const more = early ?? (read.hasRare ? await readRare() : nothingRare)
-    const { asking } = more
+    const { asking } = read
     const histories = asking.length > 0 ? await readHistories(sql, setup, asking, keys) : undefined
-    return { ...read, ...more, histories }
+    return { ...read, histories }
   }
 }
 
@@ -102,11 +108,12 @@ async function readJson<T>(sql: BuiltInSql, text: string, values: readonly unkno
 }
 
 /**
+ * The names and values of {@link Common}, as arguments of `json_build_object`.
  * A promotion that may have lost nothing counts as a loss until its finding is dismissed. A period starts a second
  * early, because providers give whole seconds. A finding from before its sale had an order is found through its lines.
  */
 function commonSql(s: string): string {
-  return `select json_build_object('nowMs', extract(epoch from now()) * 1000,
+  return `'nowMs', extract(epoch from now()) * 1000,
       'startedMs', extract(epoch from coalesce((select recorded_at from ${s}earlier_paid_rows where bucket = -1), now())) * 1000,
       'awaited', array(select k.place - 1 from unnest($1::integer[], $2::text[]) with ordinality as k(source_id, name, place)
         where exists (select from ${s}inbox_waits w
@@ -127,20 +134,23 @@ function commonSql(s: string): string {
           where (b.provider, b.environment) = (a.provider, a.environment) and b.source_id <> a.source_id offset 0)),
       'lostPeriods', array(select json_build_array(coalesce(extract(epoch from known_until) - 1, 0) * 1000, extract(epoch from noticed_at) * 1000)
         from ${s}incarnations where lost is not null
-          and (lost or exists (select from ${s}findings where kind = 'database_went_back' and state in ('open', 'repairing')))))::text as found`
+          and (lost or exists (select from ${s}findings where kind = 'database_went_back' and state in ('open', 'repairing'))))`
 }
 
-/** Taking back a delivery by hand waits for `deliveryLock`, and then finds the fulfillment that this decision records. */
+/**
+ * The same for {@link Rare}.
+ * Taking back a delivery by hand waits for `deliveryLock`, and then finds the fulfillment that this decision records.
+ */
 function rareSql(setup: OrdersSetup, deliveryLock: string): string {
   const s = setup.schema
-  return `select json_build_object('requests', array(select ${requestJsonSql(s)} from ${s}order_requests r
-        where r.order_id = any ($2::text[]) and r.due_at is not null order by r.sequence),
-      'asking', array(select distinct order_id from ${s}order_requests where order_id = any ($2::text[])),
+  return `'requests', array(select ${requestJsonSql(s)} from ${s}order_requests r
+        where r.order_id = any ($3::text[]) and r.due_at is not null order by r.sequence),
+      'asking', array(select distinct order_id from ${s}order_requests where order_id = any ($3::text[])),
       'twins', array(select to_json(ids) from (${twinsSql(setup)}) t),
       'dismissed', array(select order_id from ${s}findings
-        where order_id = any ($2::text[]) and kind in ('payment_held', 'unexplained_money') and dismissed_until is not null),
+        where order_id = any ($3::text[]) and kind in ('payment_held', 'unexplained_money') and dismissed_until is not null),
       'answers', array(select json_build_object('order', k.id, 'untilMs', extract(epoch from h.covers_before) * 1000)
-        from unnest($1::integer[], $2::text[], $3::text[]) as k(source_id, id, objects) cross join lateral (
+        from unnest($1::integer[], $3::text[], $5::text[]) as k(source_id, id, objects) cross join lateral (
           select covers_before from ${s}hand_deliveries hand where hand.scope = any (array['${orderScope}', ${scopeSql(s, 'k.source_id')}])
             and hand.object_id = any (k.id || array(select json_array_elements_text(k.objects::json)) || array(
               select name from ${s}order_names where order_id = k.id and kind || '' in ('${capturedName}', '${saleName}')))
@@ -149,8 +159,8 @@ function rareSql(setup: OrdersSetup, deliveryLock: string): string {
       'untracedMs', array(select ${untracedMsSql(s, scopeSql(s, 'k.source_id'))} from unnest($1::integer[]) with ordinality as k(source_id, place)
         where (select max(marked_at) from ${s}hand_deliveries) is not null order by k.place),
       'kept', array(select json_build_object('order', order_id, 'evidence', coalesce(dismissed_evidence, evidence)) from ${s}findings f
-        where order_id = any ($2::text[]) and kind in ('payment_held', 'payment_without_order')
+        where order_id = any ($3::text[]) and kind in ('payment_held', 'payment_without_order')
           and exists (select from ${s}repairs r where r.finding_id = f.finding_id and r.plan ->> 'choice' = 'keep' offset 0)),
       'dismissals', array(select json_build_object('order', order_id, 'kind', kind, 'state', state, 'evidence', dismissed_evidence) from ${s}findings
-        where order_id = any ($2::text[]) and kind in ('payment_held', 'refund_failed', 'refund_excess') and dismissed_until > now()))::text as found`
+        where order_id = any ($3::text[]) and kind in ('payment_held', 'refund_failed', 'refund_excess') and dismissed_until > now())`
 }
