@@ -69,12 +69,15 @@ export function rowLookup(
     const ids = inputs.map(({ orderId }) => orderId)
     const selected = await rows.select(sql, ids)
     // They run in this order, in one round trip.
-    const [locked, read, found] = await Promise.all([
+    const [locked, read, first] = await Promise.all([
       purpose === 'preview' ? new Set(ids) : selected.lock(isBatch ? 'skip' : 'wait'),
       readSurroundings(sql, inputs, purpose),
       selected.read(),
     ])
     const { nowMs, startedMs, awaited, requests, histories, lostPeriods } = read
+    // Requests may come from a later round trip, and the app can commit one together with its row.
+    const isRowLate = requests.some(({ order }) => !first.has(order))
+    const found = isRowLate ? await selected.read() : first
     // After a rollback or an outage, a payment and its later refund can be ready at once.
     const isOld = (event: AnyEvent): boolean => nowMs - sinceMs(event, reportOf) > 3_600_000
     const following = await Promise.all(
