@@ -14,6 +14,7 @@ row('environment_differs', 'go live in a new schema, and reconcile', {
   cause: (shop) => shop.buy('ada'),
   async follow(problem, shop) {
     problem.says(/environment: 'live', a live API key and a new HOOKLEDGER_SCHEMA/)
+    problem.says(/also serves buyers who are served already/)
     await shop.skip(hour)
     shop.app = { ...shop.app, options: { environment: 'live', schema: 'live' } }
     await problem.run(/^migrate/)

@@ -11,6 +11,7 @@ import { advice, type Diagnosis } from '../../postgres/schema/diagnosis.ts'
 import { diagnose } from '../../postgres/schema/doctor.ts'
 import { hasOpenFunctions } from '../../postgres/schema/open-functions.ts'
 import { adviseRoles } from '../../postgres/schema/role-advice.ts'
+import { liveEventsWarning } from '../../workflow/kinds/kind.ts'
 import type { Facts } from '../causes/facts.ts'
 import { isoOf } from '../signals/signal.ts'
 import { connectProblems } from './connect-endpoints.ts'
@@ -48,7 +49,11 @@ export async function checkDatabase(
   const rollback = await describeRollback(runningOf(db, config))
   if (rollback !== undefined) found.push(advice(rollback))
   const live = facts.findings.find(({ kind }) => kind === 'environment_differs')
-  if (live) found.push({ code: 'HKL_CONFIG_ENVIRONMENT', message: String(live.evidence['fix']) })
+  if (live)
+    found.push({
+      code: 'HKL_CONFIG_ENVIRONMENT',
+      message: `${live.evidence['fix']}. ${liveEventsWarning}`,
+    })
   found.push(...(await diagnoseInlineTable(db, config.inlineTable)))
   return [...found, ...(await diagnoseUpkeep(db))]
 }

@@ -123,6 +123,10 @@ function stepsOf(record: KindRecord | undefined, evidence: unknown): string {
   return sentenceOf(fix) + (needsDismissal ? ' Then dismiss this.' : '')
 }
 
+/** A new schema knows no sale, so reconciliation serves all that it finds. */
+export const liveEventsWarning: string =
+  'Use the earliest day of these problems. That command also serves buyers who are served already, so first record their sales in the new schema with hookledger payments delivered SALE, or have your handlers skip them. If another installation serves the live buyers, skip these steps, and remove the live endpoint that points to this one'
+
 /** A check's stored `fix` as advice. Its commands are completed here, because new evidence would end a dismissal. */
 export function sentenceOf(fix: string): string {
   const text = inPresentWords(fix)
@@ -130,6 +134,7 @@ export function sentenceOf(fix: string): string {
     .replace('repair PROBLEM --to STATE', 'repair apply PROBLEM --to STATE --reason TEXT')
     .replace('or billing.grantCredits,', 'or billing.grantCredits and takeBackCredits,')
     .replace('if credits are due,', 'if credits are due or takeBackCredits if too many were given,')
+    .replace(/^live events are ignored .+/, `$&. ${liveEventsWarning}`)
   // An option such as apiKey keeps its spelling.
   return `${text.replace(/^[a-z](?![a-z]*[A-Z])/, (first) => first.toUpperCase())}.`
 }

@@ -1,6 +1,13 @@
 /** The kinds of finding about work that does not finish, and about a setup that keeps it from starting. */
 import { hasPhrase, phrases, startsWithPhrase } from '../../core/stored-phrases.ts'
-import { contradiction, lag, thenDismiss, type Evidence, type KindTable } from './kind.ts'
+import {
+  contradiction,
+  lag,
+  liveEventsWarning,
+  thenDismiss,
+  type Evidence,
+  type KindTable,
+} from './kind.ts'
 
 type OperationKind =
   | 'wait_overdue'
@@ -111,7 +118,7 @@ export const operationKinds: KindTable<OperationKind> = {
       'Live events of one day reached a test schema and were ignored. See [going live](../operations/going-live.md).',
     cause:
       'Live events reached a test database and were ignored, so real buyers may not be served.',
-    advice: `Have a developer set up a live schema and run hookledger reconcile --from DAY, and ${thenDismiss}`,
+    advice: `Have a developer set up a live schema and run hookledger reconcile --from DAY. ${liveEventsWarning}, and ${thenDismiss}`,
     unserved: 'live events reach a test schema: nothing was granted',
   },
   thin_events: {
@@ -209,5 +216,5 @@ function deadAdvice({ reason }: Evidence): string {
   if (!isBodyGone(reason))
     return 'Have a developer fix the error, and then replay the event. If you have served a sale of orders or billing by hand, first run hookledger payments delivered SALE, so that the replay only records its payment. If you do any other event’s work by hand, dismiss this, so that no replay runs it.'
   const step = RegExp(`${phrases.eventGone} \\S+: (.+)$`).exec(String(reason))?.[1]
-  return `The event is gone, so no replay can succeed. Instead, ${step ?? 'check at the provider what it reported, do its work by hand, and record a sale of orders or billing with hookledger payments delivered SALE'}. Then dismiss this.`
+  return `The event is gone, so no replay can succeed. Instead, ${step ?? 'check at the provider what it reported. For a sale of orders or billing, first run hookledger payments delivered SALE, and serve the buyer only if that succeeds and nobody has done so. Do any other event’s work by hand'}. Then dismiss this.`
 }
