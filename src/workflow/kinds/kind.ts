@@ -125,7 +125,7 @@ function stepsOf(record: KindRecord | undefined, evidence: unknown): string {
 
 /** A new schema knows no sale, so reconciliation serves all that it finds. */
 export const liveEventsWarning: string =
-  'Use the earliest day of these problems. That command also serves buyers who are served already, so first record their sales in the new schema with hookledger payments delivered SALE, or have your handlers skip them. If another installation serves the live buyers, skip these steps, and remove the live endpoint that points to this one'
+  'Use the earliest day of these problems. That command also serves buyers who are served already, so first record them in the new schema: sales of orders or billing with hookledger payments delivered SALE, and the events of handlers with hookledger adopt FILE. If another installation serves the live buyers, skip these steps, and remove the live endpoint that points to this one'
 
 /** A check's stored `fix` as advice. Its commands are completed here, because new evidence would end a dismissal. */
 export function sentenceOf(fix: string): string {

@@ -118,7 +118,7 @@ export const operationKinds: KindTable<OperationKind> = {
       'Live events of one day reached a test schema and were ignored. See [going live](../operations/going-live.md).',
     cause:
       'Live events reached a test database and were ignored, so real buyers may not be served.',
-    advice: `Have a developer set up a live schema and run hookledger reconcile --from DAY. ${liveEventsWarning}, and ${thenDismiss}`,
+    advice: `Have a developer set up a live schema and run hookledger reconcile --from DAY. ${liveEventsWarning}. In either case, ${thenDismiss}`,
     unserved: 'live events reach a test schema: nothing was granted',
   },
   thin_events: {
