@@ -18,6 +18,8 @@ import { seededRandom } from '../support/seeded-random.ts'
 
 const seconds = Number(process.env['HOOKLEDGER_FUZZ_SECONDS'] ?? 8)
 const seed = Number(process.env['HOOKLEDGER_FUZZ_SEED'] ?? Date.now() % 1_000_000)
+/** A slow machine goes on until it has sent this many. */
+const fewest = 500
 const canary = 'canary_7f3a9c_of_a_secret'
 const faults: unknown[] = []
 let bench: Probe
@@ -84,7 +86,7 @@ describe('whatever is sent', () => {
       const until = Date.now() + seconds * 1000
       let sent = 0
       const shoot = async (): Promise<void> => {
-        while (Date.now() < until) {
+        while (Date.now() < until || sent < fewest) {
           const { value } = requests.next() as { value: HostileRequest }
           const answer = await send(value)
           sent += 1
@@ -123,7 +125,7 @@ describe('whatever is sent', () => {
       expect(logged.includes(canary)).toBe(false)
       expect(logged.includes(probeSecret)).toBe(false)
     },
-    (seconds + 60) * 1000,
+    (seconds + 240) * 1000,
   )
 
   it('leaves a server that takes what is right, and a worker that decides all that it took', async () => {
