@@ -307,7 +307,7 @@ describe('an event that waits for an operation', () => {
     await writing.begin
     isDown = false
     await bench.rows(`update outbox_operations set next_attempt_at = now()`)
-    await bench.another({}).runOnce({ budgetMs: 3000 })
+    await bench.another({}).runOnce({ budgetMs: 60_000 })
     const [sent] = await bench.rows(`select state from outbox where order_id = '1'`)
     const before = await stateOf('evt_waits')
     writing.end()

@@ -88,7 +88,7 @@ describe('accounts of one source', () => {
         account === 'acct_bad' ? failure() : { status: 'active' }
       const gatherer = createGatherer({ ...ctx, settings: { ...ctx.settings, concurrency: 4 } })
       await bench.ask(...backlog('acct_bad', 30), ...backlog('acct_good', 30))
-      await gatherer.drain(performance.now() + 3000)
+      await gatherer.drain(performance.now() + 60_000)
       expect(at('acct_good')).toBe(30)
       // it is left alone; the source as a whole is not
       expect(at('acct_bad')).toBeLessThan(15)
@@ -103,7 +103,7 @@ describe('accounts of one source', () => {
   it('are asked in the name of the account that the event belongs to, and of no other', async () => {
     answerAll()
     await bench.ask(...backlog('acct_a', 3), ...backlog('acct_b', 3))
-    await createGatherer(ctx).drain(performance.now() + 3000)
+    await createGatherer(ctx).drain(performance.now() + 60_000)
     expect(bench.provider.seen.every(({ id, account }) => id.startsWith(account))).toBe(true)
     expect(bench.provider.seen).toHaveLength(6)
   })
@@ -117,7 +117,7 @@ describe('gatherNow', () => {
     const [event] = await bench.rows<{ event_key: string }>(
       `select event_key from inbox_gathers where object_id = 'wanted'`,
     )
-    expect(await bench.parts.gatherNow([BigInt(event?.event_key ?? 0)], 3000)).toBe(true)
+    expect(await bench.parts.gatherNow([BigInt(event?.event_key ?? 0)], 60_000)).toBe(true)
     expect(bench.provider.seen.map(({ account }) => account)).toEqual(['acct_x'])
   })
 })

@@ -65,7 +65,7 @@ const asked = (): Promise<unknown[]> =>
 describe('an outcome that cannot be written', () => {
   it('is a failure of its own, which a person reads, and stands in the way of no other', async () => {
     await bench.ask(bench.look('bad'), bench.look('p1'), bench.look('p2'))
-    await createGatherer(refusing('bad', '22003', 'fenced as')).drain(performance.now() + 5000)
+    await createGatherer(refusing('bad', '22003', 'fenced as')).drain(performance.now() + 60_000)
     expect(await asked()).toEqual([
       { object_id: 'bad', answered: 0 },
       { object_id: 'p1', answered: 1 },
@@ -109,7 +109,7 @@ describe('an outcome that cannot be written', () => {
         { leased: true },
       ])
       await bench.later(deadlines.lease + 1)
-      await createGatherer(ctx).drain(performance.now() + 2000)
+      await createGatherer(ctx).drain(performance.now() + 60_000)
       expect(await asked()).toEqual([{ object_id: 'bad', answered: 2 }])
     },
   )

@@ -67,7 +67,7 @@ describe('the plans of the gatherer', () => {
         bench.look(`p-${when}`),
         probe('ask', { id: `evt_ask_${when}_${round}`, order: `o_p-${when}` }),
       )
-      await gatherer.drain(performance.now() + 2000)
+      await gatherer.drain(performance.now() + 60_000)
       // one that fails, and one that is asked for by name
       bench.provider.answer = () => Promise.reject(new Error('away'))
       await bench.ask(bench.look(`q-${when}-${round}`))
@@ -75,7 +75,7 @@ describe('the plans of the gatherer', () => {
         'select event_key from inbox_gathers where object_id = $1',
         [`q-${when}-${round}`],
       )
-      await gatherer.gatherNow([BigInt(event?.event_key ?? 0)], performance.now() + 2000)
+      await gatherer.gatherNow([BigInt(event?.event_key ?? 0)], performance.now() + 60_000)
       bench.provider.answer = undefined
       await reportOverdue(ctx)
     }

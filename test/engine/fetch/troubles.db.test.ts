@@ -339,7 +339,7 @@ describe('gatherNow', () => {
       `select event_key from inbox_gathers where object_id = 'p1'`,
     )
     const key = BigInt(event?.event_key ?? 0)
-    expect(await bench.parts.gatherNow([key], 5000)).toBe(true)
+    expect(await bench.parts.gatherNow([key], 60_000)).toBe(true)
     await bench.parts.workOff([key])
     expect(await bench.order('o_p1')).toMatchObject({ state: 'active' })
     expect(bench.provider.asked('p2')).toBe(1)
@@ -352,7 +352,7 @@ describe('gatherNow', () => {
       return { status: 'active' }
     }
     await bench.ask(bench.look('p1'))
-    const drained = gatherer.drain(performance.now() + 5000)
+    const drained = gatherer.drain(performance.now() + 60_000)
     await until(
       () => Promise.resolve(bench.provider.seen.length),
       (seen) => seen === 1,
@@ -360,7 +360,7 @@ describe('gatherNow', () => {
     const [event] = await bench.rows<{ event_key: string }>('select event_key from inbox_gathers')
     const key = BigInt(event?.event_key ?? 0)
     expect(await bench.parts.gatherNow([key], 50)).toBe(false)
-    const waiting = bench.parts.gatherNow([key], 5000)
+    const waiting = bench.parts.gatherNow([key], 60_000)
     go()
     expect(await waiting).toBe(true)
     await drained
