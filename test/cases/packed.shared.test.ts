@@ -23,7 +23,7 @@ beforeAll(async () => {
 afterAll(() => project.remove())
 
 /** Runs `hookledger start` with the project's configuration, on a new database. */
-async function start({ reconciles = false, createTables = undefined } = {}) {
+async function start({ reconciles = false, hasCatalogue = true, createTables = undefined } = {}) {
   const database = await createTestDatabase()
   const stripe = await startCaseStripe()
   const port = await freePort()
@@ -52,7 +52,12 @@ async function start({ reconciles = false, createTables = undefined } = {}) {
     await database.drop()
   }
   await vi
-    .waitFor(async () => expect((await fetch(`${url}/readyz`)).status).toBe(200), 60_000)
+    .waitFor(async () => {
+      expect((await fetch(`${url}/readyz`)).status).toBe(200)
+      // The first reconciliation rightly finds no prices in the empty mock, which must not count against a case.
+      const finished = `select from hookledger.reconciliation_runs where state <> 'running'`
+      if (hasCatalogue) expect((await pool.query(finished)).rowCount).toBeGreaterThan(0)
+    }, 60_000)
     .catch((error) => stop().then(() => Promise.reject(error)))
   return {
     webhookUrl: `${url}/webhooks/stripe`,
@@ -90,7 +95,7 @@ describe('the catalogue example', () => {
 test('the demo passes the cases of its shop', async () => {
   for (const name of ['demo', 'shop', 'saas', 'tickets']) project.copy(`examples/${name}`, name)
   project.write('hookledger.config.ts', `export * from './demo/hookledger.config.ts'`)
-  await using target = await start({ createTables: setup })
+  await using target = await start({ hasCatalogue: false, createTables: setup })
   const cases = readCases().filter(({ on }) => on[0] === 'shop')
   // The demo reconciles by itself, so the case that counts events comes before the others' objects.
   for (const each of cases.toSorted(
@@ -112,7 +117,7 @@ test('a handler gets the messages of other senders', async () => {
       handlers: sources.map(([name]) => handle(name, 'order.paid', async () => {})),
     })`,
   )
-  await using target = await start()
+  await using target = await start({ hasCatalogue: false })
   for (const each of cases)
     await playCase(each, { ...target, webhookUrl: new URL(each.name, target.webhookUrl).href })
 })
