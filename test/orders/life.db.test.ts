@@ -293,6 +293,8 @@ it('holds the rows that were paid before a backup and are open in it, until noth
   await shop.play({ ...paid(), paidAt: ago(40) })
   await shop.reconcile()
   expect(await shop.summary()).toBe('held held payment_held payment_held')
+  // A restore that was noticed before the migrations counts as one of an earlier release.
+  await shop.rows(`update migrations set applied_at = now() - interval '1 hour'`)
   await shop.rows('update incarnations set lost = false where lost')
   await shop.reconcile()
   expect(await shop.summary()).toBe('paid paid fulfilled fulfilled')
