@@ -17,6 +17,7 @@ export interface Deadly {
 
 /** A supervisor: starts the worker again whenever it ends, until it is told to stop. */
 function supervise(
+  bench: Probe,
   settings: DriverSettings,
   nodeOptions: readonly string[],
 ): { readonly endings: readonly string[]; stop(): Promise<void> } {
@@ -28,6 +29,14 @@ function supervise(
       driver = await startDriver(settings, '', nodeOptions)
       const { code, signal } = await driver.exited
       if (running) endings.push(signal ?? String(code))
+      // A worker that starts within the marker's grace period claims the event again, in a crash that does not count.
+      await until(
+        () =>
+          bench.rows(
+            `select from inbox_batches where started_at > clock_timestamp() - interval '250 milliseconds'`,
+          ),
+        (rows) => rows.length === 0,
+      )
     }
   })()
   return {
@@ -66,6 +75,7 @@ export async function playDeadly({
       insert into inbox_suspects (event_key, received_on, attempts, due_at)
       select event_key, received_on, 0, now() + interval '1 hour' from gone`)
   const worker = supervise(
+    bench,
     {
       url: bench.database.url,
       app: 'probe',
