@@ -1,3 +1,4 @@
+// @module-tag slow
 import { createRequire } from 'node:module'
 import { drizzle } from 'drizzle-orm/node-postgres'
 import { drizzle as overHttp } from 'drizzle-orm/pg-proxy'

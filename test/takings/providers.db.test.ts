@@ -1,3 +1,4 @@
+// @module-tag slow
 /** Takings on Mollie, PayPal and an adapter of the app's own. */
 import pg from 'pg'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
