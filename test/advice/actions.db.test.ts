@@ -20,6 +20,8 @@ row('late_cancellation', 'refund the renewal', {
   app: billing,
   async cause(shop) {
     const subscription = await subscribed(shop)
+    // A renewal in the subscription's first second would not move the end of its period.
+    await shop.pass(day)
     const fault = shop.stripe.fault({ match: posts(/subscriptions/), respond: tooMany })
     await shop.billing.cancel(ada)
     fault.remove()
