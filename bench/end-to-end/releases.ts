@@ -12,6 +12,7 @@ export const commits: Readonly<Record<string, string>> = {
   '0.8.0': '9b66de5b',
   '0.9.0': 'eb8f5e95',
   '0.10.0': '61118ba1',
+  '0.11.0': '1b321e78',
 }
 
 /** Files that the app imports, each with the relative path of its exports in a release that lacks it. */

@@ -8,6 +8,8 @@ it.each([
   ['0.9.0', 'stored'],
   ['0.10.0', 'inline'],
   ['0.10.0', 'stored'],
+  ['0.11.0', 'inline'],
+  ['0.11.0', 'stored'],
 ])('runs the events of %s once, %s and back', async (version, mode) => {
   const { released } = await checkOutRelease(version)
   const database = await createTestDatabase()

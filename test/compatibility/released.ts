@@ -21,6 +21,7 @@ export const releases = {
   '0.8.0': '9b66de5b',
   '0.9.0': 'eb8f5e95',
   '0.10.0': '61118ba1',
+  '0.11.0': '1b321e78',
 }
 
 /** The compiled checkout, in which `hookledger` means the current source. */

@@ -5,7 +5,7 @@ import { pricedOptions } from './priced-shop.ts'
 import { shopOptions } from './shop.ts'
 
 // JSON has no functions, so the value 'hang()' stands for a hook that never returns.
-const { source, hasShop, checkout, prices, ...options } = JSON.parse(
+const { source, hasShop, checkout, prices, handler, ...options } = JSON.parse(
   process.env['APP_OPTIONS'],
   (_, value) => (value === 'hang()' ? () => new Promise(() => {}) : value),
 )
@@ -20,7 +20,8 @@ export const hookledger = createHookledger({
   gather: { callsPerSecond: 1000, callsPerSecondPerAccount: 1000 },
   ...(hasShop && shopOptions(pool)),
   ...(prices && pricedOptions(prices)),
-  // Earlier releases lack its imports, so it is loaded only on request.
+  // Earlier releases lack their imports, so these are loaded only on request.
+  ...(handler && (await import('./handler-shop.ts')).handlerOptions(handler)),
   ...(checkout && (await import('./checkout-shop.ts')).checkoutOptions(pool, checkout)),
   ...options,
 })

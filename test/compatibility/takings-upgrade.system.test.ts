@@ -48,7 +48,7 @@ function playDay(stripe) {
   return plain.payment_intent
 }
 
-const sellers = ['0.7.0', '0.8.0', '0.9.0', '0.10.0']
+const sellers = ['0.7.0', '0.8.0', '0.9.0', '0.10.0', '0.11.0']
 
 it.each(sellers)('explains 30 days of sales and declines of %s', async (version) => {
   const { released } = await checkOutRelease(version)

@@ -1,0 +1,77 @@
+/** Buyers whom the owner has served by hand on release 0.11.0 are not served again after an upgrade. */
+import { createStripeDouble, serveStripeDouble } from 'hookledger/testing'
+import { expect, it, onTestFinished } from 'vitest'
+import { createTestDatabase } from '../support/test-database.ts'
+import { secret } from './app.ts'
+import { checkoutTables } from './checkout-shop.ts'
+import { checkOutRelease, current, runCliIn } from './released.ts'
+import { remoteEnv, startRemoteApp } from './remote-app.ts'
+
+const config = ['--config', 'test/compatibility/remote.config.js']
+
+/** The shop runs on the release, where its first failure is a dead letter. `upgrade` also corrects its code. */
+async function openBrokenShop(kind) {
+  const { released } = await checkOutRelease('0.11.0')
+  const database = await createTestDatabase()
+  onTestFinished(database.drop)
+  const stripe = createStripeDouble({ signingSecret: secret })
+  const served = await serveStripeDouble(stripe)
+  onTestFinished(() => served.close())
+  const source = { signingSecrets: [secret], apiKey: 'sk_test_a', apiBase: served.url }
+  const env = (isBroken) =>
+    remoteEnv(database.url, { source, limits: { maxAttempts: 1 }, [kind]: { isBroken } })
+  const pool = database.pool({ options: '-c search_path=hookledger' })
+  const column = async (text) => (await pool.query({ text, rowMode: 'array' })).rows.flat()
+  await pool.query(checkoutTables)
+  await runCliIn(released, ['migrate', ...config], env(true))
+  const old = startRemoteApp(released, env(true))
+  return {
+    column,
+    old,
+    cli: (...args) => runCliIn(released, [...args, ...config], env(true)),
+    buy(email) {
+      const { id: price } = stripe.createPrice({ unitAmount: 4900 })
+      const { id } = stripe.createSession({ lines: [{ price }] })
+      return { id, events: stripe.hold(() => stripe.completeSession(id, { email })).events }
+    },
+    /** Replays the failed events, delivers every webhook of these sales, and returns who was served. */
+    async upgrade(sales) {
+      await old.kill()
+      await runCliIn(current, ['migrate', ...config], env(false))
+      const app = startRemoteApp(current, env(false))
+      await runCliIn(current, ['replay', '--failed', '--reason', 'fixed', ...config], env(false))
+      for (const { events } of sales) await app.call('receive', events)
+      await app.call('runOnce')
+      expect(await app.call('reconcile')).toEqual([null])
+      await app.call('runOnce')
+      return column('select email from public.downloads')
+    },
+  }
+}
+
+it('keeps the answers for a sale that fails, and for one whose event has not come', async () => {
+  const { old, cli, buy, upgrade, column } = await openBrokenShop('checkout')
+  const sales = ['fulfill', 'creates', 'early'].map((name) => buy(`${name}@example.com`))
+  const [failing, waiting, early] = sales
+  await old.call('receive', [...failing.events, ...waiting.events])
+  await old.call('runOnce')
+  for (const { id } of [failing, early]) await cli('payments', 'delivered', id)
+
+  expect(await upgrade(sales)).toEqual(['creates@example.com'])
+  expect(await column('select state from orders')).toEqual(['paid', 'paid', 'paid'])
+})
+
+it('runs a dead event, unless it is settled', async () => {
+  const { old, cli, buy, upgrade, column } = await openBrokenShop('handler')
+  const settled = buy('settled@example.com')
+  await old.call('receive', settled.events)
+  await old.call('runOnce')
+  expect(await old.call('reconcile')).toEqual([null])
+  const [problem] = await column(`select finding_id from findings where kind = 'dead_event'`)
+  await cli('problems', 'dismiss', problem, '--reason', 'served by hand')
+  const waiting = buy('waiting@example.com')
+  await old.call('receive', waiting.events)
+  await old.call('runOnce')
+
+  expect(await upgrade([settled, waiting])).toEqual(['waiting@example.com'])
+})
