@@ -14,7 +14,7 @@ row('environment_differs', 'go live in a new schema, and reconcile', {
   cause: (shop) => shop.buy('ada'),
   async follow(problem, shop) {
     problem.says(/environment: 'live', a live API key and a new HOOKLEDGER_SCHEMA/)
-    problem.says(/also serves buyers who are served already/)
+    problem.says(/also serves buyers who are served already.+reconcile --from/)
     await shop.skip(hour)
     shop.app = { ...shop.app, options: { environment: 'live', schema: 'live' } }
     await problem.run(/^migrate/)
@@ -31,7 +31,10 @@ row('environment_differs', 'dismiss it where the test schema stays in use', {
     await production.buy('ada')
     await shop.deliver(production.queued)
   },
-  follow: (problem) => problem.dismiss(),
+  follow(problem) {
+    problem.says(/If another installation serves the live buyers, .+ Otherwise follow /)
+    return problem.dismiss()
+  },
   money: {},
 })
 

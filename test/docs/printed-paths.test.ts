@@ -31,3 +31,7 @@ it('keeps an anchor for each error code', () => {
 it('keeps the section on TLS, which a failed connection names', () => {
   expect(anchorsOf('operations/hosts')).toContain('tls')
 })
+
+it('keeps the steps that the advice about live events in a test schema names', () => {
+  expect(anchorsOf('operations/troubleshooting')).toContain('live-events-reached-a-test-schema')
+})

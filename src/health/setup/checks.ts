@@ -11,7 +11,7 @@ import { advice, type Diagnosis } from '../../postgres/schema/diagnosis.ts'
 import { diagnose } from '../../postgres/schema/doctor.ts'
 import { hasOpenFunctions } from '../../postgres/schema/open-functions.ts'
 import { adviseRoles } from '../../postgres/schema/role-advice.ts'
-import { liveEventsWarning } from '../../workflow/kinds/kind.ts'
+import { withLiveEventsWarning } from '../../workflow/kinds/kind.ts'
 import type { Facts } from '../causes/facts.ts'
 import { isoOf } from '../signals/signal.ts'
 import { connectProblems } from './connect-endpoints.ts'
@@ -52,7 +52,7 @@ export async function checkDatabase(
   if (live)
     found.push({
       code: 'HKL_CONFIG_ENVIRONMENT',
-      message: `${live.evidence['fix']}. ${liveEventsWarning}`,
+      message: withLiveEventsWarning(String(live.evidence['fix'])),
     })
   found.push(...(await diagnoseInlineTable(db, config.inlineTable)))
   return [...found, ...(await diagnoseUpkeep(db))]

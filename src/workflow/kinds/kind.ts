@@ -123,18 +123,21 @@ function stepsOf(record: KindRecord | undefined, evidence: unknown): string {
   return sentenceOf(fix) + (needsDismissal ? ' Then dismiss this.' : '')
 }
 
-/** A new schema knows no sale, so reconciliation serves all that it finds. */
-export const liveEventsWarning: string =
-  'Use the earliest day of these problems. That command also serves buyers who are served already, so first record them in the new schema: sales of orders or billing with hookledger payments delivered SALE, and the events of handlers with hookledger adopt FILE. If another installation serves the live buyers, skip these steps, and remove the live endpoint that points to this one'
+/** A new schema knows no sale, so its reconciliation serves all that it finds. The stored `fix` does not say so. */
+export function withLiveEventsWarning(fix: string): string {
+  return fix.replace(
+    /^(live events are ignored .+?): (set .+), (run .+), then serve these customers with (.+)/,
+    '$1. If another installation serves the live buyers, only remove the live endpoint that points to this one. Otherwise follow docs/operations/troubleshooting.md#live-events-reached-a-test-schema, because reconciling also serves buyers who are served already. In short: $2, $3, record those buyers, deploy, wait five minutes, and run $4, or with an earlier day if another of these problems names one',
+  )
+}
 
 /** A check's stored `fix` as advice. Its commands are completed here, because new evidence would end a dismissal. */
 export function sentenceOf(fix: string): string {
-  const text = inPresentWords(fix)
+  const text = withLiveEventsWarning(inPresentWords(fix))
     .replace('billing sync"', 'billing sync --apply --problem unknown_price"')
     .replace('repair PROBLEM --to STATE', 'repair apply PROBLEM --to STATE --reason TEXT')
     .replace('or billing.grantCredits,', 'or billing.grantCredits and takeBackCredits,')
     .replace('if credits are due,', 'if credits are due or takeBackCredits if too many were given,')
-    .replace(/^live events are ignored .+/, `$&. ${liveEventsWarning}`)
   // An option such as apiKey keeps its spelling.
   return `${text.replace(/^[a-z](?![a-z]*[A-Z])/, (first) => first.toUpperCase())}.`
 }

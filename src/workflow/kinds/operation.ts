@@ -1,13 +1,6 @@
 /** The kinds of finding about work that does not finish, and about a setup that keeps it from starting. */
 import { hasPhrase, phrases, startsWithPhrase } from '../../core/stored-phrases.ts'
-import {
-  contradiction,
-  lag,
-  liveEventsWarning,
-  thenDismiss,
-  type Evidence,
-  type KindTable,
-} from './kind.ts'
+import { contradiction, lag, thenDismiss, type Evidence, type KindTable } from './kind.ts'
 
 type OperationKind =
   | 'wait_overdue'
@@ -118,7 +111,7 @@ export const operationKinds: KindTable<OperationKind> = {
       'Live events of one day reached a test schema and were ignored. See [going live](../operations/going-live.md).',
     cause:
       'Live events reached a test database and were ignored, so real buyers may not be served.',
-    advice: `Have a developer set up a live schema and run hookledger reconcile --from DAY. ${liveEventsWarning}. In either case, ${thenDismiss}`,
+    advice: `Have a developer follow “Live events reached a test schema” on the troubleshooting page, and ${thenDismiss}`,
     unserved: 'live events reach a test schema: nothing was granted',
   },
   thin_events: {
