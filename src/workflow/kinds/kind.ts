@@ -127,7 +127,7 @@ function stepsOf(record: KindRecord | undefined, evidence: unknown): string {
 export function withLiveEventsWarning(fix: string): string {
   return fix.replace(
     /^(live events are ignored .+?): (set .+), (run .+), then serve these customers with (.+)/,
-    '$1. If another installation serves the live buyers, only remove the live endpoint that points to this one. Otherwise follow docs/operations/troubleshooting.md#live-events-reached-a-test-schema, because reconciling also serves buyers who are served already. In short: $2, $3, record those buyers, deploy, wait five minutes, and run $4, or with an earlier day if another of these problems names one',
+    '$1. If another installation serves the live buyers, only remove the live endpoint that points to this one. Otherwise follow docs/operations/troubleshooting.md#live-events-reached-a-test-schema, because reconciling also serves buyers who are served already. Its steps include: $2, $3, record those buyers, deploy, wait five minutes, and run $4, or with an earlier day if another of these problems names one',
   )
 }
 
