@@ -6,7 +6,7 @@
  *
  * - Call no provider. An event that needs a fetch leaves the batch, and other calls go through the outbox.
  * - Use no second connection. It could wait for this one's locks, and PostgreSQL would see no deadlock.
- * - Take locks only in the order of docs/internals/locking.md, sorted by key, and never without the lock timeout.
+ * - Take locks only in the order of docs/internals/subsystems.md, sorted by key, and never without the lock timeout.
  * - Emit no signal about a decision, because it may still roll back.
  */
 import { reach } from '../../../base/core/failpoints.ts'

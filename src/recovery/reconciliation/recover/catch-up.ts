@@ -7,7 +7,10 @@
  * back to Monday's position, and replays the events that were ignored since.
  *
  * Refunds and disputes are replayed before the provider's lists are read, and payments afterwards, so that no
- * refunded sale is fulfilled. docs/internals/subsystems.md has the details.
+ * refunded sale is fulfilled.
+ *
+ * If a run ends before the payments are replayed, the next one repeats that step. A version that handles further
+ * event types has no position to continue from, so a release that also ends a rollback catches up on nothing.
  */
 import { phrases } from '../../../base/core/stored-phrases.ts'
 import { requeueIgnoredSql } from '../../../engine/inbox/requeue-ignored.ts'
