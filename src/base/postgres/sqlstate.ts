@@ -81,6 +81,18 @@ export function classify(error: unknown): Failure {
   return sqlstateTable[state] ?? sqlstateTable[state.slice(0, 2)] ?? 'retry'
 }
 
+/** The errors whose context, such as "PL/pgSQL function audit() line 1", `withoutValues` has removed. */
+const withContext = new WeakSet<object>()
+
+/**
+ * Whether a function in the database has failed with a code that otherwise means a failing server or connection.
+ * For example, PostGIS reports an invalid geometry as XX000, dblink reports its own lost connection in class 08,
+ * and a large sort exceeds `temp_file_limit` with 53400. The errors of a pooler name no function.
+ */
+export function isFailureOfFunction(error: unknown): boolean {
+  return withContext.has(error as object) && /^(08|XX000|53400)/.test(sqlstateOf(error) ?? '')
+}
+
 /**
  * Takes out of a database error what quotes values: a body could be among them, and errors are
  * logged, printed and kept by code that nobody here knows. Changes the error, so that its stack and
@@ -89,6 +101,7 @@ export function classify(error: unknown): Failure {
 export function withoutValues(error: unknown): unknown {
   const state = sqlstateOf(error)
   if (state === undefined || !(error instanceof Error)) return error
+  if (Reflect.get(error, 'where') !== undefined) withContext.add(error)
   for (const field of ['detail', 'where', 'hint', 'internalQuery', 'internalPosition']) {
     if (field in error) Object.assign(error, { [field]: undefined })
   }

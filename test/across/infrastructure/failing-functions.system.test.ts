@@ -151,6 +151,9 @@ describe.each(['directly', 'behind PgBouncer'])('%s', (place) => {
       ['an unsupported feature', raise('0A000'), '0A000'],
       ['a plain exception', `raise exception 'planned'`, 'P0001'],
       ['a refusal to wait', raise('55P03'), '55P03'],
+      ["an extension's internal error", raise('XX000'), 'XX000'],
+      ['a failed connection to another database', raise('08001'), '08001'],
+      ['too large a temporary file', raise('53400'), '53400'],
     ])('uses one attempt of its event for %s, and stops no other', async (_, body, code) => {
       const scene = await open()
       await scene.atCommit(`if new.n = 20 then ${body}; end if`)
@@ -179,6 +182,7 @@ describe.each(['directly', 'behind PgBouncer'])('%s', (place) => {
 
     it.each([
       ['a full server', raise('53100')],
+      ['corrupted data', raise('XX001')],
       ['a lost connection', 'perform pg_terminate_backend(pg_backend_pid()), pg_sleep(60)'],
       ['a serialization failure', raise('40001')],
     ])('uses no attempt for %s', async (_, body) => {

@@ -6,7 +6,7 @@ import type { TransactionOutcome } from '../../core/transaction-client.ts'
 import { executorFrom, type Executor, type Result, type Row } from '../executor.ts'
 import type { Sequel, Settings, TransactionOptions } from '../executor.ts'
 import { setLocal } from '../keyed-plans.ts'
-import { classify, sqlstateOf } from '../sqlstate.ts'
+import { classify, isFailureOfFunction, sqlstateOf } from '../sqlstate.ts'
 import { canSpare } from './can-spare.ts'
 import { giveBack, guardConnection, isOutside, statusOf } from './connection-guard.ts'
 import type { ConnectionGuard } from './connection-guard.ts'
@@ -92,8 +92,6 @@ export class HeldConnection {
       // The server skips a COMMIT that follows a write which it refused.
       const isRefused = error instanceof HookledgerError || error instanceof NotSubmitted
       if (pipeline.failure !== undefined && (isRefused || isSound(error))) committing = false
-      if (committing && pipeline.failure === undefined && sqlstateOf(error) && !isUnknown(error))
-        refusedCommits.add(error as object)
       const rollback = ['rollback', options.afterRollback].filter(Boolean).join('; ')
       if (!guard.isSettled())
         await abandon(client, committing ? null : rollback, error, this.#answerWithinMs)
@@ -159,7 +157,13 @@ function commit(
   pipeline: Pipeline,
   read: ReturnType<NonNullable<TransactionOptions['thenRead']>>,
 ): Promise<Result<Row>> {
-  const committed = pipeline.execute<Row>({ text: 'commit', isTagged: true })
+  const committed = pipeline
+    .execute<Row>({ text: 'commit', isTagged: true })
+    .catch((error: unknown) => {
+      const isRefusal = sqlstateOf(error) && (!isUnknown(error) || isFailureOfFunction(error))
+      if (isRefusal && pipeline.failure === undefined) refusedCommits.add(error as object)
+      throw error
+    })
   const done =
     read &&
     pipeline.query<Row>(read).then(read.onRows, (error: unknown) => {
@@ -206,7 +210,7 @@ function looksLikeConnection(error: unknown): boolean {
 }
 
 function isUnknown(error: unknown): boolean {
-  if (error instanceof HookledgerError) return false
+  if (error instanceof HookledgerError || isRefusedCommit(error)) return false
   // a server that is out of space or broken while it commits may have committed
   return sqlstateOf(error) === undefined || ['unknown', 'unavailable'].includes(classify(error))
 }

@@ -16,7 +16,7 @@ const failures: Readonly<Record<EventFailure, readonly [reason: string, step: st
     'Have the sender send JSON, or raise the limit that the error names. A stored body without JSON stays unreadable, so do its work by hand.',
   ],
   crash: [
-    'The event crashes or freezes the process.',
+    'The event crashes the process, or blocks it for longer than limits.watchdogMs.',
     'Find the cause in the process’s log, and deploy a fix.',
   ],
   missing_table: [
