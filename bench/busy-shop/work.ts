@@ -23,6 +23,11 @@ export interface Work {
   run(figures: Record<string, number>): Promise<unknown>
 }
 
+const requiredQueries: Readonly<Record<string, string>> = {
+  '/search': '?q={order_id}',
+  '/takings/question': '?sale={order_id}',
+}
+
 const daysAgo = (days: number): string => new Date(Date.now() - days * 86_400_000).toISOString()
 
 export async function consoleWork(
@@ -47,7 +52,7 @@ export async function consoleWork(
   const paths = [
     ...apiRoutes
       .filter(({ method }) => method === 'GET')
-      .map(({ path }) => (path === '/search' ? '/search?q={order_id}' : path)),
+      .map(({ path }) => path + (requiredQueries[path] ?? '')),
     '/search?q=NO-SUCH-INVOICE',
     '/overview/series?window=7d',
     '/orders?all=false',
