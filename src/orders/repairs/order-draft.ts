@@ -249,7 +249,7 @@ async function presentFacts({ context, tx, finding, held, payments }: Repair): P
   const event = { receivedAt: new Date(), occurredAt: null }
   for (const { fetched, source } of payments)
     if (fetched)
-      recordPayment(facts, fetched, { event, sourceId: source.sourceId, isPresent: true })
+      recordPayment(facts, fetched, { event, sourceId: source.sourceId, isFetched: true })
   return facts
 }
 

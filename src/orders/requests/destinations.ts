@@ -179,7 +179,7 @@ async function checkRefund(
   if (earlier !== null) return earlier
   const facts = new OrderFacts([], [])
   const event = { receivedAt: new Date(), occurredAt: null }
-  if (payment !== null) recordPayment(facts, payment, { event, sourceId: 0, isPresent: true })
+  if (payment !== null) recordPayment(facts, payment, { event, sourceId: 0, isFetched: true })
   const [capture] = facts.captures
   // The provider itself refuses a payment that it does not know as captured.
   if (capture === undefined || capture.left >= amount.amount) return null

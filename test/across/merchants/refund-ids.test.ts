@@ -8,7 +8,7 @@ it('records a refund once although another account has taken each form of its id
   const own = { source: 1, payment: 'pi_own' }
   const event = { receivedAt: new Date(), occurredAt: null }
   const report = (sourceId: number, payment) =>
-    recordPayment(facts, payment, { event, sourceId, isPresent: false })
+    recordPayment(facts, payment, { event, sourceId, isFetched: false })
   const refund = (id: string, status: string) => ({ id, status, amount: money(1000, 'eur') })
 
   report(1, { id: own.payment, amount: money(4900, 'eur') })

@@ -1,10 +1,10 @@
 /**
- * A *companion* is a plain handler for a type of event that billing or `orders` decides too, such as the app's own
- * handler for `invoice.paid`.
+ * A *companion* is an app's own handler for a type of event that billing or `orders` decides too, such as a
+ * handler for `invoice.paid` that sends an email.
  *
  * An event can be decided several times, for example when it first has to wait for its order. Its companion must
- * run only once. So it runs with the first decision that is recorded, and that decision's evidence gets the mark
- * `handler: true`.
+ * run only once. So it runs with the first decision that is recorded, and that decision's `evidence`, which is
+ * its JSON of details, gets the mark `handler: true`.
  */
 import type { Executor } from '../../../base/postgres/executor.ts'
 import type { InboxEvent } from '../../workflow/events/event.ts'
@@ -38,7 +38,8 @@ export async function dueCompanions(
 /** Attaches the companion to its event's decision, so that the next stage runs it, and marks that decision. */
 export function withCompanion(settled: Settled, companion: Companion | undefined): Settled {
   const { row, outcome } = settled
-  // An event that waits again for the same thing records no new decision, so nothing could carry the mark.
+  // A dead event does not run its handler. Nor does one that waits again for the same thing, because that
+  // records no new decision, which could carry the mark.
   const isRepeatedWait = outcome.kind === 'deferred' && row.waitsFor === outcome.wait?.description
   if (companion === undefined || isRepeatedWait || outcome.kind === 'dead') return settled
 

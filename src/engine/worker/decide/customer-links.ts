@@ -1,6 +1,9 @@
 /**
- * Reads which of the app's subjects a provider's customer is linked to, such as `user:7` for `cus_123`. A workflow
- * asks for that with its handler's function `customer`. A worker reads the link while it holds the order's lock.
+ * Reads which of the app's subjects a provider's customer is linked to, such as `user:7` for `cus_123`, so that
+ * a decision knows who gets the access. A workflow asks for that with the function `customer` of an event's handler.
+ *
+ * A *claim* is an event together with its order and its workflow's handler. Its `inputs` are what the decision
+ * gets besides the order. A worker reads them while it holds the order's lock.
  */
 import type { Database, Executor } from '../../../base/postgres/executor.ts'
 import { presentSubject } from '../../../base/postgres/present-subject.ts'
@@ -14,12 +17,13 @@ import { customerKey, distinctCustomers } from '../shared/batch-data.ts'
 import { withLookups, type ReadOthers } from './lookups.ts'
 
 /**
- * The customer that a claim's handler names. Null if there is none, or if the event needs a fetch first.
+ * The customer that the claim's handler names, or null.
  *
  * @throws EventFailure for an invalid id, or if the handler throws
  */
 function namedCustomer({ event, body, candidate, inputs }: Claim): Customer | null {
   const { customer, mirror } = candidate.handler
+  // A `mirror` is decided from a fetched object, so it cannot name the customer before that fetch.
   if (customer === undefined || (mirror !== undefined && inputs?.mirror === undefined)) return null
   try {
     const id = customer({ event: body, current: inputs?.mirror?.current })
@@ -62,7 +66,8 @@ async function readLinkedSubjects(
 }
 
 /**
- * Adds to each claim the customer that its handler names, as `inputs.customer`, and then the result of its lookup.
+ * Adds to each claim its customer, as `inputs.customer`. It then runs the *lookups*, with which built-in
+ * workflows read their other inputs (see `lookups.ts`).
  *
  * @throws EventFailure if a handler's `customer` fails
  */

@@ -1,6 +1,12 @@
 /**
- * Stage 2 of a batch: routes the claimed events to their orders, locks those orders, and decides in memory.
- * Start reading at `decideBatch`. `route-and-fold.ts` defines the terms *claim*, *name* and *fold*.
+ * The step "decide" of a worker's transaction. It takes a *batch* of events that the worker has locked
+ * (`claimed`), finds each event's order, locks those orders, and applies the workflows in memory. Start at
+ * `decideBatch`.
+ *
+ * - A *name* is a provider's id that leads to an order. A refund mentions only `pi_1`, and finds its order
+ *   because the payment's event has *bound* that name to it.
+ * - A *claim* is an event that has found its order and its workflow.
+ * - A *plain* handler is a function of the app for one type of event. It has no order.
  *
  * The orders stay locked until the commit, and the app's checkout may be waiting for one. Until then:
  *
@@ -36,77 +42,84 @@ export interface DecideBatchContext extends LoadContext {
   readonly mayIgnore: (tx: Executor) => Promise<boolean>
 }
 
-/** What a batch does differently when it runs again after a rollback. */
+/** What a batch does differently when it runs again after a rollback. At first, only `openNew` is true. */
 export interface BatchMode {
-  /** False after a lock timeout. Events that would insert an order or a name then stay ready. */
+  /**
+   * False after a lock timeout. Inserting an order or a name can wait for another transaction, so the events
+   * that would do that are left for later.
+   */
   readonly openNew: boolean
-  /** True after a conflicting write. The orders of the payments are then read first, and no order is guessed. */
+  /** True after a conflict, as when a payment already belonged to another order. The batch then checks that first. */
   readonly checkPayers: boolean
-  /** The errors of failed lookups, by event key. Those events are retried later. */
+  /** By event key, the error of a query for its decision's inputs (a *lookup*). Those events are retried later. */
   readonly broken?: ReadonlyMap<bigint, Error>
 }
 
 /**
- * Decides a batch, and writes none of its decisions. An event that is missing from the result stays on the ready
- * list. Each `reach` marks a point at which a test can inject a fault.
+ * Decides a batch, and writes none of its decisions. An event that is missing from the result stays queued. Each
+ * `reach` marks a point at which a test can inject a fault.
  */
 export async function decideBatch(
   ctx: DecideBatchContext,
   tx: Executor,
   claimed: ClaimedBatch,
-  { openNew, checkPayers, broken: failedLookups }: BatchMode,
+  { openNew: mayInsert, checkPayers, broken: failedLookups }: BatchMode,
 ): Promise<DecidedBatch> {
   await reach('W1')
 
-  // 1. Take the direct path if the batch is one event with a plain handler.
-  const isFirstTry = openNew && !checkPayers && failedLookups === undefined
+  // 1. One event with only a plain handler needs no query, so it takes a direct path.
+  const isFirstTry = mayInsert && !checkPayers && failedLookups === undefined
   const direct = isFirstTry ? decideLoneHandler(ctx, claimed) : undefined
   if (direct !== undefined) {
     await reach('W2')
     return direct
   }
 
-  // 2. Prepare the full path. A transaction that expected the direct one still lacks the engine's planner settings.
-  // With `later`, they are sent with the next statement, and an error of theirs is passed on unchanged.
+  // 2. A transaction that expected the direct path has the app's settings for the query planner, so switch to
+  //    the engine's. `later` sends that together with the next statement.
   if (claimed.enginePlanner) await tx.execute({ ...claimed.enginePlanner, later: (error) => error })
+
   const { db, registry, limits } = ctx
   const claimedByEvent = new Map(claimed.open.map((each) => [each.event, each]))
   const claimedOf: ClaimedOf = (event) => claimedByEvent.get(event) as ClaimedEvent
   const events = [...claimedByEvent.keys()]
 
-  // A lone event is optimistic: it guesses its order, because a wrong guess repeats only that one event.
-  // It waits for earlier claims now, so that its order can be locked in the round trip that reads its names.
+  // 3. Find each event's order. To save a round trip, a single event *guesses* its order, and locks that while
+  //    its names are being read. That is cheap to get wrong, because only this event would run again.
   const isLone = claimed.rows.length === 1 && !events.some((event) => hasGather(event, registry))
   const isOptimistic = isLone && isFirstTry
+  // Batches with earlier events go first, since they may have the same order.
   if (isOptimistic) await ctx.turn?.follow()
-  const loader = new OrderLoader(ctx, tx, openNew, claimed.budget)
+  const loader = new OrderLoader(ctx, tx, mayInsert, claimed.budget)
 
-  // 3. Find each event's order.
   const [{ resolved, names, bound }] = await routeEvents(ctx, tx, [events], {
+    // Whether events may be ignored is asked only if one is unknown, because that takes a query.
     mayIgnore: events.some((event) => !hasReader(event, registry)) && (await ctx.mayIgnore(tx)),
     whileReadingNames: isOptimistic ? (unrouted) => loader.startGuess(unrouted) : undefined,
   })
 
-  // 4. Apply the exceptions: renewals that came too early leave the batch, a sale that was delivered by hand loses
-  // its handler, and a handler with `gather` goes before the event's workflow.
-  const moved = await moveEarlyRenewals(db.schema, tx, claimed.selection, resolved)
+  // 4. Apply three exceptions. In a backlog, a renewal's payment that has overtaken its invoice leaves the batch.
+  const movedKeys = await moveEarlyRenewals(db.schema, tx, claimed.selection, resolved)
+  // A sale that the owner has delivered by hand does not run its handler.
   const withoutHandDelivered = await withoutAnswered(ctx.ledger, db.schema, tx, resolved)
+  // A plain handler with `gather` needs a fetch from the provider first.
   const routed = await routeToGatheringHandlers(
     registry,
     db.schema,
     tx,
-    withoutHandDelivered.filter(({ event }) => !moved.has(event.key)),
+    withoutHandDelivered.filter(({ event }) => !movedKeys.has(event.key)),
   )
 
-  // 5. After a rollback, set aside the events that may have caused it (see `BatchMode`).
-  const insertingNames = openNew ? [] : routed.flatMap((each) => ifInsertsName(each, bound))
+  // 5. After a rollback, set aside the events that may have caused it. At the first try, this changes nothing.
+  const insertingNames = mayInsert ? [] : routed.flatMap((each) => ifInsertsName(each, bound))
   const insertingKeys = new Set(insertingNames.map(({ key }) => key))
   const toDecide = routed
     .filter(({ event }) => !insertingKeys.has(event.key))
     .map((each) => withLookupError(each, failedLookups?.get(each.event.key)))
 
-  // 6. Lock the orders, and apply their events.
+  // 6. Lock the orders, and *fold* them: apply each order's events one after another.
   const loaded = await loader.load(toDecide.filter((each) => each.kind === 'claim'))
+  // A companion is a plain handler that runs in addition to the event's workflow.
   const companions = await dueCompanions(db.schema, tx, toDecide)
   const foldInput: LoadedBatch = {
     claims: loaded.claims,
@@ -114,19 +127,20 @@ export async function decideBatch(
     names,
     decisionId: (event) => claimedOf(event).decisionId,
   }
-  // The last argument says whether to read the orders that these payments already have. `null` skips that query.
+  // `null` skips the check whether a payment belongs to another order, and `undefined` runs it.
   const [folded] = await foldClaims(ctx, tx, [foldInput], checkPayers ? undefined : null)
 
-  // 7. Sort the results for the stages that run the functions and write.
+  // 7. Sort the events into those with an outcome to record, those to retry, and those that wait for a fetch.
   const { outcomes, retried, fetching } = sortResults(toDecide, loaded, folded, claimedOf, limits)
   const settled = await withWaits(ctx, tx, outcomes, bound, claimedOf)
   await reach('W2')
 
-  // An event whose response did not fit into memory goes to a later batch.
+  // An `unread` event goes to a later batch, because its body or its fetched data did not fit into memory.
   const open = claimed.open.filter(({ row }) => !loaded.unread.includes(row.key))
   const unread = [...loaded.unread, ...claimed.unread]
   return {
     claimed: { ...claimed, open, unread, enginePlanner: undefined },
+    // Each decision gets the plain handler that must run with it, if any.
     settled: settled.map((each) =>
       withCompanion(
         withGatheringHandler(withOrderIfDead(each, toDecide), loaded.claims),
@@ -139,7 +153,8 @@ export async function decideBatch(
       .filter((each) => each.kind === 'plain')
       .map((plain) => ({ claimed: claimedOf(plain.event), plain })),
     unopened: [...insertingNames, ...loaded.unopened],
-    moved,
+    moved: movedKeys,
+    // The orders before and after the decisions.
     before: loaded.before,
     after: folded.after,
     bound,
@@ -156,8 +171,8 @@ function hasReader({ source, accountAllowed, eventType }: InboxEvent, registry: 
 }
 
 /**
- * Returns the event if it mentions a name that is not bound, and otherwise nothing. Deciding such an event inserts
- * that name, which can wait for another transaction. Events with the same `group` would wait for the same one.
+ * Returns the event if it mentions a name that is not bound, which deciding it would insert. Otherwise it
+ * returns nothing. Events with the same `group` would wait for the same transaction.
  */
 function ifInsertsName(resolved: Resolved, bound: BoundNames): readonly UnopenedEvent[] {
   const { event } = resolved

@@ -1,8 +1,9 @@
 /**
- * Moves a renewal's payment behind the other renewals if its invoice has not been processed yet.
+ * Moves a renewal's payment to the back of the queue if its invoice has not been processed yet.
  *
- * In a backlog, a payment is often claimed while its invoice is still queued, so it has no order. Deferring it would
- * write a decision and a wait, and the invoice would then have to wake it. Lowering its priority is cheaper.
+ * A payment's event finds its order through the invoice. In a backlog, a worker often takes the payment while
+ * the invoice is still queued. Deferring the payment would write a decision and a wait, and the invoice would
+ * then have to wake it. Lowering its priority is cheaper.
  */
 import { priority } from '../../../base/core/priority.ts'
 import type { Executor } from '../../../base/postgres/executor.ts'

@@ -1,11 +1,14 @@
 /**
- * Reads the responses that were fetched from providers, which the schema calls *evidence*.
+ * Gives each event the provider's data that its decision needs, if that has been fetched. The schema calls such
+ * a response *evidence*. A *claim* is an event together with its order and its workflow's handler.
  *
- * A fetch has a *target*, which is one row of `looked_at`: either a provider's object that an order mirrors, or a
- * single event whose handler has `gather`. The requests for a target are numbered. An event may use a response only
- * if the request began after the event asked for it, because an earlier one could predate the event.
+ * The thing that is fetched is a *target*, which has a row in `looked_at`. There are two kinds:
  *
- * For example, request 4 for a subscription is under way when its cancellation arrives. That event asks for request
+ * - A handler with `mirror` follows an object, such as a subscription. All events about it share that target.
+ * - A handler with `gather` fetches data for one event, which has a target of its own.
+ *
+ * A target's requests are numbered, so that no event is decided from data that is older than itself. For
+ * example, request 4 for a subscription is under way when its cancellation arrives. That event asks for request
  * 5, so it ignores response 4, which may still say "active". It is decided from response 5 or any later one.
  */
 import { PermanentError } from '../../../base/core/errors.ts'
@@ -18,7 +21,7 @@ import {
   type ClaimInputs,
 } from '../../workflow/provider-reads/gathering.ts'
 import { lookedObject } from '../../workflow/provider-reads/looked-object.ts'
-import { looks, type Claim } from '../../workflow/route/resolve-event.ts'
+import { usesFetch, type Claim } from '../../workflow/route/resolve-event.ts'
 import { readResponseBytes, type BodyBudget } from '../shared/body-budget.ts'
 import {
   maxRefetches,
@@ -32,7 +35,7 @@ import type { EventReading } from '../shared/stored-events.ts'
 
 /** The claims of a batch, with the responses that they can use. */
 export interface ClaimsWithEvidence {
-  /** A claim with a usable response has it in `inputs`. One that needs a response and has none asks for a fetch. */
+  /** A claim with a usable response has it in `inputs`. Without one, deciding the claim asks for a fetch. */
   readonly claims: readonly Claim[]
   /** The claims whose target could not be named, or whose response is unreadable. */
   readonly failures: readonly FoldFailure[]
@@ -67,11 +70,11 @@ export async function readEvidence(
   evidenceMs: number,
   budget?: BodyBudget,
 ): Promise<ClaimsWithEvidence> {
-  // Find the target of each claim that is decided from a fetch (`looks`), and read those targets.
+  // 1. Find the target of each claim that needs a fetch, and lock and read those targets.
   const failures: FoldFailure[] = []
   const targets = new Map<Claim, FetchTarget>()
   for (const claim of claims) {
-    if (!looks(claim)) continue
+    if (!usesFetch(claim)) continue
     try {
       targets.set(claim, targetOfClaim(claim))
     } catch (error) {
@@ -80,7 +83,7 @@ export async function readEvidence(
   }
   const rowsByTarget = await lockTargets(db, tx, targets, evidenceMs)
 
-  // Events can share a response, which is parsed only once.
+  // 2. Give each claim its response. Claims can share one, which is parsed only once.
   const parsedById = new Map<string, ParsedResponse>()
   const fetches = new Map<bigint, FetchState>()
   const failedClaims = new Set(failures.map((each) => each.claim))
@@ -91,7 +94,8 @@ export async function readEvidence(
     const target = targets.get(claim)
     const row = target && rowsByTarget.get(targetKey(target))
 
-    // Once one response does not fit into memory, this claim and all later ones go to another batch.
+    // Once a response does not fit into the batch's memory, this claim and all later ones go to another batch.
+    // Either the query has left its body out (`is_withheld`), or the budget refuses it.
     const needsParsing = row?.body != null && !parsedById.has(row.evidence_id)
     const reserveMemory = (): boolean =>
       row?.is_withheld !== true &&
@@ -107,7 +111,7 @@ export async function readEvidence(
       continue
     }
 
-    // Without a usable response, the claim stays as it is, and the fold then asks for a fetch.
+    // Without a usable response, the claim stays as it is, and deciding it asks for a fetch.
     const fetch = { ...target, ...requestNumbers(row, claim.event.key) }
     fetches.set(claim.event.key, fetch)
     const response = row?.number == null ? undefined : (row as ResponseRow)
@@ -145,7 +149,8 @@ function isUsable(
     return false
   if (response.is_fresh) return true
 
-  // A mirror accepts a stale response if it was already applied, or if fetching again has not helped.
+  // A stale response is normally fetched again. A mirror accepts it if a decision has already used it, or if
+  // several fetches in a row have become stale.
   return (
     claim.candidate.handler.mirror !== undefined &&
     (newestNumber <= appliedNumber || asked.tries >= maxRefetches)
@@ -233,7 +238,7 @@ function requestNumbers(
  * only the batch that holds an event changes what the event has asked for.
  */
 function lockTargetsSql(schema: string): string {
-  // The bodies before this one, in the order of the claims, have reached the limit.
+  // True once the bodies of the earlier targets add up to the limit of bytes for one batch.
   const isWithheld = `sum(octet_length(response.body)) over up_to_here - octet_length(response.body) >= ${readResponseBytes}`
   return `with locked as materialized (
       select target.order_id, target.source_id, target.kind, target.object_id,
@@ -251,11 +256,13 @@ function lockTargetsSql(schema: string): string {
       ${isWithheld} as is_withheld,
       case when (${isWithheld}) is not true then response.body end as body
     from locked target
+    -- The request number that each event of this target has asked for.
     cross join lateral (
       select jsonb_object_agg(event_key, jsonb_build_array(wanted::text, tries)) as asked
       from ${schema}inbox_gathers
       where event_key = any (target.event_keys::bigint[])
     ) requests
+    -- The newest response, if any of them has asked.
     left join lateral (
       select *
       from ${schema}newest_answers(array[target.newest_id], $6::bigint)

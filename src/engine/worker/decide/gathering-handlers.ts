@@ -1,11 +1,14 @@
 /**
- * Plain handlers with `gather`, which need a fetch before they run. Only a workflow can fetch, so they share a
- * generated one (`workflow/define/handler-fetches.ts`), which stores no order. An event takes these steps:
+ * Runs an app's handler that has `gather`, which means that it needs data from the provider first.
+ *
+ * Only workflows can wait for a fetch, and a *plain* handler is just a function without one. So all such
+ * handlers share a generated workflow, which does nothing but fetch. An event takes these steps:
  *
  * 1. `routeToGatheringHandlers` gives it to that workflow, and it leaves the batch until its fetch has finished.
- * 2. At its next claim, the workflow skips it. `withGatheringHandler` turns that decision into a run of the handler.
- * 3. If billing or `orders` wants the event too, it is claimed once more for that workflow. The two cannot share a
- *    claim, because an event waits for only one fetch at a time.
+ * 2. When a worker takes it again, that workflow skips it. `withGatheringHandler` turns the skip into a run of
+ *    the handler, with the fetched data.
+ * 3. If billing or `orders` wants the event too (`isShared`), it is then queued once more for that workflow, because
+ *    an event can wait for only one fetch at a time.
  */
 import type { Executor } from '../../../base/postgres/executor.ts'
 import type { InboxEvent } from '../../workflow/events/event.ts'
@@ -20,7 +23,7 @@ export function hasGather({ source, eventType }: InboxEvent, registry: Registry)
   return registry.candidates(source.name ?? '', eventType)?.plain?.gather !== undefined
 }
 
-/** Routes each event whose gathering handler has not run yet to the workflow that fetches for it. */
+/** Step 1: routes each event whose gathering handler has not run yet to the fetching workflow. */
 export async function routeToGatheringHandlers(
   registry: Registry,
   schema: string,
@@ -30,6 +33,7 @@ export async function routeToGatheringHandlers(
   const workflow = registry.workflows.get(handlersWorkflowName)
   if (workflow === undefined) return resolved
 
+  // A *companion* is a handler for an event that billing or `orders` wants too. These are the ones yet to run.
   const companions = await dueCompanions(
     schema,
     tx,
@@ -37,11 +41,11 @@ export async function routeToGatheringHandlers(
   )
   return resolved.map((each): Resolved => {
     const { event, kind } = each
-    // The app's handler either has the event to itself, or is the companion of a workflow.
     const plain = kind === 'plain' ? each : companions.get(event)
     const fetchingHandler = workflow.handlers.get(event.eventType)
     if (plain?.handler.gather === undefined || fetchingHandler === undefined) return each
 
+    // A `claim` has found its order in a workflow, and a `waiting` event is still looking for one.
     const fetchesFor = { ...plain, isShared: kind === 'claim' || kind === 'waiting' }
     // Every fetch belongs to an order, so this one gets a placeholder.
     const orderId = `handler:${event.key}`
@@ -57,7 +61,10 @@ export async function routeToGatheringHandlers(
   })
 }
 
-/** Attaches the handler and its fetched data to the decision that follows the fetch. Other decisions pass unchanged. */
+/**
+ * Steps 2 and 3: attaches the handler and its data to the skip after the fetch. Other decisions stay as they
+ * are.
+ */
 export function withGatheringHandler(settled: Settled, claims: readonly Claim[]): Settled {
   const { event, kind, evidence, unopened } = settled.outcome
   // The fetching workflow's only decision is to skip the event without opening an order.
@@ -65,18 +72,19 @@ export function withGatheringHandler(settled: Settled, claims: readonly Claim[])
     kind === 'skipped' && unopened ? claims.find((each) => each.event === event) : undefined
   if (claim?.fetchesFor === undefined) return settled
 
+  // The next stage runs the handler that it finds in `companion`, and passes it `evidence`, the fetched data.
   const companion = { ...claim.fetchesFor, evidence: claim.inputs?.gather?.evidence }
   const outcome = {
     ...settled.outcome,
     reason: `handled ${event.eventType}`,
-    // This mark keeps the handler from running again (see `companions.ts`).
+    // This mark in the decision's details keeps the handler from running again.
     evidence: { ...evidence, handler: true },
   }
   if (!companion.isShared)
     return { ...settled, companion, outcome: { ...outcome, kind: 'handled' } }
 
-  // A workflow still has to decide the event, so this decision must not be final. The event is therefore deferred
-  // for its placeholder order, and `isOutdated` makes the same commit wake it.
+  // The event must be queued again, so this decision cannot be final. It is recorded as waiting for its
+  // placeholder order, and `isOutdated` ends that wait in the same commit.
   const { orderId } = claim
   const wait = {
     names: [],

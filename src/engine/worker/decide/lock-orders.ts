@@ -1,21 +1,26 @@
 /**
- * Locks the orders of a batch, and reads the other inputs of its decisions. The usual sequence is:
+ * Locks the orders of a batch, and reads everything else that its decisions need. It works on *claims*, each of
+ * which is an event together with its order's id and its workflow's handler. The steps are:
  *
- * 1. Admit: drop the events that must wait for an earlier event of their order.
+ * 1. Admit: drop the events that must wait for an earlier event of their order, in another batch.
  * 2. Lock the orders, and drop the events whose order another transaction has locked.
- * 3. Read the responses that were fetched from providers (`evidence.ts`).
- * 4. Read the linked customers, and run the lookups of built-in workflows (`customer-links.ts`).
+ * 3. Read the responses that were fetched from providers for these events.
+ * 4. Read the linked customers, and run the *lookups*, which are built-in workflows' own queries.
  *
- * Two shortcuts save round trips. A lone event's order is *guessed*, and loaded while its names are still being read.
- * And steps 2 and 3 are sent together if every event has a fetch of its own (see `hasOwnFetch`).
+ * A dropped event stays queued. Read `#loadWithoutGuess` first, because the rest only saves round trips:
+ *
+ * - Steps 2 and 3 are sent together if each event has a fetch that no other shares (`hasOwnFetch`).
+ * - A batch of one event *guesses* its order. A payment's metadata may say order 7, while only a query can show
+ *   whether that payment already belongs to another order. `startGuess` loads order 7 during that query, and
+ *   `load` checks afterwards that it was right.
  */
 import { reach } from '../../../base/core/failpoints.ts'
 import type { Limits } from '../../../base/core/limits.ts'
 import type { Database, Executor } from '../../../base/postgres/executor.ts'
 import { classify } from '../../../base/postgres/sqlstate.ts'
 import type { OrderLedger } from '../../workflow/order.ts'
-import { settleAll } from '../../workflow/route/plan-batch.ts'
-import { looks, type Claim, type Resolved } from '../../workflow/route/resolve-event.ts'
+import { routeByNames } from '../../workflow/route/plan-batch.ts'
+import { usesFetch, type Claim, type Resolved } from '../../workflow/route/resolve-event.ts'
 import { BatchOutdated } from '../batch-failure.ts'
 import type { ClaimTurn } from '../shared/turn.ts'
 import type { UnopenedEvent } from '../shared/batch-data.ts'
@@ -25,7 +30,7 @@ import type { EventReading } from '../shared/stored-events.ts'
 import { withCustomersAndLookups } from './customer-links.ts'
 import { readEvidence, type ClaimsWithEvidence } from './evidence.ts'
 import { otherReadyEvents } from './ready-events.ts'
-import { isBeyond, lockClaimed, type DecideContext } from './route-and-fold.ts'
+import { hasUnknownState, lockClaimed, type DecideContext } from './route-and-fold.ts'
 
 export interface LoadContext extends DecideContext {
   readonly db: Database
@@ -65,24 +70,25 @@ export class OrderLoader {
   }
 
   /**
-   * Starts to load the order that a lone event would have if none of its names were bound yet. That is nearly
-   * always its real order. If the event does not qualify, this does nothing, and `load` takes the usual sequence.
+   * Starts to load the order that the event gives by itself, without any query. That is nearly always its real
+   * order. For an event that cannot be guessed, this does nothing.
    */
   startGuess(resolved: readonly Resolved[]): void {
-    const [guess] = settleAll(resolved, new Map()).resolved
+    const [guess] = routeByNames(resolved, new Map()).resolved
     if (guess?.kind !== 'claim' || !guess.event.accountAllowed) return
 
-    // A fetched object that several events share may be locked only after its order.
-    if (looks(guess) && !hasOwnFetch(guess)) return
+    // No guess if the event shares its fetch with others, because that may be locked only after the order.
+    if (usesFetch(guess) && !hasOwnFetch(guess)) return
 
-    // Two more kinds of event are not guessed:
-    // - One whose order the app opens (`opens` is not `event`). Locking that can need a second statement, and the
-    //   other reads would run before it.
-    // - One whose routing depends on its names, which shows in `settleAll` having returned another object. Such a
-    //   guess is likely enough only in the `orders` workflow.
+    // Two more kinds of event get no guess:
+    // - One whose order only the app may create (`opens`), because locking that can take a second statement.
+    // - One whose order depends on the query. `routeByNames` has then returned a new object. Such a guess is
+    //   likely enough only in the `orders` workflow.
     const { opens, builtIn } = guess.candidate.workflow
     if (opens !== 'event' || (resolved[0] !== guess && builtIn?.feature !== 'orders')) return
 
+    // If the event has its own fetch, steps 2 and 3 are sent now, and step 4 once the guess is confirmed. If it
+    // has no fetch, steps 2 and 4 are sent now.
     const loading = this.#admit([guess]).then(async (claims) => {
       if (hasOwnFetch(guess)) return this.#lockAndReadResponses(claims)
       const [locked, inputs] = await Promise.all([
@@ -98,22 +104,21 @@ export class OrderLoader {
   }
 
   /**
-   * Returns the claims that can be decided now. It leaves out those whose order, or whose row in the app's table,
-   * is locked by another transaction.
+   * Returns the claims that can be decided now, with their orders and inputs.
    *
-   * @throws BatchOutdated if a guess's lookups have failed, or have run for the wrong order. The batch then runs again, without guessing.
+   * @throws BatchOutdated if a guess cannot be used. The batch then runs again, without guessing.
    */
   async load(claims: readonly Claim[]): Promise<Loaded> {
     if (this.#guessed === undefined) return this.#loadWithoutGuess(claims)
 
     const { guess, loading } = this.#guessed
     const forGuess = await loading.catch((error: unknown) => {
-      // A lookup, which is a workflow's query for its inputs, may test a value under a savepoint. An error that the
-      // event's data causes (`poison`) also fails the reads that share the round trip, so the batch runs again.
+      // A `poison` error comes from the event's data. A lookup can handle one, but it also fails the other reads
+      // of the same round trip, so the batch runs again with separate reads.
       throw classify(error) === 'poison' ? new BatchOutdated() : error
     })
 
-    // The guess was right. Its inputs are kept for the routed claim.
+    // The guess was right, so the real claim gets its inputs.
     const [claim] = claims
     if (claim?.orderId === guess.orderId && claim.candidate === guess.candidate) {
       const confirmed = {
@@ -123,7 +128,7 @@ export class OrderLoader {
       return hasOwnFetch(guess) ? this.#addLookups(confirmed) : confirmed
     }
 
-    // The guess was wrong, and its lookups may have locked the wrong row of the app.
+    // The guess was wrong, and its lookups may have locked the wrong row in the app's table.
     if (!hasOwnFetch(guess)) throw new BatchOutdated()
 
     // The guess was wrong, but no lookup has run, so the real order is loaded too. This is common for the second
@@ -150,6 +155,7 @@ export class OrderLoader {
       this.#lockOrders(claims),
       readEvidence(db, this.#tx, claims, reading, limits.evidenceMs, this.#budget),
     ])
+    // A point at which a test can inject a fault.
     await reach('G6')
 
     // Responses were read for all claims, including those whose order could not be locked.
@@ -182,8 +188,8 @@ export class OrderLoader {
 
   /** Step 2. */
   async #lockOrders(claims: readonly Claim[]): Promise<LockedClaims> {
-    // A missing order that only the app may open is inserted too, and deleted before the commit.
-    // A concurrent `openOrder` then waits for this batch, and sees the events that wait for the order.
+    // A missing order is inserted, so that it has a row to lock. One that only the app may create is deleted
+    // again before the commit. If the app creates it at this moment, it waits for this batch, and so sees its events.
     const { ledgers: orders, held: lockedByOthers } = await lockClaimed(
       this.#ctx.ledger,
       this.#tx,
@@ -193,8 +199,8 @@ export class OrderLoader {
 
     const unopened: UnopenedEvent[] = []
     const ready = claims.filter(({ orderId, candidate, event }) => {
-      // `isBeyond` means that a newer deploy has given the order a state which this one does not know.
-      if (lockedByOthers.has(orderId) || isBeyond(candidate.workflow, orders.get(orderId)))
+      // An order in an unknown state was written by a newer deploy, whose workers decide its events.
+      if (lockedByOthers.has(orderId) || hasUnknownState(candidate.workflow, orders.get(orderId)))
         return false
       if (this.#mayInsertOrders || orders.has(orderId)) return true
       unopened.push({ key: event.key, group: orderId })
@@ -206,8 +212,7 @@ export class OrderLoader {
   /** Steps 3 and 4. */
   async #readInputs(claims: readonly Claim[]): Promise<ClaimsWithEvidence> {
     const { db, reading, limits } = this.#ctx
-    // `looks` is true for a claim that is decided from a fetched response.
-    const responses = claims.some(looks)
+    const responses = claims.some(usesFetch)
       ? await readEvidence(db, this.#tx, claims, reading, limits.evidenceMs, this.#budget)
       : { claims, failures: [], fetches: new Map<bigint, FetchState>(), unread: [] }
     if (responses.fetches.size > 0) await reach('G6')
@@ -216,8 +221,9 @@ export class OrderLoader {
 }
 
 /**
- * Whether the event's fetch belongs to it alone (`gather`), unlike an object that several events share (`mirror`).
- * No other batch locks such a fetch, so it can be locked in the same round trip as the order without a deadlock.
+ * Whether the event has a fetch that belongs to it alone (`gather`), unlike an object such as a subscription,
+ * which several events share (`mirror`). No other batch locks such a fetch, so it can be locked together with
+ * the order without a deadlock.
  */
 function hasOwnFetch({ candidate: { handler, workflow } }: Claim): boolean {
   return handler.gather !== undefined && handler.mirror === undefined && workflow.opens === 'event'

@@ -1,6 +1,6 @@
 /**
- * The direct path, for a batch of one event that only a plain handler wants. Such an event has no order, so
- * deciding it needs no query.
+ * The direct path, for a batch of one event that only a *plain* handler wants: a function of the app, without a
+ * workflow. Such an event has no order, so deciding it needs no query.
  */
 import { reportedSaleOf } from '../../ledger/answered-sales.ts'
 import { resolveEvent } from '../../workflow/route/resolve-event.ts'

@@ -1,10 +1,12 @@
 /**
- * Runs the lookups of built-in workflows. A lookup reads what a decision needs from outside its order. For example,
- * that of `orders` locks and reads the order's row in the app's table. Each runs once for all its events.
+ * Runs the *lookups* of built-in workflows. A decision is pure, so a lookup first reads what it needs from
+ * outside its order. For example, that of `orders` locks and reads the order's row in the app's table.
+ *
+ * A *claim* is an event together with its order and its workflow's handler. Each lookup runs once for all its claims.
  */
 import type { Executor } from '../../../base/postgres/executor.ts'
 import { NotYet, type LookupPurpose } from '../../workflow/define/built-in.ts'
-import { looks, type Claim } from '../../workflow/route/resolve-event.ts'
+import { usesFetch, type Claim } from '../../workflow/route/resolve-event.ts'
 import { LookupFailure } from '../batch-failure.ts'
 import { sqlOf } from '../shared/batch-data.ts'
 import { notesOf } from '../shared/event-notes.ts'
@@ -43,8 +45,11 @@ export async function withLookups(
         key: event.key,
         sourceId: event.sourceId,
         orderId,
+        // What was fetched from the provider: a mirrored object, or else the result of the handler's `gather`.
         fetched: inputs?.mirror === undefined ? inputs?.gather?.evidence : inputs.mirror.current,
+        // What the app's hook reported when this event last ran and was rolled back, such as a hold.
         notes: purpose === 'batch' ? notesOf(candidate.workflow, event.key) : [],
+        // Returns the other queued events of this order, such as a refund that is right behind its payment.
         readyEvents:
           readOthers &&
           (async () =>
@@ -73,10 +78,10 @@ export async function withLookups(
 }
 
 /**
- * A claim that needs a fetch (`looks`) gets its lookup only once it has the response. The exception is a handler's
- * `shortcut`, which tries to decide the event from the lookup alone.
+ * A claim that needs a fetch gets its lookup only once it has the response. The exception is a handler with a
+ * `shortcut`, which tries to decide the event from the lookup alone, to save the fetch.
  */
 function canLookUp(claim: Claim): boolean {
-  if (!looks(claim) || (claim.inputs?.mirror ?? claim.inputs?.gather) !== undefined) return true
+  if (!usesFetch(claim) || (claim.inputs?.mirror ?? claim.inputs?.gather) !== undefined) return true
   return claim.candidate.handler.shortcut?.applies(claim.body) === true
 }

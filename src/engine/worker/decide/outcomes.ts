@@ -1,9 +1,12 @@
 /**
- * Sorts the results of a fold into three groups. An event that is in none stays ready, or is left to its handler.
+ * Prepares a batch's results for the write, once its events have been applied to their orders (*folded*).
+ * `sortResults` puts each event into one of three groups:
  *
- * - *Settled*: it has an outcome to record. That includes being ignored, deferred or dead.
+ * - *Settled*: it has an outcome to record. That includes being ignored, dead, or *deferred* until something happens.
  * - *Retried*: it has failed, and runs again after a delay.
  * - *Fetching*: it waits for a response from its provider.
+ *
+ * `withWaits` then works out what will wake each deferred event. A *claim* is an event together with its order.
  */
 import { backoffMs } from '../../../base/core/backoff.ts'
 import type { Limits } from '../../../base/core/limits.ts'
@@ -30,8 +33,11 @@ import type { DecideContext } from './route-and-fold.ts'
 export type ClaimedOf = (event: InboxEvent) => ClaimedEvent
 
 /**
- * Puts each event into its group. It leaves out those with a plain handler, whose result is not known yet, and those
- * that are left to a newer worker.
+ * Puts each event into its group. An event that is in none stays queued, or has yet to run the app's handler.
+ *
+ * @param resolved each event, with where routing has sent it
+ * @param loaded the state of the events' fetches
+ * @param folded the results of the events that have an order
  */
 export function sortResults(
   resolved: readonly Resolved[],
@@ -44,14 +50,16 @@ export function sortResults(
   const fetching: Fetching[] = []
   const retried: Retried[] = []
 
-  // Events without an order took no part in the fold: they are ignored, dead, contradicted or wait for a name.
+  // 1. Record the events that found no order, such as the ignored ones. The kinds that this skips are handled
+  //    below (`failed`), by the fold (`claim`), by the app's handler (`plain`) or by a newer deploy (`left`).
   for (const each of resolved) {
     if (['failed', 'claim', 'plain', 'left'].includes(each.kind)) continue
     outcomes.push(orderlessOutcome(each as Orderless, claimedOf(each.event).decisionId))
   }
 
-  // Events that ask for a fetch. If a `gather` has become stale too often, its event uses an attempt instead.
-  // A mirror needs no such limit here, because it then accepts the stale response (see `evidence.ts`).
+  // 2. Sort the events that ask for a fetch. Fetched data can become stale before it is used, and is then
+  //    fetched again. After too many tries, that is a failure, and the event is retried later. A `mirror`, which
+  //    follows an object such as a subscription, has no limit here, because it accepts the stale data by then.
   for (const claim of folded.asks) {
     const { row } = claimedOf(claim.event)
     const fetch = loaded.fetches.get(row.key)
@@ -66,7 +74,7 @@ export function sortResults(
     }
   }
 
-  // Events that have failed in routing, in reading their response, or in the fold.
+  // 3. Retry the events that have failed in routing, in reading their response or in the fold, or give up on them.
   const retryOrGiveUp = (event: InboxEvent, error: unknown): void => {
     const { row, decisionId } = claimedOf(event)
     const verdict = judgeEventFailure(error, row.attempts, limits)
@@ -80,22 +88,25 @@ export function sortResults(
   return { outcomes, retried, fetching }
 }
 
-/** Adds to a dead letter the order that its event was routed to, so that the order's page can show it. */
+/** Adds to a dead event the order that it was routed to (as `undone`), so that the order's page can show it. */
 export function withOrderIfDead(settled: Settled, resolved: readonly Resolved[]): Settled {
   if (settled.outcome.kind !== 'dead') return settled
   const claim = resolved.find(({ event }) => event.key === settled.row.key)
   if (claim?.kind !== 'claim') return settled
 
-  // Two kinds of event fetch under a placeholder, which is no real order: that of a handler with `gather`, and the
-  // internal one with which `orders` fetches a sale before its order exists.
+  // Two kinds of event have only a placeholder for an order, under which they fetch: one for an app's handler
+  // with `gather` (`fetchesFor`), and the internal one with which `orders` fetches a sale.
   const { workflow, handler } = claim.candidate
   if (claim.fetchesFor || (handler.isInternal && handler.gather)) return settled
   return { ...settled, undone: { orderId: claim.orderId, workflow: workflow.name, payment: null } }
 }
 
 /**
- * Adds to each outcome what will wake its event if it is deferred: the binding of a name that it waits for, or any
- * change of its order. An event must never wait for something that has already happened, because it would not wake.
+ * Adds to each outcome the `waits` that will wake its event, if it is deferred.
+ *
+ * For example, a refund arrives before its payment, and waits for the *name* `pi_1`. The payment's event *binds*
+ * that name to an order, which wakes the refund. If `pi_1` is bound already, nothing would ever wake it, so this
+ * function must not let it wait.
  *
  * @param boundBefore - The names that were bound when the batch was routed.
  */
@@ -106,7 +117,7 @@ export async function withWaits(
   boundBefore: BoundNames,
   claimedOf: ClaimedOf,
 ): Promise<Settled[]> {
-  // Find the names that will be bound after this commit. A decision may wait for one that routing did not look up.
+  // Find the names that will be bound after this commit: before this batch, by it (`learned`), or by another one.
   const withOrder = outcomes.filter(({ orderId }) => orderId !== null)
   const boundByBatch = withOrder.flatMap((each) => inSource(each.event, each.learned)).map(nameKey)
   const storedNames = await ledger.lookupNames(tx, withOrder.flatMap(awaitedNames))
@@ -119,17 +130,18 @@ export async function withWaits(
     const { event, wait } = outcome
     const awaited = awaitedNames(outcome)
 
-    // The event has no stored order (`unopened` means that its decision created none), but its name has just been
-    // bound. It stays ready, and its next claim finds the order.
+    // 1. The event found no order, or created none (`unopened`), but its name has just been bound. It gets no
+    //    decision and stays queued, so that its next run finds the order.
     if ((outcome.orderId === null || outcome.unopened) && awaited.some(isNewlyBound)) return []
 
-    // A change of an order wakes the events that wait for its id, which is stored like a name without a source.
+    // 2. It waits for the names that are still unbound, and for any change of its order, if it has asked for
+    //    that. An order's id is stored like a name, with the source 0.
     const waits = awaited.filter((name) => !isBound(name))
     if (wait?.orderId != null) waits.push({ sourceId: 0, kind: 'order', value: wait.orderId })
 
-    // Billing's workflows, which are those with a `projection`, need one more case. An invoice waits for its
-    // subscription's name, because the subscription says who the buyer is. If that name is bound by now, the
-    // decision has read its inputs too early, so the same commit wakes the event.
+    // 3. In billing (the workflows with a `projection`), an invoice waits for its subscription, which says who
+    //    the buyer is. If that name is bound by now, the decision is already outdated, and the same commit wakes
+    //    the event.
     const projection = registry.workflows.get(outcome.workflow ?? '')?.builtIn?.projection
     const isOutdated = projection !== undefined && awaited.some(isBound)
     return { row: claimedOf(event).row, outcome: linkedOutcome(outcome), waits, isOutdated }

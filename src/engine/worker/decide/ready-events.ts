@@ -1,14 +1,15 @@
 /**
- * Finds an order's other events on the ready list, for the few decisions that must look ahead.
+ * Finds an order's other queued (*ready*) events, for the few decisions that must look ahead. For example, a
+ * payment should not be fulfilled if its refund is right behind it in the queue.
  *
- * An event is stored without its order, so no query can find them. This file parses the oldest ready events instead,
- * and notes their *mentions*: the order id and the names in each body. Only those that share a mention with the
- * batch are routed.
+ * An event is stored without its order, so no query can find them. This file parses the oldest ready events
+ * instead, and notes their *mentions*: the order id and the provider's ids in each body. Only the events that
+ * share a mention with the batch are routed to their orders. A *claim* is an event together with its order.
  */
 import type { Database, Executor } from '../../../base/postgres/executor.ts'
 import type { InboxEvent } from '../../workflow/events/event.ts'
-import { namesOf, settleAll } from '../../workflow/route/plan-batch.ts'
-import { looks, resolveEvent, type Claim } from '../../workflow/route/resolve-event.ts'
+import { namesOf, routeByNames } from '../../workflow/route/plan-batch.ts'
+import { usesFetch, resolveEvent, type Claim } from '../../workflow/route/resolve-event.ts'
 import { eventOf, identifyRow } from '../shared/stored-events.ts'
 import type { EventReading, SourceColumns, StoredEvent } from '../shared/stored-events.ts'
 import { routeEvents, type DecideContext } from './route-and-fold.ts'
@@ -38,7 +39,7 @@ export async function otherReadyEvents(
   const orderIds = new Set(claims.map(({ orderId }) => orderId))
   const ownMentions = new Set([...orderIds, ...toRoute.flatMap((event) => mentionsIn(ctx, event))])
 
-  // $1: the keys of the claims' own events.
+  // 1. List the oldest ready events. $1: the keys of the claims' own events.
   const oldest = await tx.query<{ key: string }>({
     text: `select event_key::text as key
       from ${ctx.db.schema}inbox_ready
@@ -48,7 +49,7 @@ export async function otherReadyEvents(
     values: [toRoute.map(({ key }) => String(key))],
   })
 
-  // Read an event unless the cache shows that it is unrelated. The new cache drops events that are no longer ready.
+  // 2. Parse each one, unless the cache shows that it is unrelated. The new cache drops those that are no longer ready.
   const cached = cachedMentions.get(ctx.reading)
   const mentionsByKey = new Map(oldest.map(({ key }) => [key, cached?.get(key) ?? []]))
   const isRelated = (key: string): boolean =>
@@ -63,18 +64,19 @@ export async function otherReadyEvents(
   cachedMentions.set(ctx.reading, mentionsByKey)
   if (toRoute.length === claims.length) return []
 
-  // The claims' own events are routed too, because they may bind the names that lead the others to their order.
+  // 3. Route the related ones. The claims' own events come first, because a refund may find its order only
+  //    through the payment among them.
   const [{ resolved }] = await routeEvents(ctx, tx, [toRoute])
   return resolved
     .slice(claims.length)
     .filter((each) => each.kind === 'claim')
-    .filter((claim) => orderIds.has(claim.orderId) && !looks(claim))
+    .filter((claim) => orderIds.has(claim.orderId) && !usesFetch(claim))
 }
 
-/** The order id and the names that an event gives by itself, without a query. */
+/** The order id and the provider's ids (*names*) that an event gives by itself, without a query. */
 function mentionsIn({ registry, environment }: ReadyContext, event: InboxEvent): string[] {
   const resolved = [resolveEvent(event, { registry, environment, mayIgnore: true })]
-  const [withoutNames] = settleAll(resolved, new Map()).resolved
+  const [withoutNames] = routeByNames(resolved, new Map()).resolved
   const names = namesOf(resolved).map(({ value }) => value)
   return withoutNames?.kind === 'claim' ? [withoutNames.orderId, ...names] : names
 }

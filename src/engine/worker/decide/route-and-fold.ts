@@ -18,7 +18,7 @@ import type { Environment } from '../../../base/core/environment.ts'
 import type { InboxEvent } from '../../workflow/events/event.ts'
 import type { OrderLedger } from '../../workflow/order.ts'
 import type { OutboxPort } from '../../workflow/outbox-port.ts'
-import { foldBatch, namesOf, settleAll } from '../../workflow/route/plan-batch.ts'
+import { foldBatch, namesOf, routeByNames } from '../../workflow/route/plan-batch.ts'
 import type {
   BoundNames,
   FoldBatchInput,
@@ -78,7 +78,10 @@ export async function routeEvents<const Batches extends readonly (readonly Inbox
   const storedNames = await readingNames
 
   const bound = assumed === undefined ? storedNames : new Map([...assumed, ...storedNames])
-  return resolved.map((each) => ({ ...settleAll(each, bound), bound })) as PerBatch<Batches, Routed>
+  return resolved.map((each) => ({ ...routeByNames(each, bound), bound })) as PerBatch<
+    Batches,
+    Routed
+  >
 }
 
 /**
@@ -98,6 +101,7 @@ export function lockClaimed(
       id,
       workflow: workflow.name,
       initial: workflow.initial,
+      // If the app creates such orders itself, this one probably exists, so locking is tried before inserting.
       isExpected: workflow.opens === 'app',
     }))
   return ledger.lockOrders(tx, orderIds, insertIfMissing)
@@ -144,7 +148,7 @@ function recordedPayments({ outcomes }: FoldedBatch): PaymentKey[] {
  * Whether an order is in a state that this version of its workflow does not know, under its present or a former
  * name. A newer deploy has then written it, and its events are left to a worker of that deploy.
  */
-export function isBeyond(workflow: Workflow, order: OrderLedger | undefined): boolean {
+export function hasUnknownState(workflow: Workflow, order: OrderLedger | undefined): boolean {
   if (order === undefined || order.workflow !== workflow.name || workflow.states.has(order.state))
     return false
   return ![...workflow.states.values()].some((state) => state.renamedFrom === order.state)

@@ -16,7 +16,7 @@ import { checkedDecision } from './checked-decision.ts'
 import type { AnyDecision, Figures } from '../decision.ts'
 import { describeMissing } from '../route/describe-missing.ts'
 import type { Outcome } from '../outcome.ts'
-import { looks, type Claim } from '../route/resolve-event.ts'
+import { usesFetch, type Claim } from '../route/resolve-event.ts'
 import type { DecideInput, Shortcut } from '../workflow.ts'
 
 /** An event whose `decide` threw. It changed nothing, and is retried or becomes a dead letter. */
@@ -191,7 +191,7 @@ function decideWithEvidence(at: At, context: FoldContext, versionBefore: bigint 
   const { handler } = claim.candidate
   const { mirror, gather } = claim.inputs ?? {}
   const isUnfetched = mirror === undefined && gather === undefined
-  if (isUnfetched && looks(claim) && handler.shortcut?.applies(claim.body) === true)
+  if (isUnfetched && usesFetch(claim) && handler.shortcut?.applies(claim.body) === true)
     return callDecide(at, context, handler.shortcut)
   if (handler.mirror !== undefined) {
     if (mirror === undefined) throw needsFetch

@@ -11,7 +11,7 @@ import { gatheredEvent, type Answered, type LinkedCustomer } from '../provider-r
 import { lookedObject } from '../provider-reads/looked-object.ts'
 import type { Customer, Name, OrderLedger } from '../order.ts'
 import { isFinal, type Outcome } from '../outcome.ts'
-import { looks, type Claim } from '../route/resolve-event.ts'
+import { usesFetch, type Claim } from '../route/resolve-event.ts'
 
 /** What the provider would answer. Both may throw: a PermanentError ends the event, others the run. */
 export interface PlayProvider {
@@ -56,7 +56,7 @@ export class PlayAnswers {
   given(claim: Claim): Claim {
     const { handler } = claim.candidate
     const { event, body } = claim
-    if (!looks(claim) && handler.customer === undefined) return claim
+    if (!usesFetch(claim) && handler.customer === undefined) return claim
     const inputs = this.#answered(claim)
     const waits = handler.mirror !== undefined && inputs?.mirror === undefined
     const id = waits ? null : handler.customer?.({ event: body, current: inputs?.mirror?.current })

@@ -13,7 +13,7 @@ import { inSource, nameKey, type Customer, type OrderLedger, type SourceName } f
 import type { OperationDraft, OutboxPort } from '../outbox-port.ts'
 import { deadOutcome, orderlessOutcome, unclaimedOutcome } from '../route/orderless-outcome.ts'
 import type { FindingDraft, Outcome } from '../outcome.ts'
-import { foldBatch, idName, namesOf, settleAll, type BoundNames } from '../route/plan-batch.ts'
+import { foldBatch, idName, namesOf, routeByNames, type BoundNames } from '../route/plan-batch.ts'
 import { customerKey, PlayAnswers, type PlayProvider } from './play-answers.ts'
 import { PlayInbox, type HeldEvent, type PlayedEvent } from './play-inbox.ts'
 import { isOf, type PlayedOperation } from './play-operations.ts'
@@ -180,7 +180,7 @@ export class PlayRun {
     }
     const context = { registry, environment, mayIgnore: true }
     const first = batch.map(({ event }) => resolveEvent(event, context))
-    const { resolved, names } = settleAll(first, this.#lookupNames(namesOf(first)))
+    const { resolved, names } = routeByNames(first, this.#lookupNames(namesOf(first)))
     const woken = new Set<HeldEvent>()
     const wake = (keys: readonly string[]): void =>
       this.#inbox.wake(keys).forEach((held) => woken.add(held))

@@ -10,7 +10,7 @@ import { inSource, nameKey, type Name, type OrderLedger, type SourceName } from 
 import type { Outcome } from '../outcome.ts'
 import {
   settleWaiting,
-  looks,
+  usesFetch,
   type Claim,
   type NamedOrder,
   type Resolved,
@@ -50,7 +50,7 @@ export function idName(orderId: string): SourceName {
  * whichever of the two arrived first. One that may have to ask its provider first settles nobody else: what it
  * teaches is written once it is decided, and wakes who waits for it then.
  */
-export function settleAll(
+export function routeByNames(
   resolved: readonly Resolved[],
   bound: BoundNames,
 ): { readonly resolved: readonly Resolved[]; readonly names: BoundNames } {
@@ -58,7 +58,7 @@ export function settleAll(
   let current = resolved
   for (;;) {
     for (const each of current)
-      if (each.kind === 'claim' && !looks(each) && canTeach(each, bound)) teach(each, names)
+      if (each.kind === 'claim' && !usesFetch(each) && canTeach(each, bound)) teach(each, names)
     const lookup = (sourceId: number, name: Name): NamedOrder | null =>
       names.get(nameKey({ sourceId, kind: name.kind, value: name.value })) ?? null
     const next = current.map((each) => {
@@ -72,7 +72,7 @@ export function settleAll(
     current = next
     if (settled) continue
     for (const each of current)
-      if (each.kind === 'claim' && looks(each) && canTeach(each, bound)) teach(each, names)
+      if (each.kind === 'claim' && usesFetch(each) && canTeach(each, bound)) teach(each, names)
     return { resolved: current, names }
   }
 }

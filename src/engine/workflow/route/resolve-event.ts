@@ -261,7 +261,7 @@ function settleRanked(waiting: Waiting, otherwise: Resolved, lookup: NameLookup)
   return others.kind === 'ignored' ? (fallback ?? { ...others, reason }) : others
 }
 
-/** Whether an event is decided from what its provider answers. */
-export function looks({ candidate: { handler } }: Claim): boolean {
+/** Whether the event is decided from data that is fetched from its provider. */
+export function usesFetch({ candidate: { handler } }: Claim): boolean {
   return handler.mirror !== undefined || handler.gather !== undefined
 }

@@ -1,6 +1,6 @@
 /** A delivery by hand is the order's fulfillment, so nothing can fulfill it again. Pure. */
 import { awaitTracing, isCheckoutId } from '../../../engine/ledger/hand-deliveries.ts'
-import { largest } from '../facts/amounts.ts'
+import { largestOrZero } from '../facts/amounts.ts'
 import type { OrderFacts } from '../facts/order-facts.ts'
 import { isHeldFor } from '../held-reasons.ts'
 import type { Command, Report } from '../route/read-report.ts'
@@ -28,7 +28,7 @@ export function followHandDelivery(
     ...snapshot,
     state: 'paid',
     fulfilled: true,
-    total: String(largest([totalOf(row) ?? 0n, uncompared])),
+    total: String(largestOrZero([totalOf(row) ?? 0n, uncompared])),
     rowHash: row?.hash ?? anyRow,
     isShipped: true,
     byHand: true,

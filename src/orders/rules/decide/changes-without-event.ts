@@ -30,7 +30,10 @@ export function isOutdated(facts: OrderFacts, row: AppRow | undefined): boolean 
   return last.state !== stateOf(facts, row) || last.problems !== hashOf(problemsOf(facts, row))
 }
 
-/** Whether a refund has failed although its request is `done`, as after a rollback. See `older-facts.ts`. */
+/**
+ * Whether a refund has failed although its request is `done`. A worker of 0.5.0, as during a rollback, records a
+ * refund's failure without failing its request.
+ */
 function hasUnnoticedFailure(facts: OrderFacts): boolean {
   const done = requestsOf(facts).flatMap(({ key, status }) => (status === 'done' ? key : []))
   return (

@@ -88,7 +88,7 @@ export function decideOrder(input: OrderInput, report: Report, setup: OrdersSetu
   const { autoCapture = false, acceptPaidRows = false } = setup.options
   const { event, order, context = noRow } = input
   const { row, sourceId, ageMs, lostPeriods } = context
-  const { payment, command, isPresent, account } = report
+  const { payment, command, isFetched, account } = report
   const facts =
     input.facts ??
     new OrderFacts(
@@ -106,7 +106,7 @@ export function decideOrder(input: OrderInput, report: Report, setup: OrdersSetu
         Math.min(250 + ageMs / 2, 10_000, rowWaitMs - ageMs),
       )
   }
-  const origin = { event, sourceId, isPresent, account, lostPeriods }
+  const origin = { event, sourceId, isFetched, account, lostPeriods }
   const captured = payment === null ? undefined : recordPayment(facts, payment, origin)
   if (captured !== undefined) recordIfLate(facts, row, { source: sourceId, payment: captured.id })
   if (command?.notLost !== undefined) recordNotLost(facts, command.notLost)
@@ -350,13 +350,13 @@ function nothingNew(facts: OrderFacts, { payment }: Report, source: number): Dec
 /** Whether the app's previous handler has dealt with the payment. A new payment for a settled row is held instead. */
 function isFromBefore(
   { event, context }: OrderInput,
-  { payment, isPresent }: Report,
+  { payment, isFetched }: Report,
   facts: OrderFacts,
 ): boolean {
   if (context === undefined || payment === null || context.row?.state === 'open') return false
   const { row, startedMs } = context
   const isTagged = payment.metadata?.[tagKey] !== undefined
-  const arrival = isTagged && !isPresent ? event.receivedAt : null
+  const arrival = isTagged && !isFetched ? event.receivedAt : null
   // An old refund proves that its payment is old too. A new one proves nothing.
   const isNewReturn = hasReturns(payment) && (event.occurredAt?.getTime() ?? Infinity) > startedMs
   const paidAt = payment.paidAt ?? (isNewReturn ? null : (event.occurredAt ?? arrival))

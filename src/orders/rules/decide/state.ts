@@ -13,7 +13,7 @@ import {
   type Authorization,
 } from '../facts/attempts.ts'
 import { whyExcluded } from './exclusions.ts'
-import { largest, least, sum } from '../facts/amounts.ts'
+import { largestOrZero, least, sum } from '../facts/amounts.ts'
 import type { PaymentKey, Snapshot, Standing } from '../facts/fact-data.ts'
 import { isSame, type Capture, type OrderFacts } from '../facts/order-facts.ts'
 import type { OrderState } from '../options/options.ts'
@@ -94,12 +94,12 @@ export function balanceOf(facts: OrderFacts, row: AppRow | undefined): bigint {
   const total = totalOf(row) ?? 0n
   const own = countedCaptures(facts, row).filter(({ currency }) => currency === row.currency)
   const paid = facts.fulfillment
-    ? largest([paidOffTotal(facts, own, total), keptOrCompensated(facts, own)])
+    ? largestOrZero([paidOffTotal(facts, own, total), keptOrCompensated(facts, own)])
     : sum(own.map(({ kept }) => kept))
   const parts = usableFor(facts, row, authorizations(facts)).map((each) =>
     capturedPart(facts, each),
   )
-  return largest([total - sum(parts) - paid])
+  return largestOrZero([total - sum(parts) - paid])
 }
 
 /**
@@ -110,7 +110,7 @@ export function loweredTo(facts: OrderFacts, row: AppRow | undefined): bigint | 
   const total = totalOf(row)
   if (total === null || row?.currency !== facts.fulfillment?.currency) return null
   const own = countedCaptures(facts, row).filter(({ currency }) => currency === row?.currency)
-  const amount = largest([total, keptOrCompensated(facts, own)])
+  const amount = largestOrZero([total, keptOrCompensated(facts, own)])
   return amount < paidOffTotal(facts, own, total) ? amount : null
 }
 
@@ -293,7 +293,7 @@ function excessProblems(
 /** What a fulfilled order may keep. A total that falls afterwards, as before a partial refund, is no overpayment. */
 export function dueOf(facts: OrderFacts, row: AppRow | undefined): bigint {
   const last = facts.last('latePayment') ?? facts.fulfillment
-  return largest([totalOf(row) ?? 0n, last === undefined ? 0n : recordedTotal(last, row)])
+  return largestOrZero([totalOf(row) ?? 0n, last === undefined ? 0n : recordedTotal(last, row)])
 }
 
 function recordedTotal({ total }: { total: string | null }, row: AppRow | undefined): bigint {

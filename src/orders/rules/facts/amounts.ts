@@ -1,8 +1,9 @@
 /**
- * How much of one payment the seller has, and how much of that may still be refunded. Pure.
+ * Computes how much of one payment the seller still has, and how much of that may still be refunded. Pure.
  *
- * Money leaves in three stages: it is requested, the provider reports it as pending, and it has gone back. A payment
- * of 100 with a refund of 10, a pending one of 20 and a request for 30 keeps 90, and has 40 left to refund.
+ * A refund has three stages: Hookledger is asked for it (*requested*), the provider has begun it (*pending*),
+ * and it has succeeded. Take a payment of 100 with a succeeded refund of 10, a pending one of 20 and a requested
+ * one of 30. The seller has `kept` 90, and 40 are `left` for a new refund.
  */
 
 /** What has happened to a payment. All amounts are in its currency. */
@@ -13,16 +14,19 @@ export interface PaymentHistory {
   readonly pendingRefunds: readonly bigint[]
   readonly disputes: readonly {
     readonly status: 'open' | 'won' | 'lost'
-    /** What a loss takes. Null stands for the whole payment. */
+    /** What the seller loses with the dispute. Null stands for the whole payment. */
     readonly amount: bigint | null
-    /** What a loss has returned to the buyer that the provider also reports as a refund. */
+    /** What the seller loses in the form of a refund, which the provider lists in `refunds` too. */
     readonly refunded: bigint
   }[]
-  /** What pending requests will refund, and the provider has not reported yet. Null if no request is pending. */
+  /** The sum of the requested refunds that the provider has not reported yet. Null if no request is open. */
   readonly requested: bigint | null
-  /** The order has a refund or cancellation whose payment and amount are not chosen yet. */
+  /** True if a refund or cancellation was requested, but its payment and amount are not chosen yet. */
   readonly hasUnplannedReturn: boolean
-  /** Older repairs sent a refund without a request. They are complete once the payment's refunds add up to this. */
+  /**
+   * For a refund that an operator's repair sent in an older release, which stored no request. That refund has
+   * succeeded once `refunds` add up to this. Zero if there is none.
+   */
   readonly repairedUpTo: bigint
 }
 
@@ -32,11 +36,11 @@ export interface Amounts {
   readonly kept: bigint
   /** The part of `kept` that the provider has begun to refund. */
   readonly pending: bigint
-  /** The part of `kept` that Hookledger is about to return. It cannot pay for the order, or be accepted. */
+  /** The part of `kept` that Hookledger is about to refund, and that therefore cannot pay for the order. */
   readonly leaving: bigint
   /** What a new refund may take. */
   readonly left: bigint
-  /** A dispute of it is lost, wholly or in part. */
+  /** True if a dispute of the payment is lost, wholly or in part. */
   readonly isLost: boolean
   readonly isDisputed: boolean
 }
@@ -50,7 +54,7 @@ export function amountsOf(history: PaymentHistory): Amounts {
     pending: least(sum(history.pendingRefunds), kept),
     leaving: least(leavingOf(history), kept),
     // Nothing may be refunded during a dispute. If the seller then lost it, the buyer would have the money twice.
-    left: isDisputed ? 0n : largest([kept - committedRefundsOf(history)]),
+    left: isDisputed ? 0n : largestOrZero([kept - committedRefundsOf(history)]),
     isLost: history.disputes.some(({ status }) => status === 'lost'),
     isDisputed,
   }
@@ -62,38 +66,43 @@ function refundedOf({ amount, refunds }: PaymentHistory): bigint {
 }
 
 /**
- * The amount, less its refunds and lost disputes.
+ * The payment's amount, less its refunds and lost disputes.
  *
- * PayPal reports a lost dispute of 30 twice, in the verdict and as a refund of 30, and either can arrive first. So
- * the larger of those two sums counts, and a payment of 100 keeps 70. What a loss takes without a refund, as on
- * Stripe, is subtracted on its own. A loss without an amount takes the whole payment.
+ * Stripe reports a lost dispute once, so it is simply subtracted. PayPal reports a loss of 30 twice, in the
+ * verdict and as a refund of 30, and either can arrive first. So only the larger of those two sums is
+ * subtracted, and a payment of 100 keeps 70.
  */
 function keptOf(history: PaymentHistory): bigint {
   const losses = history.disputes.filter(({ status }) => status === 'lost')
-  const returned = largest([refundedOf(history), sum(losses.map(({ refunded }) => refunded))])
-  const lost = sum(losses.map(({ amount }) => amount ?? history.amount))
-  return largest([history.amount - returned - lost])
+  const refundedOrLostAsRefund = largestOrZero([
+    refundedOf(history),
+    sum(losses.map(({ refunded }) => refunded)),
+  ])
+  const lostWithoutRefund = sum(losses.map(({ amount }) => amount ?? history.amount))
+  return largestOrZero([history.amount - refundedOrLostAsRefund - lostWithoutRefund])
 }
 
-/** What repairs have sent without a request, and has not succeeded yet. */
+/** The part of an older repair's refund (see `repairedUpTo`) that has not succeeded yet. */
 function pendingRepairsOf(history: PaymentHistory): bigint {
-  return largest([history.repairedUpTo - refundedOf(history)])
+  return largestOrZero([history.repairedUpTo - refundedOf(history)])
 }
 
 /**
- * The amount of all refunds that are planned or pending. A repair does not know its refund's id, so a pending refund
- * may be the same money, and only the larger of the two counts. A request knows its refund's id, so it stops
- * counting once the provider reports that refund.
+ * The sum of all refunds that are requested or pending.
+ *
+ * An older repair does not know its refund's id. If it has sent 20 and the provider shows a pending refund of
+ * 20, that may be the same money, so only the larger of the two counts.
  */
 function committedRefundsOf(history: PaymentHistory): bigint {
   return (
-    largest([pendingRepairsOf(history), sum(history.pendingRefunds)]) + (history.requested ?? 0n)
+    largestOrZero([pendingRepairsOf(history), sum(history.pendingRefunds)]) +
+    (history.requested ?? 0n)
   )
 }
 
 /**
- * What Hookledger is about to refund. A pending refund from the dashboard is included only while a request is
- * pending too.
+ * What Hookledger is about to refund. A refund that is pending at the provider counts only while a request is
+ * open too, because otherwise it was made elsewhere, as in the provider's dashboard.
  */
 function leavingOf(history: PaymentHistory): bigint {
   // The request may turn out to be for any payment, and for all of it.
@@ -109,7 +118,6 @@ export function least(a: bigint, b: bigint): bigint {
   return a < b ? a : b
 }
 
-/** The largest amount, and at least zero. */
-export function largest(amounts: readonly bigint[]): bigint {
+export function largestOrZero(amounts: readonly bigint[]): bigint {
   return amounts.reduce((most, each) => (each > most ? each : most), 0n)
 }

@@ -1,23 +1,22 @@
 /**
- * The payments of an order that are not captured yet. Pure.
+ * Works out where an order's payments stand before they are captured. Pure.
  *
- * - An *attempt* is one try of the buyer to pay, as with one card. Each report about it, such as that it is
- *   processing or has failed, is stored as an `attempt` fact.
- * - An *authorization* reserves money on a card until the seller captures or releases it.
- * - An *approval* is PayPal's consent of the buyer, which reserves nothing.
+ * Each report about such a payment is stored as an `attempt` fact. There are three kinds:
  *
- * An authorization is an attempt with the status `processing` and an `authorized` amount. These lists differ so:
+ * - An *authorization* reserves money on a card until the seller captures or releases it. Its attempt has the
+ *   status `processing` and an `authorized` amount.
+ * - A *debit*, as from a bank account, is `processing` without that amount. It succeeds or fails by itself.
+ * - An *approval* is a PayPal buyer's consent to pay. It reserves nothing.
  *
- * - `openAttempts`: every attempt that has not ended, including a checkout that is only open.
- * - `underWay`: those that are `processing`, and that no other payment has replaced.
- * - `authorizations` and `debits`: `underWay`, divided into those with and without an authorized amount.
- * - `reservations`: the authorizations, and also those whose capture is still processing.
+ * On Stripe, a payment keeps one id throughout. On PayPal, each step gets a new id, and a `replacement` fact
+ * links it to the old one:
  *
- * On PayPal each step has its own id: an order is replaced by an authorization, and that by its captures. The
- * `replacement` facts link those ids. For example, after a partial capture of 30 from an authorization of 100,
- * `capturedInTotal` is 30, and `authorizations` offers the other 70.
+ *   order O1 -> authorization A1 of 100 -> partial capture C1 of 30
+ *
+ * Here A1 has replaced O1, and still offers the 70 that C1 has left. PayPal can also *renew* A1. The new
+ * authorization A2 then replaces O1 too, and stands for the same money.
  */
-import { largest, sum } from './amounts.ts'
+import { largestOrZero, sum } from './amounts.ts'
 import type { FactData, PaymentKey } from './fact-data.ts'
 import { isSame, type OrderFacts } from './order-facts.ts'
 import type { OrderPaymentStatus } from '../options/options.ts'
@@ -39,32 +38,29 @@ export interface Approval extends PaymentKey {
   readonly currency: string
 }
 
-/**
- * The payment that has replaced this one, such as an authorization's capture. If there are several, it is any of
- * them.
- */
+/** The payment that has replaced this one, such as an authorization's capture. Of several, it returns any one. */
 export function replacedBy(facts: OrderFacts, key: PaymentKey): PaymentKey | undefined {
   return successors(facts, key)[0]
 }
 
-/** Attempts that are authorized or under way. */
+/** The attempts of all authorizations and debits that have neither ended nor been replaced. */
 export function underWay(facts: OrderFacts): Attempt[] {
   return openAttempts(facts).filter(
     (each) => each.status === 'processing' && !replacedBy(facts, each),
   )
 }
 
-/** The payments that will succeed or fail by themselves, such as bank debits. */
+/** The payments that are under way, and are not authorizations. */
 export function debits(facts: OrderFacts): PaymentKey[] {
   const reserved = authorizations(facts)
   return underWay(facts).filter((each) => !reserved.some((one) => isSame(one, each)))
 }
 
-/** The authorizations that can still be captured, oldest first. */
+/** The authorizations that can still be captured, oldest first. Each has the amount that it still offers. */
 export function authorizations(facts: OrderFacts): Authorization[] {
   return authorizationsAmong(underWay(facts)).map((each) => ({
     ...each,
-    amount: largest([each.amount - capturedInTotal(facts, each)]),
+    amount: largestOrZero([each.amount - capturedInTotal(facts, each)]),
   }))
 }
 
@@ -73,9 +69,12 @@ export function capturedInTotal(facts: OrderFacts, key: PaymentKey): bigint {
   return capturedPart(facts, key) + sum(partialCapturesOf(facts, key).map(({ amount }) => amount))
 }
 
-/** What was captured under the authorization's own id. It becomes a payment only when the authorization ends. */
+/**
+ * What was captured under the authorization's own id, as on Stripe. That part becomes a payment of the order
+ * only when the authorization ends.
+ */
 export function capturedPart(facts: OrderFacts, key: PaymentKey): bigint {
-  return largest(facts.all('attempt', key).map(({ data }) => BigInt(data.captured ?? 0)))
+  return largestOrZero(facts.all('attempt', key).map(({ data }) => BigInt(data.captured ?? 0)))
 }
 
 /** Whether a newer authorization stands for the same money. */
@@ -83,20 +82,23 @@ export function isRenewed(facts: OrderFacts, key: PaymentKey): boolean {
   return !isSame(renewalsOf(facts, key).at(-1) ?? key, key)
 }
 
-/** The authorization and its renewals, oldest first. They all replace the same payment, such as one PayPal order. */
+/** All authorizations that stand for the same money as this one, oldest first: A1 and A2, for either of them. */
 function renewalsOf(facts: OrderFacts, key: PaymentKey): PaymentKey[] {
-  const all = facts
-    // The payments that this one has replaced, such as its PayPal order.
+  const siblings = facts
+    // From A1, go back to what it has replaced: O1. A lineage starts with the payment itself.
     .lineage(key)
     .slice(1)
-    // Everything that has replaced those, which is this payment and its siblings.
+    // Go forward to the attempts of everything that has replaced O1.
     .flatMap((replaced) => facts.all('replacement', replaced))
     .flatMap(({ data }) => facts.all('attempt', { ...key, payment: data.by }))
-    // Of those, the authorizations that are not captured.
+    // Keep those that are authorizations, and are not recorded as paid.
     .flatMap(({ data }) => (data.authorized && !facts.payment(data) ? data : []))
     .sort((a, b) => (a.createdMs ?? a.madeMs ?? 0) - (b.createdMs ?? b.madeMs ?? 0))
-  // A payment that is not such an authorization has no renewals.
-  return all.some((each) => isSame(each, key)) ? byPayment(all).map(([first]) => first) : [key]
+
+  // If the given payment is not among them, it has no renewals and stands alone.
+  return siblings.some((each) => isSame(each, key))
+    ? byPayment(siblings).map(([first]) => first)
+    : [key]
 }
 
 /** The payments that have replaced this one or any of its renewals. */
@@ -113,6 +115,7 @@ function partialCapturesOf(facts: OrderFacts, key: PaymentKey): Omit<Authorizati
     .filter((each) => facts.all('attempt', each).every(({ data }) => data.status !== 'failed'))
 }
 
+/** Whether the payment, or a renewal of it, was canceled. */
 function isCanceled(facts: OrderFacts, key: PaymentKey): boolean {
   return renewalsOf(facts, key).some((each) =>
     facts.all('attempt', each).some(({ data }) => data.canceled),
@@ -120,24 +123,30 @@ function isCanceled(facts: OrderFacts, key: PaymentKey): boolean {
 }
 
 /**
- * The authorized money that is not recorded as a payment yet. Unlike `authorizations`, it includes an
- * authorization whose capture is still processing, so that the order does not look underpaid meanwhile.
+ * The authorized money that is not recorded as a payment yet.
+ *
+ * This differs from `authorizations` while a capture is processing. If all of A1 is being captured, nothing more
+ * can be captured, but its 100 are still reserved. Without them, the order would look underpaid meanwhile.
  */
 export function reservations(facts: OrderFacts): Authorization[] {
-  const running = underWay(facts)
-  const isRunning = (key: PaymentKey): boolean => running.some((each) => isSame(each, key))
-  const paidParts = (key: PaymentKey): Omit<Authorization, 'currency'>[] =>
+  const processing = underWay(facts)
+  const isProcessing = (key: PaymentKey): boolean => processing.some((each) => isSame(each, key))
+  const paidCapturesOf = (key: PaymentKey): Omit<Authorization, 'currency'>[] =>
     partialCapturesOf(facts, key).filter((each) => facts.payment(each))
-  // An authorization still reserves money if nothing has replaced it. It also does if captures have replaced it,
-  // but at least one is unpaid, and all of the unpaid ones are still processing.
-  const isOpen = (key: PaymentKey): boolean => {
-    const next = successors(facts, key)
-    const unpaid = next.filter((each) => !paidParts(key).some((part) => isSame(part, each)))
-    return next.length === 0 || (unpaid.length > 0 && unpaid.every(isRunning))
+
+  // An authorization reserves money while nothing has replaced it, or while its unpaid captures are all processing.
+  const stillReserves = (key: PaymentKey): boolean => {
+    const captures = successors(facts, key)
+    const unpaid = captures.filter(
+      (each) => !paidCapturesOf(key).some((part) => isSame(part, each)),
+    )
+    return captures.length === 0 || (unpaid.length > 0 && unpaid.every(isProcessing))
   }
-  return authorizationsAmong(openAttempts(facts).filter(isOpen)).map((each) => ({
+
+  // The partial captures that are paid are no longer reserved.
+  return authorizationsAmong(openAttempts(facts).filter(stillReserves)).map((each) => ({
     ...each,
-    amount: largest([each.amount - sum(paidParts(each).map(({ amount }) => amount))]),
+    amount: largestOrZero([each.amount - sum(paidCapturesOf(each).map(({ amount }) => amount))]),
   }))
 }
 
@@ -152,6 +161,7 @@ export function approvals(facts: OrderFacts): Approval[] {
       payment,
       approvedMs: Math.min(...reports.map(({ madeMs = 0 }) => madeMs)),
       amount: capturable === undefined ? null : BigInt(capturable),
+      // XXX is the ISO code for no currency.
       currency: currency ?? 'XXX',
     }
   })
@@ -166,6 +176,7 @@ export function wasAuthorized(facts: OrderFacts, key: PaymentKey): boolean {
 
 /** The status that `orders.get` shows for one payment. */
 export function paymentStatus(facts: OrderFacts, key: PaymentKey): OrderPaymentStatus {
+  // `facts.payment` finds only a captured payment.
   if (facts.payment(key) !== undefined) return 'paid'
   const running = underWay(facts).filter((each) => isSame(each, key))
   if (running.length > 0)
@@ -175,34 +186,34 @@ export function paymentStatus(facts: OrderFacts, key: PaymentKey): OrderPaymentS
   return reports.some(({ status }) => status === 'failed') ? 'failed' : 'open'
 }
 
-/** The payments that have replaced this one. Empty while partial captures have left a part of an authorization. */
+/** The payments that have ended this one by replacing it. C1 alone does not end A1, because 70 are left. */
 function successors(facts: OrderFacts, key: PaymentKey): PaymentKey[] {
   const replacements = replacementsOf(facts, key)
-  // Every replacement is a partial capture, and together they took less than was authorized.
-  const hasRest =
+  // A replacement with `part` is a partial capture of that amount.
+  const isOnlyPartlyCaptured =
     replacements.every(({ part }) => part) &&
     facts
       .all('attempt', key)
       .some(({ data }) => BigInt(data.authorized ?? 0) > capturedInTotal(facts, key))
-  return hasRest ? [] : replacements.map(({ source, by }) => ({ source, payment: by }))
+  return isOnlyPartlyCaptured ? [] : replacements.map(({ source, by }) => ({ source, payment: by }))
 }
 
 /**
- * The attempts that can still succeed. A failure ends only its own attempt, because the buyer can try another
- * card. A capture, cancellation or renewal ends every attempt of its payment.
+ * The attempts that can still succeed. A declined card ends only its own attempt, because the buyer can try
+ * another card for the same payment. A capture, cancellation or renewal ends every attempt of the payment.
  */
 function openAttempts(facts: OrderFacts): Attempt[] {
-  const hasEnded = (of: Attempt): boolean =>
+  const hasFailed = (report: Attempt): boolean =>
     facts
-      .all('attempt', of)
-      .some(({ data }) => data.status === 'failed' && data.attempt === of.attempt)
+      .all('attempt', report)
+      .some(({ data }) => data.status === 'failed' && data.attempt === report.attempt)
   return facts
     .all('attempt')
     .map(({ data }) => data)
     .filter(
       (each) =>
         !facts.payment(each) &&
-        !hasEnded(each) &&
+        !hasFailed(each) &&
         !isCanceled(facts, each) &&
         !isRenewed(facts, each),
     )
@@ -212,7 +223,7 @@ function openAttempts(facts: OrderFacts): Attempt[] {
 function authorizationsAmong(attempts: readonly Attempt[]): Authorization[] {
   return byPayment(attempts.filter(({ authorized }) => authorized !== undefined)).map((reports) => {
     const [{ source, payment, currency = 'XXX' }] = reports
-    const amount = largest(reports.map(({ authorized = '0' }) => BigInt(authorized)))
+    const amount = largestOrZero(reports.map(({ authorized = '0' }) => BigInt(authorized)))
     return { source, payment, amount, currency }
   })
 }

@@ -1,15 +1,17 @@
 /**
  * The types of an order's facts. A *fact* is something that a decision has learned about the order, such as a
- * payment or a refund, and is stored as an effect in the ledger. `older-facts.ts` converts those of earlier
- * releases to this form.
+ * payment or a refund. Each is stored in the ledger as an effect, and the order's state is derived from them.
  *
- * The *row* is the app's own record of the order, which has its total. Amounts are minor units in strings, so that
- * they stay exact in JSON. Names that end in `Ms` are times in milliseconds since 1970.
+ * - The *row* is the app's own record of the order, which has its total.
+ * - `fulfill` and `changed` are the app's hooks, which deliver an order and follow its state.
+ * - A *source* is a provider account that is configured to send webhooks.
+ * - Amounts are minor units in strings, so that they stay exact in JSON. Names that end in `Ms` are times.
  */
 import type { Effect } from '../../../engine/workflow/order.ts'
 import type { OrderState } from '../options/options.ts'
 import type { RequestFacts } from '../requests/facts.ts'
 
+/** A stored fact. `reference` is unique within its type, and `reversed` means that it was taken back. */
 export type Fact<Data> = Pick<Effect, 'type' | 'reference' | 'amount' | 'reversed'> & {
   readonly data: Data
 }
@@ -17,7 +19,7 @@ export type Fact<Data> = Pick<Effect, 'type' | 'reference' | 'amount' | 'reverse
 /** A payment's id within its source. */
 export type PaymentKey = { readonly source: number; readonly payment: string }
 
-/** Groups of sources that read one account. */
+/** Groups of source ids. The sources of a group read one account, and so report the same payments. */
 export type SameSources = readonly (readonly number[])[]
 
 /** The order after a decision. `kept` is the paid money that the seller still has. */
@@ -29,8 +31,8 @@ export type Snapshot = {
 }
 
 /**
- * The amounts that follow from the row at a decision, and why the order needs attention. `currency` is the row's,
- * if it has a valid one.
+ * What the row's total meant at a decision: how much was still due, and how much was authorized. `reason` says
+ * why the order needed attention, if it did.
  */
 export type Standing = {
   readonly total: string | null
@@ -42,39 +44,41 @@ export type Standing = {
 
 /** Where and when a payment was made. */
 export type Sighting = {
-  /** Absent for the source's own account. */
+  /** The connected account that has the payment. Absent for the source's own account. */
   readonly account?: string
   /** Absent if it is unknown, and for an attempt in which the buyer has agreed to nothing. */
   readonly madeMs?: number
-  /** It was made in a period whose commits a restore has lost. See `lost-periods.ts`. */
+  /** It was made after the backup from which the database was restored, so its order may have been lost. */
   readonly isFromLostPeriod?: true
-  /**
-   * It was under way before a database restore, and may have succeeded in the lost periods that contain these
-   * times.
-   */
+  /** It was made before that backup, but may have succeeded after it. This has a time in each lost period. */
   readonly doubtedTimes?: readonly number[]
 }
 
-/** What the provider reported of a refund. The effect's own amount is capped by the payment. */
+/** A refund as the provider reported it. `atMs` is when it succeeded. */
 type Refunded = {
   readonly amount: string
   readonly currency: string
   readonly atMs?: number
-  /** Null if the provider gives none. Absent before 0.9.0. */
+  /** When the provider created it. Null if the provider does not say, and absent before 0.9.0. */
   readonly createdMs?: number | null
 }
 
-/** The data of each type of effect. */
+/** The data of each type of fact. */
 export interface FactData extends RequestFacts {
-  /** A report about a payment that is not captured. See `attempts.ts`. */
+  // Payments
+
+  /** A report about a payment that is not captured yet, such as a declined card or an authorization. */
   attempt: PaymentKey &
     Sighting & {
+      /** Identifies one try of the buyer. A payment can have several, as with different cards. */
       readonly attempt: string
       readonly status: 'open' | 'processing' | 'failed'
+      /** The amount that is reserved on the buyer's card. */
       readonly authorized?: string
       /** The part of the authorization that has been captured under its own id. */
       readonly captured?: string
       readonly createdMs?: number
+      /** The buyer has agreed to pay, as on PayPal, but nothing is reserved. */
       readonly approved?: true
       /** The amount of an approval, which can be captured only whole. */
       readonly capturable?: string
@@ -93,11 +97,11 @@ export interface FactData extends RequestFacts {
   /** The part of a payment that its provider cannot return. */
   unrefundable: PaymentKey & { readonly amount: string }
   /**
-   * After a partial capture, the provider will report the released rest as a refund. A second such fact names that
-   * refund.
+   * After a capture of 70 from an authorization of 100, the provider will report the released 30 as a refund. A
+   * first such fact announces that, and a second one has the id of that `refund`.
    */
   release: PaymentKey & { readonly amount: string; readonly atMs: number; readonly refund?: string }
-  /** The sale that created the order: what it had to collect, and in how many payments. */
+  /** The checkout or invoice that created the order: what it had to collect, and in how many payments. */
   sale: {
     readonly source: number
     readonly account?: string
@@ -110,10 +114,10 @@ export interface FactData extends RequestFacts {
     readonly invoice?: string | null
     readonly subscription?: string | null
   }
-  /**
-   * A refund that has succeeded, or has failed if its effect is reversed. `older-facts.ts` sets `isEarly` if it
-   * preceded the fulfillment.
-   */
+
+  // Refunds and disputes
+
+  /** A refund that has succeeded, or has failed if the fact is reversed. `isEarly` means before the fulfillment. */
   refund: PaymentKey & Refunded & { readonly isEarly?: true }
   /** A refund that arrived before its payment. It becomes a `refund` when the payment is recorded. */
   earlyRefund: PaymentKey & Refunded
@@ -125,14 +129,14 @@ export interface FactData extends RequestFacts {
     readonly receivedMs: number
     readonly createdMs?: number | null
   }
-  /** The operation id in a refund's metadata. Not every report of the refund has it. */
+  /** Links a refund to the outbox operation that made it, whose id the provider keeps in the refund's metadata. */
   refundOperation: PaymentKey & { readonly refund: string; readonly operationId: string }
   /** A refund that has failed without being canceled, so the buyer may still be owed its amount. */
   failedRefund: PaymentKey & {
     readonly refund: string
     readonly currency: string
     readonly atMs: number
-    /** The ids of the order's refunds at that time, none of which can be its repetition. Absent before 0.9.0. */
+    /** The ids of the refunds that existed when it failed, which cannot make up for it. Absent before 0.9.0. */
     readonly known?: readonly string[]
     /** The order was not fulfilled yet. */
     readonly isEarly?: true
@@ -141,18 +145,21 @@ export interface FactData extends RequestFacts {
   canceledRefund: PaymentKey & { readonly refund: string }
   /** The provider made this refund because of a dispute. */
   reversal: PaymentKey & { readonly refund: string }
+  /** One change of a dispute. A dispute that is opened and then lost has two such facts. */
   dispute: PaymentKey & {
     readonly dispute: string
     readonly status: 'open' | 'won' | 'lost'
-    /** Its place among the order's dispute effects. A dispute's highest has its present status. */
+    /** Counts the order's dispute facts. The one with the highest number has a dispute's present status. */
     readonly number: number
     readonly atMs: number
     readonly receivedMs: number
-    /** These are as in `ProviderDispute`, and null if the provider gave none. */
+    /** What the seller loses with the dispute. Each of these three sums is null if the provider gave none. */
     readonly amount: string | null
+    /** What the seller loses in a form that the provider also reports as a refund. */
     readonly refunded: string | null
+    /** What the provider has credited to the seller again after a win. */
     readonly restored: string | null
-    /** A later report with the same status does not change those sums. */
+    /** Set for a fact of 0.5.0. A later report with the same status does not change its sums. */
     readonly hasFinalSums?: true
     /** The deadline for a response, if the first report of an open dispute had one. */
     readonly dueMs?: number
@@ -160,9 +167,12 @@ export interface FactData extends RequestFacts {
   }
   /** The bank has given this much of a lost dispute back, because the seller had already refunded it. */
   reinstatement: PaymentKey & { readonly dispute: string; readonly amount: string }
-  /** A payment after the fulfillment, and the row and the order at that time. */
+
+  // What Hookledger and operators have decided
+
+  /** A payment that arrived after the fulfillment, and how it found the row and the order. */
   latePayment: PaymentKey & {
-    /** Null if it is unknown. The row's present total then stands for it. */
+    /** The row's total at that time. If it is null, the row's present total stands for it. */
     readonly total: string | null
     /** Whether the app had closed the row by then. */
     readonly isClosed: boolean
@@ -172,69 +182,66 @@ export interface FactData extends RequestFacts {
     readonly refunds?: readonly string[]
   }
   /**
-   * After a return, only `amount` of the total is still paid off. `after` is the number of late payments before
-   * it.
+   * Goods were returned and refunded, so only `amount` of the total still counts as paid. `after` is how many
+   * `latePayment` facts came before the return.
    */
   lowered: { readonly amount: string; readonly after: number }
-  /** A payment that did not count at the fulfillment, or at its arrival after it. */
+  /** A payment that may not pay the order, and why. It is recorded at the fulfillment, or at a later arrival. */
   exclusion: PaymentKey & { readonly reason: string }
-  /** `fulfill` has refused the row, as it was when it had `rowHash`. A null reason ends the hold. */
+  /** The order must not be fulfilled, for example because `fulfill` has refused it. */
   hold: {
+    /** Null ends the hold. */
     readonly reason: string | null
+    /** A hash of the row that was refused, so that a change of the row can end the hold. */
     readonly rowHash: string
-    /** Set if a restore is its only reason. See `lost-periods.ts`. */
+    /** Set if the only reason is that a database restore may have lost the order's fulfillment. */
     readonly doubtedTimes?: readonly number[]
-    /** It only stops the workers of earlier releases, which do not know `exclusion` and would count the payment. */
+    /** It only stops workers of earlier releases, which do not know `exclusion` and would count the payment. */
     readonly isForOlderWorkers?: true
   }
   /**
-   * A refund that an older repair sent without a request, so nothing links it to its result. It is complete when
-   * the payment's refunds add up to `upTo`.
+   * A refund that an operator's repair sent in an older release. It has succeeded once the payment's refunds add
+   * up to `upTo`.
    */
   refundRequest: PaymentKey & { readonly upTo: string }
   /**
-   * An operator has accepted a payment that does not fit the row. With `leavesExcess`, the order kept more than
-   * its total.
+   * An operator has accepted a payment that does not fit the row. `leavesExcess` means that the order then had
+   * more money than its total.
    */
   acceptance: PaymentKey & { readonly leavesExcess?: true }
-  /** The database has lost nothing at these times, although payments made then are marked `isFromLostPeriod`. */
+  /** An operator has confirmed that the database lost nothing at these times, which were in doubt. */
   notLost: { readonly times: readonly number[] }
-  /**
-   * The order was fulfilled. With `isShipped`, the app had already shipped on an authorization, so `fulfill` does
-   * not run.
-   */
+  /** The order was fulfilled. */
   fulfillment: Snapshot & {
-    /** As in `latePayment`. */
+    /** The row's total at that time. If it is null, the row's present total stands for it. */
     readonly total: string | null
     readonly rowHash: string
+    /** The order had already been delivered, as on an authorization, so `fulfill` does not run. */
     readonly isShipped?: true
-    /** Beside `isShipped`: a person has delivered. Only such a fulfillment can be reversed. */
+    /** A person has delivered it. Only such a fulfillment can be reversed. */
     readonly byHand?: true
-    /** The sum of the items that `fulfill` received, and their sale. Takings compare it with the provider's. */
+    /** The sum of the items that `fulfill` received, which a check compares with the provider's. */
     readonly itemsTotal?: string
+    /** The id of the sale that has those items. */
     readonly itemsOf?: string
   }
-  /**
-   * The order's state after a decision. `problems` is a hash of its findings, and `runsHook` says whether
-   * `changed` is called.
-   */
+  /** The order's state after a decision. */
   change: Snapshot & {
+    /** A hash of its findings. Empty if it has none. */
     readonly problems: string
+    /** Whether `changed` is called. */
     readonly runsHook: boolean
-    /** Set by the operator's repair `restore`, which has `changed` overwrite the row to match the ledger. */
+    /** An operator has asked for `changed` to overwrite the row, so that it matches the ledger. */
     readonly restoring?: true
-    /** Set if several sources have reported one id. It is empty if those are different payments. */
+    /** Set if several sources have reported one payment id. It is empty if those are different payments. */
     readonly sameSources?: SameSources
     /** The order is due for its fulfillment, and waits for the fetch of its sale. */
     readonly awaitsSale?: true
-    /** Set for a created order, unless a configuration without `creates` found no row for it. */
+    /** The order was created from a sale, and had a row at this decision. */
     readonly hadRow?: true
-    /** Absent after a repair, whose hooks read the row instead. */
+    /** Absent if an operator's repair made the decision. */
     readonly standing?: Standing
-    /**
-     * The reason with which the hook `changed` has refused this state. The repair `restore` records null, which
-     * ends that.
-     */
+    /** The reason with which `changed` has refused this state. Null ends an earlier refusal. */
     readonly refused?: string | null
   }
 }

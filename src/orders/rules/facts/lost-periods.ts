@@ -1,14 +1,15 @@
 /**
- * Holds the orders that a restore may have damaged, and ends those holds. Pure.
+ * Tracks which orders are in doubt after the database was restored from a backup. Pure.
  *
- * A restore loses the commits of a period, say from 10:00 to 10:20. That endangers two kinds of order:
+ * Suppose that the backup is from 10:00, and the database failed at 10:20. The commits of that *lost period* are
+ * gone, which endangers two kinds of order:
  *
- * - A payment of 10:05 may be for a row that was lost, and whose id a new row has taken since.
+ * - A payment of 10:05 names order 7. The app has lost that order, and may have given the id 7 to another since.
  * - A sale that was paid before 10:20 may have been fulfilled in the period, and would be fulfilled again.
  *
- * Both are held, and both record a *doubted time* within the period. If the database was only moved and lost
- * nothing, an operator dismisses the finding about the restore. Reconciliation then records those times as
- * `notLost`, which ends both holds.
+ * Such an order is held, and its facts record a *doubted time* within the period. A database that was only moved
+ * to another server can look restored too. An operator then confirms that nothing was lost, and a `notLost` fact
+ * clears those times.
  */
 import type { PaymentKey, Sighting } from './fact-data.ts'
 import type { OrderFacts } from './order-facts.ts'
@@ -16,52 +17,47 @@ import type { OrderFacts } from './order-facts.ts'
 /** From and to, in milliseconds. */
 export type LostPeriod = readonly [number, number]
 
-/** The order's doubted times that have not been recorded as `notLost`. */
+/** The order's doubted times that are not cleared yet. */
 export function doubtedTimes(facts: OrderFacts): number[] {
   const notLost = facts.all('notLost').flatMap(({ data }) => data.times)
   const ofPayments = [...facts.all('captured'), ...facts.all('attempt')].flatMap(({ data }) =>
-    timesOf(data),
+    doubtedTimesOf(data),
   )
   const ofSale = facts.last('hold')?.doubtedTimes ?? []
   return [...ofPayments, ...ofSale].filter((ms) => !notLost.includes(ms))
 }
 
-/**
- * Whether the payment was made, or may have succeeded, in a lost period. A bank debit that began earlier counts
- * too, because its order may have shipped when it succeeded.
- */
+/** Whether any report of the payment (a *sighting*) has a doubted time that is not cleared yet. */
 export function isFromLostPeriod(facts: OrderFacts, key: PaymentKey): boolean {
   return facts
     .sightings(key)
-    .flatMap(timesOf)
+    .flatMap(doubtedTimesOf)
     .some((ms) => doubtedTimes(facts).includes(ms))
 }
 
-function timesOf(sighting: Sighting): number[] {
+/** When the payment was made, if that is in a lost period, and when it may have succeeded in one. */
+function doubtedTimesOf(sighting: Sighting): number[] {
   const { madeMs, doubtedTimes: timesOfSuccess = [] } = sighting
   return [...(sighting.isFromLostPeriod && madeMs !== undefined ? [madeMs] : []), ...timesOfSuccess]
 }
 
 /**
- * The doubted times of a sale that was paid at `paidMs`: the end of each lost period that is not before it. Even a
- * sale of 09:00 is in doubt, because the backup may hold its event as still queued, although it was fulfilled at
- * 10:05.
+ * The doubted times of a sale that was paid at `paidMs`: the end of each lost period since then. Even a sale of
+ * 09:00 is in doubt, because its event may still have been queued at 10:00, and been fulfilled at 10:05.
  */
 export function endsOfLostPeriodsAfter(periods: readonly LostPeriod[], paidMs: number): number[] {
   return periods.flatMap(([, to]) => (paidMs <= to ? Math.floor(to) : []))
 }
 
-/**
- * Records that nothing was lost at these times, and ends the sale's hold if all of its doubted times are now
- * cleared.
- *
- * A fully refunded sale stays held. An order without money opens no finding, so no operator has checked this one.
- * If its refund failed later, it would otherwise be fulfilled unchecked.
- */
+/** Clears these times, and ends the order's hold if it has no other doubted time. */
 export function recordNotLost(facts: OrderFacts, times: readonly number[]): void {
   facts.append('notLost', { times })
   const { doubtedTimes: timesOfHold, rowHash = '' } = facts.last('hold') ?? {}
+
+  // A fully refunded order stays held. It has no finding, so no operator has checked it. If its refund failed
+  // later, it would otherwise be fulfilled unchecked.
   const isRefunded = facts.captures.length > 0 && facts.captures.every(({ kept }) => kept === 0n)
+  // A hold with a null reason ends the previous one.
   if (!isRefunded && timesOfHold?.every((ms) => !doubtedTimes(facts).includes(ms)))
     facts.append('hold', { reason: null, rowHash })
 }

@@ -1,26 +1,29 @@
 /**
- * Converts the facts of earlier releases. Facts are never rewritten in the database, so they are converted when they
- * are read. The few rules that still treat an older fact differently say so.
+ * Upgrades the stored facts of an order as they are read, because facts are never rewritten in the database. For
+ * example, release 0.5.0 stored a pending refund without its currency, so `inPresentForm` adds the payment's.
  *
- * The other direction matters too. During an upgrade or after a rollback, an older worker decides orders that have
- * today's facts. It skips the types and members that it does not know, so:
+ * After a rollback, an older worker reads today's facts too, and skips the types and members that it does not
+ * know. So when you change a fact:
  *
  * - Never remove a member, or change its meaning.
- * - Whatever stops a fulfillment must be a type that it knows. A sale that is held after a restore therefore has a
- *   `hold` with a reason, and the times that end it are only an addition.
- * - Write `captured` in the app's requests and `needsRetry` in each failure. Without them, they count as 0.6.0's.
- * - A worker of 0.5.0 records a refund's failure without failing its request. `isOutdated` finds such orders.
+ * - To stop a fulfillment, write a `hold`, because older workers know that type.
+ * - Keep writing the members whose absence marks an old fact: `captured` in a request, and `needsRetry` in a failure.
  */
 import type { Effect, LedgerPayment } from '../../../engine/workflow/order.ts'
 import type { Fact, FactData, PaymentKey } from './fact-data.ts'
 
-/** The effects of 0.5.0. It refuses to start if the registered workflow has others, so later ones are not registered. */
+/**
+ * The types of fact that the workflow declares in the database. They must stay those of 0.5.0, which refuses to
+ * start if it finds others. Later types are written without being declared.
+ */
 export const registeredEffects: readonly (keyof FactData)[] = [
   ...(['attempt', 'refund', 'earlyRefund', 'pendingRefund', 'dispute', 'latePayment'] as const),
   ...(['refundRequest', 'acceptance', 'fulfillment', 'change'] as const),
 ]
 
-/** A stored fact, with the order's other facts and payments. */
+/**
+ * A stored fact (`effect`), with all of its order's facts and payments. The facts are in the order of their decisions.
+ */
 interface Stored {
   readonly effect: Effect
   readonly all: readonly Effect[]
@@ -36,62 +39,74 @@ const additions: {
     stored: Stored,
   ) => Partial<FactData[Type]> | false
 } = {
-  // 0.5.0 stored a refund's amount only in the effect's own column, and none for a refund that failed while it was
-  // pending. Such a refund, and any reversed one, also gets `isEarly` if it was recorded before the fulfillment.
+  // 0.5.0 stored no amount or currency in a refund's data. The amount is in the effect's own column, or, if the
+  // refund never succeeded, in its `pendingRefund` fact. A failed (`reversed`) refund of any release passes here
+  // too, to get `isEarly`.
   refund: ({ amount, currency }, stored) =>
     (amount === undefined || currency === undefined || stored.effect.reversed) && {
       amount: amount ?? String(stored.effect.amount ?? pendingAmount(stored) ?? 0),
       currency: currency ?? stored.currency,
+      // The refund was recorded before the fulfillment.
       ...(stored.all.indexOf(stored.effect) <
         stored.all.findIndex(({ type }) => type === 'fulfillment') && { isEarly: true }),
     },
+
   pendingRefund: (data, { currency }) => data.currency === undefined && { currency },
-  // 0.5.0 recorded no sums, so a loss took the whole payment. An upgrade must not change what its orders keep.
+
+  // 0.5.0 recorded no sums, so a lost dispute took the whole payment. `hasFinalSums` keeps it so, because an
+  // upgrade must not change how much an order has.
   dispute: ({ amount }) =>
     amount === undefined && { amount: null, refunded: null, restored: null, hasFinalSums: true },
+
   latePayment: ({ total, wasRefunded = false, refunds }, stored) => ({
     total: numericTotal(total),
     wasRefunded,
-    refunds: refunds ?? refundsBeforeReportedRepeat(stored),
+    refunds: refunds ?? refundsIfReportedAsPaidTwice(stored),
   }),
+
   fulfillment: ({ total }) => numericTotal(total) === null && { total: null },
-  // A hold with `isForOlderWorkers` only stops older workers. Today's rules ignore it and exclude the one payment,
-  // so that another can still pay the order.
+
+  // This works the other way: the hold was written only to stop older workers. A null reason hides it from
+  // today's rules, which exclude just the one payment that it is about.
   hold: ({ isForOlderWorkers = false }) => isForOlderWorkers && { reason: null },
-  // 0.6.0 had no `retries`, so an app repeated a failed request under a new key. It also did not record `captured`.
+
+  // 0.6.0 did not record `captured`. Nor could its requests name one that they retry, so any of them may be a retry.
   request: ({ captured }) => captured === undefined && { mayBeRetry: true },
 }
 
 /**
- * Null unless the total is a number. Up to 0.5.0, erasing a subject such as `4900` also overwrote the totals that
- * equaled it.
+ * Null unless the total is a number. Up to 0.5.0, erasing a customer whose id was `4900` also overwrote each
+ * total of 4900.
  */
 function numericTotal(total: string | null | undefined): string | null {
   return /^\d+$/.test(total ?? '') ? (total ?? null) : null
 }
 
 /**
- * Supplies `refunds` for a late payment of 0.8.0 or earlier, so that an upgrade neither opens nor closes a
- * finding.
+ * Supplies `refunds` for a payment after the fulfillment, which 0.8.0 and earlier did not record. It lists the
+ * refunds before that payment, and today's rules count those toward an overpayment.
  *
- * Those releases opened a finding for a payment after a refund only in some cases, where it repeated another
- * payment's amount. If this payment opened one, the result is the refunds before it, which keeps the finding open.
- * Otherwise it is empty, which keeps the order quiet.
+ * For example, a buyer pays 49, is refunded, and pays 49 again. Old releases sometimes opened the finding
+ * `paid_twice` for that, and sometimes not. An upgrade must neither open nor close one. So this returns the
+ * earlier refunds if the old release opened the finding, and none if it did not.
  */
-function refundsBeforeReportedRepeat({ effect, all, payments }: Stored): string[] {
-  const earlier = all.slice(0, all.indexOf(effect))
-  // A decision's facts are read in the order of their types, so its `change` precedes its `latePayment`. The last
-  // two changes are therefore the order's state before this payment, and after it.
-  const [before, own] = earlier.filter(({ type }) => type === 'change').slice(-2)
-  // Whether this is the late payment, and the order has another of the same amount.
-  const isRepeat = (each: LedgerPayment): boolean =>
+function refundsIfReportedAsPaidTwice({ effect, all, payments }: Stored): string[] {
+  const earlierFacts = all.slice(0, all.indexOf(effect))
+
+  // Each decision writes a `change` fact, whose `problems` is set if the order has a finding. It is sorted
+  // before the same decision's `latePayment`. So the last two changes show the order before and after this payment.
+  const [changeBefore, changeAfter] = earlierFacts.filter(({ type }) => type === 'change').slice(-2)
+
+  // Whether this is the late payment, and the order has another payment of the same amount.
+  const repeatsAnAmount = (each: LedgerPayment): boolean =>
     each.id === effect.data['payment'] &&
     payments.some((other) => other !== each && other.amount === each.amount)
-  // The order had no finding before this payment, and had one after it. For a repeated amount, that was
-  // `paid_twice`.
-  const wasReported = !before?.data['problems'] && own?.data['problems'] && payments.some(isRepeat)
-  return wasReported
-    ? earlier.flatMap(({ type, reference }) => (type === 'refund' ? reference : []))
+  const openedPaidTwice =
+    !changeBefore?.data['problems'] &&
+    changeAfter?.data['problems'] &&
+    payments.some(repeatsAnAmount)
+  return openedPaidTwice
+    ? earlierFacts.flatMap(({ type, reference }) => (type === 'refund' ? reference : []))
     : []
 }
 
@@ -113,16 +128,16 @@ export function inPresentForm(
   payments: readonly LedgerPayment[],
 ): Fact<unknown>[] {
   return all.map((effect) => {
-    const add = additions[effect.type as keyof FactData]
-    if (add === undefined) return effect
+    const missingMembersOf = additions[effect.type as keyof FactData]
+    if (missingMembersOf === undefined) return effect
     const { source, payment } = effect.data as PaymentKey
-    const own = payments.find(({ id, sourceId }) => id === payment && sourceId === source)
-    const added = add(effect.data as never, {
+    const itsPayment = payments.find(({ id, sourceId }) => id === payment && sourceId === source)
+    const missing = missingMembersOf(effect.data as never, {
       effect,
       all,
       payments,
-      currency: own?.currency ?? 'XXX',
+      currency: itsPayment?.currency ?? 'XXX',
     })
-    return added ? { ...effect, data: { ...effect.data, ...added } } : effect
+    return missing ? { ...effect, data: { ...effect.data, ...missing } } : effect
   })
 }

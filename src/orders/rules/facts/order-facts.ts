@@ -1,6 +1,9 @@
 /**
- * Reads and adds the facts of one order, whose types are in `fact-data.ts`. Each fact is stored as an effect with
- * a unique type and reference, so an event that arrives twice or out of order leads to the same facts.
+ * The in-memory view of one order that all rules read and add to. It holds the order's payments and its *facts*,
+ * which are what decisions have learned about it, such as a refund or a dispute. `fact-data.ts` has their types.
+ *
+ * A fact is stored as an effect in the ledger, and is identified by its type and a *reference*. That is either a
+ * provider's id (`re_1`), so that a repeated event adds nothing, or a running number (`no.3`).
  */
 import { fingerprint } from '../../../base/core/fingerprint.ts'
 import type { AnyEffectClaim } from '../../../engine/workflow/decision.ts'
@@ -8,7 +11,7 @@ import { viewEffects } from '../../../engine/workflow/fold/fold-context.ts'
 import type { Effect, LedgerPayment, OrderLedger } from '../../../engine/workflow/order.ts'
 import { requestsOf, unrecordedRefunds, hasUnplannedReturn } from '../requests/facts.ts'
 import type { OrderStatus } from '../options/options.ts'
-import { amountsOf, largest, type Amounts } from './amounts.ts'
+import { amountsOf, largestOrZero, type Amounts } from './amounts.ts'
 import {
   type Fact,
   type FactData,
@@ -31,36 +34,40 @@ export class OrderFacts {
   /** The facts that the present decision has added, which it writes at its commit. */
   readonly added: AnyEffectClaim[] = []
   readonly payments: LedgerPayment[]
-  /** An earlier release has recorded one of the payments under two sources. */
+  /** True if an earlier release has recorded one payment twice, under two sources. */
   readonly hasCopies: boolean
   #facts: Fact<unknown>[]
+  /** The cache of `captures`, and how many added facts and payments it was computed from. */
   #captures: { readonly size: number; readonly all: readonly Capture[] } | undefined
 
+  /** The payments and facts as they are stored, before any merging. */
   readonly #recorded: Parameters<typeof merged>[0]
   readonly #sameSources: SameSources
 
   /**
-   * If two of the shop's sources read one account, both can report the same payment. `sameSources` has such groups,
-   * and their facts are merged here, so that every rule sees each payment once.
+   * @param sameSources groups of sources that read one provider account. Each source of a group can report the
+   * same payment, so their facts are merged here, and every rule sees each payment once.
    */
   constructor(
     payments: readonly LedgerPayment[],
     effects: readonly Effect[],
     sameSources: SameSources = [],
   ) {
+    // A payment that is not `applied` was rejected, and does not count.
     this.#recorded = { payments: payments.filter(({ applied }) => applied), effects }
     this.#sameSources = [...recordedSameSources(effects), ...sameSources]
-    const once = merged(this.#recorded, this.#sameSources, refundId)
-    this.payments = [...once.payments]
-    this.hasCopies = once.payments.length < this.#recorded.payments.length
-    this.#facts = inPresentForm(once.effects, this.payments)
+    const deduplicated = merged(this.#recorded, this.#sameSources, refundId)
+    this.payments = [...deduplicated.payments]
+    this.hasCopies = deduplicated.payments.length < this.#recorded.payments.length
+    // Facts of earlier releases get the members that they lack.
+    this.#facts = inPresentForm(deduplicated.effects, this.payments)
   }
 
   static of(order: OrderLedger | undefined): OrderFacts {
     return new OrderFacts(order?.payments ?? [], viewEffects(order?.effects ?? [], []))
   }
 
-  /** The source under which the facts record what this source reports. It differs if both read one account. */
+  /** The id under which this source's facts are read: the lowest in its group, or its own. */
   sourceOf(source: number): number {
     return firstSource(this.#sameSources, source)
   }
@@ -69,7 +76,7 @@ export class OrderFacts {
     return this.#sameSources.length > 0
   }
 
-  /** Whether two sources have reported the same id, and no decision has yet recorded whether that is one payment. */
+  /** Whether two sources have reported one payment id, and no decision has recorded if they share an account. */
   get hasUnjudgedRepeats(): boolean {
     return this.lastChange?.sameSources === undefined && repeatsOf(this.#recorded).length > 0
   }
@@ -81,7 +88,7 @@ export class OrderFacts {
     ) as Fact<FactData[Type]>[]
   }
 
-  /** Adds a fact, unless its reference is recorded. */
+  /** Adds a fact, unless one has this type and reference. `money` is for the ledger's own sums. */
   add<Type extends keyof FactData>(
     type: Type,
     reference: string,
@@ -99,24 +106,28 @@ export class OrderFacts {
     })
   }
 
-  /** Adds a fact whose reference is its number. */
+  /** Adds a fact with the next running number as its reference. */
   append<Type extends keyof FactData>(type: Type, data: FactData[Type]): void {
     this.add(type, numbered(this.all(type).length + 1), data)
   }
 
-  /** A failure is final, even if the refund's earlier success arrives after it. Returns true if it is new. */
+  /**
+   * Marks a refund as failed, which the ledger stores as a reversed `refund` fact. That is final, even if a
+   * report of its success arrives later. Returns false if the failure is already recorded.
+   */
   failRefund(reference: string, data: FactData['refund']): boolean {
     const known = this.all('refund').find((each) => each.reference === reference)
     if (known?.reversed === true) return false
+
     this.added.push({ type: 'refund', reference, data, reversal: true })
     this.#facts = this.#facts.filter((each) => each !== known)
     // A refund that had succeeded keeps its data, with the time of that success, as it does in the database.
-    const kept = known?.data ?? data
-    this.#facts.push({ type: 'refund', reference, data: kept, amount: null, reversed: true })
+    const dataToKeep = known?.data ?? data
+    this.#facts.push({ type: 'refund', reference, data: dataToKeep, amount: null, reversed: true })
     return true
   }
 
-  /** Takes back a fulfillment by hand, if the order has one. */
+  /** Takes back the fulfillment, if it only records that a person has delivered the order. */
   reverseHandDelivery(): void {
     const known = this.all('fulfillment').find(({ data, reversed }) => data.byHand && !reversed)
     if (known === undefined) return
@@ -124,6 +135,7 @@ export class OrderFacts {
     this.#facts = this.#facts.map((each) => (each === known ? { ...each, reversed: true } : each))
   }
 
+  /** The payment, if it has been captured. */
   payment({ source, payment }: PaymentKey): LedgerPayment | undefined {
     return this.payments.find(({ id, sourceId }) => id === payment && sourceId === source)
   }
@@ -152,10 +164,11 @@ export class OrderFacts {
   /** The present status of each of a payment's disputes. */
   disputes(key: PaymentKey): FactData['dispute'][] {
     const sorted = this.all('dispute', key).sort((a, b) => a.data.number - b.data.number)
+    // A later fact overwrites an earlier one of the same dispute.
     return [...new Map(sorted.map(({ data }) => [data.dispute, data])).values()]
   }
 
-  /** The payment, and those that it replaces. */
+  /** The payment, and then those that it replaces. On PayPal, a capture replaces an authorization with another id. */
   lineage(key: PaymentKey): PaymentKey[] {
     const replaced = this.all('replacement').map(({ data }) => data)
     return [key, ...replaced.filter(({ source, by }) => isSame({ source, payment: by }, key))]
@@ -193,7 +206,7 @@ export class OrderFacts {
     return this.all('refund', key).some(({ reference }) => refundId(key, reference) === refund)
   }
 
-  /** The refunds that the provider made because of a dispute, and that have not been undone. */
+  /** The refunds that the provider made by itself because of a dispute, and has not taken back. */
   reversals(
     key: PaymentKey,
   ): { readonly reference: string; readonly amount: bigint; readonly currency: string }[] {
@@ -207,10 +220,7 @@ export class OrderFacts {
       }))
   }
 
-  /**
-   * The captured payments, with their amounts. The rules read them often, so they are cached until a fact is
-   * added.
-   */
+  /** The captured payments, each with how much of it is kept, pending and left (see `amounts.ts`). */
   get captures(): readonly Capture[] {
     const size = this.added.length + this.payments.length
     if (this.#captures?.size !== size) this.#captures = { size, all: this.#deriveCaptures() }
@@ -218,9 +228,10 @@ export class OrderFacts {
   }
 
   #deriveCaptures(): Capture[] {
-    const asked = requestsOf(this)
+    const requests = requestsOf(this)
     return this.payments.map(({ sourceId: source, id: payment, amount, currency }) => {
       const key = { source, payment }
+      // By refund id, the amount of each refund that was ever reported as pending.
       const pending = new Map(
         this.all('pendingRefund', key).map(({ data }) => [data.refund, data.amount]),
       )
@@ -232,12 +243,17 @@ export class OrderFacts {
         ),
         disputes: this.disputes(key).map((each) => ({
           status: each.status,
+          // A sum in another currency cannot be subtracted, so it counts as the whole payment (null).
           amount: each.amount === null || each.currency !== currency ? null : BigInt(each.amount),
           refunded: BigInt(each.refunded ?? 0),
         })),
-        requested: unrecordedRefunds(asked, key, (id) => this.hasRefund(key, id)),
-        hasUnplannedReturn: hasUnplannedReturn(asked),
-        repairedUpTo: largest(this.all('refundRequest', key).map(({ data }) => BigInt(data.upTo))),
+        // The refunds that Hookledger was asked to make, and that the provider has not reported yet.
+        requested: unrecordedRefunds(requests, key, (id) => this.hasRefund(key, id)),
+        hasUnplannedReturn: hasUnplannedReturn(requests),
+        // The refunds that operators' repairs sent in older releases.
+        repairedUpTo: largestOrZero(
+          this.all('refundRequest', key).map(({ data }) => BigInt(data.upTo)),
+        ),
       })
       return { source, payment, amount, currency, ...amounts }
     })
@@ -258,22 +274,24 @@ export function isSame(a: PaymentKey, b: PaymentKey): boolean {
   return a.source === b.source && a.payment === b.payment
 }
 
-/** The suffix of a refund's reference if another payment's refund has its id. */
+/**
+ * Two providers can use the same refund id. If that happens within an order, the second refund's reference is
+ * its id with this suffix.
+ */
 export function refundSuffix({ source, payment }: PaymentKey): string {
   return `:${fingerprint({ source, payment })}`
 }
 
 /** The provider's id of a refund, which is its reference without the suffixes of `refundSuffix`. */
 export function refundId(key: PaymentKey, reference: string): string {
-  // A reference without a colon has no suffix, and cannot end in one. That saves computing a hash for most
-  // refunds.
+  // The hash is skipped for a reference without a colon, which cannot have a suffix.
   const suffix = reference.includes(':') ? refundSuffix(key) : ':'
   return reference.endsWith(suffix) ? refundId(key, reference.slice(0, -suffix.length)) : reference
 }
 
 /**
- * The reference of a numbered fact. It has a prefix, or a search for the order with the id `3` would find every
- * third fact.
+ * The reference for a running number. Without the prefix, a search for the order `3` would find the third fact
+ * of every order.
  */
 export function numbered(place: number): string {
   return `no.${place}`

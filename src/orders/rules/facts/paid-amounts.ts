@@ -1,30 +1,31 @@
 /**
- * Four answers to "how much has the buyer paid?". They differ in how they count refunds. Pure.
+ * Four answers to "how much has the buyer paid?", which differ in how they count refunds. Pure.
  *
- * A refund is a *return* if the order's total falls with it, and a *compensation* if the total stays, as for a
- * scratched item. A *late payment* is one that arrives after the fulfillment.
+ * - A refund is a *return* if the order's total falls with it, as when one of two items is sent back.
+ * - It is a *compensation* if the total stays, as for a scratched item. The buyer does not owe that money again.
+ * - A *late payment* is one that arrives after the fulfillment, as for an added item.
  *
- * For example, an order of 49 is paid and fulfilled. The app refunds 15 as a compensation, and the owner refunds 4
- * in the provider's dashboard. Then the total grows to 59, and the buyer pays 12.
+ * For example, an order of 49 is paid and fulfilled. The app refunds 15 as a compensation, and the owner refunds
+ * 4 in the provider's dashboard. Then the total grows to 59, and the buyer pays 12.
  *
- * | Function               | Result           | It answers                                               |
- * | ---------------------- | ---------------- | -------------------------------------------------------- |
- * | keptAfterOpenRefunds   | 49 - 19 + 12: 42 | Does the seller's money cover a first fulfillment?       |
- * | keptOrCompensated      | 42 + 15: 57      | How far can a return lower what is paid off?             |
- * | paidOffTotal           | 49 + 10: 59      | Is anything due? No, because 59 of 59 are paid off.      |
- * | keptPlusEarlierRefunds | 42 + 19: 61      | Has the buyer paid too much? Yes, because 61 exceeds 59. |
+ * | Function               | Result           | Meaning                                            |
+ * | ---------------------- | ---------------- | -------------------------------------------------- |
+ * | keptAfterOpenRefunds   | 49 - 19 + 12: 42 | The seller has 42.                                 |
+ * | keptOrCompensated      | 42 + 15: 57      | The app's 15 are gone, but will never be due.      |
+ * | paidOffTotal           | 49 + 10: 59      | All 59 of the total are settled: nothing is due.   |
+ * | keptPlusEarlierRefunds | 42 + 19: 61      | The buyer has paid 2 more than the total of 59.    |
+ *
+ * In each function, `counted` has the order's payments, without those that may not pay it.
  */
 import { isPending, movedAmount, requestsFor, requestsOf } from '../requests/facts.ts'
-import { largest, least, sum } from './amounts.ts'
+import { largestOrZero, least, sum } from './amounts.ts'
 import { isSame, type Capture, type OrderFacts } from './order-facts.ts'
 import { refundsOf } from './refunds.ts'
 
 /**
- * The part of a fulfilled order's total that is no longer due. It starts as the total at the fulfillment. Each
- * late payment raises it, at most to the total at that payment's arrival. Only a return lowers it.
+ * The part of a fulfilled order's total that is no longer due. Late payments raise it, and only returns lower it.
  *
- * @param counted the payments that may pay the order
- * @param rowTotal the row's present total, which stands for a recorded total that is unknown
+ * @param rowTotal the order's present total, which stands in where a fact has recorded none
  * @param latePaymentCount how many of the late payments to include, oldest first
  */
 export function paidOffTotal(
@@ -34,12 +35,16 @@ export function paidOffTotal(
   latePaymentCount: number = Infinity,
 ): bigint {
   if (facts.fulfillment === undefined) return 0n
+
+  // At the fulfillment, the whole total is paid off: 49.
   let paidOff = afterReturns(facts, BigInt(facts.fulfillment.total ?? rowTotal), 0)
+
+  // A late payment adds its amount, but only up to the total at its arrival: 49 + 12 is capped at 59.
   for (const [index, late] of facts.inOrder('latePayment').slice(0, latePaymentCount).entries()) {
     const amount = counted.find((each) => isSame(each, late))?.amount ?? 0n
     paidOff = afterReturns(
       facts,
-      largest([paidOff, least(BigInt(late.total ?? rowTotal), paidOff + amount)]),
+      largestOrZero([paidOff, least(BigInt(late.total ?? rowTotal), paidOff + amount)]),
       index + 1,
     )
   }
@@ -47,22 +52,25 @@ export function paidOffTotal(
 }
 
 /**
- * The amount, capped by what the returns have left paid off. Each return is recorded as a `lowered` fact, with the
- * amount that stays paid off and the number of late payments before it. This reads those with exactly `after`.
+ * Lowers a paid-off amount by the returns that came after exactly this many late payments. Each return has a
+ * `lowered` fact with the amount that stays paid off, so the smallest one counts.
  */
-export function afterReturns(facts: OrderFacts, amount: bigint, after: number): bigint {
+export function afterReturns(facts: OrderFacts, paidOff: bigint, latePaymentCount: number): bigint {
   return facts
     .all('lowered')
-    .flatMap(({ data }) => (data.after === after ? BigInt(data.amount) : []))
-    .reduce(least, amount)
+    .flatMap(({ data }) => (data.after === latePaymentCount ? BigInt(data.amount) : []))
+    .reduce(least, paidOff)
 }
 
-/** What the seller will have once the requested and pending refunds have succeeded. */
+/**
+ * What the seller will have once the requested (`leaving`) and pending refunds have succeeded. One refund can be
+ * in both sums, so only the larger is subtracted.
+ */
 export function keptAfterOpenRefunds(captures: readonly Capture[]): bigint {
-  return sum(captures.map(({ kept, leaving, pending }) => kept - largest([leaving, pending])))
+  return sum(captures.map(({ kept, leaving, pending }) => kept - largestOrZero([leaving, pending])))
 }
 
-/** The same, plus the refunds that the app has requested as compensations, because those never become due again. */
+/** The same, plus the refunds that the app has requested as compensations. */
 export function keptOrCompensated(facts: OrderFacts, counted: readonly Capture[]): bigint {
   const compensations = requestsOf(facts).filter(({ purpose }) => purpose === 'compensation')
   return (
@@ -72,19 +80,11 @@ export function keptOrCompensated(facts: OrderFacts, counted: readonly Capture[]
 }
 
 /**
- * The amount to compare with the total when looking for an overpayment: the kept money, plus the compensations
- * that preceded the last late payment.
+ * The amount that is compared with the total to find an overpayment.
  *
- * A compensation makes nothing due, so a payment after it is an excess, and the kept money alone would hide that.
- * With a total of 49:
- *
- * | What happens, in order    | Kept | Added back | Result | Excess |
- * | ------------------------- | ---- | ---------- | ------ | ------ |
- * | 49 are paid               | 49   | 0          | 49     | 0      |
- * | 15 are refunded           | 34   | 0          | 34     | 0      |
- * | 10 are paid late          | 44   | 15         | 59     | 10     |
- * | Another 10 are paid late  | 54   | 15         | 69     | 20     |
- * | Those 20 are refunded     | 34   | 0          | 34     | 0      |
+ * The kept money alone would hide one. Suppose that a buyer pays a total of 49, gets 15 back as a compensation,
+ * and then pays 10 by mistake. The seller keeps only 44, yet the 10 are too much. So this adds the 15 back, and
+ * returns 59. The steps below use these numbers.
  *
  * A refund after the last late payment is never added back, because that is how an owner returns an excess.
  */
@@ -94,55 +94,59 @@ export function keptPlusEarlierRefunds(
   rowTotal: bigint,
 ): bigint {
   const latePayments = facts.inOrder('latePayment')
-  let [pendingRefunds, earlierRefunds] = [0n, 0n]
-  // After each turn, `earlierRefunds` is the amount to add back for that late payment. `pendingRefunds` is the sum
-  // of the refunds before it that have not succeeded yet, and so are still a part of `kept`.
+  let [pendingRefunds, addedBack] = [0n, 0n]
+
+  // Each turn computes both sums again for one late payment, so the last one that is still kept decides.
   for (const [index, late] of latePayments.entries()) {
     const capture = counted.find((each) => isSame(each, late) && each.kept > 0n)
     if (capture === undefined) continue
+
+    // 1. Find the refunds that had begun before this payment: 15. None counts if an operator has accepted it.
     const isAccepted = facts.all('acceptance', capture).length > 0
     const earlierPayments = counted.filter(
       (each) => !latePayments.slice(index).some((one) => isSame(one, each)),
     )
-    // The refunds that had begun before this payment. None counts if an operator has accepted the payment.
-    const refunds = earlierPayments
+    const earlierRefunds = earlierPayments
       .flatMap((each) => refundsOf(facts, each))
       .filter(({ id, status }) => !isAccepted && status !== 'failed' && late.refunds?.includes(id))
-    const refunded = sum(refunds.map(({ amount }) => amount.amount))
+    const refunded = sum(earlierRefunds.map(({ amount }) => amount.amount))
     pendingRefunds = sum(
-      refunds.map(({ amount, status }) => (status === 'pending' ? amount.amount : 0n)),
+      earlierRefunds.map(({ amount, status }) => (status === 'pending' ? amount.amount : 0n)),
     )
-    // What was left of the earlier payments when this one was made: 34 in the table's third row, and 44 in its
-    // fourth.
+
+    // 2. Find what the seller had just before this payment: 49 - 15 = 34.
     const keptBefore = sum(earlierPayments.map(({ amount }) => amount)) - refunded
-    // An exchange: the total has changed, and this payment exactly completes it. The refunds were then returns,
-    // although no decision saw the total fall.
-    const completesNewTotal =
+
+    // 3. Recognize an exchange. If the total has changed to 44, then 34 + 10 pays it exactly. The 15 were a
+    //    return in that case, and nothing is added back.
+    const isExchange =
       late.total !== (latePayments[index - 1] ?? facts.fulfillment)?.total &&
       late.total === String(keptBefore + capture.amount)
-    // The compensations are the part of the paid-off total that no kept money backs: 49 - 34 = 15 in the third
-    // row. Had the 15 been a return, only 34 would be paid off, and nothing would be added back.
-    // In the fourth row that gives only 49 - 44 = 5, because the first excess now backs the total too. So the
-    // previous turn's 15 are carried over, unless a return (a `lowered` fact) came between the two payments.
+
+    // 4. Keep what the previous late payment has added back, unless a return (`lowered`) came between the two.
+    //    Before a second mistaken payment the seller has 44, so step 5 alone would find only 49 - 44 = 5.
     const carriedOver = facts.all('lowered').some(({ data }) => data.after === index)
       ? 0n
-      : earlierRefunds
-    const unbackedPart = largest([
+      : addedBack
+
+    // 5. The compensation is what was paid off, but no longer kept: 49 - 34 = 15. Had the 15 been a return, only
+    //    34 would be paid off, which gives 0.
+    const compensation = largestOrZero([
       paidOffTotal(facts, counted, rowTotal, index) - keptBefore,
       carriedOver,
     ])
-    // Never more is added back than was refunded.
-    earlierRefunds = completesNewTotal ? 0n : least(refunded, unbackedPart)
+    addedBack = isExchange ? 0n : least(refunded, compensation)
   }
-  // Money that is on its way back is subtracted now. The buyer can pay for an exchange before the return's refund
-  // has even been sent, so a requested return counts too. Both sums can be the same refund, so only the larger is
-  // taken.
-  const pendingReturns = movedAmount(
+
+  // A refund that has not succeeded yet is still a part of `kept`, so it is subtracted here. So is a return that
+  // is only requested, because a buyer can pay for an exchange before its refund is sent. One refund can be in
+  // both sums, so only the larger counts.
+  const requestedReturns = movedAmount(
     requestsOf(facts).filter((each) => each.purpose === 'return' && isPending(each)),
   )
   return (
     sum(counted.map(({ kept }) => kept)) -
-    largest([pendingRefunds, pendingReturns]) +
-    earlierRefunds
+    largestOrZero([pendingRefunds, requestedReturns]) +
+    addedBack
   )
 }

@@ -1,9 +1,9 @@
 /**
- * Records what limits a payment's capture and refunds: when its authorization expires, what cannot be refunded,
- * and what was released.
+ * Records three details of a payment that limit its capture and its refunds: when its authorization expires,
+ * what the provider cannot refund, and what was released.
  *
- * If a seller captures 70 of an authorization of 100, the provider can report the released 30 as a refund. Counted
- * as one, it would leave the order with 40. So the capture records that a *release* of 30 is expected, and the
+ * If a seller captures 70 of an authorization of 100, the provider can report the other 30 as a refund. Counted
+ * as one, that would leave the order with 40. So the capture records that a *release* of 30 is expected, and the
  * refund that matches it is ignored.
  */
 import type { PaymentKey } from './fact-data.ts'
@@ -14,6 +14,7 @@ import { requestsFor, requestsOf } from '../requests/facts.ts'
 /** A release is reported with its capture, so a later refund of the same amount is a real one. */
 const releaseWindowMs = 60_000
 
+/** Runs for each report about a payment, after any capture in it was recorded. `atMs` is the report's time. */
 export function recordLimits(
   facts: OrderFacts,
   key: PaymentKey,
@@ -21,31 +22,38 @@ export function recordLimits(
   atMs: number | undefined,
 ): void {
   const { status, expiresAt, unrefundable, released } = payment
+
+  // 1. Record the expiry, if it is later than any known one.
   const expiresMs = expiresAt?.getTime()
   if (
     expiresMs !== undefined &&
     facts.all('expiry', key).every(({ data }) => data.expiresMs < expiresMs)
   )
     facts.append('expiry', { ...key, expiresMs })
-  const amount = unrefundable?.amount ?? 0n
-  if (status === 'paid' && amount !== unrefundableOf(facts, key))
-    facts.append('unrefundable', { ...key, amount: String(amount) })
-  const isNew = facts.added.some(({ type }) => type === 'captured')
-  if (released === undefined || !isNew) return
-  // Hookledger's own captures are sent so that they cause no such refund.
+
+  // 2. Record the part that cannot be refunded, such as a voucher's, if it has changed.
+  const unrefundableAmount = unrefundable?.amount ?? 0n
+  if (status === 'paid' && unrefundableAmount !== unrefundableOf(facts, key))
+    facts.append('unrefundable', { ...key, amount: String(unrefundableAmount) })
+
+  // 3. Expect a release, if this decision has recorded a capture that left a rest. Hookledger's own captures are
+  //    sent in a way that causes no such refund.
+  const isJustCaptured = facts.added.some(({ type }) => type === 'captured')
+  if (released === undefined || !isJustCaptured) return
   const isOwnCapture = requestsFor(requestsOf(facts), 'capture', key).some(
     (each) => each.status !== 'failed',
   )
   if (isOwnCapture) return
   facts.append('release', { ...key, amount: String(released.amount), atMs: atMs ?? 0 })
-  // The release's refund may have arrived before the capture.
+
+  // 4. The release may have been reported before the capture, and is then among the `earlyRefund` facts.
   for (const { reference, data } of facts.all('earlyRefund', key)) {
     const id = refundId(key, reference)
-    const named = facts.all('refundOperation', key).find((each) => each.data.refund === id)
+    const operationFact = facts.all('refundOperation', key).find((each) => each.data.refund === id)
     const early = {
       id,
       amount: { ...released, amount: BigInt(data.amount) },
-      operationId: named?.data.operationId,
+      operationId: operationFact?.data.operationId,
     }
     recordIfRelease(facts, key, early, data.atMs)
   }
@@ -61,10 +69,7 @@ export function unrefundableOf(facts: OrderFacts, key: PaymentKey): bigint {
   return BigInt(facts.inOrder('unrefundable', key).at(-1)?.amount ?? 0)
 }
 
-/**
- * Returns true if the refund is only the payment's release, and records that. A payment has at most one. A refund
- * is real if Hookledger made it, if it has another amount, if it came later, or if it is recorded already.
- */
+/** Returns true if this refund is only the payment's release, and records that. A payment has at most one. */
 export function recordIfRelease(
   facts: OrderFacts,
   key: PaymentKey,
@@ -75,7 +80,9 @@ export function recordIfRelease(
   // The first fact announces the release, and the second names its refund.
   const [expected, identified] = releases
   if (expected === undefined || identified !== undefined) return isRelease(facts, key, id)
+
   const isRealRefund =
+    // Only a refund that Hookledger has made has an operation id.
     operationId !== undefined ||
     String(amount.amount) !== expected.amount ||
     (createdAt?.getTime() ?? reportedMs ?? Infinity) > expected.atMs + releaseWindowMs ||

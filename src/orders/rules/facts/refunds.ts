@@ -1,13 +1,16 @@
-/** The refunds of one payment, each in its present status. */
+/**
+ * Reads the refunds of one payment from its order's facts. One refund can have several facts, such as a
+ * `pendingRefund` and later a `refund`. Pure.
+ */
 import type { OrderRefund } from '../options/options.ts'
 import { requestsFor, requestsOf } from '../requests/facts.ts'
 import { type PaymentKey, type FactData } from './fact-data.ts'
 import { refundId, type OrderFacts } from './order-facts.ts'
 import { isRelease } from './record-limits.ts'
 
-/** A later fact about a refund replaces the earlier one. The released rest of an authorization is no refund. */
-export function refundsOf(facts: OrderFacts, key: PaymentKey): OrderRefund[] {
-  const requests = requestsFor(requestsOf(facts), 'refund', key)
+/** The payment's refunds, each in its present status. */
+export function refundsOf(facts: OrderFacts, payment: PaymentKey): OrderRefund[] {
+  const requests = requestsFor(requestsOf(facts), 'refund', payment)
   const refunds = new Map<string, OrderRefund>()
   const set = (
     id: string,
@@ -18,14 +21,20 @@ export function refundsOf(facts: OrderFacts, key: PaymentKey): OrderRefund[] {
       id,
       amount: Object.freeze({ amount: BigInt(amount), currency }),
       status,
+      // The key of the request that has this refund as its receipt. Null for one made elsewhere, as in a
+      // dashboard.
       key: requests.find(({ receipt }) => receipt === id)?.key ?? null,
     })
-  for (const { data } of facts.all('pendingRefund', key)) set(data.refund, 'pending', data)
-  for (const { reference, data } of facts.all('earlyRefund', key))
-    set(refundId(key, reference), 'succeeded', data)
-  for (const { reference, data, reversed } of facts.all('refund', key))
-    set(refundId(key, reference), reversed ? 'failed' : 'succeeded', data)
-  return [...refunds.values()].filter(({ id }) => !isRelease(facts, key, id))
+
+  // Each loop overwrites the one before. An `earlyRefund` was reported before its payment.
+  for (const { data } of facts.all('pendingRefund', payment)) set(data.refund, 'pending', data)
+  for (const { reference, data } of facts.all('earlyRefund', payment))
+    set(refundId(payment, reference), 'succeeded', data)
+  for (const { reference, data, reversed } of facts.all('refund', payment))
+    set(refundId(payment, reference), reversed ? 'failed' : 'succeeded', data)
+
+  // Some providers report the uncaptured rest of an authorization as a refund, which it is not.
+  return [...refunds.values()].filter(({ id }) => !isRelease(facts, payment, id))
 }
 
 /** What was recorded of a refund while it was pending, and at its end. */
@@ -48,7 +57,7 @@ export function beganMs(facts: OrderFacts, key: PaymentKey, id: string): number 
   )
 }
 
-/** Whether a fact says that the refund has failed by itself, or that it was canceled. */
+/** Whether a fact says why the refund did not go through: it failed at the provider, or the seller canceled it. */
 export function hasCause(facts: OrderFacts, key: PaymentKey, id: string): boolean {
   const causes = [...facts.all('failedRefund', key), ...facts.all('canceledRefund', key)]
   return causes.some(({ data }) => data.refund === id)

@@ -1,9 +1,10 @@
 /**
- * Counts a payment once, whichever source reports it. Pure.
+ * Counts a payment once, even if two sources report it. A *source* is a provider account as it is configured in
+ * Hookledger. Pure.
  *
  * A shop can have two sources for one Stripe account, as after renaming a source. Both then report `pi_1`, which
- * would look like a second payment. So the sources form a group, and all of the order's facts are read as those of
- * the group's lowest source id. Ids are never matched across merchants, connected accounts or custom sources.
+ * would look like a second payment. So such sources form a *group*, and the order's facts are read as if the
+ * group's lowest source id had reported them all. Sources of different accounts never form a group.
  */
 import { groupBy } from '../../../base/core/group-by.ts'
 import type { Effect, LedgerPayment } from '../../../engine/workflow/order.ts'
@@ -14,10 +15,14 @@ interface Recorded {
   readonly effects: readonly Effect[]
 }
 
-/** The payment id under which a sale is compared. An order has only one sale, so it needs no id of its own. */
+/** Stands for the payment id of a `sale` fact, which has none. Two sources can report the same sale too. */
 export const saleKey = ''
 
-/** For each id that several sources have reported, those sources. */
+/**
+ * For each payment id that several sources have reported, those sources. They may need a group.
+ *
+ * @param reported the payments of the present event, which are not recorded yet
+ */
 export function repeatsOf(
   { payments, effects }: Recorded,
   reported: readonly PaymentKey[] = [],
@@ -27,11 +32,12 @@ export function repeatsOf(
     ...payments.map(({ sourceId, id }) => ({ source: sourceId, payment: id })),
   ]
   for (const { type, data } of effects) {
-    // A fact without a payment gets the empty id. Of those, only the fact `sale` is compared.
+    // Of the facts without a payment, only a `sale` is compared.
     const { source, payment = saleKey } = data as Partial<PaymentKey>
     if (source !== undefined && (type === 'sale' || payment !== saleKey))
       keys.push({ source, payment })
   }
+
   return [...groupBy(keys, ({ payment }) => payment).values()]
     .map((same) => [...new Set(same.map(({ source }) => source))])
     .filter((sources) => sources.length > 1)
@@ -42,17 +48,20 @@ export function recordedSameSources(effects: readonly Effect[]): SameSources {
   return effects.flatMap(({ data }) => (data['sameSources'] as SameSources | undefined) ?? [])
 }
 
-/** The lowest id among the sources that read the same account. */
+/** The lowest id in the source's group. Groups that overlap are one: with [2, 3] and [1, 2], source 3 gives 1. */
 export function firstSource(groups: SameSources, source: number): number {
   const same = new Set([source])
+  // This loop also visits the ids that it adds.
   for (const id of same)
     for (const other of groups.filter((ids) => ids.includes(id)).flat()) same.add(other)
   return Math.min(...same)
 }
 
 /**
- * Rewrites the payments and facts in memory, so that each has its group's first source and appears once. A refund
- * `re_1` was recorded for the second source as `re_1:HASH`, and `refundId` removes that suffix.
+ * Returns the order's payments and facts without duplicates, each under its group's lowest source id. The stored
+ * ones do not change.
+ *
+ * @param refundId gives the provider's id of a stored refund
  */
 export function merged(
   { payments, effects }: Recorded,
@@ -60,42 +69,52 @@ export function merged(
   refundId: (key: PaymentKey, reference: string) => string,
 ): Recorded {
   if (groups.length === 0) return { payments, effects }
-  const first = (source: number): number => firstSource(groups, source)
-  // The payments that repeat an earlier one of the same group.
+  const groupSourceOf = (source: number): number => firstSource(groups, source)
+
+  // 1. Find the copies: the payments that repeat an earlier one of the same group.
   const copies = payments.filter(
     (each) =>
       each !==
       payments.find(
-        ({ id, sourceId }) => id === each.id && first(sourceId) === first(each.sourceId),
+        ({ id, sourceId }) =>
+          id === each.id && groupSourceOf(sourceId) === groupSourceOf(each.sourceId),
       ),
   )
+
   const byKey = new Map<string, Effect>()
   for (const effect of effects) {
     const { type } = effect
     const data = { ...effect.data }
     const key = effect.data as PaymentKey
     const isInGroup = groups.flat().includes(key.source)
-    // A copy looked like a second payment, and may have been recorded as late or excluded. Those facts get the
-    // source 0, which matches no payment.
+
+    // 2. Move the fact to the group's source. A copy once looked like a second payment, and may have been
+    //    recorded as late or excluded. That must not apply to the original, so it gets the source 0, which
+    //    matches no payment.
     const isAboutCopy =
       (type === 'latePayment' || type === 'exclusion') &&
       copies.some(({ id, sourceId }) => id === key.payment && sourceId === key.source)
-    if (isInGroup) data['source'] = isAboutCopy ? 0 : first(key.source)
+    if (isInGroup) data['source'] = isAboutCopy ? 0 : groupSourceOf(key.source)
+    // The plan of a refund, capture or cancellation has its sources in a list of payments.
     if (type === 'requestPlan')
       data['targets'] = (data['targets'] as PaymentKey[]).map((each) => ({
         ...each,
-        source: first(each.source),
+        source: groupSourceOf(each.source),
       }))
+
+    // 3. The second source's refund `re_1` was stored as `re_1:HASH`, because the id was taken. Remove that suffix.
     const isRefund = isInGroup && (type === 'refund' || type === 'earlyRefund')
     const reference = isRefund ? refundId(key, effect.reference) : effect.reference
-    // Facts that are now equal become one, which is reversed if either was.
+
+    // 4. Facts that are now equal become one, which is reversed if either was.
     const id = `${type} ${key.payment} ${reference}`
     const known = byKey.get(id) ?? { ...effect, reference, data }
     byKey.set(id, { ...known, reversed: known.reversed || effect.reversed })
   }
+
   const uniquePayments = payments.filter((each) => !copies.includes(each))
   return {
-    payments: uniquePayments.map((each) => ({ ...each, sourceId: first(each.sourceId) })),
+    payments: uniquePayments.map((each) => ({ ...each, sourceId: groupSourceOf(each.sourceId) })),
     effects: [...byKey.values()],
   }
 }

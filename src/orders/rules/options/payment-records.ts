@@ -11,7 +11,7 @@ import {
   type Records,
 } from '../../../engine/workflow/provider-reads/records.ts'
 import { checkedPayment, fetchedEvent, paymentJson } from '../route/read-report.ts'
-import { largest, least, sum } from '../facts/amounts.ts'
+import { largestOrZero, least, sum } from '../facts/amounts.ts'
 import type { Payments, ProviderPayment } from './payments.ts'
 import { capturedName as kind } from '../route/find-order.ts'
 
@@ -112,7 +112,10 @@ export function factOf(payment: ProviderPayment): Fact {
   // The ledger counts neither a reversal that was returned, nor what a refund exceeds its payment by.
   const won = (payment.disputes ?? []).filter((each) => each.status === 'won')
   const restored = sum(won.map((each) => each.restored?.amount ?? 0n))
-  const refunded = least(largest([refundedOf(payment, 'succeeded') - restored]), amount.amount)
+  const refunded = least(
+    largestOrZero([refundedOf(payment, 'succeeded') - restored]),
+    amount.amount,
+  )
   return { fact: 'payment', id, standing, ...amount, refunded }
 }
 

@@ -1,6 +1,13 @@
 /**
- * Moves an order's requests forward. Every decision does this before it may fulfill the order. `facts.ts`
- * describes a request's steps. Pure.
+ * Moves an order's *requests* forward, which are the refunds, captures and cancellations that Hookledger was
+ * asked to make. Every decision does this before it may fulfill the order. Pure.
+ *
+ * A refund usually takes two decisions. The first records the request and *plans* it, which chooses its payment
+ * and amount. The outbox then calls the provider, in an *operation*. The second decision sees the result, and
+ * ends the request.
+ *
+ * A decided event has a provider's report about a `payment`, or a `command` of Hookledger's own, or both. A
+ * command comes from the periodic check of open requests, or from an operator's repair.
  */
 import { PermanentError } from '../../../base/core/errors.ts'
 import type { Command, Report } from '../route/read-report.ts'
@@ -10,60 +17,72 @@ import { keepsNothing, wantedRequest } from './automatic.ts'
 import { endRequest } from './end.ts'
 import { requestsOf } from './facts.ts'
 import { recordIfOverdue } from './findings.ts'
-import { addAsked, type Operation } from './open.ts'
+import { recordNewRequests, type Operation } from './open.ts'
 import { addPlan, planRequests } from './plan.ts'
 import { recognizeRefund } from './recognize.ts'
 
 /**
- * Records the new requests, ends those whose outcome is known, and plans those that wait.
+ * Adds the facts for each step that a request can take now.
  *
  * @param receivedMs when the decided event arrived, which becomes the time of the new requests
+ * @param autoCapture whether Hookledger captures authorizations without being asked
  */
 export function advanceRequests(
   facts: OrderFacts,
   { payment, command }: Report,
-  { row, requests: open, sourceId, isAwaited, isFollowed, history }: RowContext,
+  {
+    row,
+    requests: openRequests,
+    sourceId,
+    isAwaited: isRefundWaiting,
+    isFollowed: hasNextEvent,
+    history,
+  }: RowContext,
   receivedMs: number,
   autoCapture: boolean,
 ): void {
-  // Record the requests that are new, and the one of a repair `retry`. That one gets no time (zero), because a
-  // repair must give the same result when it is planned and when it is applied.
-  addAsked(facts, open, receivedMs)
-  if (command?.retry !== undefined) addAsked(facts, [command.retry], 0)
+  // 1. Record the requests that were stored since the last decision, and an operator's retry of a failed one.
+  //    The retry gets no time, because a repair must give the same result in its preview and when it is applied.
+  recordNewRequests(facts, openRequests, receivedMs)
+  if (command?.retry !== undefined) recordNewRequests(facts, [command.retry], 0)
+
+  // 2. If a request's refund already exists, as after a database restore, link the two instead of refunding again.
   const operationsOf = (key: string): readonly Operation[] =>
-    open.find((each) => each.key === key)?.operations ?? []
-  // Link each request to a refund that it has already made, as before a restore.
+    openRequests.find((each) => each.key === key)?.operations ?? []
   for (const request of requestsOf(facts))
     recognizeRefund(facts, request, operationsOf(request.key)[0], history)
-  // End the requests whose result is known.
-  const reportedFor = { source: sourceId, payment: payment?.id ?? '' }
+
+  // 3. End the requests whose result is known.
+  const reportedPayment = { source: sourceId, payment: payment?.id ?? '' }
   for (const request of requestsOf(facts)) {
-    const isReported = request.plan?.targets.some((target) => isSame(target, reportedFor))
+    const isReported = request.plan?.targets.some((target) => isSame(target, reportedPayment))
     endRequest(facts, request, {
       operations: operationsOf(request.key),
       reported: (isReported === true && payment?.refunds) || [],
-      isFollowUp: command?.follows === request.key,
-      isUnread: command?.isUnread === true,
+      // The periodic check names the request whose payment it has fetched, and says if that fetch failed.
+      isRecheck: command?.follows === request.key,
+      hasFetchFailed: command?.isUnread === true,
     })
   }
-  // Whether a payment may still come: from another event of this order that is ready (`isFollowed`), from an
-  // unfinished one, or from an automatic capture in this decision. A refund must then wait, instead of ending with
-  // nothing to do.
+
+  // 4. Plan the others. A request that finds no payment waits if one may still come: from an event that is next
+  //    in the queue, from one that is stuck, or from the automatic capture that this decision is about to request.
   const mayGetPayment = (key: string): boolean =>
-    isFollowed ||
+    hasNextEvent ||
     history.behindEvents.includes(key) ||
     (autoCapture && keepsNothing(facts) && wantedRequest(facts, row)?.kind === 'capture')
-  // `isAwaited` means that a refund or dispute arrived before this payment, and waits for it. That event is
-  // decided next and changes what is left, so planning waits too.
-  if (!isAwaited) planRequests(facts, row, mayGetPayment)
+  // A refund or dispute that has overtaken its payment is decided next, and changes how much is left.
+  if (!isRefundWaiting) planRequests(facts, row, mayGetPayment)
+
+  // 5. Carry out the rest of the command.
   if (command !== undefined) recordIfOverdue(facts, command)
-  // The repair `retry` has added the last request. If that fails at once, the repair fails, and nothing is stored.
+  // An operator's retry is the newest request. If it has failed at once, the repair fails and stores nothing.
   const retry = command?.retry && requestsOf(facts).at(-1)
   if (retry?.status === 'failed') throw new PermanentError(retry.reason ?? 'it failed again')
   if (command?.request !== undefined) addRepairRefund(facts, command.request)
 }
 
-/** Records and plans the refund that a repair has chosen, unless the payment no longer has enough left. */
+/** Records and plans a refund that an operator has chosen in a repair, if the payment still has enough left. */
 function addRepairRefund(
   facts: OrderFacts,
   { key, ...target }: NonNullable<Command['request']>,

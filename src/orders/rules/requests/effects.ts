@@ -1,4 +1,12 @@
-/** Writes what a decision did with a request to the outbox and to `order_requests`, in the decision's commit. */
+/**
+ * The database writes that go with the facts of a *request*, which is a refund, capture or cancellation that
+ * Hookledger was asked to make. The pure rules only add facts to an order. When the engine stores one of them,
+ * it calls the matching function here, in the same transaction:
+ *
+ * - `request` (it was asked for): make sure that the table `order_requests` has it.
+ * - `requestPlan` (its payment and amount are chosen): put the call to the provider into the outbox.
+ * - `requestEnd` (it has succeeded or failed): clean up.
+ */
 import { appExecutor } from '../../../base/orms/app-transaction.ts'
 import { discardDead } from '../../../engine/outbox/discard-dead.ts'
 import { addOperation } from '../../../engine/outbox/record/operations-part.ts'
@@ -23,14 +31,17 @@ import { insertRequest } from './store.ts'
 /** A fact that a decision has added, and the transaction that writes it. */
 interface Added<Type extends keyof RequestFacts> {
   readonly tx: Executor
+  /** The order's id. */
   readonly order: string
   readonly data: RequestFacts[Type]
+  /** The order, with all of its payments and facts. */
   readonly ledger: OrderLedger | undefined
   readonly eventKey: bigint
 }
 
 export function requestEffects(setup: OrdersSetup): Record<keyof RequestFacts, EffectOptions> {
-  const effect = (write: (setup: OrdersSetup, added: never) => Promise<void>): EffectOptions => ({
+  // Adapts one of the functions below to the engine's interface.
+  const asEffect = (write: (setup: OrdersSetup, added: never) => Promise<void>): EffectOptions => ({
     apply(input) {
       const { db, order, effect: fact, ledger, event } = input as BuiltInApplyInput
       return write(setup, {
@@ -43,29 +54,32 @@ export function requestEffects(setup: OrdersSetup): Record<keyof RequestFacts, E
     },
   })
   return {
-    request: effect(store),
-    requestPlan: effect(send),
+    request: asEffect(storeOwnRequest),
+    requestPlan: asEffect(addOperations),
     requestReceipt: {},
     requestOverdue: {},
-    requestEnd: effect(close),
+    requestEnd: asEffect(closeRequest),
   }
 }
 
-/**
- * Stores a request that a decision has made itself. The app's and operators' requests were stored before a
- * decision saw them.
- */
-async function store(setup: OrdersSetup, { tx, order, data }: Added<'request'>): Promise<void> {
+/** Inserts a request that the decision has made itself. Those of the app and of operators are inserted already. */
+async function storeOwnRequest(
+  setup: OrdersSetup,
+  { tx, order, data }: Added<'request'>,
+): Promise<void> {
   if (data.origin === 'auto' || data.origin === 'repair')
     await insertRequest(setup.schema, tx, order, { ...data, key: data.name })
 }
 
-/** Adds an operation to the outbox for each of the plan's targets, and stores their ids with the request. */
-async function send(setup: OrdersSetup, added: Added<'requestPlan'>): Promise<void> {
+/** Adds an outbox operation for each payment (*target*) of the plan, and stores their ids with the request. */
+async function addOperations(setup: OrdersSetup, added: Added<'requestPlan'>): Promise<void> {
   const { tx, order, data: plan } = added
+  // The refund already exists at the provider.
   if (plan.isFound) return
   const operations: (string | null)[] = []
-  for (const target of plan.targets) operations.push(await sendTo(setup, added, target))
+  for (const target of plan.targets) operations.push(await addOperationFor(setup, added, target))
+
+  // `due_at` and `looks` restart the periodic check of the request's progress.
   await tx.query({
     text: `update ${setup.schema}order_requests
       set operations = $3::uuid[], due_at = now(), looks = 0
@@ -74,38 +88,54 @@ async function send(setup: OrdersSetup, added: Added<'requestPlan'>): Promise<vo
   })
 }
 
-/** Returns the operation's id, or null if the payment's source cannot make the request. */
-async function sendTo(
+/** Adds the operation for one payment, and returns its id. Null if the payment's source cannot make such a call. */
+async function addOperationFor(
   { schema: s, sources, nameOf }: OrdersSetup,
   { tx, order, data: { name: key, kind, rowHash }, ledger, eventKey }: Added<'requestPlan'>,
   { source, ...target }: Target,
 ): Promise<string | null> {
-  const [found] = await tx.query<StoredSource & { installation: string }>({
+  // 1. Find the payment's source in the configuration, and its function for this kind of request.
+  const [storedSource] = await tx.query<StoredSource & { installation: string }>({
     text: `select provider, provider_account as account, s.environment, installation_id::text as installation
       from ${s}sources s, ${s}installation
       where source_id = $1`,
     values: [source],
   })
-  const name = found === undefined ? '' : nameOf(found)
+  const name = storedSource === undefined ? '' : nameOf(storedSource)
   const payments = sources.get(name)?.payments
   const call = payments?.[kind]
-  if (found === undefined || call === undefined) return null
+  if (storedSource === undefined || call === undefined) return null
+
+  // 2. Derive the operation's id from the request, so that the provider recognizes a repetition. A retried
+  //    refund's id also identifies the first request (`retryOperationId` says why).
   const destination = requestDestination(name, kind)
   const windowMs = windowMsOf(requestContract(kind, call))
-  const ownId = requestOperationId(found.installation, destination, { ...target, order, key })
+  const ownId = requestOperationId(storedSource.installation, destination, {
+    ...target,
+    order,
+    key,
+  })
   const firstKey = firstKeyOf(requestsOf(OrderFacts.of(ledger)), key)
-  // A retried refund's id also identifies its first request. `retryOperationId` says why.
   const operationId =
     kind === 'refund' && firstKey !== key
-      ? retryOperationId(found.installation, { order, firstKey }, ownId)
+      ? retryOperationId(storedSource.installation, { order, firstKey }, ownId)
       : ownId
+
+  // 3. Build the body. The payment may be from a source that has since been replaced in the configuration. If
+  //    several sources could be its successor, the body names the former one, and the dispatcher chooses.
   const params = kind === 'refund' ? payments?.refund?.params : undefined
-  const { installation: _, ...former } = found
-  // If several configured sources may have taken over from the payment's, the body names the stored one for the
-  // dispatcher.
-  const isUnclear = successorsOf(sources, former).length > 1
-  const body: RequestBody = { ...target, order, params, rowHash, ...(isUnclear && { former }) }
-  // Registers the destination $1 on first use. $2 is how long its provider remembers an idempotency key.
+  const { installation: _, ...former } = storedSource
+  const hasSeveralSuccessors = successorsOf(sources, former).length > 1
+  const body: RequestBody = {
+    ...target,
+    order,
+    params,
+    rowHash,
+    ...(hasSeveralSuccessors && { former }),
+  }
+
+  // 4. Register the destination at its first use, and add the operation. `window_ms` is how long the provider
+  //    remembers an idempotency key.
   await tx.query({
     text: `insert into ${s}outbox_destinations (destination, promise, window_ms)
       select $1::text, 'once', $2::bigint
@@ -127,12 +157,12 @@ async function sendTo(
   return operationId
 }
 
-/** Discards the ended request's dead operations, and stops the checks of its progress. */
-async function close({ schema: s }: OrdersSetup, added: Added<'requestEnd'>): Promise<void> {
+/** Discards the ended request's dead operations, and stops the periodic check of its progress. */
+async function closeRequest({ schema: s }: OrdersSetup, added: Added<'requestEnd'>): Promise<void> {
   const { tx, order, data } = added
   const isDiscarded = await discardDead(s, tx, data.discards)
-  // An operator has retried the operation since the decision read it. This call raises an error, after which the
-  // order is decided again.
+  // An operator has retried an operation since the decision read it, so the end is out of date. This query
+  // always raises a serialization failure, after which the order is decided again.
   if (!isDiscarded) await tx.query({ text: `select from ${s}require_same_row(false)` })
   await tx.query({
     text: `update ${s}order_requests

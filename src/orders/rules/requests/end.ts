@@ -1,10 +1,14 @@
 /**
- * Ends planned requests. Pure.
+ * Decides when a *request* (a refund, capture or cancellation that Hookledger was asked to make) is over. Pure.
  *
- * The provider's response alone does not end a request. It is `done` once the order's facts show its result, such
- * as the succeeded refund. It has `failed` if they show another result, or if the provider refused the call and no
- * result appeared with the next attempt to fetch the payment. Each function returns null while the outcome is
- * open.
+ * A request's *plan* has its *targets*, which are the payments to act on. For each, an outbox *operation* calls
+ * the provider. The response alone ends nothing. It only gives a *receipt*, such as the id `re_1` of a refund.
+ *
+ * - The request is `done` once the order's facts show the result, such as that `re_1` has succeeded.
+ * - It has `failed` if they show another result, or if the provider refused the call.
+ *
+ * A refusal counts only at the *recheck*, which fetches the payment after the call, and so would show a result.
+ * The functions `refundEnd`, `captureEnd` and `cancelEnd` return null while the outcome is open.
  */
 import { formatMoney } from '../../../base/core/money.ts'
 import { phrases } from '../../../base/core/stored-phrases.ts'
@@ -16,42 +20,55 @@ import type { ProviderRefund } from '../options/payments.ts'
 import { canceledFirst, rowChanged } from './automatic.ts'
 import { plannedAmount, type Request, type Target } from './facts.ts'
 import type { Operation } from './open.ts'
-import { capturedDespite, failed, isApproval, unclaimedEqualRefund, type End } from './plan.ts'
+import {
+  capturedDespiteCancel,
+  failed,
+  isApproval,
+  unclaimedEqualRefund,
+  type End,
+} from './plan.ts'
 
 /** What a decision knows about a request besides the order's facts. */
 export interface Progress {
-  /** One for each target. Empty once the request has ended. */
+  /**
+   * One for each target, until the request has ended. These states matter here:
+   *
+   * - `pending`: the call has not been made yet.
+   * - `sent`: the provider has accepted it.
+   * - `dead`: it has failed permanently, as by a refusal.
+   * - `discarded`: an operator has given up on it.
+   * - `missing`: the payment's source cannot make such a call.
+   */
   readonly operations: readonly Operation[]
   /** The refunds that the event reports for the request's payment. */
   readonly reported: readonly ProviderRefund[]
-  /**
-   * The event carries a fetch of the payment that was made after the operations had ended, so it would show their
-   * result.
-   */
-  readonly isFollowUp: boolean
-  /** The fetch for that event failed, so a missing result proves nothing. */
-  readonly isUnread: boolean
+  /** True if the decided event is this request's recheck. */
+  readonly isRecheck: boolean
+  /** True if the recheck could not fetch the payment. */
+  readonly hasFetchFailed: boolean
 }
 
 const done: End = { status: 'done', reason: null }
 
-/**
- * Records the request's receipt and its end, if they are known. An ended refund is checked again, because it can
- * still fail or appear.
- */
+/** Records the request's receipt and its end, as far as they are known. */
 export function endRequest(facts: OrderFacts, planned: Request, progress: Progress): void {
   const { key, kind, plan, status } = planned
   const [target] = plan?.targets ?? []
+  // Only a refund is checked again after its end, because it can still fail, or turn up late.
   if (target === undefined || (status !== 'pending' && kind !== 'refund')) return
+
   const receipt = planned.receipt ?? receiptOf(facts, planned, progress)
   if (receipt !== undefined && planned.receipt === undefined)
     facts.append('requestReceipt', { name: key, id: receipt })
+
   const request = { ...planned, receipt }
   const end =
     kind === 'cancel'
       ? cancelEnd(facts, request, progress)
       : (kind === 'refund' ? refundEnd : captureEnd)(facts, request, target, progress)
   if (end === null || end.status === status) return
+
+  // The request's end replaces its dead operations, which an operator could otherwise retry.
   const discards = progress.operations.flatMap(({ id, state }) => (state === 'dead' ? id : []))
   facts.append('requestEnd', { name: key, ...end, discards })
 }
@@ -60,21 +77,23 @@ export function endRequest(facts: OrderFacts, planned: Request, progress: Progre
 function receiptOf(
   facts: OrderFacts,
   request: Request,
-  { operations: [operation], reported, isFollowUp }: Progress,
+  { operations: [operation], reported, isRecheck }: Progress,
 ): string | undefined {
-  // An operation with `found` has made no call, because its refund already existed. `recognize.ts` records that
-  // receipt.
+  // `found` means that the refund existed before the call. `recognize.ts` records that receipt.
   if (operation === undefined || operation.found || request.kind === 'cancel') return undefined
+
+  // Usually, the provider's response has the id.
   if (operation.state === 'sent' && operation.receipt) return operation.receipt
   if (request.kind === 'capture') return undefined
-  const own = reported.find(({ operationId }) => operationId === operation.id)
-  // An operator has ended the operation, or the source's call returns no id. The refund can then be recognized
-  // only by its amount.
-  const hasNoRefundId =
-    operation.state === 'sent' || (operation.state === 'discarded' && isFollowUp)
-  return (own ?? (hasNoRefundId ? unclaimedEqualRefund(facts, request) : undefined))?.id
+
+  // Without it, a refund is recognized by the operation's id in its metadata. If no response will bring an id
+  // any more, an unexplained refund of the planned amount is taken instead.
+  const withOperationId = reported.find(({ operationId }) => operationId === operation.id)
+  const willGetNoId = operation.state === 'sent' || (operation.state === 'discarded' && isRecheck)
+  return (withOperationId ?? (willGetNoId ? unclaimedEqualRefund(facts, request) : undefined))?.id
 }
 
+/** A refund ends with the status of the provider's refund, if that is the one that was asked for. */
 function refundEnd(
   facts: OrderFacts,
   { receipt, amount, payment, status, retries, plan }: Request,
@@ -82,37 +101,44 @@ function refundEnd(
   progress: Progress,
 ): End | null {
   const capture = facts.captures.find((each) => isSame(each, target))
-  // The request was for everything, and all of the payment has gone back or is on its way, by whichever refunds.
+  // The request was for everything (no amount), and all that the payment still has is already being refunded.
   const isFullyRefunded =
     amount === null && capture !== undefined && capture.kept === capture.pending
-  // The refund is known. The request ends with its status, if it is the refund that was asked for.
+
   if (receipt !== undefined) {
+    // 1. The refund with the receipt's id has failed, or has not been reported yet.
     const refund = refundsOf(facts, target).find(({ id }) => id === receipt)
     if (refund?.status === 'failed')
       return failed(`the provider accepted refund ${receipt}, and it failed`)
     if (refund === undefined || status === 'done') return null
+
+    // 2. It is not the refund that was asked for. After a database restore, the app can use a lost request's key
+    //    for another amount or payment. The provider then returns the earlier refund.
     const asked = { amount: BigInt(target.amount), currency: target.currency }
-    // After a restore, the app can reuse a key for another refund. The provider then returns the earlier one.
     if (refund.amount.amount !== asked.amount && !isFullyRefunded)
       return failed(
         `refund ${receipt} with this key is for ${formatMoney(refund.amount)}, not ${formatMoney(asked)}`,
       )
-    // A retry is exempt, because it may have been linked to an earlier try's refund on another payment.
+    // A retry may rightly have taken over its first request's refund, on whichever payment.
     if (retries === undefined && (payment ?? target.payment) !== target.payment)
       return failed(
         `refund ${receipt} with this key is for payment ${target.payment}, not ${payment}`,
       )
+
+    // 3. It has succeeded.
     if (refund.status !== 'succeeded') return null
-    // `withheld` is the part of a full refund that the provider cannot return. The request is then `done`, but has
-    // a failure's reason and `needsRetry`, so that a finding reports the rest as owed.
     if (plan?.withheld === undefined) return done
+
+    // 4. It has succeeded, but a part of the payment cannot be refunded, such as a voucher's. The request is
+    //    `done`, yet has a failure's reason, so that a finding reports that part as owed.
     const rest = formatMoney({ ...asked, amount: BigInt(plan.withheld) })
     return {
       ...failed(`the provider cannot refund the other ${rest}: return it in another way`),
       status: 'done',
     }
   }
-  // Without a receipt, only a refusal ends the request.
+
+  // 5. There is no receipt, so only a refusal ends the request.
   const refusal = refusalOf(progress, 0)
   if (refusal === null) return null
   return isFullyRefunded
@@ -120,6 +146,9 @@ function refundEnd(
     : failed(refusal)
 }
 
+/**
+ * A capture is done once the order has a payment of the planned amount. `auto` means that the app did not ask for it.
+ */
 function captureEnd(
   facts: OrderFacts,
   request: Request,
@@ -129,68 +158,80 @@ function captureEnd(
   const state = progress.operations[0]?.state
   const isAuto = request.origin === 'auto'
   const refusal = refusalOf(progress, 0)
-  // The captured payment has the id in the receipt, or has replaced the authorization, or has the authorization's
-  // own id.
-  const result = request.receipt
+
+  // 1. Look for the captured payment. It has the receipt's id, or has replaced the authorization, or has the
+  //    authorization's own id. The payments that were `known` at the plan cannot be it.
+  const expectedPayment = request.receipt
     ? { source: target.source, payment: request.receipt }
     : (replacedBy(facts, target) ?? target)
   const captured =
-    captureOf(facts, result, request.plan?.known) ?? captureOf(facts, target, request.plan?.known)
-  // A payment under the authorization's own id includes the earlier partial captures.
-  const earlier = captured && isSame(captured, target) ? BigInt(target.captured ?? 0) : 0n
-  // The planned amount is captured. The request still waits for an operation that has not been sent.
-  if (captured?.amount === plannedAmount(request) + earlier)
+    captureOf(facts, expectedPayment, request.plan?.known) ??
+    captureOf(facts, target, request.plan?.known)
+
+  // 2. It has the planned amount. If 30 were captured earlier under the same id and the plan is for 70, the
+  //    payment shows 100. The request still waits for an operation that has not been sent.
+  const capturedEarlier = captured && isSame(captured, target) ? BigInt(target.captured ?? 0) : 0n
+  if (captured?.amount === plannedAmount(request) + capturedEarlier)
     return state === 'pending' ? null : done
+
+  // 3. Anything else is judged only once the call has succeeded or been refused.
   if (refusal === null && state !== 'sent') return null
-  // Another amount proves a capture outside Hookledger. Klarna allows several captures, so the amount may include
-  // this request's.
+
+  // 4. Another amount shows that something else has captured too, such as the provider's dashboard.
   if (captured !== undefined)
     return failed(`${formatMoney(captured)} was captured, some or all of it elsewhere`, isAuto)
-  // These failures of `autoCapture` open no finding. The app's page tells the buyer about a decline, and an
-  // approval that stays uncaptured has a finding of its own.
+
+  // 5. Nothing is captured. An *expected* failure opens no finding: an automatic capture was dropped before it
+  //    was sent, or PayPal has declined it, which the app's own page tells the buyer.
   const isExpectedFailure =
     isAuto && (refusal === rowChanged || refusal === canceledFirst || isApproval(facts, target))
   if (refusal !== null) return failed(refusal, isExpectedFailure)
-  return isReleased(facts, result)
+  return isReleased(facts, expectedPayment)
     ? failed('the provider accepted the capture, and it failed', isExpectedFailure)
     : null
 }
 
-/**
- * A cancellation ends once each of its authorizations has an outcome. It has failed if any was captured first or
- * refused.
- */
+/** A cancellation ends once each of its authorizations has an outcome. It is done only if all were released. */
 function cancelEnd(facts: OrderFacts, request: Request, progress: Progress): End | null {
   const { plan, origin } = request
   const ends = (plan?.targets ?? []).map((target, index) => {
     const state = progress.operations[index]?.state
     const refusal = refusalOf(progress, index)
-    // A capture that the plan did not know has overtaken the cancellation. That is a failure, once the operation
-    // has ended.
+
+    // 1. A capture that the plan did not know has overtaken the cancellation. That fails once the call has ended.
     const capturedAs = captureOf(facts, target, plan?.known) ?? replacedBy(facts, target)
     if (capturedAs && !plan?.known?.includes(capturedAs.payment))
       return refusal === null && state !== 'sent'
         ? null
         : failed(`payment ${target.payment} was captured first`, origin === 'auto')
-    // A capture that the plan knew was partial. It replaces the authorization only when the rest has been
-    // released, so both cases mean success. The request still waits for an operation that has not been sent.
+
+    // 2. The authorization is released. A capture that the plan knew shows that too: it was partial, and
+    //    replaces the authorization only once the rest is released.
     if (capturedAs || isReleased(facts, target)) return state === 'pending' ? null : done
+
+    // 3. It is still open, so only a refusal ends it.
     return refusal === null ? null : failed(refusal)
   })
+
   // An authorization that was not among the targets may have been captured meanwhile too.
-  const late = capturedDespite(facts, request).find((each) => wasAuthorized(facts, each))
+  const late = capturedDespiteCancel(facts, request).find((each) => wasAuthorized(facts, each))
   if (late !== undefined) ends.push(failed(`payment ${late.payment} was captured first`))
   return ends.includes(null) ? null : (ends.find((each) => each?.status === 'failed') ?? done)
 }
 
-/** Why the operation certainly had no effect, or null. */
-function refusalOf({ operations, isFollowUp, isUnread }: Progress, index: number): string | null {
+/** Why the call for the target at `index` had no effect. Null if it may have had one, and before the recheck. */
+function refusalOf(
+  { operations, isRecheck, hasFetchFailed }: Progress,
+  index: number,
+): string | null {
   const operation = operations[index]
-  if (operation === undefined || !isFollowUp) return null
+  if (operation === undefined || !isRecheck) return null
   if (operation.state === 'dead')
     return (operation.error ?? 'refused').replace(`${phrases.notDone} `, '')
   if (operation.state === 'missing') return "the payment's source cannot make this request"
-  return operation.state === 'discarded' && !isUnread ? 'an operator discarded its operation' : null
+  return operation.state === 'discarded' && !hasFetchFailed
+    ? 'an operator discarded its operation'
+    : null
 }
 
 /** The captured payment that has this id or has replaced it. The payments in `except` are skipped. */

@@ -1,13 +1,13 @@
 /**
- * What the ledger holds of an order's *requests*: the refunds, captures and cancellations that Hookledger was
- * asked to make.
+ * The types of an order's *requests*, which are the refunds, captures and cancellations that Hookledger was
+ * asked to make, and small functions that read them. Pure.
  *
- * A request passes through four facts. For a refund of 15, they are:
+ * A request is stored as up to four facts in the order's ledger. For a refund of 15, they are:
  *
- *   1. `request`: the app has asked for 15, under its own key (`store.ts`, `open.ts`).
- *   2. `requestPlan`: 15 of payment `pi_1` were chosen, and an operation is in the outbox (`plan.ts`, `effects.ts`).
- *   3. `requestReceipt`: the provider has named the refund `re_1` (`end.ts`, `recognize.ts`).
- *   4. `requestEnd`: `re_1` has succeeded or failed (`end.ts`).
+ * 1. `request`: the app has asked for 15, under a key of its choice.
+ * 2. `requestPlan`: payment `pi_1` is chosen, and the outbox has an operation that will call the provider.
+ * 3. `requestReceipt`: the provider has named the refund `re_1`.
+ * 4. `requestEnd`: `re_1` has succeeded or failed.
  *
  * A failed request is repeated under a new key, with `retries` naming the old one. The first request and its
  * retries are its *tries*.
@@ -20,7 +20,7 @@ export const requestKinds: readonly RequestKind[] = ['refund', 'capture', 'cance
 /** Keys of the requests that Hookledger makes itself start with it. */
 export const ownKeyPrefix = 'hookledger:'
 
-/** What was asked for. Null stands for a default. */
+/** What was asked for. A null amount means all that is left or due, and a null payment lets the plan choose. */
 export type Asked = {
   readonly key: string
   readonly kind: RequestKind
@@ -29,13 +29,13 @@ export type Asked = {
   readonly origin: 'app' | 'hook' | 'operator' | 'repair' | 'auto'
   /** The key of the failed request that this one makes again. */
   readonly retries?: string | undefined
-  /** What the app said of a refund. In a `request` fact, it is what `purpose.ts` concluded. */
+  /** For a refund: a `return` lowers what the buyer has paid toward the total, and a `compensation` does not. */
   readonly purpose?: 'return' | 'compensation' | undefined
-  /** The row's total when a refund was stored. The SQL functions and earlier releases store none. */
+  /** The total in the app's own record of the order (its *row*) when a refund was asked for, if that is known. */
   readonly rowTotal?: string | null
 }
 
-/** One call to a provider. `account` is absent for the source's own. */
+/** One payment that a request acts on, and with which amount. `account` is set for a connected account. */
 export type Target = {
   readonly source: number
   readonly payment: string
@@ -47,21 +47,18 @@ export type Target = {
 }
 
 /**
- * The data of each type of effect. `name` is the request's key. Erasure leaves a field of that name alone, and a
- * request whose key had changed would be made again.
+ * The data of each type of fact. The request's key is called `name` here, because erasing a customer's data
+ * leaves fields of that name alone. A request whose key had changed would be made again.
  */
 export interface RequestFacts {
-  /** A repair's request has no `receivedMs`, because the repair's plan must be the same when it is applied. */
   request: Omit<Asked, 'key' | 'retries' | 'rowTotal'> & {
     readonly name: string
     readonly retries?: string
+    /** When a decision first saw it. Absent for an operator's repair. */
     readonly receivedMs?: number
-    /** How many `captured` facts the order had when the request was stored. A repair's refund has none. */
+    /** How many payments had been captured when it was asked for. Absent for a repair's refund. */
     readonly captured?: number
-    /**
-     * It is from a release without `retries`, so it may repeat a failed request of the same amount. Only
-     * `older-facts.ts` sets this.
-     */
+    /** It is from 0.6.0, which had no `retries`, so it may repeat a failed request without saying so. */
     readonly mayBeRetry?: true
   }
   requestPlan: {
@@ -69,16 +66,13 @@ export interface RequestFacts {
     readonly kind: RequestKind
     /** Only a cancellation can have several. */
     readonly targets: readonly Target[]
-    /**
-     * The ids that existed at this time, and so cannot be its result: the payment's refunds for a refund, and
-     * otherwise the order's payments.
-     */
+    /** The ids that existed at the plan, and so cannot be its result: of refunds for a refund, else of payments. */
     readonly known?: readonly string[]
-    /** An automatic capture starts only while the row still has this hash. */
+    /** An automatic capture is sent only while the app's row still has this hash. */
     readonly rowHash?: string
     /** The refund already exists, so nothing is sent. This replaces an earlier plan. */
     readonly isFound?: true
-    /** What a refund of everything leaves, because the provider cannot return it. */
+    /** For a refund of everything: the part that the provider cannot return, such as a voucher's. */
     readonly withheld?: string
   }
   /** The provider's id of the refund, or of the captured payment. */
@@ -93,32 +87,33 @@ export interface RequestFacts {
     readonly name: string
     readonly status: 'done' | 'failed'
     readonly reason: string | null
-    /** The ids of its dead operations, which are discarded with this fact. */
+    /** The ids of its dead outbox operations, which are discarded with this fact. */
     readonly discards: readonly string[]
-    /** The failure is an ordinary outcome of `autoCapture`, and opens no finding. */
+    /** An automatic request has failed in an ordinary way, as by a decline. That opens no finding. */
     readonly isExpected?: true
     /**
-     * Only a retry that names this failure makes up for it. Failures of older releases lack this, and an equal
-     * request with `mayBeRetry` makes up for them.
+     * Money is owed until a retry succeeds. Every failure since 0.7.0 has this, and so does a `done` refund
+     * whose plan has `withheld`.
      */
     readonly needsRetry?: true
   }
 }
 
-/** One request, and how far it has come. */
+/** One request, with its facts combined. */
 export interface Request extends Omit<RequestFacts['request'], 'name'> {
   readonly key: string
   readonly isExpected: boolean
   readonly needsRetry: boolean
-  /** The position of its newest `requestEnd` among the order's, counted from one. Zero while it is pending. */
+  /** 1 if its end was the order's first, 2 for the second, and so on. Zero while it is pending. */
   readonly endNumber: number
   readonly plan: RequestFacts['requestPlan'] | undefined
   readonly receipt: string | undefined
   readonly status: 'pending' | 'done' | 'failed'
+  /** Why it has failed, or why a `done` request has moved nothing or only a part. */
   readonly reason: string | null
 }
 
-/** The part of `OrderFacts` that this file reads. `OrderFacts` imports it, so it cannot be named. */
+/** The part of the class `OrderFacts` that this file needs. Importing the class would be a cycle. */
 interface Facts {
   inOrder<Type extends keyof RequestFacts>(type: Type): RequestFacts[Type][]
 }
@@ -177,22 +172,23 @@ export function askedAmount(request: Request): bigint | null {
   return request.kind === 'cancel' || amount === null ? null : BigInt(amount)
 }
 
-/** The requests that `retries` connects with this one, including itself. Oldest first. */
+/** The tries that this request belongs to, including itself, oldest first. */
 export function triesOf(requests: readonly Request[], { key }: Pick<Request, 'key'>): Request[] {
+  // Maps each key to that of its first try. A retry always comes after the request that it names.
   const firstKeys = new Map<string, string>()
   for (const each of requests)
     firstKeys.set(each.key, firstKeys.get(each.retries ?? '') ?? each.key)
   return requests.filter((each) => firstKeys.get(each.key) === firstKeys.get(key))
 }
 
-/** The key of the request that this one makes again, through any number of retries. Its own if it is no retry. */
+/** The key of this request's first try, which is its own if it is no retry. */
 export function firstKeyOf(requests: readonly Request[], key: string): string {
   return triesOf(requests, { key })[0]?.key ?? key
 }
 
 /**
- * The money that these requests have moved, or are moving. One that is `done` with a reason had nothing to do, and
- * is left out. With `needsRetry` too, it has returned a part, and counts.
+ * The money that these requests have moved, or are moving. That leaves out the failed ones, and those that ended
+ * with a reason such as "nothing was refunded". One with `needsRetry` has a reason too, but has moved a part.
  */
 export function movedAmount(tries: readonly Request[]): bigint {
   return tries
@@ -203,16 +199,18 @@ export function movedAmount(tries: readonly Request[]): bigint {
 }
 
 /**
- * What another retry of this refund may return. If a refund of 15 has failed and a retry has returned 5, that is
- * 10. Null if no retry has returned anything, or if no amount is known. The SQL function `retry_flaw` refuses a
- * retry when this is zero.
+ * What another retry of this refund may still return. If a refund of 15 has failed and a retry has returned 5,
+ * that is 10. Null if no retry has returned anything yet, or if no amount is known.
  */
 export function leftToRetry(requests: readonly Request[], key: string): bigint | null {
   const tries = triesOf(requests, { key })
   const moved = movedAmount(tries)
-  const asked = tries.flatMap((each) => (each.status === 'failed' ? (askedAmount(each) ?? []) : []))
-  if (moved === 0n || asked.length === 0 || tries[0]?.kind !== 'refund') return null
-  return asked.reduce((most, each) => (each - moved > most ? each - moved : most), 0n)
+  const failedAmounts = tries.flatMap((each) =>
+    each.status === 'failed' ? (askedAmount(each) ?? []) : [],
+  )
+  if (moved === 0n || failedAmounts.length === 0 || tries[0]?.kind !== 'refund') return null
+  // The largest amount that a failed try asked for, less what has been returned, and at least zero.
+  return failedAmounts.reduce((most, each) => (each - moved > most ? each - moved : most), 0n)
 }
 
 /** Whether a refund or cancellation waits to be planned. Until then, any of the order's money may leave. */
@@ -222,7 +220,10 @@ export function hasUnplannedReturn(requests: readonly Request[]): boolean {
   )
 }
 
-/** What pending requests will refund of a payment, beyond the refunds that are recorded. Null if it has none. */
+/**
+ * The sum of a payment's pending refund requests whose refund the provider has not reported yet. Null if no
+ * request is pending.
+ */
 export function unrecordedRefunds(
   requests: readonly Request[],
   payment: Pick<Target, 'source' | 'payment'>,

@@ -1,5 +1,6 @@
 /**
- * The findings about an order's requests. Pure.
+ * Opens and closes the findings about an order's *requests*, which are the refunds, captures and cancellations
+ * that Hookledger was asked to make. A finding is a problem that is shown to an operator. Pure.
  *
  * - `request_failed`: a request has failed, and nothing has made up for it.
  * - `request_overdue`: a request still has no result.
@@ -22,11 +23,11 @@ import { doubleReturns } from '../decide/returns.ts'
 export const overdueDays: readonly [number, number] = [1, 14]
 
 /**
- * Marks the request as overdue once. The command is from the periodic check of open requests, and has the
- * request's key and age.
+ * Adds a `requestOverdue` fact for a request that is too old, once. The command comes from the periodic check of
+ * open requests, and has one request's key and its age in `days`.
  */
 export function recordIfOverdue(facts: OrderFacts, { follows, waits, days = 0 }: Command): void {
-  // The command names a planned request in `follows`, and an unplanned one in `waits`.
+  // The key is in `follows` if the request had a plan at that check, and in `waits` if it had none.
   const request = requestsOf(facts).find(
     (each) => isPending(each) && each.key === (each.plan ? follows : waits),
   )
@@ -36,12 +37,10 @@ export function recordIfOverdue(facts: OrderFacts, { follows, waits, days = 0 }:
     facts.append('requestOverdue', { name: request.key })
 }
 
-/**
- * Whether the provider reports progress: on the request's refund or capture, or on the bank debit that an
- * unplanned request waits for.
- */
+/** Whether the provider reports progress. `receipt` is its id of the request's refund or capture. */
 function isUnderWay(facts: OrderFacts, { kind, plan, receipt }: Request): boolean {
   const [target] = plan?.targets ?? []
+  // A request that has no payment yet may be waiting for a bank debit.
   if (target === undefined) return debits(facts).length > 0
   return kind === 'refund'
     ? refundsOf(facts, target).some(({ id }) => id === receipt)
@@ -49,8 +48,8 @@ function isUnderWay(facts: OrderFacts, { kind, plan, receipt }: Request): boolea
 }
 
 /**
- * Returns the findings to open (`flags`), and the kinds to close (`settles`). A finding opens only in the decision
- * that adds its cause, so that a dismissed one does not return with every event.
+ * Returns the findings to open (`flags`), and the kinds to close (`settles`). A finding opens only in the
+ * decision that adds its cause (`facts.added`), so that a dismissed one does not return with every event.
  */
 export function requestFindings(
   facts: OrderFacts,
@@ -59,61 +58,70 @@ export function requestFindings(
 ): { flags: Flag[]; settles: string[] } {
   const requests = requestsOf(facts)
   const [flags, settles]: [Flag[], string[]] = [[], []]
-  // `refund_excess` closes once no requested refund and no lost dispute has returned too much.
-  const refunds = requests.filter(({ kind, receipt }) => kind === 'refund' && receipt)
-  const excesses = refunds.flatMap((each) => excessOf(facts, each) ?? [])
-  const mayHaveExcess = refunds.length + facts.all('dispute').length > 0
+
+  // 1. Close `refund_excess` if nothing is in excess. A dispute that is lost after a refund opens this kind too
+  //    (`doubleReturns`), so that is checked as well.
+  const refundRequests = requests.filter(({ kind, receipt }) => kind === 'refund' && receipt)
+  const excesses = refundRequests.flatMap((each) => excessOf(facts, each) ?? [])
+  const mayHaveExcess = refundRequests.length + facts.all('dispute').length > 0
   if (mayHaveExcess && excesses.length + doubleReturns(facts).length === 0)
     settles.push('refund_excess')
   if (requests.length === 0) return { flags, settles }
-  // `request_failed` closes once nothing is owed, and opens in the decision that ends a request or a refund. An
-  // end that is `done` has `needsRetry` if the provider could return only a part.
+
+  // 2. Close `request_failed` if the order has had a failure, and nothing is owed any more. `needsRetry` also
+  //    marks a refund that could return only a part.
   const ends = facts.all('requestEnd')
   const failures = openFailures(facts, row, history)
   if (failures.length === 0 && ends.some(({ data }) => data.status === 'failed' || data.needsRetry))
     settles.push('request_failed')
-  // A failure of an older release opens nothing by itself, because an equal request may have made up for it.
+
+  // 3. Open it if something is owed, and this decision has ended a request or a refund. A failure without
+  //    `needsRetry` is from 0.6.0, and opens nothing by itself.
   const failure = failures.findLast(({ needsRetry }) => needsRetry)
   if (failure && facts.added.some(({ type }) => type === 'requestEnd' || type === 'refund')) {
     // The finding names a later request of the same amount, because the app may have meant it as a retry.
     const similar = failures
       .flatMap((each) => similarRequests(requests, each, history))
       .findLast(({ status }) => status !== 'failed')
-    // A dismissal of this finding covers the failures up to the number in `through`.
-    const more = { through: ends.length, ...(similar && { similar: similar.key }) }
-    flags.push({ kind: 'request_failed', figures: { ...figuresOf(failure, failures), ...more } })
+    // If an operator dismisses the finding, `through` says how many of the order's ended requests that covers.
+    const details = { through: ends.length, ...(similar && { similar: similar.key }) }
+    flags.push({ kind: 'request_failed', figures: { ...figuresOf(failure, failures), ...details } })
   }
-  // `request_overdue` closes once every request that was marked as overdue has ended.
+
+  // 4. Close `request_overdue` once every overdue request has ended, and open it when one becomes overdue.
   const overdueKeys = facts.all('requestOverdue').map(({ data }) => data.name)
   const overdue = requests.filter((each) => isPending(each) && overdueKeys.includes(each.key))
   if (overdueKeys.length > 0 && overdue.length === 0) settles.push('request_overdue')
   const newest = overdue.at(-1)
   if (newest && facts.added.some(({ type }) => type === 'requestOverdue'))
     flags.push({ kind: 'request_overdue', figures: figuresOf(newest, overdue) })
-  // `refund_excess` opens in the decision that first shows an excess.
+
+  // 5. Open `refund_excess` in the decision that first shows an excess.
   const figures = excesses.findLast(({ isNew }) => isNew)?.figures
   if (figures !== undefined) flags.push({ kind: 'refund_excess', figures })
   return { flags, settles }
 }
 
 /**
- * What the refunds of the request's payment have returned beyond its amount, or null.
+ * By how much the refunds of this request's payment exceed that payment, or null.
  *
- * Mollie allows that, so a dashboard refund just before Hookledger's call can cause it. `isNew` is true only in
- * the decision that first records the request's refund. An excess that arises later is deliberate, as for return
- * postage.
+ * For example, the owner refunds all of 49 in Mollie's dashboard just before Hookledger refunds 15, and Mollie
+ * accepts both. `isNew` is true only if the excess comes with this request's refund. One that arises later is
+ * deliberate, as for return postage.
  */
 function excessOf(
   facts: OrderFacts,
   { key, plan, receipt }: Request,
 ): { readonly isNew: boolean; readonly figures: Record<string, string> } | null {
   const capture = facts.captures.find((each) => plan?.targets.some((one) => isSame(one, each)))
+  // After a lost dispute, `doubleReturns` reports the excess instead.
   if (capture === undefined || capture.isLost) return null
   const { payment, currency } = capture
   const refunds = refundsOf(facts, capture).filter(({ status }) => status !== 'failed')
-  const amount = sum(refunds.map((each) => each.amount.amount)) - capture.amount
-  if (amount <= 0n || !refunds.some(({ id }) => id === receipt)) return null
-  // The excess is new if this decision has added the first report of the refund, or its receipt.
+  const excess = sum(refunds.map((each) => each.amount.amount)) - capture.amount
+  if (excess <= 0n || !refunds.some(({ id }) => id === receipt)) return null
+
+  // The excess is new if this decision has added all reports of the refund, or has linked it to the request.
   const reports = [
     ...facts.all('pendingRefund', capture).filter(({ data }) => data.refund === receipt),
     ...facts.all('refund', capture).filter((each) => refundId(capture, each.reference) === receipt),
@@ -123,10 +131,11 @@ function excessOf(
     facts.added.some(({ data }) => data === fact.data)
   return {
     isNew: reports.every(isAdded) || receipts.some(isAdded),
-    figures: { key, payment, excess: formatMoney({ amount, currency }) },
+    figures: { key, payment, excess: formatMoney({ amount: excess, currency }) },
   }
 }
 
+/** The details that a finding shows: one request, and how many are affected. */
 function figuresOf({ kind, key, reason }: Request, open: readonly Request[]): Flag['figures'] {
   return { request: kind, key, ...(reason && { reason }), requests: open.length }
 }

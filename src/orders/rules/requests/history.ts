@@ -1,4 +1,9 @@
-/** Reads what the rules of requests need beyond an order's facts. It is never read for an order without requests. */
+/**
+ * Reads three things that the pure rules about an order's *requests* (its refunds, captures and cancellations)
+ * cannot learn from its facts: in which sequence the facts were recorded, which failures an operator has
+ * dismissed, and whether a payment may still be stuck in the inbox. `readHistories` reads them in one statement,
+ * and the functions above it build its parts.
+ */
 import { phrases } from '../../../base/core/stored-phrases.ts'
 import type { BuiltInSql } from '../../../engine/workflow/define/built-in.ts'
 import { commandType, fetchedType } from '../route/read-report.ts'
@@ -8,22 +13,20 @@ import { announcedType, saleType } from '../sales/events.ts'
 import { refundIdsOf, type RefundIds } from './operations.ts'
 
 export interface RequestHistory {
+  /** Recognizes the refunds that this order's requests have made, by the operation id in their metadata. */
   readonly ids: RefundIds
-  /**
-   * The number of the decision that recorded each fact, by `TYPE REFERENCE`. It tells which of two facts came
-   * first.
-   */
+  /** The id of the decision that recorded each fact, under a key such as `request no.2`. Ids grow with time. */
   readonly decisions: Readonly<Record<string, number>>
-  /**
-   * The evidence of the order's dismissed `request_failed` findings. `isKept` marks a permanent dismissal, as by
-   * the repair `keep`.
-   */
+  /** The dismissals of the order's finding `request_failed`. */
   readonly dismissed: readonly {
+    /** It covers the failures among the first `through` requests that ended. */
     readonly through?: number
+    /** The failed request. Older releases stored only this. */
     readonly key?: string
+    /** True if it is permanent, as when an operator has chosen the repair `keep` (keep the money). */
     readonly isKept: boolean
   }[]
-  /** The keys of the unplanned requests that must wait, because an unfinished event may still bring their payment. */
+  /** The keys of the requests that must wait, because an unfinished event may still bring their payment. */
   readonly behindEvents: readonly string[]
 }
 
@@ -34,89 +37,93 @@ export const noHistory: RequestHistory = {
   behindEvents: [],
 }
 
-/** SQL that is true for a dismissal with a real end date. The repair `keep` dismisses for longer than five years. */
+/** SQL that is true for a dismissal with a real end date. A permanent one is stored with a date far ahead. */
 export const isTemporary = `dismissed_until < now() + interval '5 years'`
 
-/**
- * SQL for the `evidence` of the order's dismissals. `s` is the schema, and `order` is SQL for the order's id. The
- * field `through` says how many requests had ended at a dismissal, and so which failures it covers.
- *
- * The first part reads the present dismissals. A finding stores only its last one, so the second part recovers a
- * `keep` that a temporary dismissal has overwritten, from the record of that repair.
- */
+/** SQL with one row for each entry of `RequestHistory.dismissed`. `s` is the schema, and `order` is SQL for the id. */
 export function dismissalsSql(s: string, order: string): string {
-  // A table with the start of its `where` clause, which both parts continue.
-  const findingsWhere = `${s}findings d
-    where d.order_id = ${order} and d.kind = 'request_failed'`
+  const findingsWhere = `${s}findings finding
+    where finding.order_id = ${order} and finding.kind = 'request_failed'`
+
+  // The first select reads the dismissals that are in force. A finding stores only its last one, so a temporary
+  // dismissal can overwrite an earlier `keep`. The second select rebuilds that from the record of the repair.
   return `select dismissed_evidence || jsonb_build_object('isKept', not ${isTemporary}) as evidence
     from ${findingsWhere}
       and dismissed_until > now()
+
     union all
-    select jsonb_build_object('isKept', true, 'through', (
-      select count(*)
-      from ${s}fulfillment_effects
-      where order_id = ${order} and effect_type = 'requestEnd' and decision_id <= r.decision_id))
-    from ${s}repairs r, ${findingsWhere}
+
+    select jsonb_build_object(
+      'isKept', true,
+      'through', (
+        select count(*)
+        from ${s}fulfillment_effects
+        where order_id = ${order}
+          and effect_type = 'requestEnd'
+          and decision_id <= repair.decision_id))
+    from ${s}repairs repair, ${findingsWhere}
       and ${isTemporary}
-      and r.finding_id = d.finding_id
-      and r.plan ->> 'choice' = 'keep'`
+      and repair.finding_id = finding.finding_id
+      and repair.plan ->> 'choice' = 'keep'`
 }
 
 /**
- * SQL that is true if an unfinished event may still bring a payment that was made before a request. A request that
- * finds no payment must then wait. Otherwise it would end as "nothing was refunded", and the order would be
- * fulfilled afterwards.
+ * SQL that is true if an unfinished event may still bring the payment of `request`, for the order `given.id`.
+ * Those aliases, $2 and $3 belong to the statement in `readHistories`.
  *
- * It is a part of the statement in `readHistories`, where `r` is the request, `k.id` is its order, $2 has the
- * event types that can bring a payment, and $3 has the keys of the events that are being decided. `q` is a queued
- * event.
+ * For example, a buyer pays at 10:00, that webhook waits for a retry, and the app asks for a refund at 10:01.
+ * The refund must wait too. Otherwise it would end as "nothing was refunded", and the order would be fulfilled later.
  *
- * A queued event does not name its order, so those of other orders count too, unless an error shows whose it is.
+ * A queued event does not name its order, so the payment events of all orders count.
  */
-function unfinishedSql(s: string): string {
-  // A sale takes three events to reach the ledger: the provider's, an announcement and a sale event. The last two
-  // are stored later than the payment, so they are compared by the payment's time, and not by their arrival.
-  const isOfSale = `e.event_type in ('${announcedType}', '${saleType}')`
-  // Whether the queue `table` has an event that meets `condition`, and came at most `margin` after the request.
+function mayGetPaymentSql(s: string): string {
+  // Hookledger stores these two types itself, some time after the payment, while it fetches a sale. So the time
+  // of the payment (`occurred_at`) counts for them, and not their arrival.
+  const isOfSale = `stored.event_type in ('${announcedType}', '${saleType}')`
+
+  // Whether this queue has a payment event that meets `condition`, and came before the request. `margin` extends
+  // that, for an event that arrived during the request's transaction.
   const hasEventIn = (table: string, condition: string, margin: string): string =>
     `exists (
-      select from ${s}${table} q
+      select from ${s}${table} queued
       cross join lateral (
         select event_type, received_at, occurred_at
         from ${s}inbox_events
-        where event_key = q.event_key offset 0) e
-      where e.event_type = any ($2::text[])
+        where event_key = queued.event_key offset 0) stored
+      where stored.event_type = any ($2::text[])
         and ${condition}
-        and least(e.received_at, case when ${isOfSale} then e.occurred_at end)
-          <= r.created_at + interval '${margin}')`
-  // A sale can fail in `creates` for days. Its error names the sale, which concerns only the order with that id.
+        and least(stored.received_at, case when ${isOfSale} then stored.occurred_at end)
+          <= request.created_at + interval '${margin}')`
+
+  // A sale's fetch can fail for days in the app's function `orders.creates`, and must not hold up every order.
+  // Its error says "for sale ID:", and the sale's id is also its order's.
   const isForAnotherOrder = `exists (
-    select from ${s}fetches f
-    where (f.order_id, f.source_id, f.kind, f.object_id) = (q.order_id, q.source_id, q.kind, q.object_id)
-      and f.last_error like '%orders.creates % ${phrases.forSale} %:%'
-      and strpos(f.last_error, ' ${phrases.forSale} ' || k.id || ':') = 0)`
-  // There is one line for each state of an unfinished event:
-  // - Ready. Those that are being decided do not count. Nor does a provider's event that was stored after them,
-  //   because it is newer than the request's own decision. A sale's later events do, since their payment is older.
-  // - Waiting for a retry, or for a fetch. The minute covers an event that arrived during the request's
-  //   transaction.
-  // - Dead. Its decision names its order. An operator's command counts only if it carries a payment, because no
-  //   other command can bring one.
-  return `${hasEventIn(
-    'inbox_ready',
-    `q.event_key <> all ($3::bigint[])
-      and (${isOfSale} or q.event_key < (select min(n) from unnest($3::bigint[]) n))`,
-    '0',
-  )}
+    select from ${s}fetches failing
+    where (failing.order_id, failing.source_id, failing.kind, failing.object_id)
+        = (queued.order_id, queued.source_id, queued.kind, queued.object_id)
+      and failing.last_error like '%orders.creates % ${phrases.forSale} %:%'
+      and strpos(failing.last_error, ' ${phrases.forSale} ' || given.id || ':') = 0)`
+
+  return `
+    -- 1. An event is ready, and was stored before those that are being decided, or belongs to a sale.
+    ${hasEventIn(
+      'inbox_ready',
+      `queued.event_key <> all ($3::bigint[])
+        and (${isOfSale} or queued.event_key < (select min(n) from unnest($3::bigint[]) n))`,
+      '0',
+    )}
+    -- 2. An event waits for a retry.
     or ${hasEventIn('inbox_delayed', 'true', '1 minute')}
-    or ${hasEventIn('inbox_gathers', `q.waiting and not ${isForAnotherOrder}`, '1 minute')}
+    -- 3. An event waits for a fetch from the provider.
+    or ${hasEventIn('inbox_gathers', `queued.waiting and not ${isForAnotherOrder}`, '1 minute')}
+    -- 4. An event of this order is dead. An internal command counts only if it carries a payment.
     or exists (
-      select from ${s}inbox_dead x
-      join ${s}ledger_decisions d on d.event_key = x.event_key and not d.final
-      where d.evidence ->> 'workflow' = '${ordersWorkflowName}'
-        and d.evidence ->> 'order' = k.id
-        and (d.evidence ->> 'payment' is not null
-          or (select event_type from ${s}inbox_events where event_key = x.event_key) <> '${commandType}'))`
+      select from ${s}inbox_dead dead
+      join ${s}ledger_decisions decision on decision.event_key = dead.event_key and not decision.final
+      where decision.evidence ->> 'workflow' = '${ordersWorkflowName}'
+        and decision.evidence ->> 'order' = given.id
+        and (decision.evidence ->> 'payment' is not null
+          or (select event_type from ${s}inbox_events where event_key = dead.event_key) <> '${commandType}'))`
 }
 
 /** The types of the events that can lead to a payment of an order. */
@@ -135,27 +142,28 @@ export async function readHistories(
   deciding: readonly bigint[] = [],
 ): Promise<Map<string, RequestHistory>> {
   const { schema: s, sources } = setup
-  // $1 has the orders' ids, $2 the event types that can bring a payment, and $3 the keys in `deciding`. A request
-  // without operations is unplanned, and one without `due_at` has ended.
+
+  // $1: the orders' ids. $2: the event types that can bring a payment. $3: the keys in `deciding`.
   const rows = await sql.query<{ id: string; installation: string; history: string }>({
-    text: `select k.id,
+    text: `select given.id,
         (select installation_id::text from ${s}installation) as installation,
         json_build_object(
           'decisions', (
             select coalesce(json_object_agg(effect_type || ' ' || effect_reference, decision_id), '{}')
             from ${s}fulfillment_effects
-            where order_id = k.id
+            where order_id = given.id
               and effect_type in ('request', 'requestEnd', 'refund', 'pendingRefund', 'acceptance')),
-          'dismissed', array(select evidence from (${dismissalsSql(s, 'k.id')}) d),
+          'dismissed', array(select evidence from (${dismissalsSql(s, 'given.id')}) dismissal),
           'behindEvents', array(
-            select r.key
-            from ${s}order_requests r
-            where r.order_id = k.id
-              and r.due_at is not null
-              and r.operations = '{}'
-              and (${unfinishedSql(s)}))
+            select request.key
+            from ${s}order_requests request
+            where request.order_id = given.id
+              -- It has not ended, and has no call to the provider yet.
+              and request.due_at is not null
+              and request.operations = '{}'
+              and (${mayGetPaymentSql(s)}))
         )::text as history
-      from unnest($1::text[]) k(id)`,
+      from unnest($1::text[]) given(id)`,
     values: [orders, paymentTypes(setup), deciding.map(String)],
   })
   return new Map(

@@ -1,6 +1,7 @@
 /**
- * The ids, contracts and bodies of the outbox operations that carry requests to a provider. An operation's id is
- * also its idempotency key there.
+ * Names and configures the outbox operations that send an order's refunds, captures and cancellations to a
+ * provider. An operation's id is also its idempotency key, and the provider keeps it in a refund's metadata. The
+ * id is derived from the request's key, so it survives a database restore.
  */
 import { deadlines } from '../../../base/core/deadlines.ts'
 import type { DestinationContract } from '../../../engine/outbox/destination.ts'
@@ -10,11 +11,13 @@ import type { StoredSource } from '../hooks/order-details.ts'
 import type { PaymentCall, RefundRequest } from '../options/payments.ts'
 import type { RequestKind, Target } from './facts.ts'
 
+/** What the outbox stores for one call: the payment, the amount, and these details. */
 export interface RequestBody extends Omit<Target, 'source'> {
   readonly order: string
   readonly params?: RefundRequest['params']
+  /** An automatic capture is sent only while the app's own record of the order still has this hash. */
   readonly rowHash?: string | undefined
-  /** The payment's source, if several configured ones may have taken over from it. */
+  /** The payment's source, if it is no longer configured and several others may have replaced it. */
   readonly former?: StoredSource
 }
 
@@ -26,7 +29,7 @@ export function requestDestination(source: string, kind: RequestKind): string {
   return `orders:${source}:${kind}s`
 }
 
-/** The id depends only on the request, so the provider recognizes one that the app repeats after a restore. */
+/** The id of a request's first try. A repeated request gets the same id, so the provider recognizes it. */
 export function requestOperationId(
   installationId: string,
   destination: string,
@@ -39,12 +42,13 @@ export function requestOperationId(
 const ownDigits = 12
 
 /**
- * The id of a refund's retry. Its last group is that of `ownId`, and the rest is derived from the first request's
- * key.
+ * The id for a retry of a refund. It identifies both the first request and the retry:
+ *
+ *   xxxxxxxx-xxxx-xxxx-xxxx-yyyyyyyyyyyy    x is derived from `firstKey`, and y is the end of `ownId`
  *
  * Suppose that a refund is refused, its retry succeeds, and a restore loses both. When the app repeats the first
- * request, nothing in the database says that the buyer has the money. The provider still has the retry's id, so
- * that id must identify the first request.
+ * request, nothing in the database says that the buyer has the money. The provider still has the retry's id, and
+ * its first part shows that the refund belongs to that request.
  */
 export function retryOperationId(
   installationId: string,
@@ -70,18 +74,20 @@ export function refundIdsOf(
 ): RefundIds {
   const destinations = [...sources].map((name) => requestDestination(name, 'refund'))
   return {
+    // The last group is the same in both forms of id.
     isOwn: (id, key, payment) =>
       destinations.some((to) =>
         id.endsWith(
           requestOperationId(installationId, to, { order, key, payment }).slice(-ownDigits),
         ),
       ),
+    // Passing the id as `ownId` makes the last group equal, so this compares only the first part.
     isRetry: (id, firstKey) => id === retryOperationId(installationId, { order, firstKey }, id),
   }
 }
 
 /**
- * The provider's contract for this call, with more attempts, and with time for the fetch that precedes each call.
+ * The outbox's settings for this call, such as its retries and timeouts. They start from the provider's own.
  *
  * @throws HookledgerError HKL_CONFIG_INVALID
  */
@@ -94,6 +100,7 @@ export function requestContract(
   const own = declaredContract(`payments.${kind}`, contract, { maxAttempts: 30, maxRetryMs })
   return {
     ...own,
+    // The payment is fetched before each call, which takes time too.
     callMs: own.callMs + deadlines.promptRead,
     leaseMs: own.leaseMs + 2 * deadlines.promptRead,
     // An order's refunds are sent one at a time, because the fetch before each must see the earlier ones. A

@@ -1,9 +1,12 @@
 /**
- * Chooses the payment and the amount of each request, from the order's facts and its locked row. Pure.
+ * *Plans* the refunds, captures and cancellations that Hookledger was asked to make. A plan has a request's
+ * *targets*: the payments to act on, with the amounts. The outbox then calls the provider for each. Pure.
  *
  * For example, an order has payments of 49 and, later, 10. A refund of 15 takes the payment of 49, because the
- * newest has too little left. A refund without an amount returns all of the newest. A refund of 60 fails, because
- * a request is never split between payments.
+ * newest has too little left. A refund without an amount returns all of the newest. A refund of 60 fails,
+ * because a request is never split between payments.
+ *
+ * Start at `planRequests`, which calls `planRefund`, `planCapture` or `planCancel`.
  */
 import { formatMoney } from '../../../base/core/money.ts'
 import {
@@ -35,32 +38,35 @@ import {
   type Target,
 } from './facts.ts'
 
+/** How a request has ended: `done` or `failed`, with the reason. */
 export type End = Omit<RequestFacts['requestEnd'], 'name' | 'discards'>
 
-/** The calls to make, the request's end without a call, or that it must wait for a later decision. */
+/** The result of planning: the calls to make, an end without a call, or waiting for a later decision. */
 type Verdict =
   | { readonly targets: readonly Authorization[]; readonly withheld?: string }
   | End
   | 'wait'
 
 interface Situation {
+  /** The app's own record of the order, with its total. */
   readonly row: AppRow | undefined
-  /** An unfinished event may report a payment of the order, so a missing payment proves nothing. */
-  readonly isBehind: boolean
+  /** True if an event that is not decided yet may bring a payment, so that a missing one proves nothing. */
+  readonly mayGetPayment: boolean
 }
 
-/** Plans the requests in the order of their arrival, and skips those that depend on an open outcome. */
+/** Plans or ends each request that has no plan yet, oldest first, unless it has to wait. */
 export function planRequests(
   facts: OrderFacts,
   row: AppRow | undefined,
-  isBehind: (key: string) => boolean,
+  mayGetPayment: (key: string) => boolean,
 ): void {
   for (const asked of requestsOf(facts).filter((each) => isPending(each) && !each.plan)) {
     if (mustWait(facts, asked)) continue
-    const verdict = { refund, capture, cancel }[asked.kind](facts, asked, {
-      row,
-      isBehind: isBehind(asked.key),
-    })
+    const verdict = { refund: planRefund, capture: planCapture, cancel: planCancel }[asked.kind](
+      facts,
+      asked,
+      { row, mayGetPayment: mayGetPayment(asked.key) },
+    )
     if (verdict === 'wait') continue
     if ('targets' in verdict)
       addPlan(facts, asked, verdict.targets, verdict.withheld ? { withheld: verdict.withheld } : {})
@@ -68,7 +74,7 @@ export function planRequests(
   }
 }
 
-/** Records the plan, with the ids that exist now, so that none of them is later mistaken for the request's result. */
+/** Records a plan. `more` has its optional members. */
 export function addPlan(
   facts: OrderFacts,
   { key, kind }: Pick<Asked, 'key' | 'kind'>,
@@ -77,16 +83,18 @@ export function addPlan(
 ): void {
   const targets = chosen.map(({ source, payment, amount, currency }): Target => {
     const account = facts.accountOf({ source, payment })
-    const taken = kind === 'capture' ? capturedInTotal(facts, { source, payment }) : 0n
+    const capturedEarlier = kind === 'capture' ? capturedInTotal(facts, { source, payment }) : 0n
     return {
       source,
       payment,
       amount: String(amount),
       currency,
       ...(account && { account }),
-      ...(taken > 0n && { captured: String(taken) }),
+      ...(capturedEarlier > 0n && { captured: String(capturedEarlier) }),
     }
   })
+
+  // The refunds or payments that exist now must not be mistaken for the request's result later.
   const known =
     kind === 'refund'
       ? chosen.flatMap((each) => refundsOf(facts, each).map(({ id }) => id))
@@ -100,7 +108,7 @@ export function addPlan(
   })
 }
 
-/** A refund that may be this request's own: it appeared after the plan, has its amount, and belongs to no request. */
+/** A refund that may be this request's own: no request has it yet, it has the planned amount, and it is new. */
 export function unclaimedEqualRefund(facts: OrderFacts, request: Request): OrderRefund | undefined {
   const [target] = request.plan?.targets ?? []
   return (target === undefined ? [] : refundsOf(facts, target)).find(
@@ -111,7 +119,7 @@ export function unclaimedEqualRefund(facts: OrderFacts, request: Request): Order
   )
 }
 
-/** The authorizations and approvals that may pay the row, and that no request is releasing. */
+/** The authorizations and approvals that may pay this order, without those that are being canceled. */
 export function capturable(facts: OrderFacts, row: AppRow | undefined): Authorization[] {
   const requests = requestsOf(facts).filter(isPending)
   return [
@@ -127,21 +135,21 @@ export function covers(facts: OrderFacts, offer: Authorization, amount: bigint):
   return isApproval(facts, offer) ? offer.amount === amount : offer.amount >= amount
 }
 
+/** Whether this is a PayPal buyer's consent to pay. Unlike an authorization, it reserves no money. */
 export function isApproval(facts: OrderFacts, key: PaymentKey): boolean {
   return facts.all('attempt', key).some(({ data }) => data.approved)
 }
 
-/**
- * Every request waits for a pending capture, which changes what there is to refund, capture or cancel. A refund
- * also waits while another one's webhook may have overtaken its response, because that money would be subtracted
- * twice from what is left.
- */
+/** Whether the request must wait for another one that is under way. */
 function mustWait(facts: OrderFacts, { kind }: Asked): boolean {
   return requestsOf(facts)
     .filter((each) => isPending(each) && each.plan)
     .some(
       (each) =>
+        // A capture changes what there is to refund, capture or cancel.
         each.kind === 'capture' ||
+        // A refund of 15 was reported by webhook, but the call that made it has not returned its id yet. Until
+        // it does, the 15 are subtracted twice from what is left: as a refund, and as a request.
         (kind === 'refund' &&
           each.kind === 'refund' &&
           !each.receipt &&
@@ -150,36 +158,39 @@ function mustWait(facts: OrderFacts, { kind }: Asked): boolean {
 }
 
 /**
- * Takes the newest payment that has enough left. A null `amount` means all that is left, and a null `payment`
- * means any.
+ * Chooses the newest payment that has enough left. A null `amount` means all that is left, which must be at
+ * least 1 minor unit. A null `payment` means any, and `retries` is the key of the failed request that this one repeats.
  */
-function refund(
+function planRefund(
   facts: OrderFacts,
   { amount, payment, retries }: Asked,
-  { row, isBehind }: Situation,
+  { row, mayGetPayment }: Situation,
 ): Verdict {
+  // The app's row says that the order was paid in another way, or before Hookledger took over.
   if (facts.payments.length === 0 && isExternal(facts, row))
     return failed('the order was settled without Hookledger, so its payment is not recorded')
-  // `owed` is what a retry may still return after other retries. Here and below, a request without an amount needs
-  // at least 1 minor unit.
+
+  // 1. A retry may not exceed what is still owed. If a refund of 15 failed and another retry returned 5, that is 10.
   const owed = retries === undefined ? null : leftToRetry(requestsOf(facts), retries)
   if (owed !== null && BigInt(amount ?? 1) > owed) {
     const rest = formatMoney({ amount: owed, currency: facts.payments[0]?.currency ?? 'XXX' })
     return failed(`other retries have made up the failed request, except for ${rest}`)
   }
-  const isNamed = (each: PaymentKey): boolean => (payment ?? each.payment) === each.payment
-  // 1. Plan the refund if a payment has enough left.
-  const named = facts.captures.filter(isNamed)
-  const chosen = newestFirst(facts, named).find(({ left }) => left >= BigInt(amount ?? 1))
+
+  // 2. Plan the refund if a payment has enough left.
+  const matchesRequest = (each: PaymentKey): boolean => (payment ?? each.payment) === each.payment
+  const candidates = facts.captures.filter(matchesRequest)
+  const chosen = newestFirst(facts, candidates).find(({ left }) => left >= BigInt(amount ?? 1))
   if (chosen !== undefined) {
-    // A refund of everything leaves out what the provider cannot return.
+    // A refund of everything leaves out what the provider cannot return, such as a part paid by voucher.
     const withheld = amount === null ? unrefundableOf(facts, chosen) : 0n
-    // A retry without an amount returns the least of three: what the payment has left, what is still `owed`, and
-    // what its failed request had planned. The last two count only if they are known. The payment can have more
-    // left if another refund has failed since, but that one is owed separately.
-    const retried = requestsOf(facts).find(({ key, plan }) => key === retries && plan)
+
+    // A retry without an amount takes no more than is owed, and no more than its failed request had planned. If
+    // that was 34 and the payment has 49 left by now, because a refund of 15 has failed too, the retry takes 34.
+    const failedRequest = requestsOf(facts).find(({ key, plan }) => key === retries && plan)
     const cappedForRetry = (left: bigint): bigint =>
-      least(least(left, owed ?? left), (retried && plannedAmount(retried)) || left)
+      least(least(left, owed ?? left), (failedRequest && plannedAmount(failedRequest)) || left)
+
     return withheld > 0n && withheld < chosen.left
       ? {
           targets: [{ ...chosen, amount: cappedForRetry(chosen.left - withheld) }],
@@ -187,24 +198,26 @@ function refund(
         }
       : { targets: [{ ...chosen, amount: BigInt(amount ?? cappedForRetry(chosen.left)) }] }
   }
-  // 2. Otherwise wait if such a payment may still be recorded.
-  if (partlyCaptured(facts).some(isNamed)) return 'wait'
-  if (isBehind && (amount === null || named.length === 0)) return 'wait'
-  if (amount === null && debits(facts).some(isNamed)) return 'wait'
-  // 3. Otherwise end the request, with the reason.
-  if (payment !== null && named.length === 0)
+
+  // 3. Otherwise wait if such a payment may still come: from a partial capture, an undecided event or a bank debit.
+  if (partlyCaptured(facts).some(matchesRequest)) return 'wait'
+  if (mayGetPayment && (amount === null || candidates.length === 0)) return 'wait'
+  if (amount === null && debits(facts).some(matchesRequest)) return 'wait'
+
+  // 4. Otherwise end the request, with the reason.
+  if (payment !== null && candidates.length === 0)
     return failed(`the order has no captured payment ${payment}`)
-  const why = named.map(whatIsLeft).join(', and ') || 'the order has no captured payment'
+  const why = candidates.map(whatIsLeft).join(', and ') || 'the order has no captured payment'
   if (amount === null) {
-    // A refund of everything is done if nothing is left. It fails during a dispute, because a shop that wins would
-    // keep money that the app meant to return.
-    const isBlockedByDispute = named.some(
+    // A refund of everything is done if nothing is left. During a dispute it fails instead, because a shop that
+    // wins would keep money that the app meant to return.
+    const isBlockedByDispute = candidates.some(
       ({ isDisputed, kept, pending }) => isDisputed && kept > pending,
     )
     const reason = `nothing was refunded: ${why}`
     return isBlockedByDispute ? failed(reason) : { status: 'done', reason }
   }
-  const [{ currency } = { currency: '' }] = named
+  const [{ currency } = { currency: '' }] = candidates
   const asked = currency ? formatMoney({ amount: BigInt(amount), currency }) : 'it'
   return failed(`${asked} cannot be refunded: ${why}`)
 }
@@ -216,28 +229,33 @@ export function whatIsLeft({ payment, left, currency, isDisputed }: Capture): st
 }
 
 /**
- * Takes the newest authorization that covers the amount, or else the newest such approval. The amount is by
+ * Chooses the newest authorization that covers the amount, or else the newest such approval. The amount is by
  * default what is due.
  */
-function capture(facts: OrderFacts, asked: Asked, { row, isBehind }: Situation): Verdict {
+function planCapture(facts: OrderFacts, asked: Asked, { row, mayGetPayment }: Situation): Verdict {
+  // 1. The row must be valid. A named payment must be this order's, or the app has made a mistake.
   const flaw = row === undefined ? 'orders.rows has no row with this id' : flawOf(row)
   if (flaw !== null) return failed(flaw)
-  // A payment of another order fails even if nothing is due, so that the app learns of its mistake.
-  const known = [...facts.captures, ...facts.all('attempt').map(({ data }) => data)]
-  if (asked.payment !== null && known.every(({ payment }) => payment !== asked.payment))
-    return isBehind ? 'wait' : failed(`the order has no payment ${asked.payment}`)
+  const ownPayments = [...facts.captures, ...facts.all('attempt').map(({ data }) => data)]
+  if (asked.payment !== null && ownPayments.every(({ payment }) => payment !== asked.payment))
+    return mayGetPayment ? 'wait' : failed(`the order has no payment ${asked.payment}`)
+
+  // 2. If nothing is due, the request is done. It first waits for a partial capture, which may change what is due.
   const amount = BigInt(asked.amount ?? balanceOf(facts, row))
-  // A partial capture will become a payment, and may change what is due.
   if (amount === 0n && partlyCaptured(facts).length > 0) return 'wait'
   if (amount === 0n) return { status: 'done', reason: 'nothing was captured: nothing is due' }
+
+  // 3. Plan the capture if a payment covers the amount.
   const currency = row?.currency ?? ''
-  const named = capturable(facts, row).filter(
+  const candidates = capturable(facts, row).filter(
     (each) => each.currency === currency && (asked.payment ?? each.payment) === each.payment,
   )
-  const chosen = named.findLast((each) => covers(facts, each, amount))
+  const chosen = candidates.findLast((each) => covers(facts, each, amount))
   if (chosen !== undefined) return { targets: [{ ...chosen, amount }] }
-  if (isBehind && named.length === 0) return 'wait'
-  const descriptions = named.map(
+
+  // 4. Otherwise wait if one may still come, or fail with the reason.
+  if (mayGetPayment && candidates.length === 0) return 'wait'
+  const descriptions = candidates.map(
     (each) =>
       `payment ${each.payment} ${isApproval(facts, each) ? 'is approved for exactly' : 'reserves'} ${formatMoney(each)}`,
   )
@@ -247,36 +265,38 @@ function capture(facts: OrderFacts, asked: Asked, { row, isBehind }: Situation):
   )
 }
 
-/** Releases every open authorization. Without one, it waits while a payment may still arrive. */
-function cancel(facts: OrderFacts, request: Request, { isBehind }: Situation): Verdict {
+/** Chooses every open authorization that no other request is releasing. */
+function planCancel(facts: OrderFacts, request: Request, { mayGetPayment }: Situation): Verdict {
   const requests = requestsOf(facts).filter(isPending)
   const targets = authorizations(facts).filter(
     (each) => requestsFor(requests, 'cancel', each).length === 0,
   )
   if (targets.length > 0) return { targets }
-  const [late] = capturedDespite(facts, request)
+
+  // There is none: it was captured first, or may still come, or there is nothing to release.
+  const [late] = capturedDespiteCancel(facts, request)
   if (late !== undefined) return failed(`payment ${late.payment} was captured first`)
-  if (isBehind || debits(facts).length > 0) return 'wait'
+  if (mayGetPayment || debits(facts).length > 0) return 'wait'
   return { status: 'done', reason: 'nothing was canceled: no other authorization is open' }
 }
 
 /**
- * The kept payments that were captured after this cancellation was stored, except those that the app asked to
- * capture.
+ * The payments that were captured although this cancellation had been requested, and that still have money.
+ * Those that the app itself asked to capture are left out.
  */
-export function capturedDespite(facts: OrderFacts, { captured }: Request): PaymentKey[] {
+export function capturedDespiteCancel(facts: OrderFacts, { captured }: Request): PaymentKey[] {
   if (captured === undefined) return []
-  // The references of the `captured` facts that existed when the cancellation was stored.
-  const earlier = Array.from({ length: captured }, (_, index) => numbered(index + 1))
-  const wanted = requestsOf(facts).filter(
+  // `captured` is how many payments the order had at the request. With two, their facts are `no.1` and `no.2`.
+  const earlierReferences = Array.from({ length: captured }, (_, index) => numbered(index + 1))
+  const appRequests = requestsOf(facts).filter(
     ({ origin, status }) => origin !== 'auto' && status !== 'failed',
   )
   return facts
     .all('captured')
-    .flatMap(({ reference, data }) => (earlier.includes(reference) ? [] : data))
+    .flatMap(({ reference, data }) => (earlierReferences.includes(reference) ? [] : data))
     .filter((key) => facts.captures.some((each) => isSame(each, key) && each.kept > 0n))
     .filter((key) =>
-      facts.lineage(key).every((each) => requestsFor(wanted, 'capture', each).length === 0),
+      facts.lineage(key).every((each) => requestsFor(appRequests, 'capture', each).length === 0),
     )
 }
 
@@ -290,6 +310,7 @@ function newestFirst(facts: OrderFacts, captures: readonly Capture[]): Capture[]
   return captures.toSorted((a, b) => (facts.madeMs(a) ?? 0) - (facts.madeMs(b) ?? 0)).reverse()
 }
 
+/** A failed end. An expected failure, such as a declined automatic capture, opens no finding. */
 export function failed(reason: string, isExpected = false): End {
   return { status: 'failed', reason, needsRetry: true, ...(isExpected && { isExpected }) }
 }

@@ -1,15 +1,18 @@
 /**
  * Finds the refund that a request has already made, so that it is not made again. Pure.
  *
- * For example, the app refunds 15 under the key `return-7`, a restore loses that request, and the app repeats it.
- * The provider's refund carries an operation id that is derived from the key (`operations.ts`). So the request is
- * linked to that refund, on whichever of the order's payments it is, and nothing is sent.
+ * For example, the app refunds 15 under the key `A`, a database restore loses that request, and the app repeats
+ * it. The provider's refund carries an *operation id*, which is derived from the key. So the request is linked
+ * to that refund, and nothing is sent.
  *
- * With a second request `return-7b` that retries the first, a refund can be recognized in three ways:
+ * A failed request can be retried under a new key, and together they are its *tries*. If `B` retries `A`, there
+ * are three cases:
  *
- * - As the request's own, as above.
- * - As an equivalent try's: `return-7` seemed to fail, but its refund exists, so `return-7b` takes that one.
- * - As a lost retry's: `return-7b` made it, a restore lost both requests, and the app repeats only `return-7`.
+ * 1. A request finds its own refund, as above.
+ * 2. `A` seemed to fail, but its refund exists after all. `B` takes that one.
+ * 3. `B` made the refund, a restore lost both requests, and the app repeats only `A`. `A` takes that one.
+ *
+ * Start at `recognizeRefund`.
  */
 import { refundsOf } from '../facts/refunds.ts'
 import { isSame, type Capture, type OrderFacts } from '../facts/order-facts.ts'
@@ -21,32 +24,30 @@ import type { Operation } from './open.ts'
 import type { RefundIds } from './operations.ts'
 import { addPlan } from './plan.ts'
 
-/** The request itself, and its earlier tries whose refund would make it unnecessary. */
+/** For cases 1 and 2: the request itself, and its earlier tries whose refund would make it unnecessary. */
 export function equivalentTries(facts: OrderFacts, request: Request): Request[] {
   const tries = triesOf(requestsOf(facts), request)
   const position = tries.findIndex(({ key }) => key === request.key)
-  // An earlier try counts in three cases: it failed, so its refund may exist after all; this request names it in
-  // `retries`; or it returned the whole amount. Any other try returned only a part, which leaves the rest owed.
-  const whole = askedAmount(tries[0] ?? request)
-  const isWhole = (each: Request): boolean =>
+
+  // An earlier try counts if it seemed to fail, if this request retries it, or if it was for the whole amount.
+  // One that returned only 5 of 15 does not, because 10 are still owed. A `reason` means that it fell short.
+  const wholeAmount = askedAmount(tries[0] ?? request)
+  const isForWholeAmount = (each: Request): boolean =>
     each.reason === null &&
-    (each.amount === null || (whole !== null && BigInt(each.amount) >= whole))
+    (each.amount === null || (wholeAmount !== null && BigInt(each.amount) >= wholeAmount))
   const isEquivalent = (each: Request): boolean =>
-    each.status === 'failed' || each.key === request.retries || isWhole(each)
+    each.status === 'failed' || each.key === request.retries || isForWholeAmount(each)
   return [request, ...tries.slice(0, position).filter(isEquivalent)]
 }
 
-/**
- * Whether a refund with the operation id of an earlier try has not failed, and has the amount that the try asked
- * for.
- */
+/** For case 2: whether an earlier try's refund has done that try's job, so it has not failed and has its amount. */
 export function fulfills({ status, amount }: ProviderRefund, earlier: Request): boolean {
   return status !== 'failed' && amount.amount === (askedAmount(earlier) ?? amount.amount)
 }
 
 /**
- * Whether the refund was made by a retry of this request that a restore has lost. Its operation id then names the
- * first try, but matches none of the known tries.
+ * For case 3: whether the refund's operation id is that of some retry of this request, but of none that the
+ * order knows.
  */
 export function isOfLostRetry(
   facts: OrderFacts,
@@ -65,8 +66,9 @@ export function isOfLostRetry(
 }
 
 /**
- * Records a plan and a receipt that point at the request's existing refund, if it has one. `endRequest` then
- * compares the amounts.
+ * Links the request to its existing refund, if it has one. `endRequest` later checks that the amounts agree.
+ *
+ * @param operation the request's call to the provider in the outbox, if it has one
  */
 export function recognizeRefund(
   facts: OrderFacts,
@@ -76,15 +78,18 @@ export function recognizeRefund(
 ): void {
   if (request.kind !== 'refund' || request.receipt !== undefined || request.status === 'done')
     return
-  // An operation that can still call the provider looks for the refund itself.
+  // An operation that may still call the provider looks for the refund itself, just before the call.
   if (['pending', 'sending', 'uncertain'].includes(operation?.state ?? '')) return
+
+  // `link` records the refund's id as the request's receipt. Unless the request's plan already names that
+  // payment, it gets a new plan, which sends nothing (`isFound`).
   const refunds = refundsWithOperation(facts, operation)
   const link = ({ id, capture }: RefundWithOperation, amount: bigint, isPlanned = false): void => {
-    // The plan is replaced unless it already names the refund's payment. With `isFound`, it sends nothing.
     if (!isPlanned) addPlan(facts, request, [{ ...capture, amount }], { isFound: true })
     facts.append('requestReceipt', { name: request.key, id })
   }
-  // First, look for a refund whose operation id is that of this request, or of an equivalent earlier try.
+
+  // Cases 1 and 2.
   for (const candidate of equivalentTries(facts, request)) {
     const isOwn = candidate === request
     const refund = refunds.find(
@@ -93,23 +98,25 @@ export function recognizeRefund(
         (isOwn || fulfills(each, candidate)),
     )
     if (refund === undefined) continue
+
     const { capture, status, amount } = refund
     const refunded = status === 'failed' ? 0n : amount.amount
     if (!isOwn) return link(refund, refunded)
+
+    // A request without an amount asked for everything: this refund, plus what is kept and not yet being refunded.
     const isPlanned = request.plan?.targets.some((target) => isSame(target, capture))
-    // A request without an amount asked for everything: this refund, and what the payment still keeps. `kept`
-    // includes the pending refunds, so they are subtracted.
     return link(
       refund,
       BigInt(request.amount ?? refunded + capture.kept - capture.pending),
       isPlanned,
     )
   }
-  // Last, look for the refund of a lost retry. A failed request must not take it, because its pending retry would
-  // then find none, and send another.
+
+  // Case 3. A failed request must not take the refund, because its pending retry would then find none, and send
+  // another.
   if (request.status !== 'pending') return
-  // The refund fits if the operation's check has found it, or if it has the requested amount. A request without an
-  // amount asked for everything, so the payment must be fully refunded: all that it still keeps is pending.
+  // The refund fits if the operation's own check has found it, or if it has the requested amount. If the request
+  // was for everything, nothing may be left to refund.
   const hasAskedAmount = ({ id, amount, capture }: RefundWithOperation): boolean =>
     id === operation?.receipt ||
     (request.amount === null
@@ -127,19 +134,22 @@ interface RefundWithOperation extends OrderRefund {
   readonly capture: Capture
 }
 
-/** The order's refunds whose operation id is known, from their reports or from the check before a call. */
+/**
+ * The order's refunds whose operation id is known: from their metadata, or from the operation's check before its call.
+ */
 function refundsWithOperation(
   facts: OrderFacts,
   operation: Operation | undefined,
 ): RefundWithOperation[] {
   return facts.captures.flatMap((capture) => {
     const { payment } = capture
-    const named = facts.all('refundOperation', capture).map(({ data }) => data)
-    const found = operation?.found?.payment === payment ? operation.found.operationId : undefined
+    const fromMetadata = facts.all('refundOperation', capture).map(({ data }) => data)
+    const fromCheck =
+      operation?.found?.payment === payment ? operation.found.operationId : undefined
     return refundsOf(facts, capture).flatMap((refund) => {
       const operationId =
-        (refund.id === operation?.receipt ? found : undefined) ??
-        named.find((each) => each.refund === refund.id)?.operationId
+        (refund.id === operation?.receipt ? fromCheck : undefined) ??
+        fromMetadata.find((each) => each.refund === refund.id)?.operationId
       return operationId === undefined ? [] : { ...refund, operationId, payment, capture }
     })
   })

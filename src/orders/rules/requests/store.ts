@@ -1,4 +1,10 @@
-/** Checks a request's arguments, and stores it in the caller's transaction. A worker plans it after the commit. */
+/**
+ * Implements the app's calls `refund`, `capture` and `cancel`. Each checks its arguments, and inserts a
+ * *request* into `order_requests`, in the caller's transaction. After the commit, a worker chooses the payment,
+ * and the outbox calls the provider.
+ *
+ * The *row* is the app's own record of the order, which the option `orders.rows` reads.
+ */
 import { HookledgerError } from '../../../base/core/errors.ts'
 import { suggestion } from '../../../base/core/unknown-options.ts'
 import type { Executor } from '../../../base/postgres/executor.ts'
@@ -13,32 +19,37 @@ import type { OrderRefundRequest, OrderRequestCalls } from './types.ts'
 type Stored = Promise<'added' | 'existed'>
 
 /**
- * Stores a request of the app or an operator. It first locks the app's row, or the ledger's order if there is no
- * row, so that no worker can fulfill the order without seeing the request.
+ * Stores a request of the app or an operator.
  *
  * @throws HookledgerError HKL_ORDER_REQUEST_INVALID, HKL_ORDER_REQUEST_UNSUPPORTED, HKL_ORDER_REQUEST_CHANGED or
  * HKL_ORDER_UNKNOWN
  */
 export async function storeRequest(
-  store: OrdersSetup,
+  setup: OrdersSetup,
   tx: Executor,
   { kind, origin }: Pick<Asked, 'kind' | 'origin'>,
   given: OrderRefundRequest & { readonly id: unknown },
 ): Stored {
-  const { schema: s, rows } = store
-  const own = checked(store, kind, given, ['id'])
-  // An operator's key must not take one that the app will use.
-  const key = origin === 'operator' ? `${ownKeyPrefix}operator:${own.key}` : own.key
-  const asked = { ...own, key, origin }
-  const typed = argument('HKL_ORDER_REQUEST_INVALID', kind, () => idText(given.id))
+  const { schema: s, rows } = setup
+
+  // 1. Check the arguments. An operator's key gets a prefix, so that it cannot take one that the app will use.
+  const valid = checked(setup, kind, given, ['id'])
+  const key = origin === 'operator' ? `${ownKeyPrefix}operator:${valid.key}` : valid.key
+  const asked = { ...valid, key, origin }
+  const givenId = argument('HKL_ORDER_REQUEST_INVALID', kind, () => idText(given.id))
+
+  // 2. Spell the id as the app's table does, such as 7 for 007. `shape` reads the type of its id column.
   await rows.shape(tx)
-  const id = rows.canonical(typed)
+  const id = rows.canonical(givenId)
+
+  // 3. Lock the row, or else the ledger's order, so that no worker can fulfill it without seeing this request.
   const hasRow = (await rows.lock(tx, [id], 'wait')).has(id)
   const [order] = await tx.query<{ workflow: string }>({
     text: `select workflow from ${s}orders where order_id = $1 ${hasRow ? '' : 'for no key update'}`,
     values: [id],
   })
-  // A payment whose row was deleted can still be refunded.
+
+  // 4. Refuse an unknown order. One of the two is enough, so a payment whose row was deleted can be refunded.
   if (order === undefined ? !hasRow : order.workflow !== ordersWorkflowName)
     throw new HookledgerError(
       'HKL_ORDER_UNKNOWN',
@@ -49,6 +60,8 @@ export async function storeRequest(
       'HKL_ORDER_UNKNOWN',
       `orders.refund: order ${JSON.stringify(id)} was paid before orders first started, so its payment is not recorded: refund it at the provider`,
     )
+
+  // 5. Insert the request.
   const outcome = await insertRequest(s, tx, id, asked, hasRow ? rows : undefined)
   if (outcome !== 'changed') return outcome
   throw new HookledgerError(
@@ -63,10 +76,11 @@ async function hasRequest(s: string, tx: Executor, id: string, key: string): Pro
 }
 
 /**
- * Whether order $1 was paid before `orders` first started, so that its payment is not recorded. The row cannot
- * tell, because the caller may already have closed it. A refund would then find no payment, and count as done.
+ * Whether the order was paid before Hookledger took over, so that its payment is not recorded. A refund would
+ * then find no payment, and count as done.
  */
 async function wasPaidEarlier(s: string, tx: Executor, id: string): Promise<boolean> {
+  // At its first start, Hookledger stored a hash of each paid row's id, in buckets. `idHashSql` hashes `r.id`.
   const found = await tx.query({
     text: `select r.id
       from (select $1::text as id) r
@@ -82,19 +96,19 @@ async function wasPaidEarlier(s: string, tx: Executor, id: string): Promise<bool
  * The `refund`, `capture` and `cancel` that a hook receives. They take no lock, because the hook's transaction
  * holds the row's.
  */
-export function hookRequests(store: OrdersSetup, tx: Executor, id: string): OrderRequestCalls {
+export function hookRequests(setup: OrdersSetup, tx: Executor, id: string): OrderRequestCalls {
   const add = async (kind: RequestKind, given: OrderRefundRequest): Stored => {
-    const { schema: s } = store
+    const { schema: s } = setup
     let asked: Omit<Asked, 'origin'>
     try {
-      asked = checked(store, kind, given, [])
+      asked = checked(setup, kind, given, [])
     } catch (error) {
       // A hook runs again after its refund, and the amount that it computes can be zero by then. That is no error
       // for a known key.
       if (isStorable(given?.key) && (await hasRequest(s, tx, id, given.key))) return 'existed'
       throw error
     }
-    const outcome = await insertRequest(s, tx, id, { ...asked, origin: 'hook' }, store.rows)
+    const outcome = await insertRequest(s, tx, id, { ...asked, origin: 'hook' }, setup.rows)
     return outcome === 'changed' ? 'existed' : outcome
   }
   return {
@@ -106,10 +120,10 @@ export function hookRequests(store: OrdersSetup, tx: Executor, id: string): Orde
 
 /**
  * Inserts the request. `changed` means that its key is stored with other arguments. With `rows`, a refund also
- * stores the row's present total.
+ * stores the row's present total, which later shows whether goods were returned.
  *
  * It is one statement, so the engine waits for it even if a hook forgets to. It binds only text, which every
- * client supports.
+ * database client supports.
  */
 export async function insertRequest(
   s: string,
@@ -125,30 +139,33 @@ export async function insertRequest(
     values: [id, key, kind, amount, payment, origin, retries ?? null, purpose ?? null],
   })
   if (outcome === 'added' || outcome === 'existed' || outcome === 'changed') return outcome
+
+  // Any other result is the reason why the SQL function has refused the request.
   throw new HookledgerError('HKL_ORDER_REQUEST_INVALID', `orders.${kind}: ${outcome}`)
 }
 
-/** Validates the caller's arguments. `more` names those that are allowed besides a request's own. */
+/** Validates the caller's arguments. `extraNames` are those that are allowed besides a request's own. */
 function checked(
   { sources }: OrdersSetup,
   kind: RequestKind,
   given: OrderRefundRequest,
-  more: readonly string[],
+  extraNames: readonly string[],
 ): Omit<Asked, 'origin'> {
-  const names = [
-    ...more,
+  const allowedNames = [
+    ...extraNames,
     'key',
     ...(kind === 'cancel' ? [] : ['amount', 'payment']),
     'retries',
     ...(kind === 'refund' ? ['purpose'] : []),
   ]
   const asked = argument('HKL_ORDER_REQUEST_INVALID', kind, () => {
-    if (typeof given !== 'object' || given === null) throw new Error(`pass { ${names.join(', ')} }`)
+    if (typeof given !== 'object' || given === null)
+      throw new Error(`pass { ${allowedNames.join(', ')} }`)
     // A misspelled amount would otherwise refund everything.
-    const unknown = Object.keys(given).find((name) => !names.includes(name))
+    const unknown = Object.keys(given).find((name) => !allowedNames.includes(name))
     if (unknown !== undefined)
       throw new Error(
-        `"${unknown.slice(0, 40)}" is unknown${suggestion(unknown, names) || `: pass { ${names.join(', ')} }`}`,
+        `"${unknown.slice(0, 40)}" is unknown${suggestion(unknown, allowedNames) || `: pass { ${allowedNames.join(', ')} }`}`,
       )
     const { key, amount, payment, retries, purpose } = given
     if (![undefined, 'return', 'compensation'].includes(purpose))

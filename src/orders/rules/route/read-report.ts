@@ -62,7 +62,7 @@ export interface Report {
   readonly hasSale?: boolean
   readonly items?: Pick<FactData['fulfillment'], 'itemsTotal' | 'itemsOf'> | undefined
   /** It is the payment's state when the event was stored, not a webhook that may be out of date. */
-  readonly isPresent: boolean
+  readonly isFetched: boolean
   /** The row does not name the payment's account, so what is left of the report runs no hook. */
   readonly isForeign?: boolean
   /** The merchant's account that it came from. Undefined for the source's own. */
@@ -75,7 +75,7 @@ export function readReport(
   payments: Payments | undefined,
   isOwn: boolean,
 ): Report {
-  if (isOwn && !event.synthetic) return { payment: null, isPresent: false }
+  if (isOwn && !event.synthetic) return { payment: null, isFetched: false }
   const read = isOwn
     ? (event['payment'] as ProviderPayment | undefined)
     : payments?.read(event as never)
@@ -92,7 +92,7 @@ export function readReport(
     items: isOwn
       ? ((event['items'] as Report['items']) ?? itemsOf(event['sale'] as Partial<Sale> | undefined))
       : undefined,
-    isPresent: isOwn || (event.synthetic && String(event['id']).startsWith('object:')),
+    isFetched: isOwn || (event.synthetic && String(event['id']).startsWith('object:')),
   }
 }
 

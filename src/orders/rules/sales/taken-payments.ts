@@ -2,7 +2,7 @@
 import type { BuiltInSql } from '../../../engine/workflow/define/built-in.ts'
 import { heldPhrases } from '../held-reasons.ts'
 import { checkedPayment } from '../route/read-report.ts'
-import { largest, sum } from '../facts/amounts.ts'
+import { largestOrZero, sum } from '../facts/amounts.ts'
 import { ordersWorkflowName } from '../options/options.ts'
 import type { ProviderPayment } from '../options/payments.ts'
 import { refundedOf } from '../options/payment-records.ts'
@@ -89,7 +89,7 @@ function heldWithout(
   const rest = BigInt(whole.total) - sum(taken.map(({ amount }) => amount?.amount ?? 0n))
   const terms: Terms = {
     ...whole,
-    total: String(own.length === 0 ? 0n : largest([rest, 0n])),
+    total: String(own.length === 0 ? 0n : largestOrZero([rest, 0n])),
     payments: own.length,
     refusal: [whole.refusal, whole.doubt, reason].filter(Boolean).join('; '),
   }

@@ -6,7 +6,11 @@
  * workflow's initial state changes nothing, so a mirrored object without an order always opens one.
  * An event that gathers is inserted if its order has no payment or effect with the record's id.
  */
-import { foldClaims, isBeyond, routeEvents } from '../../../engine/worker/decide/route-and-fold.ts'
+import {
+  foldClaims,
+  hasUnknownState,
+  routeEvents,
+} from '../../../engine/worker/decide/route-and-fold.ts'
 import type { DecideContext, LoadedBatch } from '../../../engine/worker/decide/route-and-fold.ts'
 import type { Database } from '../../../base/postgres/executor.ts'
 import { freezeJson } from '../../../engine/workflow/events/any-event.ts'
@@ -198,7 +202,7 @@ function loaded(
 ): LoadedBatch {
   const claims = resolved
     .filter((each) => each.kind === 'claim')
-    .filter(({ candidate, orderId }) => !isBeyond(candidate.workflow, orders.get(orderId)))
+    .filter(({ candidate, orderId }) => !hasUnknownState(candidate.workflow, orders.get(orderId)))
   const own = claims.flatMap(({ orderId }) => orders.get(orderId) ?? [])
   const ledgers = new Map(own.map((order) => [order.id, order]))
   let decisions = 0n

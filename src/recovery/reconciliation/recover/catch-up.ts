@@ -1,16 +1,19 @@
 /**
- * Catches up on what another configuration has skipped, as during a rollback.
+ * Catches up on the events that billing or `orders` has missed while a deploy was rolled back.
  *
- * For example, Monday's deploy adds `orders`, Tuesday's rolls it back, and Wednesday's restores it. On Tuesday,
- * workers marked the payment events as ignored, and reconciliation moved its checkpoints past any lost webhook. So
- * each built-in workflow keeps a *position* of its own in `catch_ups`. On Wednesday, a run moves the checkpoints
- * back to Monday's position, and replays the events that were ignored since.
+ * For example, Monday's deploy adds `orders`, Tuesday's rolls it back, and Wednesday's restores it. Tuesday's
+ * configuration did two kinds of damage:
  *
- * Refunds and disputes are replayed before the provider's lists are read, and payments afterwards, so that no
- * refunded sale is fulfilled.
+ * - Its workers marked the payment events as ignored. Those must be queued again, or *replayed*.
+ * - Its reconciliation moved the *checkpoints*, which say how far each of the provider's lists has been read,
+ *   past any lost webhook. Those must be *rewound*.
  *
- * If a run ends before the payments are replayed, the next one repeats that step. A version that handles further
- * event types has no position to continue from, so a release that also ends a rollback catches up on nothing.
+ * So each workflow stores a *position* in `catch_ups` at every reconciliation run. Tuesday's runs leave it
+ * alone, and Wednesday's first run continues from Monday's. It calls `beforeLists`, reads the lists, and calls
+ * `afterLists`. Refunds are replayed first and payments last, so that no refunded sale is fulfilled.
+ *
+ * If a run ends before the payments are replayed, the next one repeats that step. There is one limit: if
+ * Wednesday's release handles more event types than Monday's, no position fits it, and it catches up on nothing.
  */
 import { phrases } from '../../../base/core/stored-phrases.ts'
 import { requeueIgnoredSql } from '../../../engine/inbox/requeue-ignored.ts'
@@ -27,6 +30,7 @@ export interface CatchUpDeps extends RunDeps {
 /** One workflow's catch-up on one source. */
 interface Position {
   readonly source: string
+  /** The ids of the source's accounts. */
   readonly sourceIds: readonly number[]
   readonly workflow: Workflow
   /** The events that were ignored before this time have been replayed. */
@@ -50,17 +54,20 @@ export class CatchUp {
     this.#now = now.toISOString()
   }
 
+  /** Whether there is anything to catch up on. */
   get isUnderWay(): boolean {
     return this.#positions.some(({ otherConfigurationRan }) => otherConfigurationRan)
   }
 
-  /** Rewinds the lists of these sources, and replays the refunds and disputes, which then wait for their payments. */
+  /** Rewinds the checkpoints of these sources, and replays the refunds and disputes, which wait for their payments. */
   async beforeLists(sources: readonly string[]): Promise<void> {
     const { db, registry, sourceLookup } = this.#deps
+    // These are the workflows of billing and `orders`.
     const workflows = [...registry.workflows.values()].filter(
       ({ builtIn }) => builtIn !== undefined && builtIn.feature !== 'handlers',
     )
     if (workflows.length === 0) return
+
     const stored = await db.query<Parameters<SourceLookup['identify']>[0] & { id: number }>({
       text: `select source_id as id, provider, provider_account as account, environment from ${db.schema}sources`,
     })
@@ -73,7 +80,7 @@ export class CatchUp {
     await this.#replay(true)
   }
 
-  /** Replays all other events. Call it once the lists are read and decided, so that every refund is known. */
+  /** Replays all other events, and records that. Call it once the lists are read, so that every refund is known. */
   async afterLists(): Promise<void> {
     const { db } = this.#deps
     await this.#replay(false)
@@ -94,6 +101,7 @@ export class CatchUp {
       text: rewindCheckpointsSql(db.schema),
       values: [at.source, name, version, [...handlers.keys()], at.sourceIds, this.#now],
     })
+    // Without an earlier position there is no row, and nothing to catch up on.
     return { ...at, replayedAt: this.#now, otherConfigurationRan: false, ...row }
   }
 
@@ -103,33 +111,37 @@ export class CatchUp {
     const s = db.schema
     for (const { workflow, sourceIds, replayedAt, otherConfigurationRan } of this.#positions) {
       if (!otherConfigurationRan) continue
-      const internal = [...workflow.handlers].flatMap(([type, each]) =>
+      const internalTypes = [...workflow.handlers].flatMap(([type, each]) =>
         each.isInternal ? type : [],
       )
       const types = [...workflow.handlers.keys(), ...(registry.followUps?.types ?? [])]
-      // $1 has the event types to replay, $2 is the time of the last replay, $3 has the sources' ids, and $4 the
-      // internal event types.
-      // An event that was also ignored before $2 has had its replay. Replaying it again would never end while both
-      // configurations run. An internal event is the exception, because no provider's list can bring it back.
+
+      // The condition for an ignored event `i`. $1: the event types to replay. $2: the time of the last replay.
+      // $3: the ids of the source's accounts. $4: the event types that Hookledger makes itself.
       const isMissed = `i.event_type = any ($1::text[])
         and i.ignored_at >= $2::timestamptz
         and exists (
           select from ${s}inbox_events e
           where e.event_key = i.event_key and e.source_id = any ($3::integer[]))
-        and (i.event_type = any ($4::text[]) and i.reason not like '${phrases.unclaimed}%'
+        and (
+          -- No list of the provider can bring an internal event back, so it is replayed again,
+          -- unless it was ignored because it found no order.
+          i.event_type = any ($4::text[]) and i.reason not like '${phrases.unclaimed}%'
+          -- Any other event is replayed once, or two running configurations would pass it back and forth.
           or not exists (
             select from ${s}ledger_decisions d
             where d.event_key = i.event_key
               and not d.final
               and d.kind = 'ignored'
               and d.decided_at < $2::timestamptz))`
+
       const rows = await db.query<{ key: string }>({
         text: `with ${requeueIgnoredSql(s, isMissed)} select event_key::text as key from requeued`,
         values: [
           types.filter((type) => refundOrDisputeTypes.test(type) === refundsAndDisputes),
           replayedAt,
           sourceIds,
-          internal,
+          internalTypes,
         ],
       })
       this.#recovered.requeued(rows.map(({ key }) => BigInt(key)))
@@ -138,33 +150,38 @@ export class CatchUp {
 }
 
 /**
- * One statement that finds a workflow's position, moves the checkpoints back to it, and stores the new position.
+ * One statement that finds a workflow's position, rewinds the checkpoints to it, and stores the new position.
  *
- * Its parameters are the source's name ($1), the workflow's name ($2), version ($3) and event types ($4), the ids
- * of the source's accounts ($5), and the start of this run ($6). Its parts are:
+ * A position has the start of the workflow's last run (`listed_at`), the time of its last replay
+ * (`replayed_at`), and a copy of the checkpoints. A checkpoint's list has been read `through` a time, and its
+ * other columns describe a scan that is under way.
  *
- * - `stored_position`: the best position of a version that handled all of these types, because a rollback usually
- *   ends with a corrected release. It prefers this source's, so that only a new or renamed source starts where the
- *   others are. It then prefers this version's own of the last 30 days, since a version in between may have
- *   handled the same types with fewer options, such as `accounts`.
- * - `start_position`: that position, or else the first registration of such a version.
- * - `other_configurations`: those that have run since then with none of the versions from which this one
- *   continues. An old position alone proves nothing, because releases before 0.8.0 store none.
- * - `rewound`: if there is such a configuration, the checkpoints that have moved past the position return to it.
- * - `saved`: the new position, with each list's checkpoint.
+ * - $1: the source's name
+ * - $2, $3 and $4: the workflow's name, version and event types
+ * - $5: the ids of the source's accounts
+ * - $6: the start of this run
  */
 function rewindCheckpointsSql(s: string): string {
-  const list = `c.source_id || ' ' || c.kind`
-  return `with stored_position as (
+  // The key of a checkpoint in the position's copy.
+  const checkpointKey = `c.source_id || ' ' || c.kind`
+  return `with
+    -- 1. Find the stored position. A rollback often ends with a corrected release, so the position may be from
+    -- any version that handled all of these event types.
+    stored_position as (
       select version, listed_at, replayed_at, checkpoints
       from ${s}catch_ups
       where workflow = $2
         and event_types @> $4::text[]
         and (source = $1 or listed_at < $6::timestamptz)
-      order by source = $1 desc,
+      order by
+        -- Only a new or renamed source starts where the others are.
+        source = $1 desc,
+        -- Prefer this very version, because one in between may have lacked an option, and skipped more.
         version = $3 and listed_at > now() - interval '30 days' desc,
         listed_at desc
       limit 1),
+
+    -- 2. Without one, start when such a version was first deployed.
     start_position as materialized (
       select * from stored_position
       union all (
@@ -175,33 +192,41 @@ function rewindCheckpointsSql(s: string): string {
           and not exists (select from stored_position)
         order by 2
         limit 1)),
+
+    -- 3. Find the configurations that have run since then without the workflow. Each has a row in
+    -- workflow_versions, whose event_types list its workflows as NAME@VERSION.
     other_configurations as materialized (
       select from ${s}workflow_versions v, start_position
       where v.workflow = '${configurationName}'
         -- A running configuration updates seen_at every five minutes.
         and greatest(v.seen_at, v.last_registered_at) > start_position.replayed_at - interval '6 minutes'
-        -- A configuration's event_types list its workflows, each as NAME@VERSION.
+        -- It has neither this version nor that of the position. If the position is over 30 days old,
+        -- any version with these event types counts as the workflow too.
         and not v.event_types && array(
           select workflow || '@' || w.version
           from ${s}workflow_versions w
           where workflow = $2
             and (w.version in ($3, start_position.version)
               or w.event_types @> $4::text[] and start_position.replayed_at < now() - interval '30 days'))),
+
+    -- 4. If there is one, rewind the checkpoints that have moved past the position, and drop their scans.
     rewound as (
       update ${s}reconciliation_checkpoints c
       set version = c.version + 1,
-        through = least(through, listed_at, (checkpoints ->> (${list}))::timestamptz),
+        through = least(through, listed_at, (checkpoints ->> (${checkpointKey}))::timestamptz),
         window_from = null, window_to = null, slice_from = null, slice_to = null, cursor = null
       from start_position
       where c.source_id = any ($5::integer[])
         and greatest(through, window_to) > listed_at
         and exists (select from other_configurations)
       returning source_id, kind, through),
+
+    -- 5. Store the new position. Its replayed_at moves only in afterLists.
     saved as (
       insert into ${s}catch_ups as u (source, workflow, version, event_types, listed_at, replayed_at, checkpoints)
       select $1, $2, $3, $4::text[], $6::timestamptz,
         coalesce((select replayed_at from start_position), $6::timestamptz),
-        coalesce(jsonb_object_agg(${list}, coalesce(r.through, c.through)), '{}')
+        coalesce(jsonb_object_agg(${checkpointKey}, coalesce(r.through, c.through)), '{}')
       from ${s}reconciliation_checkpoints c
       left join rewound r using (source_id, kind)
       where c.source_id = any ($5::integer[])
@@ -209,6 +234,7 @@ function rewindCheckpointsSql(s: string): string {
       set listed_at = greatest(u.listed_at, excluded.listed_at),
         replayed_at = excluded.replayed_at,
         checkpoints = excluded.checkpoints)
+
     select to_json(replayed_at) #>> '{}' as "replayedAt",
       exists (select from other_configurations) as "otherConfigurationRan"
     from start_position`

@@ -1,6 +1,8 @@
 /**
- * Recovers from the provider's list of events. Each is inserted under its own id, so a webhook that arrives later
- * is a duplicate. Only one whose handler must not run gets a suffix (step 4).
+ * Recovers lost webhooks from a provider's list of events, such as Stripe's. For each page of that list, it
+ * finds the events that the inbox lacks, and inserts them with the finding `event_missing`.
+ *
+ * Each is inserted under the provider's own id, so a webhook that still arrives later is a duplicate.
  */
 import type { SourceRun } from '../schedule/source-run.ts'
 import { knownEvents } from '../../../engine/inbox/inject.ts'
@@ -14,15 +16,16 @@ import { ownSince } from './own-records.ts'
 import { requireStorable } from './storable-event.ts'
 import type { RunDeps } from '../run-deps.ts'
 
-/** Where a page's missing events go, and how billing and orders filter them. */
+/** Where a page's missing events go, and what billing and `orders` have to say about them. */
 export interface PageTarget {
   readonly recovered: RecoveredEvents
+  /** Drops the events that must not be recovered, such as a sale that the app served before it used billing. */
   readonly storable: RecoveryFilter
-  /** Returns those that are stored without a finding, because no webhook was lost. */
+  /** Returns the events for which no webhook was due. They are stored without a finding. */
   notLost(missing: readonly MadeEvent[]): Promise<readonly MadeEvent[]>
 }
 
-/** Returns the function that the scan calls with each page. It finds the missing events, and prepares their write. */
+/** Returns the function that the scan calls with each page. Its five steps are at the end, after its helpers. */
 export function eventPages(
   deps: RunDeps,
   run: SourceRun,
@@ -31,58 +34,68 @@ export function eventPages(
 ): PreparePage {
   const { db, registry, settings } = deps
   const { source, client } = run
+  // The adapter through which this provider is read.
   const { records: api } = source.source
+
+  // Whether the app has a handler or a workflow for this type of event.
   const isHandled = ({ eventType }: MadeEvent): boolean =>
     registry.candidates(source.name, eventType) !== null
-  // Whether a built-in workflow derives an event of its own from this one, as `orders` does for a sale.
+
+  // Whether a built-in workflow derives an event of its own from this one, as `orders` does from a paid checkout.
   const hasFollowUp = (event: MadeEvent): boolean =>
     registry.followUps?.types.has(event.eventType) === true &&
     registry.followUps.of({ name: source.name, account: list.account }, event) !== undefined
-  // A listed event can have another shape than its webhook, so the adapter converts those that something handles.
-  const upgrade = (event: MadeEvent): Promise<MadeEvent> | MadeEvent =>
+
+  // A listed event can be in an older API version than handlers expect, so the adapter converts it.
+  const convert = (event: MadeEvent): Promise<MadeEvent> | MadeEvent =>
     api.upgradeEvent !== undefined && isHandled(event)
       ? api.upgradeEvent(event, (kind, id) => client.fetch({ kind, id, account: list.account }))
       : event
-  const upgradeAll = async (events: readonly MadeEvent[]): Promise<MadeEvent[]> => {
+  const convertAll = async (events: readonly MadeEvent[]): Promise<MadeEvent[]> => {
     const upgraded: MadeEvent[] = []
-    for (const event of events) upgraded.push(await upgrade(event))
+    for (const event of events) upgraded.push(await convert(event))
     return upgraded
   }
-  const scope = handlerScope(deps, run, hasFollowUp)
-  const sinceOf = ownSince(db, list.sourceId)
-  // The records' events, without those that were only ever sent to another app on the same account (`Infinity`).
-  // `fromMs` tells `lostChanges` from when this app has both received and needed them.
-  const own = async (records: readonly ProviderRecord[]): Promise<OwnEvent[]> => {
+
+  const limits = handlerScope(deps, run, hasFollowUp)
+  const webhooksSince = ownSince(db, list.sourceId)
+
+  // The events that are meant for this app, if several apps share the provider's account. `sinceMs` is when a
+  // record's webhook URL began to lead here, and `Infinity` if it never did. Step 2 ignores changes before `fromMs`.
+  const ownEventsOf = async (records: readonly ProviderRecord[]): Promise<OwnEvent[]> => {
     const events: OwnEvent[] = []
     for (const record of records) {
-      const sinceMs = await sinceOf(record)
+      const sinceMs = await webhooksSince(record)
       for (const event of sinceMs === Infinity ? [] : api.eventsOf(record))
-        events.push({ ...event, fromMs: Math.max(sinceMs, await scope.neededFromMs(event)) })
+        events.push({ ...event, fromMs: Math.max(sinceMs, await limits.neededFromMs(event)) })
     }
     return events
   }
+
   return async (records) => {
     // 1. Find the listed events that this app wants, and that the inbox lacks.
-    const listed = (await own(records)).filter(
+    const listed = (await ownEventsOf(records)).filter(
       (event) => settings.events === 'all' || isHandled(event) || hasFollowUp(event),
     )
     listed.forEach(requireStorable)
     const known = await knownEvents(db, db.schema, list.sourceId, listed)
-    const unknown = listed.filter(({ eventId }) => !known.has(eventId))
-    // 2. Where events are copies of objects, as on Mollie, `lostChanges` drops those for which no webhook was due.
-    // It passes other providers' events through.
-    // 3. An event from a time in which the app lacked its handler is stored as ignored, instead of being run.
-    const { queued, ignored } = await scope.divide(
-      await lostChanges({ db, own }, run, list, unknown),
+    const missing = listed.filter(({ eventId }) => !known.has(eventId))
+
+    // 2. `lostChanges` matters only for a provider that lists copies of objects instead of events, such as
+    //    Mollie. It keeps the copies for which a webhook was due.
+    // 3. `divide` sets aside the events from a time in which the app lacked their handler. They must not run it.
+    const { queued, ignored } = await limits.divide(
+      await lostChanges({ db, ownEventsOf }, run, list, missing),
     )
-    const [toQueue, toIgnore] = [await upgradeAll(queued), await upgradeAll(ignored)]
+    const [toQueue, toIgnore] = [await convertAll(queued), await convertAll(ignored)]
+
+    // 4. Decide which events get a finding. One whose id ends in `withoutHandler` gets none: step 3 has queued
+    //    it only for a workflow, because it is from a time without its handler.
     const notLost = new Set(await target.notLost(toQueue))
-    // 4. Open `event_missing` only for an event whose webhook should have been handled. Billing can know that no
-    // webhook was due (`notLost`). And step 3 gives an id the suffix `withoutHandler` if the event is older than
-    // its handler, but a workflow still needs it.
     const isLost = (event: MadeEvent): boolean =>
       isHandled(event) && !notLost.has(event) && !event.eventId.endsWith(withoutHandler)
-    // 5. Store the events that billing and orders do not exclude (`storable`), with their findings.
+
+    // 5. Prepare the write, which the scan runs in the transaction that records its progress.
     const page = target.recovered.page(list, {
       events: await target.storable(list, toQueue, listed),
       findingFor: (event) => (isLost(event) ? eventMissing(source, list, event) : null),

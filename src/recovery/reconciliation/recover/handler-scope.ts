@@ -1,9 +1,19 @@
 /**
- * Keeps recovery from running a handler for a time in which the app lacked it.
+ * Keeps reconciliation from running a handler for an event from a time in which the app lacked that handler.
  *
- * For example, an app adds a handler for `invoice.paid` on Tuesday. The provider still lists Monday's invoices,
- * and the inbox lacks them. The app's earlier code has served those buyers, so recovering them would serve each
- * twice.
+ * For example, an app adds a handler for `invoice.paid` on Tuesday. The provider still lists Monday's events,
+ * and the inbox lacks them. The app's earlier code has served those buyers, so recovering them would serve each twice.
+ *
+ * What happens to a missing event depends on its handler's *presence* at the time of the event:
+ *
+ * | Presence    | Meaning                                               | The event is                       |
+ * | ----------- | ----------------------------------------------------- | ---------------------------------- |
+ * | `present`   | The app had the handler.                              | Queued.                            |
+ * | `absent`    | It was removed, perhaps by mistake.                   | Stored as ignored, for a replay.   |
+ * | `elsewhere` | It did not exist yet, or its removal was confirmed.   | Not stored: other code served it.  |
+ *
+ * In the last two cases, a workflow such as billing may still need the event. It is then queued without its
+ * handler. An event that is not stored can still be recovered by an operator's run over its time range.
  */
 import { phrases } from '../../../base/core/stored-phrases.ts'
 import { injectEvents } from '../../../engine/inbox/inject.ts'
@@ -17,49 +27,51 @@ import { handlerTimes, presenceAt } from './handler-times.ts'
 
 export interface HandlerScope {
   /**
-   * For an event that is a copy of an object, as Mollie's are: the object's changes before this time need no
-   * recovery.
+   * Only for a provider that lists copies of objects instead of events, such as Mollie: the object's changes
+   * from before this time need no recovery, because its handler did not exist yet. Zero means no limit.
    */
   neededFromMs(event: MadeEvent): Promise<number>
-  /**
-   * Divides the missing events into those to run, and those to store as ignored. An event that other code has
-   * served is in neither, and is not stored, so that an operator can still recover it with a time range.
-   */
+  /** Sorts the missing events as in the table above. */
   divide(missing: readonly MadeEvent[]): Promise<Record<'queued' | 'ignored', MadeEvent[]>>
 }
 
-/** The limits for one run. A run over a time range that an operator has chosen recovers every event. */
+/**
+ * Creates the scope for one run. If an operator has chosen its time range, every handler counts as present.
+ *
+ * @param hasFollowUp whether a built-in workflow derives an event of its own from this one
+ */
 export function handlerScope(
   deps: RunDeps,
   { source, options }: SourceRun,
-  isFollowed: (event: MadeEvent) => boolean,
+  hasFollowUp: (event: MadeEvent) => boolean,
 ): HandlerScope {
   const { registry } = deps
   const { isForHandlers, changesOf } = source.source.records
-  const timeOf = handlerTimes(deps, source)
-  // Whether a workflow wants the event too. With `isForHandlers`, as on PayPal, `orders` reads the list of
-  // payments instead of these events, so only the app's own workflows count.
+  const historyOf = handlerTimes(deps, source)
+
+  // A source with `isForHandlers`, such as PayPal, has another list for the built-in workflows. So only the
+  // app's own workflows need its events.
   const isNeededByWorkflow = (event: MadeEvent): boolean =>
-    isFollowed(event) ||
+    hasFollowUp(event) ||
     (registry.candidates(source.name, event.eventType)?.workflows ?? []).some(
       ({ workflow }) => !(isForHandlers && isBuiltIn(workflow)),
     )
+
   return {
     neededFromMs: async (event) =>
-      changesOf && !isNeededByWorkflow(event) ? (await timeOf(event.eventType)).beganMs : 0,
+      changesOf && !isNeededByWorkflow(event) ? (await historyOf(event.eventType)).beganMs : 0,
     async divide(missing) {
       const queued: MadeEvent[] = []
       const ignored: MadeEvent[] = []
       for (const event of missing) {
-        // The event's time. For a copy of an object, that is its last change.
+        // The event's time. For a copy of an object (`changesOf`), that is its last change.
         const changeTimes = changesOf?.(event).map(({ at }) => +at) ?? []
         const at = new Date(Math.max(+(event.occurredAt ?? new Date()), ...changeTimes))
-        // A removed handler is checked too. Its ignored events can be replayed when it returns, so one from before
-        // its start must not be stored as ignored.
+
         const presence =
-          options.how !== 'range' ? presenceAt(await timeOf(event.eventType), at) : 'present'
+          options.how !== 'range' ? presenceAt(await historyOf(event.eventType), at) : 'present'
         if (presence === 'present') queued.push(event)
-        // The suffix lets the workflow have the event, and skips the handler.
+        // The worker skips the handler of an event whose id has this suffix.
         else if (isNeededByWorkflow(event))
           queued.push({ ...event, eventId: event.eventId + withoutHandler })
         else if (presence === 'absent') ignored.push(event)
@@ -70,8 +82,8 @@ export function handlerScope(
 }
 
 /**
- * Stores the events as ignored, as a configuration without their handler would have. The finding `handler_removed`
- * then covers them.
+ * Stores the events as ignored, as a worker without their handler would have. The finding `handler_removed` then
+ * asks an operator whether to replay them.
  */
 export async function storeAsIgnored(
   s: string,
@@ -82,7 +94,8 @@ export async function storeAsIgnored(
   const injected = events.map((event) => ({ sourceId, event }))
   const stored = await injectEvents(tx, s, injected, 'reconciliation')
   if (stored.length === 0) return
-  // Moves the events whose keys are in $1 from the queue to the ignored ones, and records that decision.
+
+  // Inserting has queued them. This moves them to the ignored events, and records that decision. $1: their keys.
   await tx.query({
     text: `with taken as (
         delete from ${s}inbox_ready

@@ -1,53 +1,52 @@
 /**
- * Reads when the app had each handler of a source, which `engine/maintenance/handler-history.ts` records. An
- * *absence* is a time in which a handler was removed.
+ * Reads when the app had a handler for each type of event, so that reconciliation does not run one for events
+ * that other code has served. Each deploy records that in `handler_history`.
+ *
+ * For example, a handler *begins* on Monday, is removed on Wednesday, and returns on Friday. Wednesday to Friday
+ * is an *absence*. Hookledger asks an operator whether such a removal was intended.
  */
 import { startSql } from '../../../engine/maintenance/handler-history.ts'
 import type { ConfiguredSourceLike } from '../provider/sources.ts'
 import type { RunDeps } from '../run-deps.ts'
 
-/**
- * The history of one event type's handler, in milliseconds. Providers give whole seconds, so the times are rounded
- * down to those.
- */
+/** The history of one event type's handler. Times are milliseconds, rounded down to seconds like a provider's. */
 export interface HandlerTime {
   /** When the app first had the handler. */
   readonly beganMs: number
-  /**
-   * When the history began, if an upgrade found the handler already there. Otherwise zero. Nothing is known about
-   * earlier absences, so no unhandled sale is reported before it.
-   */
+  /** When Hookledger began to keep this history, if the handler is older than that. Otherwise zero. */
   readonly upgradedMs: number
-  /**
-   * An operator is asked about the events that are ignored from this time on (`asks_from`), and has already
-   * decided about earlier ones. Once they have confirmed the removal, the column is null, and this is now.
-   */
+  /** An operator has confirmed that the absences before this time were intended. */
   readonly answeredMs: number
   /** When the handler was removed, if it still is. Otherwise zero. */
   readonly removedMs: number
-  /** The absences that have ended. During an open one, the worker's own configuration decides. */
+  /** The absences that have ended. During a present one, a worker ignores the events by itself. */
   readonly absences: readonly (readonly [from: number, to: number])[]
 }
 
 export type HandlerTimes = (type: string) => Promise<HandlerTime>
 
 /**
- * Returns a reader for one scan of a list, which reads each type once. A type that never had a handler has no
- * limits.
+ * Returns a function that reads an event type's history, and caches it for one scan. A type that never had a
+ * handler gets zeros and no absences.
  */
 export function handlerTimes(
   { db, registry }: RunDeps,
   { name, source, account }: ConfiguredSourceLike,
 ): HandlerTimes {
-  const known = new Map<string, HandlerTime>()
+  const cache = new Map<string, HandlerTime>()
+
   // SQL for a time in milliseconds, with zero for null.
   const ms = (time: string): string =>
     `floor(extract(epoch from greatest(${time}, 'epoch'))) * 1000`
+
   const read = async (type: string): Promise<HandlerTime> => {
-    // A configuration that has not run yet gets the start that its registration would record.
+    // If this configuration has a handler (`plain`) that no deploy has recorded yet, `startSql` estimates its start.
     const began = registry.candidates(name, type)?.plain
       ? `coalesce(began_at, ${startSql(db.schema)})`
       : 'began_at'
+
+    // `own` is the source and the event type. `absences` is a set of time ranges, of which only a present
+    // absence has no end (`upper_inf`). `asks_from` is null once an operator has confirmed the removal.
     const [row] = await db.query<{ time: string }>({
       text: `select json_build_object(
           'beganMs', ${ms(began)},
@@ -66,16 +65,20 @@ export function handlerTimes(
     })
     return JSON.parse(String(row?.time)) as HandlerTime
   }
+
   return async (type) => {
-    const time = known.get(type) ?? (await read(type))
-    known.set(type, time)
+    const time = cache.get(type) ?? (await read(type))
+    cache.set(type, time)
     return time
   }
 }
 
 /**
- * Whether the app had the handler at this moment. `elsewhere` means that other code served the event: it is from
- * before the handler's start, or from an absence that an operator has confirmed.
+ * Whether the app had the handler at this moment.
+ *
+ * - `present`: it had.
+ * - `absent`: it was removed, and no operator has confirmed that.
+ * - `elsewhere`: other code served the event, because the handler did not exist yet, or its removal was confirmed.
  */
 export function presenceAt(
   { beganMs, answeredMs, absences }: HandlerTime,

@@ -1,41 +1,43 @@
 /**
- * Finds the lost webhooks of a provider without events, such as Mollie. Its webhook only names an object, and
- * Hookledger stores a copy of that object as the event.
+ * Finds the lost webhooks of a provider that has no events, such as Mollie. Its webhook only names an object, so
+ * Hookledger fetches that object, and stores a *copy* of it as the event, under the id `OBJECT:STATE`.
  *
- * A listed copy with an unknown id proves no loss, because an object also changes without a webhook, as when its
- * metadata is edited. So this looks only at the changes for which the provider sends one, such as a payment
- * becoming paid.
+ * Reconciliation lists the objects, and gets copies too. One with an unknown id proves no loss, because an
+ * object also changes without a webhook, as when its metadata is edited. So this looks only at the *changes* for
+ * which the provider sends a webhook, such as a payment becoming paid.
  */
 import type { MadeEvent, ProviderRecord } from '../../../engine/workflow/provider-reads/records.ts'
 import type { RunDeps } from '../run-deps.ts'
 import type { RecordList } from '../scan/page.ts'
 import type { SourceRun } from '../schedule/source-run.ts'
 
-/**
- * An event that was meant for this app. Its changes from before `fromMs` are recovered only if an operator gives a
- * time range.
- */
+/** A copy that is meant for this app, which has been responsible for its changes since `fromMs`. */
 export type OwnEvent = MadeEvent & { readonly fromMs: number }
 
+/** Turns the provider's objects into copies, without those of other apps on the same account. */
 type OwnEvents = (records: readonly ProviderRecord[]) => Promise<OwnEvent[]>
 
 /**
- * Returns a fresh copy of each object that has such a change which no stored event shows. For a provider with real
- * events, it returns `absent` unchanged.
+ * Returns a fresh copy of each object whose webhook was lost.
+ *
+ * @param unknownCopies the listed copies whose ids are not in the inbox
  */
 export async function lostChanges(
-  { db, own }: Pick<RunDeps, 'db'> & { readonly own: OwnEvents },
+  { db, ownEventsOf }: Pick<RunDeps, 'db'> & { readonly ownEventsOf: OwnEvents },
   { source, client, options }: SourceRun,
   { kind, account, sourceId, notBefore }: RecordList,
-  absent: readonly OwnEvent[],
+  unknownCopies: readonly OwnEvent[],
 ): Promise<readonly MadeEvent[]> {
   const { records } = source.source
   const { changesOf } = records
-  if (changesOf === undefined || absent.length === 0) return absent
-  // Changes count from the start of the operator's range, or else from when both the app and this list began.
+  // A provider with real events has no `changesOf`. Each of its unknown events is a lost one.
+  if (changesOf === undefined || unknownCopies.length === 0) return unknownCopies
+
+  // Changes count from the start of an operator's time range, or else from when both the app and this list began.
   const startOf = ({ fromMs }: OwnEvent): number =>
     options.how === 'range' ? Number(options.from ?? 0) : Math.max(fromMs, Number(notBefore ?? 0))
-  // Keeps the events whose object has a change that no stored event shows.
+
+  // Keeps the copies that have a change which no stored event shows.
   const withUnseenChange = async (events: readonly OwnEvent[]): Promise<OwnEvent[]> => {
     const changes = events.flatMap((event) =>
       changesOf(event).flatMap((each) =>
@@ -52,14 +54,15 @@ export async function lostChanges(
     })
     return rows.flatMap(({ object }) => events.find((each) => objectOf(each) === object) ?? [])
   }
-  // A listed copy may lack what a webhook's fetch would have, so each candidate is fetched.
+
+  // 1. Fetch each object that seems to have such a change, because a listed copy can be incomplete.
   const fresh: OwnEvent[] = []
-  for (const { eventId: id } of await withUnseenChange(absent)) {
+  for (const { eventId: id } of await withUnseenChange(unknownCopies)) {
     const record = await client.fetch({ kind, id, account })
-    if (record !== null) fresh.push(...(await own([record])))
+    if (record !== null) fresh.push(...(await ownEventsOf([record])))
   }
-  // The fetched objects are checked again, because the list can be out of date, and a webhook can have arrived
-  // meanwhile.
+
+  // 2. Check them again, because the list can be out of date, and a webhook can have arrived meanwhile.
   const lost: MadeEvent[] = []
   for (const event of await withUnseenChange(fresh))
     lost.push(await withClaimedId(db, sourceId, event))

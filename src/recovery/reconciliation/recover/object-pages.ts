@@ -1,7 +1,12 @@
 /**
- * Recovers from the provider's lists of objects, such as payments. Each object is turned into the events that its
- * webhooks would have carried. Those are *previewed*, which means decided in memory, and `isNeeded` chooses which
- * are inserted. Mostly, they are those that would change the ledger.
+ * Recovers lost webhooks from a provider's lists of objects, such as its payments. For each page of such a list:
+ *
+ * 1. Each object (a *record*) is turned into the events that its webhooks would have carried.
+ * 2. Those events are *previewed*, which means decided in memory against the ledger.
+ * 3. `isNeeded` chooses those to insert. Mostly, they are the ones that would change the ledger.
+ *
+ * For example, a listed payment has a refund that its order lacks. The preview of the payment's event changes
+ * nothing, but that of the refund's does. So only the refund's is inserted, with a finding about its lost webhook.
  */
 import { wouldChange } from '../compare/judge-facts.ts'
 import { judgeRecords, type CompareDeps, type JudgedOne } from '../compare/judge-records.ts'
@@ -16,8 +21,9 @@ import { eventMissing } from './recovered-events.ts'
 import { requireStorable } from './storable-event.ts'
 
 /**
- * Returns the function that the scan calls with each page. `postpone` makes a later run list a record again that
- * cannot be judged yet.
+ * Returns the function that the scan calls with each page.
+ *
+ * @param postpone makes a later run list a record again
  */
 export function objectPages(
   deps: CompareDeps,
@@ -28,122 +34,145 @@ export function objectPages(
 ): PreparePage {
   return async (records) => {
     const accountsSource = await accountSource(deps.db, source, list.account)
-    const absent: PreviewOutcome[] = []
-    // By event id, the finding for a subscription or other mirrored object that differs from its order.
+
+    const neededPreviews: PreviewOutcome[] = []
+    // A *mirror* is an order that follows a provider's object, such as a subscription. If the two differ, the
+    // event gets a finding about that, in place of the usual one. This has those findings by event id.
     const staleMirrors = new Map<string, Discrepancy>()
     // The number of records that need no event.
-    let known = 0
+    let unchangedCount = 0
+
+    // 1. Preview each record's events, and collect the needed ones.
     for (const judged of await judgeRecords(deps, accountsSource, records, settledBefore)) {
       const { record } = judged
       const needed = judged.previews.filter((preview) => isNeeded(preview, judged))
-      // The run's later comparison reads which records agree with the ledger, and which it must check again.
+
+      // Note for the run's later comparison which ids agree with the ledger, and which records it must check again.
       for (const id of judged.confirmed) seen.confirm(list.account, id)
       if (judged.discrepancies.length > 0 || needed.length > 0) seen.suspect(record)
+      // A backlog in the inbox may still change this record's order, so it cannot be judged yet.
       if (judged.isHeldUp) postpone(record.createdAt)
-      if (needed.length === 0) known++
+
+      if (needed.length === 0) unchangedCount++
       for (const preview of needed) {
-        absent.push(preview)
-        const differs = mirrorDiffers(accountsSource, record, preview)
-        if (differs !== null) staleMirrors.set(preview.made.eventId, differs)
+        neededPreviews.push(preview)
+        const mirrorFinding = mirrorDiffers(accountsSource, record, preview)
+        if (mirrorFinding !== null) staleMirrors.set(preview.made.eventId, mirrorFinding)
       }
     }
+
+    // 2. Let billing and `orders` drop the events that they must not recover.
     const events = await storable(
       list,
-      absent.map(({ made }) => made),
+      neededPreviews.map(({ made }) => made),
     )
     events.forEach(requireStorable)
-    // A follow-up is an event that a built-in workflow derives from a provider's, as `orders` does for a sale.
-    // Most are stored already. One is missing if the provider's event is, as after a gap of over 30 days.
+
+    // 3. Add the *follow-ups*, which are events that a built-in workflow derives from a provider's, as `orders`
+    //    does from a paid checkout. Most are stored already, and are not inserted again. Those after
+    //    `settledBefore` are left out, because their webhooks may still be on the way.
     const { followUps } = deps.registry
-    const followed = (followUps ? records : [])
+    const followUpEvents = (followUps ? records : [])
       .flatMap((record) => source.source.records.eventsOf(record))
       .filter(({ occurredAt }) => occurredAt !== null && occurredAt < settledBefore)
       .flatMap((event) => followUps?.of({ name: source.name, account: list.account }, event) ?? [])
-    const following = await storable(list, followed)
-    const arrived = await withArrivedWebhook(deps, absent)
+    const storableFollowUps = await storable(list, followUpEvents)
+
+    // 4. Prepare the write. An event gets a finding only if its webhook was really lost.
+    const arrivedIds = await idsWithArrivedWebhook(deps, neededPreviews)
     return recovered.page(list, {
-      events: [...events, ...following],
+      events: [...events, ...storableFollowUps],
       findingFor: (event) =>
-        following.includes(event) || arrived.has(event.eventId)
+        storableFollowUps.includes(event) || arrivedIds.has(event.eventId)
           ? null
           : (staleMirrors.get(event.eventId) ?? eventMissing(source, list, event)),
-      count: (injected) => ({ records: records.length, injected, known }),
+      count: (injected) => ({ records: records.length, injected, known: unchangedCount }),
     })
   }
 }
 
 /**
- * The ids of those events whose webhook did arrive, so that they get no finding about a lost one.
+ * The ids of those needed events whose webhook did arrive, but has not changed the ledger. There are two cases:
  *
- * That is so if the order has a webhook of the same type that failed or was rejected. It is also so if the event
- * would be deferred, and a webhook about the same kind of object was deferred too. For example, a listed refund
- * becomes `refund.updated`, while its webhook was `refund.created`.
+ * - The order has a webhook of the same type that failed or was rejected.
+ * - The event would have to wait (`deferred`), and a webhook about the same kind of object has waited too. The
+ *   types may differ: a listed refund becomes `refund.updated`, while its webhook was `refund.created`.
  */
-async function withArrivedWebhook(
+async function idsWithArrivedWebhook(
   { db }: CompareDeps,
-  absent: readonly PreviewOutcome[],
+  neededPreviews: readonly PreviewOutcome[],
 ): Promise<Set<string>> {
-  if (absent.length === 0) return new Set()
+  if (neededPreviews.length === 0) return new Set()
   const s = db.schema
-  // The dead, retried, rejected and deferred webhooks of the orders whose ids are in $1.
+
+  // $1: the ids of the events' orders. `offset 0` makes the planner look each row up by its key.
   const rows = await db.query<{ order_id: string; event_type: string; has_waited: boolean }>({
-    text: `select f.order_id, e.event_type, f.has_waited
+    text: `select unapplied.order_id, stored.event_type, unapplied.has_waited
       from (
+          -- Failed permanently.
           select event_key, order_id, false as has_waited from ${s}inbox_dead
           union all
+          -- Failed, and will be retried.
           select event_key, order_id, false from ${s}inbox_delayed
           union all
+          -- Rejected (contradicted), or had to wait. If that decision has recorded its payment, it does not count:
+          -- the needed event is then about a second payment, whose webhook was really lost.
           select event_key, order_id, kind = 'deferred'
           from ${s}ledger_decisions d
           where kind in ('contradicted', 'deferred')
-            -- 'contradicted' means rejected. If that decision has recorded its payment, recovery finds the payment
-            -- in the ledger. An absent one is then a second payment, whose webhook was really lost.
-            and not exists (select from ${s}ledger_payments p where p.decision_id = d.decision_id offset 0)) f,
-        lateral (select event_type, via from ${s}inbox_events where event_key = f.event_key offset 0) e
-      where f.order_id = any ($1::text[]) and e.via = 'webhook'`,
-    values: [absent.flatMap(({ orderId }) => orderId ?? [])],
+            and not exists (select from ${s}ledger_payments p where p.decision_id = d.decision_id offset 0)
+        ) unapplied,
+        lateral (
+          select event_type, via from ${s}inbox_events where event_key = unapplied.event_key offset 0
+        ) stored
+      where unapplied.order_id = any ($1::text[])
+        and stored.via = 'webhook'`,
+    values: [neededPreviews.flatMap(({ orderId }) => orderId ?? [])],
   })
-  const objectOf = (type: string): string => type.replace(/\.[^.]*$/, '')
-  const failed = absent.filter(({ orderId, made, outcome }) =>
+
+  // Turns `refund.created` into `refund`.
+  const kindOfObject = (type: string): string => type.replace(/\.[^.]*$/, '')
+  const arrived = neededPreviews.filter(({ orderId, made, outcome }) =>
     rows.some(
       ({ order_id, event_type: type, has_waited }) =>
         order_id === orderId &&
         (has_waited
-          ? outcome?.kind === 'deferred' && objectOf(type) === objectOf(made.eventType)
+          ? outcome?.kind === 'deferred' && kindOfObject(type) === kindOfObject(made.eventType)
           : type === made.eventType),
     ),
   )
-  return new Set(failed.map(({ made }) => made.eventId))
+  return new Set(arrived.map(({ made }) => made.eventId))
 }
 
-/** Whether the previewed event must be inserted. */
-function isNeeded(preview: PreviewOutcome, { mended }: JudgedOne): boolean {
-  const { eventKey, look, outcome, known, orderExists } = preview
+/** Whether the previewed event (`made`) must be inserted. The first rule that applies decides. */
+function isNeeded(preview: PreviewOutcome, { mended: correctedIds }: JudgedOne): boolean {
+  const { eventKey, look: mirrorFetch, outcome, known: isResultRecorded, orderExists } = preview
   // It is in the inbox already.
   if (eventKey !== null) return false
-  // Its workflow decides from a fetch of the object, and not from the event.
-  if (look !== null) return needsFetch(preview, look.isSeen)
+  // Its order is a mirror, which is decided from a fetch of the object, and not from the event.
+  if (mirrorFetch !== null) return needsFetch(preview, mirrorFetch.isSeen)
+  // It would change the ledger.
   if (wouldChange(preview)) return true
-  // The ledger has what it reports.
-  if (known) return false
+  // Another stored event has already had the same result.
+  if (isResultRecorded) return false
   // Its handler fetches data first, so a preview cannot tell whether it changes anything.
   if (preview.needsFacts) return true
   // It would wait for another event. That is worth storing only for an order that is this app's.
   if (outcome?.kind === 'deferred') return orderExists
-  // It is a corrected version of a dead event. Any decision about it resolves the dead one.
-  return mended.has(preview.made.eventId) && outcome !== null && outcome.kind !== 'dead'
+  // It is a corrected version of a dead event, and would not die itself. Its decision resolves the dead one.
+  return correctedIds.has(preview.made.eventId) && outcome !== null && outcome.kind !== 'dead'
 }
 
 /**
- * A mirror, which is a workflow that follows an object such as a subscription, takes a listed object only as a
- * hint. It fetches the object if the two may differ.
+ * Whether to insert an event that makes a mirror fetch its object.
+ *
+ * @param showsObject false if the record only names the object, as an invoice names its subscription
  */
-function needsFetch(preview: PreviewOutcome, isSeen: boolean): boolean {
-  const { outcome, known, orderExists } = preview
-  if (known) return false
-  // `isSeen` is false if the listed record only names the object, as an invoice names its subscription. The
-  // object's state is then unknown.
-  if (!isSeen || wouldChange(preview)) return true
+function needsFetch(preview: PreviewOutcome, showsObject: boolean): boolean {
+  const { outcome, known: isResultRecorded, orderExists } = preview
+  if (isResultRecorded) return false
+  // The object's state is unknown, or differs from the order's.
+  if (!showsObject || wouldChange(preview)) return true
   // An event that waits for its order or customer must be in the inbox, so that linking the customer can wake it.
   return outcome?.kind === 'deferred' && (orderExists || (outcome.wait?.customers ?? []).length > 0)
 }

@@ -2,9 +2,15 @@
  * The recovery stage of reconciliation. It inserts the events that the inbox lacks, and waits until workers have
  * decided them. It never changes an order itself, so a recovered event has the same guarantees as a webhook.
  *
- * A run calls `catchUp`, scans the provider's lists with `pagesOf`, and then fetches what no list shows.
- * `steps.mayList` turns false once the run may no longer call the provider, and the remaining steps are then
- * skipped.
+ * This file only connects the folder's parts. A reconciliation run calls them in this sequence:
+ *
+ * 1. `catchUp` prepares for events that were missed while a deploy was rolled back.
+ * 2. `pagesOf` handles each page of the provider's lists of events and objects.
+ * 3. `refreshStale` and `afterLists` fetch what no list shows.
+ * 4. `settle` waits for the workers, and `reportUndecided` reports what they have not finished.
+ *
+ * `steps.mayList` turns false once the run may no longer call the provider. `steps.attempt` runs a step, and
+ * records an expected failure as a problem of the run.
  */
 import { phrases } from '../../../base/core/stored-phrases.ts'
 import type { SourceRun } from '../schedule/source-run.ts'
@@ -22,13 +28,13 @@ import type { MadeEvent } from '../../../engine/workflow/provider-reads/records.
 
 export type RecoverDeps = CatchUpDeps & RecoveredDeps & RefreshDeps
 
-/** What a feature adds to the recovery of one run over one source. */
+/** What a feature, which is billing or `orders`, adds to the recovery of one run over one source. */
 export interface FeatureRecovery {
   /** Removes the missing events that the feature must not recover. */
   readonly storable?: RecoveryFilter
   /** Returns the missing events that are stored without a finding, because no webhook was lost. */
   notLost?(missing: readonly MadeEvent[]): Promise<readonly MadeEvent[]>
-  /** Runs before the stale mirrors are fetched, and can make some of those fetches unnecessary. */
+  /** Runs before `refreshStale`, and can make some of its fetches unnecessary. */
   beforeRefresh?(): Promise<unknown>
   /** Runs after the provider's lists were read. */
   afterLists?(): Promise<unknown>
@@ -36,14 +42,11 @@ export interface FeatureRecovery {
 
 /** The recovery of one run over one source. The scan calls the {@link PageHandler} methods. */
 export interface Recovery extends PageHandler {
-  /**
-   * Begins to replay the events that were ignored while a deploy was rolled back (see `catch-up.ts`). It replays
-   * the refunds and disputes, and `afterLists` the payments.
-   */
+  /** Replays the refunds and disputes that were ignored during a rollback. `afterLists` replays the payments. */
   catchUp(sources: readonly string[]): Promise<void>
-  /** Queues a fetch of mirrored objects, such as subscriptions, that no list shows any more. */
+  /** Has old objects, such as subscriptions, fetched again. `sourceIds` maps the scanned accounts to their ids. */
   refreshStale(sourceIds: ReadonlyMap<string, number> | null): Promise<void>
-  /** Lets the features fetch what no list shows. */
+  /** Lets the features fetch what no list shows, and ends the catch-up. */
   afterLists(): Promise<void>
   /**
    * Fetches the subscriptions that a check has found suspicious, if they are this source's, and waits for the
@@ -68,6 +71,8 @@ export function startRecovery(
   const { settleMs } = deps.settings
   const recovered = new RecoveredEvents(deps, run)
   const features = featuresOf(recovered)
+
+  // Combines the features' filters for the events that a page finds.
   const target: PageTarget = {
     recovered,
     async storable(list, missing, listed) {
@@ -78,13 +83,14 @@ export function startRecovery(
     notLost: async (missing) =>
       (await Promise.all(features.map(async (each) => each.notLost?.(missing) ?? []))).flat(),
   }
+
   const catchUp = new CatchUp(deps, recovered, run.now)
-  // A run over some lists or a time range has not seen everything, so it neither refreshes objects nor ends a
-  // catch-up.
+  // A run over some lists or a time range has not seen everything, so it neither refreshes objects nor ends a catch-up.
   const isPartial = options.kinds !== undefined || options.how === 'range'
   let hasTimedOut = false
   const ownId = async (): Promise<number> =>
     (await accountSource(deps.db, run.source, run.source.account)).sourceId
+
   const recovery: Recovery = {
     async catchUp(sources) {
       await retryTransient(() => catchUp.beforeLists(sources))
@@ -108,7 +114,7 @@ export function startRecovery(
     },
     async afterLists() {
       for (const feature of features) if (steps.mayList) await feature.afterLists?.()
-      // Payments are replayed only once every refund is known. Otherwise the next run replays them.
+      // Payments are replayed only once the workers have seen every refund. Otherwise the next run replays them.
       if (steps.mayList && !isPartial && !recovered.isBehind)
         await retryTransient(() => catchUp.afterLists())
     },
@@ -125,6 +131,7 @@ export function startRecovery(
       const withinMs = Math.min(recovered.maxWaitMs, hasTimedOut ? shortWaitMs : Infinity)
       await steps.attempt('waiting', async () => {
         await retryTransient(() => recovered.waitUntilDecided(withinMs))
+        // Events that only wait for a retry do not show that the workers are down.
         hasTimedOut ||= recovered.hasUndecided && recovered.backoffError === null
       })
     },

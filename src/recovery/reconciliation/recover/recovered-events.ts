@@ -1,4 +1,7 @@
-/** Inserts the events that one run recovers, and tracks them until they are decided. */
+/**
+ * Inserts the events that one reconciliation run recovers, and waits until workers have decided them. The run
+ * compares the ledger with the provider afterwards, and would otherwise report differences that are about to vanish.
+ */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterRollback } from '../../../engine/inbox/requeue-ignored.ts'
 import { injectEvents, type InjectedEvent, type NewEvent } from '../../../engine/inbox/inject.ts'
@@ -11,7 +14,7 @@ import type { PageCount, PreparedPage, RecordList } from '../scan/page.ts'
 import type { RunDeps } from '../run-deps.ts'
 import type { SourceRun } from '../schedule/source-run.ts'
 
-/** Returns the `missing` events that may be stored. `listed` is the page of the provider's event list. */
+/** Returns those of the `missing` events that may be stored. `listed` has the whole page, for a list of events. */
 export type RecoveryFilter = (
   list: RecordList,
   missing: readonly MadeEvent[],
@@ -28,14 +31,15 @@ interface MissingEvents {
   readonly events: readonly MadeEvent[]
   /** The finding that is opened with an event, if any. */
   findingFor(event: MadeEvent): Discrepancy | null
+  /** The page's statistics, given how many of its events were inserted. */
   count(injected: number): PageCount
 }
 
-/** The keys between which a run's undecided events lie. Tracking two keys needs no memory for each event. */
+/** The first and last inbox key of a run's undecided events. Unlike a list, a range never grows in memory. */
 interface KeyRange {
   readonly first: bigint
   readonly last: bigint
-  /** Whether to wait also for the events that Hookledger has stored itself. */
+  /** Whether to wait also for the events that decisions have stored, such as a refund that one has fetched. */
   readonly hasInternal?: boolean
 }
 
@@ -58,7 +62,7 @@ export class RecoveredEvents {
     return this.#undecided !== null
   }
 
-  /** How long a wait may take if it begins now. */
+  /** How long a wait may take if it begins now: the setting `settleMs`, or less if the run's time ends earlier. */
   get maxWaitMs(): number {
     const leftMs = (this.#run.options.listUntil ?? Infinity) - performance.now()
     return Math.min(this.#deps.settings.settleMs, leftMs)
@@ -88,6 +92,7 @@ export class RecoveredEvents {
     this.announce(keys)
   }
 
+  /** Widens the range of undecided keys to include these events. */
   #track(events: readonly Pick<NewEvent, 'eventKey'>[]): void {
     for (const { eventKey: key } of events) {
       const { first, last } = this.#undecided ?? { first: key, last: key }
@@ -95,27 +100,32 @@ export class RecoveredEvents {
     }
   }
 
-  /** Call this after the commit. It wakes the workers of this process. */
+  /** Wakes the workers of this process. Call it after the commit that has stored these events. */
   announce({ length: events }: readonly unknown[]): void {
     const source = this.#run.source.name
     if (events > 0) this.#deps.signals.emit('reconcile.events.injected', { source, events })
   }
 
-  /** Prepares the write of a page's missing events and their findings. */
+  /**
+   * Prepares the write of a page's missing events and their findings. The scan calls `write` in its transaction,
+   * and `committed` after it.
+   */
   page({ sourceId }: RecordList, missing: MissingEvents): PreparedPage {
     const events = missing.events.map((event) => ({ sourceId, event }))
-    const drafts = new Map(missing.events.map((each) => [each.eventId, missing.findingFor(each)]))
+    const findingsByEventId = new Map(
+      missing.events.map((each) => [each.eventId, missing.findingFor(each)]),
+    )
     let inserted: readonly NewEvent[] = []
     let opened = 0
     return {
       write: async (tx) => {
         inserted = await this.insert(tx, events)
         // An event whose webhook arrived in the meantime is not inserted, and gets no finding.
-        const found = inserted.flatMap(({ eventId, eventKey }) => {
-          const draft = drafts.get(eventId)
+        const findings = inserted.flatMap(({ eventId, eventKey }) => {
+          const draft = findingsByEventId.get(eventId)
           return draft ? [{ ...draft, eventKey }] : []
         })
-        opened = await this.#deps.findings.found(tx, found)
+        opened = await this.#deps.findings.found(tx, findings)
       },
       committed: () => {
         this.#run.count({ opened })
@@ -127,7 +137,10 @@ export class RecoveredEvents {
     }
   }
 
-  /** Returns after `withinMs`, or once only events in backoff are left. {@link hasUndecided} then has the result. */
+  /**
+   * Polls until all events are decided, `withinMs` have passed, or waiting is pointless because the rest wait
+   * for a later retry. {@link hasUndecided} then has the result.
+   */
   async waitUntilDecided(withinMs: number = this.maxWaitMs): Promise<void> {
     const { db, decide } = this.#deps
     const deadline = performance.now() + withinMs
@@ -138,7 +151,8 @@ export class RecoveredEvents {
       const found = await readUndecided(db, range, leftMs)
       this.backoffError = found.error
       this.isBehind = found.open && !found.backing_off
-      // Another account may have added events in the meantime.
+
+      // The accounts of a run share this object. If another one has widened the range meanwhile, the wait goes on.
       if (!found.open) this.#undecided = this.#undecided === range ? null : this.#undecided
       else if (found.backing_off || performance.now() >= deadline) return
       else await sleep(pauseMs, undefined, { signal: this.#run.signal })
@@ -146,15 +160,14 @@ export class RecoveredEvents {
     }
   }
 
-  /**
-   * Waits for the recovered events, and then for the internal events that their decisions have stored, such as a
-   * fetched refund.
-   */
+  /** Waits for the recovered events, and then for the events that their decisions have stored. */
   async waitWithFollowUps(): Promise<void> {
     const { db } = this.#deps
     const [range, until] = [this.#undecided, performance.now() + this.maxWaitMs]
     await this.waitUntilDecided()
     if (range === null) return
+
+    // Those have later keys, so the range is extended to the newest event.
     const [row] = await db.query<{ last: string }>({
       text: `select max(event_key)::text as last from ${db.schema}inbox_events`,
     })
@@ -177,20 +190,17 @@ export function eventMissing(
 interface Undecided {
   /** Whether any event is undecided. */
   readonly open: boolean
-  /**
-   * Whether waiting is pointless, because each event has failed twice, is not due before the wait ends, or has no
-   * worker to retry it. One quick retry is worth waiting for.
-   */
+  /** Whether all of them wait for a retry that is not worth waiting for. */
   readonly backing_off: boolean
   /** One of their errors, if all have one. */
   readonly error: string | null
 }
 
 /**
- * Reads whether recovered events are still ready, waiting for a retry, suspected of a crash or waiting for a
- * fetch. Deferred, ignored and dead events count as decided.
+ * Looks for the range's events in the four queues of undecided events. Deferred, ignored and dead events count
+ * as decided.
  *
- * $1 and $2 are the first and last key, $3 is how many milliseconds of the wait are left, and $4 is `hasInternal`.
+ * $1 and $2: the first and last key. $3: how many milliseconds of the wait are left. $4: `hasInternal`.
  */
 async function readUndecided(db: Database, range: KeyRange, leftMs: number): Promise<Undecided> {
   const { schema } = db
@@ -202,9 +212,12 @@ async function readUndecided(db: Database, range: KeyRange, leftMs: number): Pro
       from (
         select u.*
         from (
+          -- 1. Ready for a worker.
           select event_key, waits_for, false as backing_off, null as error
           from ${schema}inbox_ready ${between}
           union all
+          -- 2. Waiting for a retry. That is not worth waiting for after a second failure, if no worker has taken
+          -- it for 3 seconds, or if it is due only after this wait.
           select event_key, waits_for,
             attempts > 1
               or due_at < now() - interval '3 seconds'
@@ -212,13 +225,14 @@ async function readUndecided(db: Database, range: KeyRange, leftMs: number): Pro
             last_error
           from ${schema}inbox_delayed ${between}
           union all
+          -- 3. Suspected of having crashed a worker.
           select event_key, waits_for, false, null
           from ${schema}inbox_suspects ${between}
           union all
+          -- 4. Waiting for a fetch, unless that has failed so long that it has a finding (told), and is pausing.
           select event_key, waits_for, false, null
           from ${schema}inbox_gathers g ${between}
             and waiting
-            -- A fetch that has a finding (told) and is backing off will not succeed during this run.
             and not exists (
               select from ${schema}fetches f
               where f.order_id = g.order_id and f.source_id = g.source_id
@@ -226,7 +240,7 @@ async function readUndecided(db: Database, range: KeyRange, leftMs: number): Pro
                 and f.told and f.leased_until is null and f.due_at > now() offset 0)) u
         cross join lateral (
           select i.via from ${schema}inbox_events i where i.event_key = u.event_key offset 0) e
-        -- Webhooks that arrived in the same range of keys are not waited for.
+        -- New webhooks have keys in the same range. Only recovered, replayed and ($4) internal events count.
         where e.via = 'reconciliation'
           or u.waits_for = '${afterRollback}'
           or $4::boolean and e.via = 'confirm'

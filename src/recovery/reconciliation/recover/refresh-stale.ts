@@ -1,16 +1,17 @@
 /**
- * Fetches the mirrored objects, such as subscriptions, that have gone longest without a fetch.
+ * Brings subscriptions and similar objects up to date whose changes no list of the provider would show.
  *
- * A provider's lists are filtered by creation time, so a year-old subscription whose cancellation's webhook was
- * lost is on none of them. Each run therefore inserts an event for up to 100 such objects, which makes their
- * workflow fetch them. The event's id is derived from the object's last response, so concurrent runs queue the
- * same fetch once.
+ * Lists are filtered by creation time. So if the webhook for the cancellation of a year-old subscription is
+ * lost, no list has it. But the subscription has a *mirror*: an order whose workflow fetches the object for each
+ * event about it. Inserting any such event therefore updates the order.
  *
- * The same steps fetch a *suspect*, which is a subscription that a money check doubts. An operator's run also retries
- * the failing fetches here.
+ * - `refreshStale` does that for the 100 objects that have gone longest without a fetch.
+ * - `refreshSuspects` does it for *suspects*, which are subscriptions whose money a check doubts.
+ * - Both call `queueFetches`, which builds and inserts the events.
  *
- * The table `looked_at` has a row for each mirrored object. Its responses are numbered: `answered` is the newest,
- * and `applied` the newest that was decided.
+ * The table `looked_at` has a row for each mirrored object. `answered_at` is when it was last fetched. The
+ * fetches are numbered: `answered` is the number of the newest response, and `applied` that of the newest one
+ * which a decision has used.
  */
 import { phrases } from '../../../base/core/stored-phrases.ts'
 import { withKeyedPlans } from '../../../base/postgres/transactions.ts'
@@ -39,13 +40,10 @@ export interface RefreshDeps extends CompareDeps {
 
 const maxPerRun = 100
 
-/**
- * The column of `looked_at` that records when a fetch was queued: as a routine, or because a check suspects the
- * object.
- */
+/** The column of `looked_at` that records when a fetch was queued: as a routine, or for a suspect. */
 type Mark = 'checked_at' | 'suspected_at'
 
-/** The columns of `looked_at l` that a {@link Stale} has. */
+/** SQL for the columns of a {@link Stale}, from a row `l` of `looked_at`. */
 export const staleColumns = `l.order_id as "orderId", l.source_id as "sourceId", l.evidence_id as "evidenceId",
   json_build_object('kind', l.kind, 'value', l.object_id) as object`
 
@@ -54,12 +52,13 @@ export interface Stale {
   readonly orderId: string
   readonly sourceId: number
   readonly account: string
+  /** Its kind and id, such as `subscription` and `sub_1`. */
   readonly object: Name
   /** The id of its last stored response. */
   readonly evidenceId: string | null
-  /** True if the order is missing or in a final state, or a fetch is already pending. */
+  /** True if it needs no fetch, and only moves to the end of the line. */
   readonly isSkipped: boolean
-  /** The number of the newest response. If it is set, a later one makes the fetch unnecessary. */
+  /** The number of its newest response when it was read. */
   readonly answered?: string | undefined
 }
 
@@ -74,14 +73,18 @@ export async function refreshStale(
 ): Promise<void> {
   const { db, settings, workflows } = deps
   const s = db.schema
+
+  // An order in a final state needs no fetch. `gone` means that the provider no longer had the object.
   const finals = workflows
     .flatMap(finalStates)
     .filter(({ state }) => state !== 'gone' || !mayReappear(run))
   const accounts = new Map([...ids].map(([account, id]) => [id, account]))
-  // $1 has the sources' ids, and $2 is how many milliseconds make an object stale. $3 and $4 pair workflows with
-  // their final states.
+
+  // $1: the sources' ids. $2: how many milliseconds make an object stale. $3 and $4: workflows and their final
+  // states, as parallel arrays. `offset 0` makes the planner look each row up by its key.
   const read = {
     text: `select ${staleColumns}, l.answered::text,
+        -- An object is skipped if its order is final or missing, or if an event already waits for its fetch.
         exists (
           select 1 from unnest($3::text[], $4::text[]) as e(workflow, state)
           where e.workflow = o.workflow and e.state = o.state)
@@ -92,6 +95,7 @@ export async function refreshStale(
             and g.kind = l.kind and g.object_id = l.object_id
             and g.waiting offset 0) as "isSkipped"
       from (
+        -- The stalest objects. Rows of the kind event belong to single events, and are no mirrors.
         select * from ${s}looked_at l
         where l.kind <> 'event'
           and l.source_id = any ($1::integer[])
@@ -115,8 +119,8 @@ export async function refreshStale(
 }
 
 /**
- * Queues a fetch of each suspect subscription that had none in the last day. The mark `suspected_at` makes the
- * fetcher read its invoices too. $1 is the source's id, and $2 has the orders' ids.
+ * Queues a fetch of each suspect that had none in the last day. The mark `suspected_at` makes the fetch read the
+ * subscription's invoices too.
  */
 export async function refreshSuspects(
   deps: RefreshDeps,
@@ -124,6 +128,7 @@ export async function refreshSuspects(
   { sourceId, orderIds }: { readonly sourceId: number; readonly orderIds: readonly string[] },
   recovered: RecoveredEvents,
 ): Promise<void> {
+  // $1: the source's id. $2: the suspects' order ids.
   const rows = await deps.db.query<StaleRow>({
     text: `select ${staleColumns}, false as "isSkipped"
       from unnest($2::text[]) k(id)
@@ -140,10 +145,7 @@ export async function refreshSuspects(
   await queueFetches(deps, run, suspects, recovered, 'suspected_at')
 }
 
-/**
- * Those of these suspects that a check may now judge: their fetch has been decided, or has been failing for an
- * hour.
- */
+/** The suspects that a check may now judge: their fetch has been decided, or has been failing for an hour. */
 export async function verifiedSuspects(
   db: Database,
   orderIds: readonly string[],
@@ -161,7 +163,10 @@ export async function verifiedSuspects(
   return new Set(rows.map((row) => row.order_id))
 }
 
-/** Inserts an event for each object that is not skipped, and sets the column `mark` to now, in one transaction. */
+/**
+ * Inserts an event for each object that is not skipped, and marks all of them as queued, in one transaction. An
+ * event's id is derived from the object's last response, so concurrent runs insert the same event only once.
+ */
 export async function queueFetches(
   deps: RefreshDeps,
   run: SourceRun,
@@ -176,6 +181,7 @@ export async function queueFetches(
     if (event !== null && !(await wasFetchedMeanwhile(deps, each)))
       events.push({ sourceId: each.sourceId, event })
   }
+
   const { db, lockTimeoutMs } = deps
   const inserted = await db.transaction(
     async (tx) => {
@@ -212,8 +218,8 @@ function finalStates({
 }
 
 /**
- * Moves the objects to the end of the queue. A locked row is left for the next run. $1 to $4 are the columns of
- * their keys.
+ * Sets the column `mark` to now, so that the next run takes other objects. A locked row is skipped. $1 to $4 are
+ * the objects' keys, as parallel arrays.
  */
 async function markQueued(
   tx: Executor,
@@ -241,9 +247,8 @@ async function markQueued(
 }
 
 /**
- * Builds the event that makes a mirror fetch the object. Such an event needs a copy of the object, so this uses
- * the last response, or else fetches one. Null if the object is gone or malformed, if no mirror follows it, or if
- * the event exists.
+ * Builds the event that makes the mirror fetch this object, or returns null if there is none to insert. An event
+ * has to contain a copy of the object, although any old one will do.
  */
 async function refreshEvent(
   deps: RefreshDeps,
@@ -253,25 +258,30 @@ async function refreshEvent(
   const { records } = run.source.source
   const { object, account } = stale
   const asStored = { kind: object.kind, id: object.value, account }
+  // How the provider's adapter addresses this object.
   const reference = records.namedBy(object, account) ?? asStored
+
+  // 1. Use the last stored response as the copy.
   const last = await lastResponse(deps, stale)
   if (last === 'gone' && !mayReappear(run)) return null
   if (last !== null && last !== 'gone') {
-    const made = await eventFor(deps, run, stale, {
+    const made = await fetchingEventOf(deps, run, stale, {
       ...reference,
       createdAt: run.now,
       object: last,
     })
     if (made !== null) return made
   }
-  const isListed = records.kinds.some(({ kind }) => kind === reference.kind)
-  const record = isListed ? await run.client.fetch(reference).catch(skipMalformed) : null
-  return record === null ? null : eventFor(deps, run, stale, record)
+
+  // 2. Otherwise fetch a copy, if the provider's adapter can read this kind of object.
+  const canFetchKind = records.kinds.some(({ kind }) => kind === reference.kind)
+  const record = canFetchKind ? await run.client.fetch(reference).catch(skipMalformed) : null
+  return record === null ? null : fetchingEventOf(deps, run, stale, record)
 }
 
 /**
- * Whether an object that seemed deleted is fetched again. An API key of another account makes every object look
- * deleted. The providers on which that can happen, such as Stripe, have `checkKey`.
+ * Whether an object that seemed deleted is fetched again. With an API key of the wrong account, every object
+ * seems deleted until the key is corrected. The adapters for which that can happen have `checkKey`.
  */
 function mayReappear({ source }: SourceRun): boolean {
   return source.source.records.checkKey !== undefined
@@ -283,9 +293,9 @@ export function skipMalformed(error: unknown): null {
 }
 
 /**
- * Retries now the fetches of these sources ($1) that wait for their next attempt, if they have a finding (`told`)
- * or have failed for five minutes. One that has asked for its delay with `RetryAfter` is not failing, and keeps
- * it.
+ * Makes the failing fetches of these sources ($1) due now, for a run that an operator has started. A fetch is
+ * failing if it has a finding (`told`), or has had errors for five minutes. A delay that it asked for itself is
+ * no error.
  */
 export async function retryFailedFetches(
   { db }: RefreshDeps,
@@ -328,8 +338,8 @@ async function lastResponse(
     : null
 }
 
-/** The record's first event that makes this order's mirror fetch this object. */
-async function eventFor(
+/** Makes events from a copy of the object, decides them in memory, and returns the first that would fetch it. */
+async function fetchingEventOf(
   { preview }: RefreshDeps,
   { source }: SourceRun,
   { account, orderId, object }: Stale,
@@ -337,13 +347,13 @@ async function eventFor(
 ): Promise<MadeEvent | null> {
   const events = eventsOf(source.source.records, record)
   const [outcomes = []] = await preview.previewEach(source, account, [events], [record])
-  // The event must belong to this order, must not be in the inbox yet (it has no key) or already on its way, and
-  // must make the mirror fetch (`look`) this very object.
   const found = outcomes.find(
     (each) =>
       each.orderId === orderId &&
+      // It is not in the inbox yet, and no related event is still undecided.
       each.eventKey === null &&
       !each.isPending &&
+      // `look` is the object that it would fetch.
       each.look?.object.kind === object.kind &&
       each.look.object.value === object.value,
   )

@@ -1,4 +1,4 @@
-/** Recovered events must fit the inbox's keys, as delivered events do. */
+/** Checks that a recovered event fits the inbox's columns, as a webhook must. A custom source can return anything. */
 import { keepableName } from '../../../providers/shared/source/event-naming.ts'
 import { RecordsError, type MadeEvent } from '../../../engine/workflow/provider-reads/records.ts'
 

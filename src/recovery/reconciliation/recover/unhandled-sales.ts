@@ -1,10 +1,13 @@
 /**
- * Opens the finding `sale_unhandled` for a paid sale whose handler has not run, if its webhook cannot be
- * recovered.
+ * Opens the finding `sale_unhandled` for a paid sale whose handler has not run, and whose webhook cannot be recovered.
  *
- * That mostly happens where a provider lists its sales, but not its events. Hookledger could make an event from
- * the sale, but not with the webhook's id, so a late delivery would run the handler again. It therefore tells an
- * operator instead. In a list of events, it concerns only the sales from before the first webhook.
+ * Some providers list their sales, but not their events. Hookledger could make an event from a listed sale, but
+ * not with the webhook's id, so a late delivery would run the handler a second time. It tells an operator
+ * instead. A sale is reported if:
+ *
+ * 1. A handler should have run for it (`expectedEventType`).
+ * 2. No list of events can recover it (`beforeFirstWebhook`).
+ * 3. The inbox has no event about it (`withoutEvent`).
  */
 import { lastInlineMs } from '../../../engine/inbox/inline-deliveries.ts'
 import type { Database } from '../../../base/postgres/executor.ts'
@@ -23,9 +26,8 @@ import { ownSince } from './own-records.ts'
 const kind = 'sale_unhandled'
 
 /**
- * Wraps `prepare`, so that each page's unhandled sales are reported first. The findings are written before the
- * page commits, so a crash skips none. A failure does not stop the recovery, and the next deep run lists these
- * sales again.
+ * Wraps the scan's function for a page, `prepare`, so that the page's unhandled sales are reported first. The
+ * findings are written before the page commits, so a crash skips none.
  */
 export function reportingUnhandledSales(
   deps: RunDeps,
@@ -37,8 +39,10 @@ export function reportingUnhandledSales(
   const { source, settledBefore } = run
   const { paidSaleOf } = source.source.records
   if (paidSaleOf === undefined) return prepare
-  const typeOf = expectedType(deps, run, list)
+  const typeOf = expectedEventType(deps, run, list)
   const isBeforeWebhooks = beforeFirstWebhook(db, list.sourceId)
+
+  // The finding that a record would get by conditions 1 and 2.
   const findingFor = async (record: ProviderRecord): Promise<Discrepancy | undefined> => {
     const sale = paidSaleOf(record)
     // The webhook of a recent change may be on its way. The next run lists the record again.
@@ -46,19 +50,24 @@ export function reportingUnhandledSales(
     const type = await typeOf(sale)
     if (type === undefined) return undefined
     if (list.holds === 'events' && !(await isBeforeWebhooks(record, sale.at))) return undefined
+
     const figures = { source: source.name, sale: sale.id, type, at: sale.at.toISOString() }
     const links = { source: sourceKey(source, list.account), sourceId: list.sourceId }
     return discrepancy(finding(kind, `${record.kind}:${sale.id}`, figures), links)
   }
+
+  // Applies condition 3 to a page, and writes the findings.
   const report = async (records: readonly ProviderRecord[]): Promise<void> => {
-    const suspects: Discrepancy[] = []
+    const candidates: Discrepancy[] = []
     for (const record of records) {
       const found = await findingFor(record)
-      if (found !== undefined) suspects.push(found)
+      if (found !== undefined) candidates.push(found)
     }
-    if (suspects.length > 0)
-      run.count(await findings.write({ found: await withoutEvent(deps, run, list, suspects) }))
+    if (candidates.length > 0)
+      run.count(await findings.write({ found: await withoutEvent(deps, run, list, candidates) }))
   }
+
+  // A failure does not stop the recovery. A later run that reaches further back lists these sales again.
   return async (records, malformed) => {
     await retryTransient(() => report(records)).catch((error: unknown) => {
       const problem = `sales without a webhook: ${describeDatabaseError(error)}`
@@ -70,33 +79,38 @@ export function reportingUnhandledSales(
 
 /**
  * Returns a function that gives the event type whose handler should have run for a sale, or undefined if none
- * should have. A removed handler counts until an operator confirms its removal, unless another handler or a
- * workflow takes these sales now.
+ * should have. `types` are the events that every such sale causes, such as `order_created`.
  */
-function expectedType(
+function expectedEventType(
   deps: RunDeps,
   { source, options }: SourceRun,
   list: RecordList,
 ): (sale: PaidSale) => Promise<string | undefined> {
-  const timeOf = handlerTimes(deps, source)
+  const historyOf = handlerTimes(deps, source)
   const readersOf = (type: string) => deps.registry.candidates(source.name, type)
   return async ({ types, at }) => {
-    // There are two cases. If a handler (`plain`) or a workflow reads these sales now, the types with a handler
-    // are checked. If nothing does, the types are checked whose handler was removed (`removedMs`).
+    // Choose the types to check. There are two situations:
+    // - A handler (`plain`) or a workflow reads these sales now. Check the types that have a handler.
+    // - Nothing reads them, so a handler may have been removed by mistake. Check the types whose handler was removed.
     const hasReader = types.some(
       (type) => readersOf(type)?.plain || readersOf(type)?.workflows.length,
     )
     for (const type of types.filter((each) => !hasReader || readersOf(each)?.plain)) {
-      const time = await timeOf(type)
-      if (!hasReader && time.removedMs === 0) continue
-      // If nothing reads these sales now, the handler has been absent since its removal. A sale counts unless
-      // other code has served it (`elsewhere`), which is so before the handler's start, and in an absence that an
-      // operator has confirmed.
-      const openAbsence = hasReader ? [] : [[time.removedMs, Infinity] as const]
-      const presence = presenceAt({ ...time, absences: [...time.absences, ...openAbsence] }, at)
-      // Sales from before the handler's history began are reported only for an operator's time range.
+      const history = await historyOf(type)
+      if (!hasReader && history.removedMs === 0) continue
+
+      // Find whether the app had the handler at the time of the sale. A removed one is absent from its removal
+      // on. `elsewhere` means that other code has served the sale: the handler did not exist yet, or an operator
+      // has confirmed its removal.
+      const openAbsence = hasReader ? [] : [[history.removedMs, Infinity] as const]
+      const presence = presenceAt(
+        { ...history, absences: [...history.absences, ...openAbsence] },
+        at,
+      )
+
+      // A sale from before the handler's history or this list began counts only if an operator has chosen that range.
       const fromMs =
-        options.how === 'range' ? 0 : Math.max(time.upgradedMs, Number(list.notBefore ?? 0))
+        options.how === 'range' ? 0 : Math.max(history.upgradedMs, Number(list.notBefore ?? 0))
       if (+at >= fromMs && presence !== 'elsewhere') return type
     }
     return undefined
@@ -104,19 +118,21 @@ function expectedType(
 }
 
 /**
- * Returns a function that tells whether a sale precedes the first webhook that came here. In a list of events,
- * only such a sale is reported, because a later one is recovered or belongs to another app.
+ * Returns a function that tells whether a sale precedes the first webhook that came here. It is needed only for
+ * a provider that does list events. Those recover any later sale, but not one from before the webhooks were set up.
  */
 function beforeFirstWebhook(
   db: Database,
   sourceId: number,
 ): (record: ProviderRecord, at: Date) => Promise<boolean> {
-  const sinceOf = ownSince(db, sourceId)
-  let first: readonly { ms: number }[] | undefined
+  const webhooksSince = ownSince(db, sourceId)
+  let firstWebhook: readonly { ms: number }[] | undefined
   return async (record, at) => {
-    const sinceMs = await sinceOf(record)
+    // When webhooks for this record's URL began to arrive here. `Infinity` means never, so it may be another app's.
+    const sinceMs = await webhooksSince(record)
     if (+at >= sinceMs) return false
-    first ??= await db.query<{ ms: number }>({
+
+    firstWebhook ??= await db.query<{ ms: number }>({
       text: `select extract(epoch from received_at)::float8 * 1000 as ms
         from ${db.schema}inbox_events
         where source_id = $1 and via = 'webhook'
@@ -124,25 +140,25 @@ function beforeFirstWebhook(
         limit 1`,
       values: [sourceId],
     })
-    // `first` is empty if the source has never had a webhook, and then every sale counts. Otherwise the sale must
+
+    // If the source has never had a webhook, the list is empty, and every sale counts. Otherwise the sale must
     // be this app's, and older than that webhook.
-    return first.every(({ ms }) => sinceMs !== Infinity && +at < Number(ms))
+    return firstWebhook.every(({ ms }) => sinceMs !== Infinity && +at < Number(ms))
   }
 }
 
-/**
- * Keeps the suspects that have no stored event and no earlier finding. A sale from before the installation, or
- * beyond the retention of event ids, is left out, because a missing event then proves nothing.
- */
+/** Keeps the findings whose sale has no stored event, and has not been reported before. */
 async function withoutEvent(
   { db, findings, inlineTable }: RunDeps,
   { source }: SourceRun,
   { sourceId, account }: RecordList,
-  suspects: readonly Discrepancy[],
+  candidates: readonly Discrepancy[],
 ): Promise<Discrepancy[]> {
   const s = db.schema
-  const sales = suspects.map((each) => ({ id: findings.idOf(each), ...each.draft.figures }))
-  // $1 is the source's id, and $2 has the sales, each with the id that its finding would have.
+  const sales = candidates.map((each) => ({ id: findings.idOf(each), ...each.draft.figures }))
+
+  // $1: the source's id. $2: the sales, each with the id that its finding would have. A sale from before the
+  // installation, or older than event ids are kept (`identity_days`), is left out: a missing event proves nothing.
   const rows = await db.query<{ id: string; type: string; ms: number }>({
     text: `select id::text, type, extract(epoch from at)::float8 * 1000 as ms
       from json_to_recordset($2::text::json) x(id uuid, sale text, type text, at timestamptz)
@@ -154,13 +170,16 @@ async function withoutEvent(
     values: [sourceId, JSON.stringify(sales)],
   })
   if (rows.length === 0) return []
-  // An inline handler stores only event ids, which name no sale. So any delivery to it after the sale may have
-  // been this one's.
+
+  // The app may have used an inline handler, which runs in the webhook's request and stores only the event's id.
+  // That names no sale, so any inline delivery after the sale may have been this sale's.
   const types = [...new Set(rows.map(({ type }) => type))]
   const namespace = { provider: source.source.provider, account, environment: source.environment }
-  const inlineMs = inlineTable ? await lastInlineMs(db, inlineTable, namespace, types, types) : 0
-  const lost = new Set(rows.flatMap(({ id, ms }) => (Number(ms) > inlineMs ? id : [])))
-  return suspects.filter((each) => lost.has(findings.idOf(each)))
+  const lastInlineDeliveryMs = inlineTable
+    ? await lastInlineMs(db, inlineTable, namespace, types, types)
+    : 0
+  const lost = new Set(rows.flatMap(({ id, ms }) => (Number(ms) > lastInlineDeliveryMs ? id : [])))
+  return candidates.filter((each) => lost.has(findings.idOf(each)))
 }
 
 /** Closes the findings whose event has arrived, and those that an operator has dismissed. Returns their number. */

@@ -8,7 +8,7 @@ import type { Answered } from '../../../engine/workflow/provider-reads/gathering
 import type { OrderLedger } from '../../../engine/workflow/order.ts'
 import type { Claim } from '../../../engine/workflow/route/resolve-event.ts'
 import { targetOfClaim } from '../../../engine/worker/decide/evidence.ts'
-import { looks } from '../../../engine/workflow/route/resolve-event.ts'
+import { usesFetch } from '../../../engine/workflow/route/resolve-event.ts'
 import type { RecordedStep } from './dry-run-compare.ts'
 import type { HistoryReader } from './dry-run-reads.ts'
 
@@ -69,7 +69,7 @@ export async function readKept(
  * an `object` function that throws.
  */
 export function withKept(claim: Claim, answer: KeptAnswer | undefined): Claim | null {
-  if (!looks(claim)) return claim
+  if (!usesFetch(claim)) return claim
   if (answer === undefined) return null
   const { kind, objectId, value, ...answered } = answer
   const at = lookedAt(claim)

@@ -3,7 +3,11 @@
  * remembered between slices.
  */
 import { customersFor } from '../../../engine/worker/decide/customer-links.ts'
-import { foldClaims, isBeyond, routeEvents } from '../../../engine/worker/decide/route-and-fold.ts'
+import {
+  foldClaims,
+  hasUnknownState,
+  routeEvents,
+} from '../../../engine/worker/decide/route-and-fold.ts'
 import type { DecideContext } from '../../../engine/worker/decide/route-and-fold.ts'
 import type { PaymentKey } from '../../../engine/ledger/ledger.ts'
 import type { Database } from '../../../base/postgres/executor.ts'
@@ -78,7 +82,7 @@ export class HistoryResolver {
       const [claim] = given.claims
       if (claim === undefined) return printableMessage(given.failures[0]?.error)
       if (!order.stored) Object.assign(order, { workflow: workflow.name, state: workflow.initial })
-      if (isBeyond(workflow, order)) return `its workflow does not know state ${order.state}`
+      if (hasUnknownState(workflow, order)) return `its workflow does not know state ${order.state}`
       made += 1n
       const id = made
       const ledgers = new Map([[order.id, order]])

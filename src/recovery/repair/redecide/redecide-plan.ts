@@ -6,7 +6,7 @@ import { HookledgerError, PermanentError } from '../../../base/core/errors.ts'
 import { customersFor } from '../../../engine/worker/decide/customer-links.ts'
 import { readEvidence } from '../../../engine/worker/decide/evidence.ts'
 import { foldClaims, lockClaimed } from '../../../engine/worker/decide/route-and-fold.ts'
-import { isBeyond, routeEvents } from '../../../engine/worker/decide/route-and-fold.ts'
+import { hasUnknownState, routeEvents } from '../../../engine/worker/decide/route-and-fold.ts'
 import { OrderHeld } from '../../../engine/ledger/lock-orders.ts'
 import type { Executor } from '../../../base/postgres/executor.ts'
 import { genericKinds } from '../../../engine/workflow/finding-kinds.ts'
@@ -15,7 +15,7 @@ import type { LedgerEffect, OrderLedger } from '../../../engine/workflow/order.t
 import type { Outcome, PaymentOutcome } from '../../../engine/workflow/outcome.ts'
 import type { Claim, Resolved } from '../../../engine/workflow/route/resolve-event.ts'
 import type { FetchState } from '../../../engine/worker/shared/fetch-targets.ts'
-import { looks } from '../../../engine/workflow/route/resolve-event.ts'
+import { usesFetch } from '../../../engine/workflow/route/resolve-event.ts'
 import { askAnew, OutdatedResponse } from './ask-anew.ts'
 import type { BoundNames } from '../../../engine/workflow/route/plan-batch.ts'
 import type { RedecisionTarget } from './redecide-target.ts'
@@ -80,7 +80,7 @@ export async function askingClaim(
   { event }: RedecisionTarget,
 ): Promise<Claim | null> {
   const { claim } = await claimOf(ctx, tx, event)
-  if (!looks(claim)) return null
+  if (!usesFetch(claim)) return null
   const { held } = await ctx.ledger.lockOrders(tx, [claim.orderId], [])
   if (held.has(claim.orderId)) throw new OrderHeld(claim.orderId)
   try {
@@ -107,7 +107,7 @@ export async function decideAnew(
   const { ledgers: before, held } = await lockClaimed(ctx.ledger, tx, [claim], () => true)
   if (held.has(claim.orderId)) throw new OrderHeld(claim.orderId)
   const order = before.get(claim.orderId)
-  if (isBeyond(workflow, order)) {
+  if (hasUnknownState(workflow, order)) {
     throw impossible(
       `order ${claim.orderId} is in state ${order?.state ?? ''}, which this version of workflow ${workflow.name} does not know: use the newest`,
     )
