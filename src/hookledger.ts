@@ -72,15 +72,24 @@ import { countTakings } from './monitoring/payments/counts.ts'
  *
  * The engine checks each result of `decide` in this order:
  *
- * 1. An event that has a final decision keeps it.
- * 2. Two claims on the event, or a name of another order, are rejected, and open a problem.
- * 3. Existing effects are absorbed. If all exist, neither the state nor the entitlements change. A
+ * - An event that has a final decision keeps it.
+ * - Two claims on the event, or a name of another order, are rejected, and open a problem.
+ * - Existing effects are absorbed. If all exist, neither the state nor the entitlements change. A
  *   new payment for a fulfilled order is recorded with the problem `paid_twice`.
- * 4. The payment must match the expected currency and cover the expected amount; `compare`
+ * - The payment must match the expected currency and cover the expected amount; `compare`
  *   overrides this. An overpayment is fulfilled with a problem. Without an expected amount,
  *   `accepts` decides.
- * 5. An allowed transition, or one to the same state, is applied. If the target is reachable later,
+ * - An allowed transition, or one to the same state, is applied. If the target is reachable later,
  *   the event waits. Otherwise it is rejected, and opens a problem.
+ *
+ * A misspelled state, effect or event type is a compile error in TypeScript. In JavaScript, a
+ * misspelled option or state stops the startup. Several workflows can handle an event type, but only
+ * one may claim each event. A name belongs to one order of one source.
+ *
+ * To rename a state or effect that orders have, set `renamedFrom`. To change whether a state entitles,
+ * give it a new name. When you add an event type, startup prints a command that replays its ignored
+ * events. Older workers leave unknown types and orders to the newest version, which is the one most
+ * recently registered for the first time.
  *
  * @throws HookledgerError HKL_WORKFLOW_INVALID naming what is wrong and the nearest known name
  */

@@ -1,16 +1,10 @@
-import { describe, expect, it } from 'vitest'
+import { expect, it } from 'vitest'
 import { subscriptionStates } from '../../src/providers/stripe/subscription/states.ts'
-import { page, section, tableRows } from './pages.ts'
+import { page, section } from './pages.ts'
 
-const guide = page('docs/guides/workflows.md')
-
-describe('docs/guides/workflows.md', () => {
-  it('says of every status of Stripe what becomes of access', () => {
-    const told = tableRows(section(guide.text, 'Access by status'))
-      .flatMap(([status = '']) => status.split(', '))
-      .filter((status) => /^[a-z_]+$/.test(status))
-    const statuses = Object.keys(subscriptionStates.states)
-    for (const status of statuses.filter((each) => each !== 'unseen' && each !== 'gone'))
-      expect(told).toContain(status)
-  })
+it('says in the reference what access each status of Stripe gives', () => {
+  const text = section(page('docs/reference/api-advanced.md').text, 'stripeSubscription')
+  const list = text.match(/^- .*/gm).join('\n')
+  for (const status of Object.keys(subscriptionStates.states).filter((each) => each !== 'unseen'))
+    expect(list).toContain(`\`${status}\``)
 })

@@ -269,6 +269,10 @@ export function effect<const EffectType extends string>(
 /**
  * Something to wait for: the operation of an effect being sent. Every end of an operation of the order
  * wakes the event; `operations` tells `decide` how it ended.
+ *
+ * Return `defer({ missing: operation('parcel', { to: 'warehouse' }) })`. An operation can also end as
+ * `dead` or `canceled`, so check its `state` before you read its `receipt`. Your calls to the provider
+ * also come back as ordinary events, such as `refund.created`.
  */
 export function operation<
   const EffectType extends string,

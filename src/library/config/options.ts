@@ -138,11 +138,20 @@ export interface HookledgerOptions<
    * `order_stuck`. A finding that it cannot repair stays open.
    */
   readonly autoRepair?: readonly string[] | undefined
-  /** The workflows in shadow mode. They decide and record beside your old code, but grant and send nothing. */
+  /**
+   * The workflows in shadow mode. They decide and record beside your old code, but grant and send
+   * nothing.
+   *
+   * Such a workflow gets no receipts of operations. Only one that has never granted anything can enter
+   * shadow mode, because its next event would revoke paid access.
+   */
   readonly shadow?: readonly string[] | undefined
   /**
    * Returns the entitlements that your old code gives, which `hookledger shadow` compares with those of the
    * workflows in shadow mode.
+   *
+   * The comparison skips subjects whose orders changed in the last minute. Workers also compare every
+   * ten minutes, and `status` shows that result.
    */
   readonly appEntitlements?: AppEntitlements | undefined
   /** Sizes, timeouts, retries and retention. */

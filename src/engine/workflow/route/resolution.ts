@@ -51,7 +51,12 @@ export function orderId(id: string | null | undefined): Resolution {
   return { kind: 'order', id: keyText(id, 'order id') }
 }
 
-/** Routes an event to the order that has any of these names. The event waits until one does. */
+/**
+ * Routes an event to the order that has any of these names. The event waits until one does.
+ *
+ * An event that has waited for 24 hours opens a problem, unless its handler sets `unclaimed:
+ * 'ignore'`. Either way, it is still processed if its name arrives later.
+ */
 export function waitFor(waited: readonly (Name | null)[]): Resolution {
   const found = present(waited)
   return found.length === 0

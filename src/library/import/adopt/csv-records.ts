@@ -4,6 +4,10 @@
  * The separator can be a comma, semicolon, tab or pipe, and `NULL` and `\N` mean empty. An extra
  * column is skipped and named as unused. One that looks like a known column is refused, such as
  * `payment_id` in a file without `payment`.
+ *
+ * A list is a JSON cell, or columns with dotted paths such as `payments.1.id`. An order with one
+ * payment, effect or entitlement can use the columns in `shortNames`. In JSON, an amount above 2^53
+ * must be a string.
  */
 import { pipeline, Readable } from 'node:stream'
 import { parse, type Info } from 'csv-parse'

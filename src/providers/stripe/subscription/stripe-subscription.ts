@@ -86,6 +86,24 @@ export interface StripeSubscription {
 /**
  * The parts of a workflow that follows Stripe's subscriptions.
  *
+ * Access follows the subscription's status:
+ *
+ * - `trialing` and `active` give what `plans` lists. A scheduled cancellation ends that on time, even
+ *   without an event.
+ * - `past_due` gives access until `grace` ends.
+ * - `incomplete`, `unpaid` and `paused` give none until the subscription is active again.
+ * - `canceled` and `incomplete_expired` give none.
+ * - A subscription that Stripe leaves active after a failed first bank debit gives none, and has the
+ *   state `unpaid`. Add `invoice.voided` to the mirror's types to learn that at once.
+ * - A subscription that is not found gives none, and has the state `gone`, if the key's account is
+ *   verified. Otherwise nothing changes.
+ * - An unknown status changes nothing, and opens `unknown_status`.
+ * - With a price that has no plan, the known prices apply and current entitlements run to their end.
+ *   `unknown_price` stays open until every price is known or the subscription ends.
+ *
+ * Spread the result's `invoices`, `invoicePayments` or `payments` into `.on(…)` to find the order of
+ * an invoice, of `invoice_payment.paid`, or of a refund or dispute.
+ *
  * @throws HookledgerError HKL_WORKFLOW_INVALID naming the option that cannot be
  * @example
  * const subscription = stripeSubscription({ plans: { pro_monthly: 'pro' }, grace: { days: 3 } })

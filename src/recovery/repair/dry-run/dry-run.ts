@@ -8,6 +8,9 @@
  * and provider responses replay as recorded. Names, subjects, customer links and expected amounts
  * have their current values. Changes that were made by SQL are not reported here, but as `tampered`
  * findings. `--json` lists the first 1,000 differences as `found`.
+ *
+ * Events whose body or provider response is no longer stored keep their recorded result, and are
+ * counted.
  */
 import { HookledgerError } from '../../../base/core/errors.ts'
 import type { Executor } from '../../../base/postgres/executor.ts'
