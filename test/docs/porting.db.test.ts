@@ -1,4 +1,4 @@
-/** Plays docs/guides/porting.md as it is printed, on the simulated Stripe. */
+/** Plays docs/guides/porting.md as it is printed, on the simulated Stripe, and two recipes that a port may need. */
 import { createHookledger, stripe } from 'hookledger'
 import { recordOperations, simulateStripe } from 'hookledger/testing'
 import { expect, it, onTestFinished, vi } from 'vitest'
@@ -69,8 +69,12 @@ it('serves a subscription once through a failed hook, and forwards the old types
 
 it("retries a method after the commit, and finds a renewal's seller", async () => {
   const { project, db, closing } = await open()
-  const { cancelAll } = await project.load('cancel-all.ts')
-  const { createsRenewal } = await project.load('renewals.ts')
+  const [outbox, recipes] = ['outbox', 'shop-recipes'].map((name) =>
+    writeExamples(page(`docs/guides/${name}.md`)),
+  )
+  closing.push(outbox.remove, recipes.remove)
+  const { cancelAll } = await outbox.load('cancel-all.ts')
+  const { createsRenewal } = await recipes.load('renewals.ts')
   const { pool } = await project.load('db.ts')
   const cancelAllOf = vi.fn().mockRejectedValueOnce(new Error('down'))
   const hookledger = createHookledger({
@@ -85,8 +89,8 @@ it("retries a method after the commit, and finds a renewal's seller", async () =
   await expect.poll(calls).toEqual([['7'], ['7']])
 
   const sale = (app) => ({ subscription: 'sub_1', firstCheckout: { metadata: { app } } })
-  expect(await createsRenewal(sale('another'))).toBe(false)
-  await expect(createsRenewal(sale('shop'))).rejects.toThrow('not recorded')
+  expect(await createsRenewal(pool, sale('another'))).toBe(false)
+  await expect(createsRenewal(pool, sale('shop'))).rejects.toThrow('not recorded')
   await db.query(`insert into members values ('sub_1', 'acct_1')`)
-  expect(await createsRenewal(sale('shop'))).toEqual({ account: 'acct_1' })
+  expect(await createsRenewal(pool, sale('shop'))).toEqual({ account: 'acct_1' })
 })

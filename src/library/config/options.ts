@@ -81,6 +81,20 @@ export interface HookledgerOptions<
   /**
    * The table of `createInline`, for an app that moves up from it. Handlers skip the events in it and add
    * their own, so both modes can run at once.
+   *
+   * The worker also prunes the table, so its role needs `select`, `insert` and `delete` on it. Your
+   * imports from `hookledger/inline` keep working.
+   *
+   * To go back, deploy `createInline` again. It knows only the events that were handled inline or with
+   * this option. Stop the worker once the inbox has no pending or dead event, and the outbox is empty.
+   *
+   * With `orders.creates`, a sale that an inline handler has seen is held. That is checked only for
+   * sales that are paid up to an hour after the first worker's start, `createsFrom` or the last inline
+   * event. If the key may not read events, every sale up to the last inline event is held, and a later
+   * inline delivery is not stopped.
+   *
+   * Billing grants credits and access even if an inline handler has served the sale, because it does
+   * not read that handler's tables. It withholds only the hooks `paid` and `subscribed`.
    */
   readonly inlineTable?: string | undefined
   /**
