@@ -70,6 +70,10 @@ export interface HookledgerOptions<
    * An app that runs no worker counts as rolled back while its workers have an older catalogue. They keep its
    * meters and top-up rules for a week. A sale of a product that they lack opens `unknown_price`, so run
    * `hookledger billing sync --apply --problem unknown_price` once they have it.
+   *
+   * If your own data is in another database, give Hookledger a PostgreSQL database of its own, and
+   * leave out `tx`. Billing's calls then commit apart from your writes, so derive each `key` from your
+   * own row's id, which makes a retry safe. Copy state to your database in `afterCommit` hooks.
    */
   readonly billing?: BillingOptions<P, F> | undefined
   /** Fulfills the orders in your own table, or Checkout sales, from the payments of every source. */

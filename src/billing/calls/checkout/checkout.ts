@@ -37,7 +37,12 @@ export interface CheckoutRequest<Product extends string = string> {
   readonly price?: string | undefined
   readonly successUrl: string
   readonly cancelUrl?: string | undefined
-  /** Default: 1. */
+  /**
+   * The number of units, such as seats. Default: 1.
+   *
+   * To sell a pack of any size, list a one-time price of one cent whose product grants the credits
+   * that a cent buys, and pass the amount in cents. The provider's smallest charge still applies.
+   */
   readonly quantity?: number | undefined
   /** Further products with their quantities. Each takes its price with the plan's interval. */
   readonly addOns?: AddOns<Product> | undefined
@@ -60,6 +65,10 @@ export interface CheckoutRequest<Product extends string = string> {
    * `adjustable_quantity`, apply to the item with its price, or to the product if it names none. On
    * Polar, `subscription_id` upgrades a free subscription, and another subject's subscription
    * throws.
+   *
+   * For a trial without a card on Stripe, set `payment_method_collection` to `'if_required'`, and
+   * `subscription_data.trial_settings.end_behavior.missing_payment_method` to `'cancel'`. The
+   * subscription then ends with its trial, unless the buyer adds a card in the portal.
    */
   readonly params?: Readonly<Record<string, unknown>> | undefined
 }
