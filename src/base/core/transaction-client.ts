@@ -7,6 +7,8 @@ export type { Pool, PoolClient, QueryConfig } from 'pg'
  * A node-postgres client inside the event's transaction. BEGIN, COMMIT and ROLLBACK act on a
  * savepoint. Cursors, streams and COPY are not supported.
  *
+ * It runs one statement per query, and stops working when your function returns.
+ *
  * @example await drizzle({ client: db }).insert(licenses).values({ orderId: order.id })
  */
 export type TransactionClient = {
@@ -24,6 +26,8 @@ export type TransactionClient = {
  * rollback of the nested transaction that registered it. One event's callbacks run in order, and
  * delay no other event. Their errors are logged. `runOnce`, `confirm` and `stop` wait for them
  * within their budgets.
+ *
+ * `db` no longer works in the callback, so use your own pool there.
  */
 export type OnCommit = (callback: () => unknown) => void
 

@@ -71,6 +71,16 @@ export interface HandlerInput<Body, Evidence = unknown> {
  * Beside billing or `orders`, a handler with `gather` commits before they decide, and its `notOurs`
  * has no effect.
  *
+ * A handler also runs for an event that billing or `orders` takes. With a catalogue, it waits for
+ * billing's fetch of that event. `hookledger send` invents its objects, so that fetch fails. Buy in
+ * the store of `hookledger dev` instead.
+ *
+ * A write that a deferred trigger refuses fails the event. A wait for a locked row uses an attempt if
+ * a second connection did the waiting. Hookledger's own errors skip the retries if they need a fix.
+ *
+ * A source named `stripe` has Stripe's types. For any other, annotate the parameter with
+ * `HandlerInput<Body>`.
+ *
  * @example handle('stripe', 'account.updated', async ({ event, db }) => { await db.query('…', [event.id]) })
  */
 export function handle<
@@ -127,6 +137,10 @@ export function handle<
      * theirs, except between an inline handler and a worker. An event whose key is busy is
      * postponed without using an attempt. If the function throws, the event is retried. If the key
      * is not a string, as with `true` for an object without an id, the event becomes a dead letter.
+     *
+     * Set it for code that looks for a row and then inserts it. It also saves retries if all your
+     * events update one row. `gather` runs before the key is locked, so a status that it has read can
+     * be outdated.
      */
     readonly oneAtATime?: boolean | ((event: HandledEvent<SourceName, Type, Body>) => string)
   } = {},
