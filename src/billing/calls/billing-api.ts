@@ -245,6 +245,10 @@ export interface Billing<
    * meter that is ahead opens no problem for three days. The first deduction opens `usage_deducted`, and each
    * later one ends its dismissal. Nothing is deducted from a subscription that begins over three days after
    * the restore. See docs/operations/restore.md.
+   *
+   * Usage cannot be backdated, because Stripe accepts an event for a finalized invoice and never bills
+   * it. Each key is stored permanently, unless you set `limits.creditRetentionDays`. For an alert at
+   * 80%, compare the result's `used`, and add an outbox operation in the same transaction.
    */
   report(
     request: ReportRequest<Meter> & { readonly tx?: AppTransaction | undefined },

@@ -122,7 +122,22 @@ export interface Product extends Hooks {
    * monthly plan, and then change it.
    */
   readonly with?: readonly string[] | undefined
-  /** The name under which the usage of this product's metered price is reported. */
+  /**
+   * The name under which the usage of this product's metered price is reported.
+   *
+   * Paddle and Lemon Squeezy cannot count usage exactly once, so startup refuses it there. Nothing is
+   * sent to a meter that would miscount, and `doctor` says why. If the price already has subscribers,
+   * a worker opens their periods after the deploy, and `usage_withheld` reports earlier units.
+   *
+   * On Stripe, a change in mid-period between plans with different metered prices bills the usage so
+   * far at the old price. A period cannot be rated at its last plan. On Polar, a change of product
+   * discards the period's usage even if both products share the meter, except that the units of the
+   * last 15 minutes are billed at the new price. A change of seats loses nothing.
+   *
+   * To retire a meter, stop reporting, and wait until the metric `hookledger_usage_unsent_periods` is
+   * 0 and the outbox is empty. Then remove this option. A source without meters sends nothing, so
+   * `doctor` and `usage_late` report anything that was left.
+   */
   readonly meter?: string | undefined
   /**
    * The most units that one call can ask for. A change to this product lowers an inherited quantity to it, so

@@ -7,6 +7,10 @@
  * was reached, only a missing or unpaid invoice is reported. If the meter was added in this period,
  * only missing units are. Units that are too few for a finding still appear in
  * `hookledger export usage`.
+ *
+ * Typical causes of a mismatch are an older job that still sends events, a cancellation without a
+ * final invoice, and an invoice that is void or no longer retried. The finding closes if that invoice
+ * is paid within 180 days.
  */
 import { dayMs, hourMs } from '../../../base/core/durations.ts'
 import type { BillingUsage, InvoicedUsage, ProviderMeter } from '../../rules/usage/adapter.ts'
