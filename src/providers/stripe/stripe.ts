@@ -69,6 +69,15 @@ export interface StripeOptions extends SourceOptions {
    * If the provider has several sources, a delivery for an account that its signer does not allow is stored
    * under a name such as `acct_A (claimed through b)`. If it was genuine, add the account here, and then
    * resend the event from Stripe or run `hookledger reconcile --deep`.
+   *
+   * With `orders.accounts`, only one source can have `true`, because a stored event does not say which
+   * source received it. With several, list the accounts of each. An account that several allow counts
+   * as the first one's. Refunds, captures and cancellations go to the account of the recorded payment.
+   *
+   * With up to 50 accounts, every reconciliation reads them all. Above that, a scheduled run reads
+   * those with a decision in the last hour and a share of the others, so that each is read within a
+   * day, because Stripe allows only 500 reads per transaction. `hookledger reconcile` reads every
+   * account.
    */
   readonly connect?: boolean | readonly string[] | undefined
   /**
@@ -78,7 +87,12 @@ export interface StripeOptions extends SourceOptions {
   readonly endpoint?: string | undefined
   /** For refunds of `orders` on Connect: `reverse_transfer` and `refund_application_fee`. Default: neither. */
   readonly refundParams?: StripeRefundParams | undefined
-  /** For partial captures of `orders` on Connect: returns `application_fee_amount` or `transfer_data`. Default: those of the intent. */
+  /**
+   * For partial captures of `orders` on Connect: returns `application_fee_amount` or `transfer_data`.
+   * Default: those of the intent.
+   *
+   * It must return the same result for a retry.
+   */
   readonly captureParams?: StripeCaptureParams | undefined
 }
 

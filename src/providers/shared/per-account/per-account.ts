@@ -32,6 +32,8 @@ export interface PerAccountOptions<Options> {
    * only the newest of each kind. A new merchant is read from `reconcile.deepMs` earlier. An
    * account that takes over half a second is overtaken by the next. A missing or unusable response
    * makes the run incomplete.
+   *
+   * Above 50 merchants, a scheduled run reads only some, so that each is read within a day.
    */
   readonly list?: (() => Promise<readonly string[]> | readonly string[]) | undefined
   /**
@@ -60,6 +62,15 @@ export type EventsIn<S> = S extends Source<string, infer Events> ? Events : neve
  * For options that all merchants share, wrap the first argument, as in
  * `(options) => stripe({ ...options, apiVersion })`. That function is also called once with made-up
  * secrets, to learn what the sources have in common.
+ *
+ * An event's `source.provider` includes the source's name, as in `stripe@shops`. A merchant's key of
+ * the other environment is refused. `hookledger start`, `dev` and `createWorker` serve the merchants'
+ * URLs by themselves.
+ *
+ * In `dev`, a merchant's events go to the built-in receiver with its own secret, even with
+ * `--forward-to`. `hookledger send --account ID` sends an event as a merchant, and a drill pays as the
+ * account of the row that `drill.order` inserts. In a test, `simulated.merchant(id)` returns what
+ * `find` should, and `simulated.double.forAccount(id)` acts as a connected account.
  *
  * @example perAccount(stripe, { find: (id) => keysOf(id), list: () => merchantIds() })
  */
