@@ -154,6 +154,8 @@ export interface Hookledger<B = Billing> {
    * Grants entitlements without a sale, in the app's transaction, with an actor and a reason.
    * Returns the id of the grant's order.
    *
+   * A grant appears in `explain` and the audit log, and is not reconciled.
+   *
    * @throws HookledgerError HKL_GRANT_INVALID saying what is wrong; nothing is written then
    * @example await hookledger.grant(client, { subject: 'user:42', entitlements: ['pro'], reason: 'outage of May 3', actor: 'ada' })
    */
@@ -176,6 +178,8 @@ export interface Hookledger<B = Billing> {
   /**
    * Merges the subject `from` into `into`, in the app's transaction, including its future grants.
    * It cannot be undone.
+   *
+   * Past decisions keep their subject, and a cycle is rejected.
    *
    * @throws HookledgerError HKL_SUBJECT_INVALID saying what is wrong
    */

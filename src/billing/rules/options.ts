@@ -256,6 +256,10 @@ export interface BillingOptions<
    * seconds if this function reads `email` or misses a value. If the session comes later still and
    * names another subject, `subject_differs` opens. A tag in `subscription_data.metadata` avoids
    * all of this.
+   *
+   * Reconciliation opens `wait_overdue` for a sale without a subject after five minutes, and without
+   * reconciliation that takes an hour. If you add this function later, `hookledger billing sync`
+   * applies it to the waiting sales. Read the preview first, because a sync covers all past sales.
    */
   readonly subject?: ((of: SubjectInput) => string | null | undefined) | undefined
   /**

@@ -140,6 +140,16 @@ export interface HookledgerOptions<
   /**
    * What to notify when a subject's entitlements change. `{ to }` names a destination, which gets one
    * operation for each change. A function is called in the processes that make or announce the changes.
+   *
+   * The operation's body has these fields:
+   *
+   * - `type` is `entitlements.changed`, and `subject` says whose. After a merge, `merged_into` names
+   *   the subject that remains.
+   * - `entitlements` lists what the subject has, each as `{ entitlement, quantity, valid_until }`.
+   * - `version` is a whole number in a string. Messages can arrive out of order, so keep the highest.
+   * - `because` is `event`, `repair`, `redecide`, `grant`, `adopt`, `shadow`, `merge` or `expiry`.
+   *   `order` and `decision` name the cause, or are null.
+   * - `ended` is `{ entitlement, at }` for an expiry, which a worker reports once.
    */
   readonly entitlementChanges?: EntitlementChangesOption | undefined
   /** The owners and due dates of findings. */
