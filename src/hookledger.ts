@@ -140,6 +140,9 @@ export interface Hookledger<B = Billing> {
   /**
    * Receives a webhook whose body your route has already read. Rejects only for a bad
    * configuration.
+   *
+   * In NestJS, a controller that calls it, such as the one that `hookledger init` writes, needs
+   * `rawBody: true` and a body limit above Nest's 100 KB.
    */
   ingest(request: IngestRequest): Promise<IngestOutcome>
   /**

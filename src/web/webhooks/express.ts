@@ -26,6 +26,14 @@ export type ExpressHandler = (request: ExpressRequestLike, response: ServerRespo
 /**
  * Receives webhooks in Express. Mount it before any body parser.
  *
+ * If a parser must come before the route, keep the body in one of these ways. Express refuses bodies
+ * over 100 KB in both, unless you also pass `limit: '1mb'`.
+ *
+ * - Put `app.use('/webhooks', express.raw({ type: () => true }))` before the parser. After it, that
+ *   has no effect.
+ * - Let the parser keep a copy, as bytes or text: `express.json({ verify: (request, _, bytes) => {
+ *   request.rawBody = bytes } })`.
+ *
  * @example app.post('/webhooks/:source', createExpressHandler({ ingest, limits }))
  */
 export function createExpressHandler(options: ExpressHandlerOptions): ExpressHandler {

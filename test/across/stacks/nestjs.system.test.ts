@@ -96,6 +96,6 @@ it('is what the guide prints', () => {
   const printed = blocks({ ...guide, text: section(guide.text, 'NestJS') }).filter(
     ({ file }) => file,
   )
-  expect(printed).toHaveLength(4)
+  expect(printed).toHaveLength(3)
   for (const { file, text } of printed) expect(project.read(file)).toContain(text)
 })
