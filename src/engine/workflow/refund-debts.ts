@@ -27,6 +27,10 @@ export type Dismissal = Readonly<Record<string, unknown>>
 /**
  * Each failed refund is a debt. A dismissal ends it, and so does the return of the whole payment, or one later refund
  * of exactly its amount. If that refund fails too, it is owed in the first one's place.
+ *
+ * Refunds of other amounts do not end it, because they may be for other items. Neither does one that
+ * was made before the failure was known, or an equal one after a refund that Hookledger made. In
+ * `orders`, it also ends if the refund was for the whole payment and the order is fulfilled instead.
  */
 export function debtsOf(refunds: readonly TrackedRefund[], dismissal?: Dismissal): Debt[] {
   const oldestFirst = refunds.toSorted((a, b) => a.beganMs - b.beganMs)

@@ -124,6 +124,14 @@ export interface Orders {
    * `done`, so repeating the retry throws. If the retries returned other amounts, it fails and names their
    * refunds, and you repeat those retries with their keys.
    *
+   * A refund is `done` when the refund with its own id has succeeded, or when it has no `amount` and
+   * nothing is left. If an open dispute withholds the money, it is `failed` instead. A failed request
+   * becomes `done` if a refund with its id and amount is reported later, and `changed` then runs
+   * again.
+   *
+   * Mollie cannot refund what a voucher paid. A refund without `amount` returns the rest, and
+   * `request_failed` names what you must return in another way.
+   *
    * @throws HookledgerError HKL_ORDER_UNKNOWN, or HKL_ORDER_REQUEST_INVALID, _CHANGED or _UNSUPPORTED
    */
   refund(
@@ -138,6 +146,9 @@ export interface Orders {
    *
    * If someone has already captured or canceled the payment in the provider's dashboard, the
    * matching request counts as done.
+   *
+   * The request is `done` when the captured payment is recorded, or nothing is due. If the row closes
+   * while the capture is being sent, the buyer is charged, and `payment_held` opens.
    */
   capture(
     tx: AppTransaction,
