@@ -34,6 +34,18 @@ export interface NatsOptions<Body = unknown> {
  *
  * A message that the server rejects, as when the stream is full, is retried. A publish that is
  * still unacknowledged when the window ends opens a problem, and is not retried.
+ *
+ * Install `@nats-io/transport-node` and `@nats-io/jetstream`, and set up the stream:
+ *
+ * - Create it with `limits` retention and file storage. Keep messages for the whole duplicate window,
+ *   because a restarted broker remembers only the ids of those that it still holds.
+ * - Choose a window that is longer than your outages, and set `duplicateWindowMs` to it.
+ * - Let the NATS user publish to the subject and to `$JS.API.STREAM.INFO.<stream>`, and subscribe to
+ *   its reply inbox.
+ *
+ * Consumers get each message at least once. So does a `workqueue`, `interest` or memory stream.
+ * Declare that with `contract: { idempotency: 'none' }`. Otherwise the first publish prints a warning,
+ * and the outbox wrongly labels its operations as sent once.
  */
 export function nats<Body = unknown>(options: NatsOptions<Body>): Destination<Body> {
   warnUnknown('nats()', options, [
