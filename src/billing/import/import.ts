@@ -1,6 +1,10 @@
 /**
  * `billing import`: subscriptions, and sales from before the cutover. Each object is one
  * event with a fixed id, so a second run skips what is done and continues with the rest.
+ *
+ * A refund of an imported year takes back the months that start after the cutover, the latest first.
+ * Shadow mode cannot replace the comparison with the app's rows, because it sees neither balances nor
+ * subjects that never paid.
  */
 import { randomUUID } from 'node:crypto'
 import type { BulkReader } from '../rules/adapter.ts'

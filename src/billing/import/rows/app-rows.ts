@@ -1,4 +1,10 @@
-/** Validates the app's rows, and groups them by subject. */
+/**
+ * Validates the app's rows, and groups them by subject.
+ *
+ * A product that is repeated for a subject counts once. `until` ends a manual product, such as the
+ * paid time of a subscription that the app canceled at once. A time without an offset is UTC, and a
+ * past one grants nothing.
+ */
 import { creditNames, type Catalogue } from '../../rules/catalogue.ts'
 import { isPlaceholder } from '../../rules/subject.ts'
 import { nearest } from '../../../base/core/nearest.ts'
