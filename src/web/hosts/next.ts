@@ -20,6 +20,12 @@ export type RouteHandler = (request: Request) => Promise<Response>
  * Stores a webhook, responds, and then processes it in the same invocation. For a `perAccount` source, the
  * merchant's id is `account`, or else the route's segment `[account]`.
  *
+ * The routes need the Node.js runtime and no Next.js configuration. They are tested with Turbopack,
+ * webpack and standalone output, and the build needs neither secrets nor a database. Hookledger's
+ * configuration can import the path aliases of `tsconfig.json`, `.tsx` files and `server-only`
+ * modules. An edit of it applies at once, also in `hookledger dev`, and every version shares one
+ * connection pool.
+ *
  * @example export const POST = webhookRoute(hookledger, { source: 'stripe' })
  */
 export function webhookRoute(
@@ -82,6 +88,9 @@ const shortestSecret = 16
 /**
  * Calls `runOnce` for a scheduler: retries, outbox deliveries, reconciliation and the restore check.
  * Responds with 500 if a check failed, so that the scheduler reports it.
+ *
+ * It responds with 401 to a wrong secret, and with 500 if none is set. Export it as `POST` too,
+ * because Vercel's `schedules` send that unless `requestMethod` is `GET`.
  *
  * @example export const GET = cronRoute(hookledger, { secret: process.env.CRON_SECRET })
  */
