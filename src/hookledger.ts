@@ -245,6 +245,11 @@ export interface Hookledger<B = Billing> {
    * A new instance first checks the schema's version, its environment and the server's durability,
    * and throws if that fails. Indexes and triggers are checked after a deploy, and then by a new
    * instance once an hour.
+   *
+   * The package reads no files at run time, so it can be bundled, as with `esbuild --bundle
+   * --platform=node`. `stripe` is bundled if it is installed. With `--format=esm`, `pg` also needs
+   * `--banner:js="import { createRequire as r } from 'node:module'; const require =
+   * r(import.meta.url);"`.
    */
   runOnce(options: RunOnceOptions): Promise<RunOnceResult>
   /**

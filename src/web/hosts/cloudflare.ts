@@ -43,6 +43,12 @@ const scopes = new WeakMap<object, Scope>()
  * Like `createHookledger`, but each invocation of the Worker gets its own instance, configured from its
  * `env`. Outside Workers, as in the CLI, there is one instance, and `env` is `process.env`.
  *
+ * On Workers, the host of each `http()` destination and notification must be in its `allow`, and any
+ * other is refused at the first webhook or cron invocation. `stripeCalls()` needs no entry, and `ca`
+ * is not supported. A failed connection counts as uncertain, because `fetch` does not report whether
+ * the request was sent, and is retried under the same key. Hookledger's own reads call `now()`, which
+ * keeps them out of Hyperdrive's cache.
+ *
  * @example export const hookledger = perRequest((env: Env) => ({ database: env.HYPERDRIVE?.connectionString, sources, billing }))
  */
 export function perRequest<
