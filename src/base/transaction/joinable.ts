@@ -49,6 +49,15 @@ import { enableJoining } from './joined/joined-connection.ts'
  * `pool.query('begin')` is refused outside them too, because the next statement could take another
  * connection. The exceptions there are a pool with `max: 1`, and a whole transaction in one string.
  *
+ * The client must have Hookledger's server, database and search path, apart from the schema that
+ * `"$user"` adds for Hookledger's login. Otherwise its first event fails. Each write outside your
+ * transactions takes a savepoint. More than 64 in one event slow down other sessions' reads, so write
+ * many rows with one statement, or in a transaction.
+ *
+ * Before 0.45, Drizzle recognizes a pool only from its own copy of `pg`. If its transactions are
+ * refused, check that `npm ls pg` shows one copy. If you give Prisma 8 the function's `db` instead,
+ * `verifyContractSignature: false` saves a check in each handler.
+ *
  * @throws HookledgerError HKL_CLIENT_UNSUPPORTED for any other client
  * @example export const pool = joinable(new pg.Pool({ connectionString: process.env.DATABASE_URL }))
  */

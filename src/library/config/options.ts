@@ -120,6 +120,9 @@ export interface HookledgerOptions<
    * none within two to four seconds, the engine gives its own back, emits a process warning, and postpones
    * the event without using an attempt. On a host without a worker, a later request or the cron route runs
    * it.
+   *
+   * Prisma is tested on 5.22 and 6.19 with the WebAssembly engine, and on the native engine of 5.17.
+   * Other native builds, Accelerate and adapters other than `PrismaPg` are untested.
    */
   readonly client?: object | undefined
   /**
