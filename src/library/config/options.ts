@@ -76,7 +76,13 @@ export interface HookledgerOptions<
    * own row's id, which makes a retry safe. Copy state to your database in `afterCommit` hooks.
    */
   readonly billing?: BillingOptions<P, F> | undefined
-  /** Fulfills the orders in your own table, or Checkout sales, from the payments of every source. */
+  /**
+   * Fulfills the orders in your own table, or Checkout sales, from the payments of every source.
+   *
+   * Payments are processed before a backlog of plain handlers. Beside billing, a payment without a
+   * checkout needs its tag for that. If a handler with `oneAtATime` also takes a payment's event type,
+   * payments wait for the earlier events of all such handlers.
+   */
   readonly orders?: O | undefined
   /** State machines of your own, from `defineWorkflow`. See docs/guides/workflows.md. */
   readonly workflows?: readonly Workflow[] | undefined
