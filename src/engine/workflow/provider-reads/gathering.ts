@@ -95,6 +95,8 @@ export const gatheredEvent = 'event'
  *
  * These rates count fetches, and one fetch can make several requests. Each process also counts all its
  * requests to Stripe, and stays below 100 a second per account (25 with a test key) and 25 per endpoint.
+ *
+ * An ordinary renewal needs no fetch, except on Lemon Squeezy.
  */
 export interface GatherSettings {
   /** The rate limit for each source, across all its accounts and all processes. Default: 20. */
