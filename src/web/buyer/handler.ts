@@ -69,6 +69,14 @@ const limits = { bodyBytes: 4096, requestTimeoutMs: deadlines.request }
  *   too many promotion codes.
  * - 502 and 503 mean that the provider refused or is unavailable. Your log has its reason.
  *
+ * The amount due for a new interval grows as the unused time shrinks. If it has grown by a cent since
+ * the quote, the page asks the buyer again.
+ *
+ * Polar and Lemon Squeezy have no preview, so a charge is announced without its amount. Polar does not
+ * list deferred prorations, so a last invoice can go unannounced if they come from its portal. On
+ * Paddle, a price that it would convert or override has no amount on its card, and the dialog names
+ * the charge.
+ *
  * @example app.use(createBuyer(hookledger, { prefix: '/api/billing', pageUrl, authorize, offers }).node)
  */
 export function createBuyer<B extends Buyer>(
