@@ -2849,6 +2849,7 @@ interface Responses {
         action: string
         severity: 'bad' | 'warn'
         count: number
+        cases?: number
         money: {
           amount: string
           currency: string

@@ -94,7 +94,6 @@ export async function diagnoseCauses<Also extends SignalName = never>(
         explains: _explains,
         todoCode: _todoCode,
         newestAt: _newestAt,
-        cases: _cases,
         ...shown
       }) => shown,
     ),

@@ -48,13 +48,15 @@ function verdictOf(
     : { text: 'No problems found.', tone: 'calm' }
 }
 
-/** Each finding, skipped buyer and dispute needs its own answer. Any other cause has one fix, however much waits for it. */
+/** Each finding, failing sale, skipped buyer and dispute can need its own answer. Any other cause has one fix, however much waits for it. */
 export function casesOf({
   kind,
   code,
   count,
-}: Pick<Cause, 'code' | 'count'> & { readonly kind: string | null }): number {
-  return kind === 'finding' || code === 'buyers_skipped' || code === 'dispute_open' ? count : 1
+  cases = 1,
+}: Pick<Cause, 'code' | 'count' | 'cases'> & { readonly kind: string | null }): number {
+  const isCounted = kind === 'finding' || code === 'buyers_skipped' || code === 'dispute_open'
+  return isCounted ? count : Math.max(1, cases)
 }
 
 function needAttention(cases: number, kinds: number = cases): string {

@@ -55,6 +55,8 @@ const causeView = adviceView.extend({
   action: text,
   severity: z.enum(['bad', 'warn']),
   count,
+  /** How many separate cases those are, if that can be fewer. Two failing events of one sale are one. */
+  cases: count.optional(),
   money: z.array(z.strictObject({ amount: digits, currency: text })),
   since: time.nullable(),
   order_id: text.nullable(),

@@ -9,6 +9,7 @@ const hook = { kind: 'event', code: 'hook_fails', count: 500 }
 it.each([
   [[findings(1)], '1 problem needs your attention.'],
   [[findings(1), hook], '2 problems need your attention.'],
+  [[{ ...hook, cases: 250 }], '250 problems of one kind need your attention.'],
   [[findings(3)], '3 problems of one kind need your attention.'],
   [
     [findings(14), { code: 'buyers_skipped', count: 2 }],

@@ -25,10 +25,11 @@ export function CauseRow({ cause, isFirst }: { cause: Cause; isFirst: boolean })
   const verb = cause.code === 'buyers_skipped' ? 'Answer' : 'Review'
   const button = `button small cause-button${isFirst ? ' primary' : ''}`
   // Several failed events can belong to one order, and the title counts the orders.
+  const count = cause.kind === 'event' && cause.cases ? cause.cases : cause.count
   const others = cause.kind === 'event' ? 0 : cause.count - 1
   return (
     <li className="cause" data-tone={cause.severity}>
-      <span className="cause-count">{shortCount(cause.count)}</span>
+      <span className="cause-count">{shortCount(count)}</span>
       <div className="cause-about">
         <button type="button" className="cause-title" {...toggle}>
           {title}

@@ -5,6 +5,11 @@ import type { CommandDef } from 'citty'
 import { suggestion } from '../../../base/core/unknown-options.ts'
 import { mainEvidence } from '../../../base/core/outline.ts'
 import { isSettled } from '../../../base/core/settled.ts'
+import { printable } from '../../../base/telemetry/printable.ts'
+import type { Cause } from '../../../monitoring/health/causes/cause.ts'
+import { findCauses } from '../../../monitoring/health/diagnose.ts'
+import { total } from '../../../monitoring/health/signals/signal.ts'
+import { casesOf } from '../../../monitoring/health/summary.ts'
 import { allKinds, causeOf } from '../../../monitoring/registry/finding-kinds.ts'
 import { recordOf } from '../../../engine/workflow/kinds/kind.ts'
 import type { Database } from '../../../base/postgres/executor.ts'
@@ -66,7 +71,13 @@ const listCommand: CommandDef = databaseCommand(
     const lineOf = out.json ? () => null : await paymentLines(db, parts, world, orders)
     const isCut = rows.length > limit
     out.rows(shown, (safe, style) => listText(safe, lineOf, isCut, args.verbose === true, style))
+    const filters = [args.state, args.kind, args.class, args.owner, args.order, args.account]
     if (isCut) out.note(`only the first ${limit}: raise --limit to see more`)
+    else if (!out.json && !args.overdue && !filters.some(Boolean)) {
+      const { found } = await findCauses(db, parts.config, [], false, false)
+      if (found.some(({ kind }) => kind !== 'finding') && total(found, casesOf) !== casesIn(shown))
+        out.note(unlistedNote(found))
+    }
   },
 )
 
@@ -106,6 +117,19 @@ async function requireKind(db: Database, kind: string): Promise<void> {
   throw usageError(`no problem is of kind "${shown}"${suggestion(shown, known)}`)
 }
 
+/** As in `status`, the dead events of one sale are one problem. */
+function casesIn(rows: readonly FindingView[]): number {
+  return new Set(rows.map((row) => (row.kind === 'dead_event' && row.order_id) || row.finding_id))
+    .size
+}
+
+function unlistedNote(causes: readonly Cause[]): string {
+  const titles = causes.flatMap(({ kind, title }) => (kind === 'finding' ? [] : title))
+  return printable(
+    `hookledger status counts ${plural(total(causes, casesOf), 'problem')}, because it includes what has no row here, such as an event that is still retried: ${titles.join('; ')}`,
+  )
+}
+
 function listText(
   rows: readonly FindingView[],
   lineOf: PaymentLines,
@@ -128,7 +152,9 @@ function listText(
     owner: row.owner,
     due: row.overdue ? style.bad(`overdue, ${relative(row.due_at)}`) : relative(row.due_at),
   }))
-  return `${isCut ? 'more than ' : ''}${plural(rows.length, 'problem')}\n${table}`
+  const cases = casesIn(rows)
+  const ofRows = cases === rows.length ? '' : `, with a row for each dead event`
+  return `${isCut ? 'more than ' : ''}${plural(cases, 'problem')}${ofRows}\n${table}`
 }
 
 function endOf(row: FindingView): string[] {

@@ -18,6 +18,8 @@ export interface Cause {
   /** `bad` if a buyer may be unserved, or money may be wrong. */
   readonly severity: 'bad' | 'warn'
   readonly count: number
+  /** How many separate cases those are, if that can be fewer. Two failing events of one sale are one. */
+  readonly cases?: number | undefined
   /** What is at stake. Empty if that is not known. */
   readonly money: readonly Amount[]
   readonly since: string | null
@@ -41,8 +43,6 @@ export interface FoundCause extends Cause {
   readonly todoCode: string
   /** When the last of the things that it counts came about, or 0. A new one is announced even if the count has not grown. */
   readonly newestAt: number
-  /** What must grow for another announcement, if that is not `count`. */
-  readonly cases?: number
 }
 
 /** The kind of reason, which names no buyer, and the step that ends it. */
