@@ -4,13 +4,16 @@ import type { Database } from '../../base/postgres/executor.ts'
 import { presentSubject } from '../../base/postgres/present-subject.ts'
 
 /**
- * SQL for whether the `unknown_price` of the order `o` is settled, and its buyer has got manual credits since the
- * payment. The owner may then have served the sale without saying so.
+ * SQL for whether the `unknown_price` of the order `o` has been settled, and its buyer has got manual credits since
+ * the payment. The owner may then have served the sale without saying so. It stays true after the problem has reopened,
+ * so that a repeated sync does not answer for the owner.
  */
 export function isSettledByHandSql(s: string): string {
   return `exists (select from ${s}findings f
     join ${s}fulfillment_effects sale on (sale.order_id, sale.effect_type) = (f.order_id, 'sale')
-    where f.order_id = o.order_id and f.kind || '' = 'unknown_price' and f.state = 'dismissed' and f.dismissed_until = '${settledUntil().toISOString()}'
+    where f.order_id = o.order_id and f.kind || '' = 'unknown_price' and f.state <> 'closed'
+      and exists (select from ${s}operator_acts where target = 'finding:' || f.finding_id
+        and act = 'findings dismiss' and details ->> 'until' = '${settledUntil().toISOString()}')
       and exists (select from ${s}credit_accounts a join ${s}credit_entries e on e.account_id = any (a.merged_ids || a.account_id)
         where a.subject = ${presentSubject(s, 'o.subject')} and e.kind = 'grant' and e.key is not null and e.act_id is not null
           and e.recorded_at >= (sale.data ->> 'paidAt')::timestamptz offset 0) offset 0)`

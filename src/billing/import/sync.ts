@@ -46,7 +46,8 @@ export interface SyncOptions extends CommandOptions {
    *
    * They have spent some of a credit that the product no longer has, which a grant would refill, or
    * their sale was marked as delivered. With the problem `credit_missing`, so have those who were
-   * given the credit manually since the sale.
+   * given the credit manually since the sale. With the problem `unknown_price`, it needs no
+   * `grantCredits`, and grants the sales that would be in `reopened`.
    */
   readonly includeSkipped?: boolean | undefined
   /** Changes only the orders with this problem, and gives them only what they lack. Only `unknown_price` counts while it is dismissed. */
@@ -135,7 +136,7 @@ export async function syncBilling(parts: BillingParts, options: SyncOptions): Pr
           if (gaps.get(order)?.missing) renamed.add({ ...each, source: seller.name })
           const step = plan(catalogue, seller, kind, each, credits, options.problem)
           if (step === undefined) return []
-          if (each.isSettledByHand && !each.isDeliveredByHand) {
+          if (each.isSettledByHand && !each.isDeliveredByHand && !options.includeSkipped) {
             report.reopened.push({ order, subject })
             return []
           }

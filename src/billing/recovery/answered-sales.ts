@@ -84,6 +84,7 @@ interface Review {
   readonly hasAnswer: boolean
   /** Billing must not grant it. */
   readonly isWithheld: boolean
+  readonly mergedInto: string | null
 }
 
 /**
@@ -93,7 +94,8 @@ interface Review {
 function reviewsSql(s: string): string {
   return `select o.order_id as id, o.source_id as "sourceId", r.event_key::text as "eventKey",
       r.order_id is not null and r.event_key is null as "isNew", rest.order_id is not null as "hasAnswer",
-      ${isBilledDeliveredSql(s, 'o.order_id')} or ${isServedByOrdersSql(s, '$3', '$2')} as "isWithheld"
+      ${isBilledDeliveredSql(s, 'o.order_id')} or ${isServedByOrdersSql(s, '$3', '$2')} as "isWithheld",
+      (select into_subject from ${s}subject_merges where from_subject = o.subject) as "mergedInto"
     from ${s}sale_reviews r full join (select distinct order_id from (${restSalesSql(s)}) x) rest using (order_id)
     cross join lateral (select * from ${s}orders where order_id = coalesce(r.order_id, rest.order_id) offset 0) o
     where o.workflow = $1 and o.provider_account = $2 and ($4::text[] is null or o.order_id = any ($4::text[]))
@@ -147,6 +149,7 @@ export async function reviewSales(
       run: randomUUID(),
       problem: 'unknown_price',
       review: undoes ? 'undo' : 'grant',
+      mergedInto: review.mergedInto ?? undefined,
     })
     await db.transaction(async (tx) => {
       const inserted = await insert(tx, [{ sourceId: review.sourceId, event }])

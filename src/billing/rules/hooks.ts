@@ -13,8 +13,11 @@ import type { TopUpStopped } from './top-ups.ts'
 /** The destination that calls `afterCommit` functions. */
 export const hookDestinationName = 'billing-hooks'
 
-/** What a hook's effect stores. `product` is set for a product's own hook. */
-type StoredHook = Omit<HookEvent, 'state' | 'subject'> & { readonly product?: string | undefined }
+/** What a hook's effect stores. `product` is set for a product's own hook, and `subject` if it is not the order's. */
+type StoredHook = Omit<HookEvent, 'state' | 'subject'> & {
+  readonly product?: string | undefined
+  readonly subject?: string
+}
 
 /** A new fact. `reference` distinguishes it from the order's other facts for the same hook. */
 export interface Announcement extends Pick<HookEvent, 'hook' | 'items' | 'fact'> {
@@ -26,6 +29,7 @@ export function hookEffects(
   catalogue: Catalogue,
   { order, source, subject }: Pick<HookEvent, 'order' | 'source' | 'subject'>,
   { hook, items, fact, reference }: Announcement,
+  mergedInto?: string,
 ): AnyEffectClaim[] {
   if (items.length === 0) return []
   return [undefined, ...new Set(items.map((item) => item.product))].flatMap((product) => {
@@ -44,9 +48,13 @@ export function hookEffects(
       items: own,
       fact,
       ...(product !== undefined && { product }),
+      ...(mergedInto !== undefined && { subject: mergedInto }),
     }
     const to = typeof target === 'string' ? target : hookDestinationName
-    const send = target === undefined ? [] : [{ to, name: hook, body: { ...data, subject } }]
+    const send =
+      target === undefined
+        ? []
+        : [{ to, name: hook, body: { ...data, subject: mergedInto ?? subject } }]
     return { type: 'hook', reference: id, data, send }
   })
 }
@@ -60,7 +68,7 @@ export function hookEffectOptions(catalogue: Catalogue): EffectOptions {
       const { product, ...event } = effect.data as StoredHook
       const run = hooksOf(catalogue, product).inTransaction?.[event.hook]
       if (run === undefined) return
-      await run({ ...event, subject: order.subject ?? '', state, db })
+      await run({ ...event, subject: event.subject ?? order.subject ?? '', state, db })
     },
   }
 }

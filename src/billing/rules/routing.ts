@@ -71,6 +71,8 @@ export interface Command {
   readonly problem?: SyncProblem | undefined
   /** The owner's answer about the sale has changed. `undo` reverses its advances. */
   readonly review?: 'grant' | 'undo' | undefined
+  /** For a review: the subject into which the buyer has been merged since the sale. Its hooks get that one. */
+  readonly mergedInto?: string | undefined
   /** `--rows`: an imported sale gets the monthly credits that start after the cutover. */
   readonly keepsMonths?: boolean | undefined
 }

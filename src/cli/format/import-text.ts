@@ -111,7 +111,7 @@ export function syncLines(report: SyncReport, problem?: string): string[] {
       ),
     ),
     ...section(
-      'Sales that get nothing, and whose settled problem reopens, because the buyer has got manual credits since. If those were for the sale, run "hookledger payments delivered SALE --rest --given CREDIT=NUMBER", and otherwise repeat this sync',
+      'Sales that get nothing, and whose settled problem reopens, because the buyer has got manual credits since. If those were for the sale, run "hookledger payments delivered SALE --rest --given CREDIT=NUMBER". Then grant the others by repeating this sync with --include-skipped',
       report.reopened.map(({ order, subject }) => `${order} (${subject})`),
     ),
     ...report.renamed_credits.flatMap(({ product, from, to, bought_since: bought }) => [

@@ -11,6 +11,7 @@ import { alarms, booked, broken, dismissAll, fix, give, openBilling, spend } fro
 const { open } = useTable()
 const answer = (shop, id, flags) => shop.cli(`payments delivered ${id} ${flags}`.trim())
 const rest = (shop, id, given) => answer(shop, id, `--rest --given tokens=${given}`)
+const sync = 'billing sync --apply --problem unknown_price'
 const refusal = async (shop, line) => (await shop.cli(line, { mayFail: true })).stderr
 const withGold = (shop) => {
   const gold = { ids: { stripe: 'price_gold' }, credits: { tokens: 9000 } }
@@ -227,19 +228,51 @@ it.each(['', ' --until 30d'])(
   },
 )
 
-it('reopens a settled unknown price whose buyer has got manual credits', async () => {
+it.each([
+  ['the sale', (shop, id) => rest(shop, id, 9000), { tokens: 9000 }],
+  ['a gift', (shop) => shop.cli(`${sync} --include-skipped`), { tokens: 18_000, served: 1 }],
+])('reopens a settled unknown price until manual credits are called %s', async (_, say, ada) => {
   const shop = await openBilling(open)
   const { id } = await shop.buy('ada', 'gold')
   await shop.deliver()
   await give(shop, 9000)
   await dismissAll(shop)
   await shop.deploy(withGold(shop))
-  const { code, stdout } = await shop.cli('billing sync --apply --problem unknown_price')
-  expect([code, stdout, await shop.findings()]).toMatchObject([
-    3,
-    expect.stringContaining('--rest'),
-    [{ kind: 'unknown_price' }],
-  ])
-  await rest(shop, id, 9000)
-  await expectLasting(shop, { ada: { tokens: 9000 } })
+  for (const isPostponed of [false, false, true]) {
+    if (isPostponed) await dismissAll(shop, ' --until 3d')
+    const { code, stdout } = await shop.cli(sync)
+    expect([code, stdout, await shop.findings(), await shop.money()]).toMatchObject([
+      3,
+      expect.stringMatching(/--rest.*--include-skipped/),
+      [{ kind: 'unknown_price' }],
+      { ada: { tokens: 9000 } },
+    ])
+  }
+  await say(shop, id)
+  await expectLasting(shop, { ada })
 })
+
+it('grants an unknown price that was never settled on top of manual credits', async () => {
+  const shop = await openBilling(open)
+  await shop.buy('ada', 'gold')
+  await shop.deliver()
+  await give(shop, 100, 'apology')
+  await shop.deploy(withGold(shop))
+  expect((await shop.cli(sync)).code).toBe(0)
+  await expectLasting(shop, { ada: { tokens: 9100, served: 1 } })
+})
+
+it.each(['--myself', '--rest --given tokens=0'])(
+  'runs paid for the subject that remains of a merge, when %s is taken back',
+  async (flags) => {
+    const { shop, id } = await failing()
+    const told = []
+    const afterCommit = { paid: ({ subject }) => void told.push(subject) }
+    await answer(shop, id, flags)
+    await shop.deploy({ serve: undefined, billing: { ...shop.app.billing, afterCommit } })
+    await shop.cli('subject merge ada team --reason joined')
+    await answer(shop, id, '--undo')
+    await expectLasting(shop, { team: { tokens: 500, served: 1 } })
+    expect(told).toEqual(['team'])
+  },
+)

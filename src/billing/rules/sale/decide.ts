@@ -304,7 +304,7 @@ function hooksOf(
   const about = { order: order.id, source: event.source.name ?? '', subject }
   const isTooLate = commandOf(event)?.review !== undefined && ['refunded', 'lost'].includes(state)
   for (const each of announcements.filter(({ hook }) => hook !== 'paid' || !isTooLate)) {
-    const own = hookEffects(catalogue, about, each)
+    const own = hookEffects(catalogue, about, each, commandOf(event)?.mergedInto)
     if (own.length > 0 && each.hook === 'paid' && context?.mayBeServedInline)
       flags.push({ kind: 'hook_withheld', figures: { sale: each.fact.id } })
     else effects.push(...own)

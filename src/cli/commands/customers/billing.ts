@@ -94,7 +94,7 @@ const syncCommand: CommandDef = command(
       'Grant credits that past sales lack (default: list those sales and exit 3)',
     ),
     'include-skipped': flag(
-      'With --grant-credits, also grant to buyers who may have had those credits (default: list them and exit 3)',
+      'With --grant-credits or --problem unknown_price, also grant to buyers who may have had those credits (default: list them and exit 3)',
     ),
     problem: oneOf(
       'Give only what the orders with this problem lack, and take nothing from a sale; for source_removed and refunded_but_running, only end their subscriptions (default: all changes)',
@@ -107,8 +107,8 @@ const syncCommand: CommandDef = command(
   (input) => {
     const { 'grant-credits': grantCredits, 'include-skipped': includeSkipped } = input.args
     const { 'keep-terms': keeps, problem } = input.args
-    if (includeSkipped === true && grantCredits !== true)
-      throw usageError('--include-skipped needs --grant-credits')
+    if (includeSkipped === true && grantCredits !== true && problem !== 'unknown_price')
+      throw usageError('--include-skipped needs --grant-credits or --problem unknown_price')
     if (grantCredits === true && (problem ?? 'credit_missing') !== 'credit_missing')
       throw usageError(`--problem ${problem} excludes --grant-credits`)
     if (problem === 'source_removed' || problem === 'refunded_but_running') {
