@@ -22,6 +22,7 @@ export class BillingShop extends Shop {
       ...(entitling.includes(name) && { entitlements: [entitlement] }),
     })
     return {
+      ...(this.drawn.hasHandler && { handlers: [this.servingHandler('handler')] }),
       billing: {
         products: Object.fromEntries(listed.map((name) => [name, productOf(name)])),
         sharedAccount: Boolean(this.drawn.sharedAccount),
@@ -151,6 +152,7 @@ export class BillingShop extends Shop {
    * served before an earlier payment, so those with a lot come first. Only the balance says how many were served.
    */
   async count() {
+    await this.#checkHandler((runs) => runs <= 1, 'the work of a handler was done twice')
     const lots = {
       about: await this.rows(`select order_id from hookledger.credit_lots where credit = 'tokens'`),
     }
@@ -179,6 +181,21 @@ export class BillingShop extends Shop {
         purchase.lacks = isLacking ? 'an entitlement' : undefined
       }
     }
+  }
+
+  /** A handler beside billing has work of its own for each checkout, which the owner does only during an outage. */
+  async #checkHandler(holds, rule) {
+    if (!this.drawn.hasHandler) return
+    const served = await this.rows('select sale from shop.served')
+    for (const { ids, isHandledByHand = false } of this.purchases) {
+      const runs = served.filter(({ sale }) => ids.includes(sale)).length + Number(isHandledByHand)
+      if (ids[0].startsWith('cs_')) demand(holds(runs), rule, ids)
+    }
+  }
+
+  async finish() {
+    await super.finish()
+    await this.#checkHandler((runs) => runs === 1, 'the work of a handler was never done')
   }
 
   async answer(problem, { byHand }) {

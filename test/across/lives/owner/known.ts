@@ -21,6 +21,11 @@ export const known = {
     { givesRest: true },
     { do: 'outage', settlesFirst: true, mistake: true },
   ),
+  'a handler fails beside billing, and a wrong answer is taken back': life(
+    'billing',
+    { givesRest: true, hasHandler: true },
+    { do: 'outage', mistake: true, again: true },
+  ),
   'a handler is stopped while it is retried': life(
     'handlers',
     { from: 'stored' },

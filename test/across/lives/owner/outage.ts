@@ -16,6 +16,7 @@ export async function outage(shop, step) {
   const served = await failSale(shop, { lost })
   const webhooks = shop.lastWebhooks
   await shop.serveByHand(served)
+  served.isHandledByHand = shop.drawn.hasHandler
   const ids = shop.idsToAnswer(served)
   if (settlesFirst) await dismissDead(shop, '')
   await answer(shop, served, ids[who % ids.length], lost)
@@ -25,6 +26,7 @@ export async function outage(shop, step) {
     const [id] = shop.idsToAnswer(waiting[0])
     await answer(shop, waiting[0], id, false)
     await shop.run(`payments delivered ${id} --undo`)
+    if (shop.drawn.hasHandler) await shop.run(`payments delivered ${id} --handler --undo`)
     await shop.pass(2000)
   }
   if (dismissal === 'dated') {
@@ -54,7 +56,8 @@ async function failSale(shop, step = {}) {
 
 /** The owner adds the flag only when asked for it, and stops a handler only when told that it would run. */
 async function answer(shop, purchase, id, isLost) {
-  const line = `payments delivered ${id}${shop.choice}`
+  const flags = shop.drawn.hasHandler ? `${shop.choice || ' --myself'} --handler` : shop.choice
+  const line = `payments delivered ${id}${flags}`
   let ran = await shop.attempt(line)
   if (isLost && ran.code !== 0 && ran.stderr.includes('--unknown'))
     ran = await shop.attempt(`${line} --unknown`)

@@ -64,5 +64,7 @@ export function generate(family, seed) {
   if (kind === 'billing') Object.assign(shop, maybe('givesRest', 0.6), maybe('changesMind', 0.3))
   for (const step of steps)
     if (step.do === 'outage') Object.assign(step, maybe('settlesFirst', 0.3), maybe('mistake', 0.4))
+  if (kind === 'billing' && shop.provider === 'stripe')
+    Object.assign(shop, maybe('hasHandler', 0.5))
   return { kind, shop, steps }
 }
