@@ -26,6 +26,8 @@ interface StoredRefund extends Omit<TrackedRefund, 'amount' | 'payment' | 'left'
   readonly failure: TrackedRefund['failure'] | null
   readonly dismissal: Dismissal | null
   readonly isPending: boolean
+  /** Billing withholds its sale, which the owner has settled as refunded. */
+  readonly isSettled: boolean
 }
 
 /** By order: the refunds and disputes about which the provider must be asked. See `doubted-returns.ts`. */
@@ -114,10 +116,27 @@ function flagsOf(
     left,
   }))
   const dismissal = stored[0]?.dismissal ?? undefined
+  const advice = stored[0]?.isSettled && { fix: settledAdvice(order.id) }
   return [
-    ...debtFlags(debtsOf(refunds, dismissal), currency, dismissal),
+    ...debtFlags(debtsOf(refunds, dismissal), currency, dismissal).map(({ kind, figures }) => ({
+      kind,
+      figures: { ...figures, ...advice },
+    })),
     ...(lost > 0n ? excessFlags(payment, currency, { paid, refunded, lost, restored }) : []),
   ].map(({ kind, figures }) => ({ kind, figures: { ...figures, sale: sale.id } }))
+}
+
+/** The usual advice allows a dismissal if the buyer keeps the purchase, but this one has never got it. */
+function settledAdvice(order: string): string {
+  return `this sale was settled as refunded, so its buyer has paid and has got nothing. Refund what is missing again, or return it in another way and dismiss this. To deliver the sale instead, run "hookledger payments delivered ${order} --undo", also with --handler if you have a handler for it, and dismiss this if it stays open`
+}
+
+/** SQL for whether the answer about the sale `o` is "Settled", which only the audit log tells from a delivery by hand. */
+function isSettledSql(s: string): string {
+  return `exists (select from ${s}hand_deliveries h
+    where h.scope = split_part(o.order_id, ':', 1) and h.object_id = split_part(o.order_id, ':sale:', 2)
+      and (select details ->> 'refunded' from ${s}operator_acts
+        where target = 'order:' || h.sale and act = 'takings delivered' order by act_id desc limit 1) = 'true' offset 0)`
 }
 
 function sum(all: readonly { readonly amount: bigint | null }[]): bigint {
@@ -142,13 +161,14 @@ function pendingSql(s: string, effects: string): string {
 
 /**
  * The refunds of the sales that have a failure or a dispute. What an import brought with its sale was the previous
- * system's to settle. A failure from before 0.9.0 has no `owed`, and counts if its refund had succeeded.
+ * system's to settle. A failure from before 0.9.0 has no `owed`, and counts if its refund had succeeded. A canceled refund
+ * is owed only if its sale was settled because of it.
  */
 function refundsSql(s: string): string {
   const effects = `${s}fulfillment_effects where order_id = o.order_id`
-  return `select o.order_id as "order", r.*, (select dismissed_evidence from ${s}findings
+  return `select o.order_id as "order", o."isSettled", r.*, (select dismissed_evidence from ${s}findings
         where order_id = o.order_id and kind = 'refund_failed' and dismissed_until > now() limit 1) as dismissal
-    from unnest($1::text[]) k(id) cross join lateral (select order_id from ${s}orders o
+    from unnest($1::text[]) k(id) cross join lateral (select order_id, ${isSettledSql(s)} as "isSettled" from ${s}orders o
       where order_id = k.id collate "C" and workflow = any ($2::text[]) and state <> 'foreign'
         and exists (select from ${effects} and effect_type in ('refund:reversed', 'dispute') offset 0) offset 0) o
     cross join lateral (
@@ -158,7 +178,7 @@ function refundsSql(s: string): string {
         from (select effect_reference, effect_type, amount, data, decision_id, recorded_at
           from ${effects} and effect_type in ('refund', 'refund:reversed') union all (${pendingSql(s, effects)})) f
         where decision_id not in (select decision_id from ${effects} and effect_type = 'sale' and data -> 'imported' = 'true'))
-      select id, coalesce(failed.data ->> 'owed', made.amount::text) as amount,
+      select id, coalesce(case when o."isSettled" then made.amount::text end, failed.data ->> 'owed', made.amount::text) as amount,
         least((made.data ->> 'createdMs')::float8, (failed.data ->> 'createdMs')::float8, made.ms, failed.ms) as "beganMs",
         case when failed.id is not null then json_build_object('atMs', failed.ms,
           'known', array(select id from facts where decision_id <= failed.decision_id)) end as failure,

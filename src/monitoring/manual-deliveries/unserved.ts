@@ -28,13 +28,16 @@ export async function unservedSales(
   const s = db.schema
   const effect = (type: string): string =>
     `(select count(*) from ${s}fulfillment_effects f where f.order_id = x.order_id and f.effect_type = '${type}')`
+  // An order shows its delivery by hand until the event that takes it back succeeds.
+  const isUndo = `exists (select from ${s}inbox_events e where e.event_key = x.event_key and starts_with(e.event_id, 'undelivered:'))`
   const rows = await db.query<UnservedSale & { type: string | null }>({
     text: `select x.order_id as "order", x.waits, (x.hook like '${phrases.handlerOf} %') is true as "isHandler",
         (select event_type from ${s}inbox_events e where e.event_key = x.event_key) as type
       from (select event_key, order_id, hook, false as waits from (select event_key, order_id, hook, workflow from ${s}inbox_dead
           union all select event_key, order_id, hook, workflow from ${s}inbox_delayed) x
           where (order_id = any ($1::text[]) or event_key = any ($2::bigint[])) and case when workflow = '${ordersWorkflowName}'
-            then ${effect('fulfillment')} = ${effect('fulfillment:reversed')} else workflow like 'billing-%-sale' and ${effect('item')} = 0 end
+            then ${effect('fulfillment')} = ${effect('fulfillment:reversed')} or ${isUndo}
+            else workflow like 'billing-%-sale' and ${effect('item')} = 0 end
         union all select event_key, w.name, null, true from ${s}inbox_deferred d join ${s}inbox_waits w using (event_key)
           where (w.name = any ($1::text[]) or event_key = any ($2::bigint[])) and w.kind = 'order' and w.source_id = 0
             and w.name like '%:sale:%' and d.at_deadline = 'finding' and d.waits_for ~ '${noSubject}'

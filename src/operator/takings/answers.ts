@@ -124,8 +124,8 @@ function undoneNotes(events: readonly SaleEvent[]): string[] {
   return events
     .filter(({ hasFailed, isSettled }) => hasFailed && !isSettled)
     .map(
-      ({ type, key }) =>
-        `What the answer has skipped is not done yet, because the ${type} event fails. "hookledger explain event:${key}" shows why.`,
+      ({ key }) =>
+        `What the answer had skipped is not done yet, because it fails. "hookledger explain event:${key}" shows why. Fix that, and then "hookledger replay --failed" does it, once.`,
     )
 }
 

@@ -26,6 +26,7 @@ import { eventsNaming, linkedIds } from '../../monitoring/manual-deliveries/trac
 import { closeAnswered, reopenUnanswered } from '../../monitoring/manual-deliveries/unhandled.ts'
 import { notFound } from '../shared/errors.ts'
 import { text, time, type View } from '../shared/columns.ts'
+import { queryTexts } from '../shared/row-values.ts'
 import { followAnswer, followUndo, type Answer } from './answer-steps.ts'
 import { recount } from './confirm.ts'
 import { findDelivery } from './find-delivery.ts'
@@ -92,7 +93,7 @@ export async function undoDelivered(
 ): Promise<string[]> {
   const deliveries: HandDelivery[] = []
   for (const id of ids) deliveries.push(...(await namedAnswer(parts, id)))
-  return setDelivered(parts, deliveries, false, by)
+  return setDelivered(parts, deliveries, false, by, {}, true)
 }
 
 /** Two answers can turn out to be about one sale. Each is then named only by the id under which it was given. */
@@ -117,13 +118,18 @@ async function namedAnswer(parts: HookledgerParts, id: string): Promise<readonly
   )
 }
 
-/** The answer commits together with the events that bring it to the sales' orders. */
+/**
+ * The answer commits together with the events that bring it to the sales' orders.
+ *
+ * @param reportsFailures whether the caller reports those events if they fail. Otherwise that is an error.
+ */
 export async function setDelivered(
   parts: HookledgerParts,
   deliveries: readonly HandDelivery[],
   isDelivered: boolean,
   by: ActReason,
   answer: Answer = {},
+  reportsFailures: boolean = false,
 ): Promise<string[]> {
   const db = parts.database()
   const s = db.schema
@@ -177,17 +183,28 @@ export async function setDelivered(
   await processNow(parts, await startReviews(parts, deliveries))
   for (const until = performance.now() + decisionMs; events.length > 0; await sleep(100)) {
     await parts.workOff(events.map(({ eventKey }) => eventKey))
-    const [order] = await tell(db)
+    const failed = reportsFailures ? await failedOrders(db, events) : []
+    const order = (await tell(db)).find(({ id }) => !failed.includes(id))
     if (order === undefined) break
     if (performance.now() > until)
       throw new HookledgerError(
         'HKL_TAKINGS_INVALID',
-        `your answer is stored, but order ${order.id} does not show it yet: run "hookledger explain ${order.id}", correct the cause, and answer again`,
+        `your answer is ${isDelivered ? 'stored' : 'taken back'}, but order ${order.id} does not show it yet: run "hookledger explain ${order.id}", correct the cause, and answer again`,
       )
   }
   await recount(parts)
   steps.requireStopped()
   return sales
+}
+
+/** An event that only waits for a locked row has used no attempt. */
+function failedOrders(db: Database, events: readonly NewEvent[]): Promise<string[]> {
+  return queryTexts(
+    db,
+    `select order_id from ${db.schema}inbox_dead where event_key = any ($1::bigint[])
+      union select order_id from ${db.schema}inbox_delayed where event_key = any ($1::bigint[]) and attempts > 0`,
+    [events.map(({ eventKey }) => String(eventKey))],
+  )
 }
 
 async function outdatedOrders(

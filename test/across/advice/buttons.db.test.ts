@@ -149,12 +149,13 @@ it.each(sampled(24, cases))('%s, %s, delivered %s (%s)', async (name, action, ti
       hasGiven = true
     },
     answer: () => api.post('/takings/delivered', { sales: [sale.id], reason, ...choices() }),
-    async undo() {
-      const body = { sales: [sale.id], reason, undo: true, ...situation.choices }
-      const { status, text } = await api.ask('POST', '/takings/delivered', { body })
-      // An order shows it only once `fulfill` works again.
-      if (status !== 200) expect(text).toContain('does not show it yet')
-    },
+    undo: () =>
+      api.post('/takings/delivered', {
+        sales: [sale.id],
+        reason,
+        undo: true,
+        ...situation.choices,
+      }),
     async press() {
       if (!(await shop.findings()).some(({ id }) => id === problem.id)) return
       const result = await press({ shop, api, problem })

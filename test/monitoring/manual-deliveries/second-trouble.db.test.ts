@@ -5,7 +5,7 @@ import * as release from 'hookledger'
 import * as sources from 'hookledger/providers'
 import { expect, it } from 'vitest'
 import { day, hour, minute } from '../../across/advice/shop.ts'
-import { useTable } from '../../across/advice/table.ts'
+import { findProblem, useTable } from '../../across/advice/table.ts'
 import { loadRelease } from '../../across/lives/owner/release.ts'
 import { tills } from '../../across/lives/owner/tills.ts'
 import { alarms, broken, fix, give, hookOf, openBilling, spend, withHandler } from './apps.ts'
@@ -210,4 +210,69 @@ it.each([
   const older = shop.instance(await loadRelease('0.11.0'))
   await older.runOnce({ budgetMs: 60_000 }).finally(() => older.stop())
   expect(await shop.money()).toMatchObject({ ada: { tokens }, bob: { tokens: 500, served: 1 } })
+})
+
+it('does not hold a sale without a row whose answer is taken back', async () => {
+  const shop = await open({ kind: 'sales', serve: broken })
+  const { id } = await shop.buy('ada')
+  await shop.deliver()
+  await say(shop, `payments delivered ${id}`)
+  await fix(shop)
+  await say(shop, `payments delivered ${id} --undo`)
+  await shop.work()
+  expect([await shop.money(), await alarms(shop)]).toEqual([{ ada: { served: 1 } }, []])
+})
+
+it.each([false, true])('reports an undo that still fails (then served: %s)', async (isServed) => {
+  const shop = await open({ kind: 'rows', serve: broken })
+  const { id } = await shop.buy('ada')
+  await shop.deliver()
+  await say(shop, `payments delivered ${id}`)
+  const { code, stdout, stderr } = await shop.cli(`payments delivered ${id} --undo`)
+  expect([code, stdout]).toEqual([0, expect.stringContaining('no longer marked')])
+  const [, explain] = /not done yet.*"hookledger (explain .+?)".*replay --failed/.exec(stderr)
+  expect((await shop.cli(explain)).stdout).toContain('a bad deploy')
+  const [problem] = await shop.findings()
+  expect((await (await shop.api()).get(`/findings/${problem.id}`)).unserved).toHaveLength(1)
+  if (isServed) {
+    await shop.serveByHand('ada')
+    await say(shop, `payments delivered ${id}`)
+    expect(await shop.findings()).toEqual([])
+  }
+  await ends(shop, { ada: { served: 1 } })
+  expect(await alarms(shop)).toEqual([])
+})
+
+const deliverInstead = async (problem) => {
+  await problem.run(/--undo/)
+  if ((await problem.shop.findings()).length > 0) await problem.dismiss()
+}
+const refundAgain = (problem, { paymentIntent }) => {
+  problem.says(/has got nothing\. Refund what is missing again/)
+  problem.shop.stripe.refund({ paymentIntent })
+}
+
+it.each([
+  ['failed', refundAgain, { stripe: { refunded: 1000 } }],
+  ['failed', deliverInstead, { ada: { tokens: 500, served: 1 } }],
+  ['canceled', deliverInstead, { ada: { tokens: 500, served: 1 } }],
+])('advises on a settled sale whose refund has %s: %o', async (status, follow, money) => {
+  const { shop, ...sale } = await failing()
+  const refund = shop.stripe.refund({ paymentIntent: sale.paymentIntent })
+  await shop.deliver()
+  const [dead] = await shop.findings('dead_event')
+  await shop.cli(`problems dismiss ${dead.id} --refunded --reason refunded`)
+  await fix(shop)
+  shop.stripe.failRefund(refund.id)
+  // The simulator cancels only a pending refund, but Stripe's dashboard can also cancel one that has succeeded.
+  await shop.deliver(
+    shop.queued.splice(0).map((event) => ({
+      ...event,
+      data: { ...event.data, object: { ...event.data.object, status } },
+    })),
+  )
+  await shop.pass(11 * minute)
+  await follow(await findProblem(shop, 'refund_failed'), sale)
+  await ends(shop, money)
+  expect(await alarms(shop)).toEqual([])
 })

@@ -49,6 +49,9 @@ export function decideWithSale(
     const hold = firstHold(terms, context)
     if (hold !== undefined) facts.append('hold', hold)
   }
+  // The derived row counts as settled while the sale is fulfilled, so a delivery by hand is taken back first.
+  if (report.command?.action === 'undelivered' && context.answeredUntilMs === undefined)
+    facts.reverseHandDelivery()
   const adds = payment?.status === 'paid' && !facts.payment({ source, payment: payment.id })
   const row = rowOf(rows, order.id, facts, context.row, facts.payments.length + Number(adds))
   const decision = decide({ ...input, facts, context: { ...context, row } })
