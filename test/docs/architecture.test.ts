@@ -15,8 +15,8 @@ it('ARCHITECTURE.md lists the folders of src/ in the order of the import rule', 
   expect(listed.toSorted()).toEqual(folders.sort())
 })
 
-it('docs/internals/source.md lists the parts in the order of the import rule', () => {
-  const listed = firstColumn(section(page('docs/internals/source.md').text, 'Parts'))
+it('docs/internals/subsystems.md lists the parts in the order of the import rule', () => {
+  const listed = firstColumn(section(page('docs/internals/subsystems.md').text, 'Parts'))
   expect(listed).toEqual(ordered('part-'))
 })
 

@@ -1,6 +1,9 @@
 /**
  * The names of orders. A deferral upserts a placeholder, and learning a name upserts the order's id. Both write
- * the same row, so a waiting event cannot miss the name that it waits for.
+ * the same row, so a waiting event cannot miss the name that it waits for: whichever comes second waits for the
+ * first commit and sees it. The waiter then decides again, or the other side wakes it in a later statement.
+ *
+ * A sweep looks for missed wake-ups and logs a warning. Tests require it to find none.
  */
 import { columnsOf } from '../../base/postgres/columns.ts'
 import type { Database, Executor } from '../../base/postgres/executor.ts'

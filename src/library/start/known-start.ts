@@ -1,4 +1,7 @@
-/** Lets a new instance start with one statement, if the database has checked and registered its configuration lately. */
+/**
+ * Lets a new instance start with one statement, if the database has checked and registered its configuration lately.
+ * Anything new that registration checks or writes must be part of the configuration's version, or of the hash below.
+ */
 import { version as release } from '../../base/core/version.ts'
 import { fingerprint } from '../../base/core/fingerprint.ts'
 import { configurationName } from '../../engine/ledger/register.ts'

@@ -1,6 +1,9 @@
 /**
  * Lets an idle worker store a lone delivery in the round trip that claims it. A worker that does not take
  * the statement in the same turn of the event loop loses it, so it cannot delay a response.
+ *
+ * That round trip stores the event and the batch's marker, commits them with a flush, and locks the event. The 200
+ * leaves after that commit, and for a new event before any function starts.
  */
 import type { Offer, Statement } from '../executor.ts'
 

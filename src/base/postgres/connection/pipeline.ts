@@ -1,6 +1,7 @@
 /**
  * The executor of a transaction. Statements of one tick share a round trip, in their order. A write that
- * checks itself is not waited for, and travels with the next statement or the commit.
+ * checks itself is not waited for, and travels with the next statement or the commit. If such a write fails, the
+ * whole transaction fails with its error, whatever the app's function catches.
  */
 import type pg from 'pg'
 import { isBehindPooler } from './session-settings.ts'

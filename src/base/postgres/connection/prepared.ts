@@ -2,6 +2,12 @@
  * Statements that run again and again are prepared, once for each connection: a batch of a few events
  * would otherwise spend more time on planning than on its work. The name has the text's hash in it, so
  * that behind a pooler one name can never mean two texts.
+ *
+ * A cached plan may date from empty tables, so these statements look rows up by key, in forms that cannot become
+ * table scans: `lateral … offset 0` and `= any`.
+ *
+ * The app's statements are never prepared. A prepared statement keeps its parameters' types after a column or the
+ * search path has changed, and its generic plan cannot match an upsert to a partial index.
  */
 import { hash } from 'node:crypto'
 import type { Statement } from '../executor.ts'

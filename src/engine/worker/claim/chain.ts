@@ -5,6 +5,11 @@
  * A chain starts with an ordinary claim, and keeps that claim's crash marker. Each transaction commits the marker with
  * the keys among which its successor takes the first that is free, and the last one deletes it. So after a crash, the
  * marker lists the event that was running. Any failure ends the chain, and is recovered like that of any batch.
+ *
+ * A chain also ends at its next commit if the worker stops, if the scan has anything else to do first, if something
+ * waits for the pool, or after a second, so that the pool can retire the connection. None forms if a pooler or a
+ * listener may reset the connection between two events (`can-spare.ts`). Billing claims by priority, and work after a
+ * webhook's response fetches between its batches, so neither uses chains.
  */
 import type { Database, Executor, Row, Sequel, Settings } from '../../../base/postgres/executor.ts'
 import { aheadEvents, isUnchanged, type Peeked } from './read-ahead.ts'

@@ -3,6 +3,9 @@
  *
  * Claiming by priority would cost every backlog its chains. So the scan keeps its order, and checks for urgent events
  * only after it has run some others. Once a check finds one, the turns stay urgent until none is left.
+ *
+ * A check needs a free loop. If all of them are in slow handlers, a payment waits for the first to end, unless billing
+ * keeps a loop for it.
  */
 import type { IsUrgent } from '../../workflow/define/urgent-types.ts'
 import type { RunReport } from '../batch-report.ts'

@@ -4,6 +4,9 @@
  * A crash rolls the whole batch back and leaves its marker, and the batch's events become suspects. A suspect
  * runs while its process runs nothing else. Only such a crash counts, and `limits.loneStarts` of them make the
  * event a dead letter. A blocked event loop is the same case, because `runtime/watchdog.ts` ends the process.
+ *
+ * A marker counts as a crash only after a short grace period. A worker that starts within it can claim the events
+ * again, and that crash is then not counted.
  */
 import { phrases } from '../../../base/core/stored-phrases.ts'
 import { withKeyedPlans } from '../../../base/postgres/transactions.ts'
