@@ -10,11 +10,15 @@
  *   lines.
  * - An excess after a partially won dispute in another currency, if Stripe gives no exchange rate for it.
  * - Credit that paid a part of an invoice whose payments were then refunded. The sale is `returned`.
+ * - A lost payment that was refunded in full, which also counts as `returned`.
+ * - A fault that makes `creates` see a wrong price. The sale is only listed as `declined`.
  * - A bank transfer that sits in a customer's balance and pays nothing yet.
  * - A wrong subject of a sale without a tag, if `billing.subject` needs an address or metadata that the
  *   checkout lacks, or if no checkout is read within two days.
  * - A payment that an app's own adapter lists wrongly, such as one that was paid more than `reconcile.deepMs`
  *   after its creation.
+ *
+ * Its tests were written with known faults in view, so they say little about unexpected ones.
  */
 import { BudgetSpent } from '../../recovery/reconciliation/provider/client.ts'
 import type { SourceRun } from '../../recovery/reconciliation/schedule/source-run.ts'

@@ -1,8 +1,10 @@
 // @module-tag long
 /**
  * Measures the money checks on faults in the adapters' translation. To add one, give it a row in the last
- * table, and a history in planted-histories.ts if none fits. Do not replace one that is missed: the results
- * are in docs/internals/fault-matrix.md.
+ * table, and a history in planted-histories.ts if none fits. Do not replace one that is missed.
+ *
+ * The checks report all 26 faults for which they were written, and all 12 that were chosen without reading them. A
+ * model chose every fault, and the sample is small.
  *
  * Each fault has a short history on a simulated provider, which is reconciled two days later and
  * must open a finding. The same histories without a fault must give the right access and credits,
