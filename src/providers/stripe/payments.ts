@@ -2,6 +2,10 @@
  * Stripe's payments for `orders`. A payment has the id of its PaymentIntent. The events hold every fact, so a
  * sale needs no request, and reconciliation uses the source's records.
  *
+ * A payment is `processing` while it is authorized, while a bank debit is under way, and while Stripe waits for a
+ * transfer, a voucher or microdeposits, but not during 3-D Secure. Without Checkout, only
+ * `payment_intent.requires_action` reports those three waits.
+ *
  * Before API version 2025-03-31, Stripe reports the uncaptured part of a payment as a refund.
  * Hookledger's own captures use that version, so they cause none. One that the app's code causes is
  * not counted: it is recognized by its amount, and by its creation within a minute of the capture.

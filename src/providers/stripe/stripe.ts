@@ -52,15 +52,23 @@ export interface StripeOptions extends SourceOptions {
   readonly signingSecrets: readonly (string | undefined)[]
   /**
    * A secret or restricted key. Checkout sales, refunds, captures, billing, mirrors, `confirm` and
-   * reconciliation need it. If it is unset or empty, the API is not used.
+   * reconciliation need it. If it is unset or empty, the API is not used, and an app that is tied to a `stripe`
+   * package before version 17 can still receive webhooks. An organization key also needs `account`.
    */
   readonly apiKey?: string | undefined
-  /** The API version of your endpoint's events. Default: that of the `stripe` package. */
+  /**
+   * The API version of your endpoint's events. Default: that of the `stripe` package.
+   *
+   * If your own handlers or workflows read webhooks, one of another release opens `api_version_differs`. Objects are
+   * always fetched in the package's version. Functions such as `subscriptionOf` and `paymentOf` read any version.
+   */
   readonly apiVersion?: string | undefined
   /** The URL of Stripe's API. Default: `https://api.stripe.com`. */
   readonly apiBase?: string | undefined
   /**
    * The connected accounts whose events are allowed: `true` for all, or a list of ids. Default: `false`.
+   *
+   * `true` needs a key that may read Accounts.
    *
    * With `true`, an account that Stripe does not list, as can happen with Accounts v2, is still
    * reconciled if it was listed earlier or has sent an event. A deep run opens `endpoint_unfit` if

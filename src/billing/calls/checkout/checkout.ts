@@ -69,6 +69,9 @@ export interface CheckoutRequest<Product extends string = string> {
    * For a trial without a card on Stripe, set `payment_method_collection` to `'if_required'`, and
    * `subscription_data.trial_settings.end_behavior.missing_payment_method` to `'cancel'`. The
    * subscription then ends with its trial, unless the buyer adds a card in the portal.
+   *
+   * On Stripe, `automatic_tax` or `tax_id_collection` lets Stripe save the buyer's address and name, unless you set
+   * `customer_update` yourself. `customer_account` is ignored with a warning.
    */
   readonly params?: Readonly<Record<string, unknown>> | undefined
 }

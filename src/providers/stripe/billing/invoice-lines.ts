@@ -101,6 +101,9 @@ function prorates(line: Json, { billing_reason: reason }: Json): boolean | undef
 /**
  * A free line that starts within its item's trial offer, or within the subscription's trial. A coupon does not make
  * a trial. Beside a paid item, an offer leaves the subscription `active` and without trial dates.
+ *
+ * Stripe no longer shows an offer that has ended, so a line that is first processed after that grants the paid
+ * credits.
  */
 function isTrialLine(line: Json, invoice: Json, subscription: Json): boolean {
   const start = Number(recordIn(line, 'period')?.['start'])
