@@ -10,7 +10,13 @@ import { dottedTypes } from '../shared/source/type-forms.ts'
 
 /** Options of `polar()`. */
 export interface PolarOptions extends SellerOptions {
-  /** The API version to request. Once Polar removes it, requests use its current one. Default: `2027-01`. */
+  /**
+   * The API version to request. Default: `2027-01`.
+   *
+   * Polar is due to remove that version in July 2027. Requests then use its current one, and the next reconciliation
+   * opens `api_version_differs`. Update Hookledger, or check a purchase and set this option, and the problem closes. If
+   * the new version has changed a field that Hookledger reads, the event becomes a dead letter: replay it after the update.
+   */
   readonly apiVersion?: string | undefined
 }
 
@@ -35,7 +41,13 @@ function versionOf({ apiVersion = '2027-01' }: PolarOptions): string {
   throw invalid('polar', 'apiVersion', "must be a year and a month, such as '2027-01'")
 }
 
-/** Polar. It calls the sandbox unless the environment is live. */
+/**
+ * Polar. It calls the sandbox unless the environment is live.
+ *
+ * Polar has no dispute webhook, so each reconciliation run reads the last 180 days of disputes. A free subscription
+ * that you create through the API has no order, so its first period's credits come with the subscription. One that
+ * Polar has imported gives access once it has a subject, and credits with its first payment.
+ */
 export function polar(options: PolarOptions): Source<'polar'> {
   warnUnknown('polar()', options, [...signedOptions, ...apiOptions, 'apiVersion'])
   return defineSource(

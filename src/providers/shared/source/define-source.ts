@@ -36,7 +36,12 @@ export interface ApiOptions {
   readonly apiKey?: string | undefined
   /** Replaces the provider's API URL. It may have a path. */
   readonly apiBase?: string | undefined
-  /** The most API calls of each process. Default: the provider's limit. */
+  /**
+   * The most API calls of each process. Default: the provider's limit.
+   *
+   * That is 240 on Paddle, 300 on Lemon Squeezy, and 500 on Polar or 100 in its sandbox. With several processes, divide
+   * it among them. Each sends up to half of its share at once, spreads the rest evenly, and obeys `Retry-After`.
+   */
   readonly callsPerMinute?: number | undefined
 }
 
