@@ -14,7 +14,20 @@ export interface LemonSqueezyOptions extends SellerOptions {
   readonly storeId?: string | number | undefined
 }
 
-/** Lemon Squeezy, which stops all payments on 31 March 2027. Its events have no id, so the body's hash identifies them. */
+/**
+ * Lemon Squeezy, which stops all payments on 31 March 2027. Its events have no id, so the body's hash identifies them.
+ *
+ * - A renewal needs one request, because its invoice names no plan. One that also bills an unknown plan change grants
+ *   only its own period. A usage-based variant gives access and no credits.
+ * - A change of quantity may send no webhook. Its invoice, the next renewal or the daily check finds it.
+ * - A change applies even if its payment fails. After the grace period, the customer keeps the plan and seats that
+ *   were paid for, until the end of that period.
+ * - A canceled subscription runs until `ends_at`, and no longer shows whether it was paused. If its latest invoice is
+ *   void, or its last paid period ends over four days before `ends_at`, it counts as `paused` and keeps only its paid
+ *   time. This also ends a free pause, whose third unpaid period otherwise opens `access_unpaid`.
+ * - An order that is marked `fraudulent` counts as a lost dispute. No webhook reports it. Like a lost refund webhook,
+ *   it is found around midnight UTC, for orders of the last 180 days.
+ */
 export function lemonSqueezy(options: LemonSqueezyOptions): Source<'lemonsqueezy'> {
   warnUnknown('lemonSqueezy()', options, [...signedOptions, ...apiOptions, 'storeId'])
   const headers = { accept: 'application/vnd.api+json', 'content-type': 'application/vnd.api+json' }
