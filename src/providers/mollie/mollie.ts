@@ -36,6 +36,9 @@ export interface MollieOptions extends Omit<SourceOptions, 'toleranceSeconds'> {
   /**
    * Handlers get lost webhooks only for payments with this `webhookUrl`, whatever its query.
    * Default: the URLs of the payments whose webhooks have arrived.
+   *
+   * With the default, a paid payment opens `sale_unhandled` until a first webhook has arrived at its URL. Post its `id`
+   * to your route to deliver it.
    */
   readonly webhookUrl?: string | undefined
 }
@@ -50,6 +53,14 @@ export type MollieSource = Source<'mollie', { 'payment.updated': MollieEvent }>
  * nothing and is counted as the rejection `unknown_object`. A request without an id gets 400. If
  * Mollie fails or refuses the key, or less than a third of its rate limit is left, the response is
  * 503, and Mollie retries.
+ *
+ * Every reconciliation run reads new payments, refunds and chargebacks. The daily run also finds changes to payments
+ * of the last 30 days, refunds of the last 14, and chargebacks of the last 180. A chargeback's amount counts as lost
+ * until Mollie reverses it. Mollie accepts a second refund of the same amount only after an hour, so such a request
+ * stays `pending` until then.
+ *
+ * `orders.idOf` receives a payment's metadata, under `value` if that is not an object. It also receives the payment's
+ * `description`, unless the metadata has that key.
  */
 export function mollie(options: MollieOptions): MollieSource {
   warnUnknown('mollie()', options, [
