@@ -50,6 +50,14 @@ const isSandbox = (request: RawRequest): boolean => urlOf(request).includes('.sa
  * PayPal's retry is then stored. It gets 503 with `api_key_refused` if `apiKey` is wrong, which
  * `status` reports. Certificates are fetched from PayPal's API hosts only. An event that names no
  * payee is stored with the payee of its PayPal order.
+ *
+ * With `orders`:
+ *
+ * - A `custom_id` of the form `word:…` is read as a tag, so `idOf` is not called for it. `confirm` reads an order's
+ *   first purchase unit.
+ * - If you win a dispute after its reversal, that refund is undone once PayPal's records show that the money is back.
+ * - An inquiry does not run `changed`, but a handler can read its tag from `disputed_transactions[0].custom`.
+ * - Only `CHECKOUT.ORDER.APPROVED` and `PAYMENT.REFUND.PENDING` may be missing from the webhook without being reported.
  */
 export function paypal(options: PayPalOptions): Source<'paypal'> {
   warnUnknown('paypal()', options, [...signedOptions, 'apiKey', 'apiBase', 'merchantId'])
