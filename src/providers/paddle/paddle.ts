@@ -24,7 +24,13 @@ const fixes = {
     "give each add-on a price with the plan's interval and trial, and list it in the add-on's ids",
 }
 
-/** Paddle Billing. It calls the sandbox unless the environment or the API key is live. */
+/**
+ * Paddle Billing, in version 1 of its API. It calls the sandbox unless the environment or the API key is live.
+ *
+ * Lost events are recovered for 90 days. A refund of tax alone, which Paddle makes when a buyer adds a tax number,
+ * takes nothing back, whatever `partialRefund` says. A subscription that Paddle has imported gives access at once, and
+ * credits with its first payment.
+ */
 export function paddle(options: SellerOptions): Source<'paddle'> {
   warnUnknown('paddle()', options, [...signedOptions, ...apiOptions])
   return defineSource(
