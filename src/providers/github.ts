@@ -12,7 +12,10 @@ import { warnUnknown } from '../base/core/unknown-options.ts'
 import { signedOptions } from './shared/source/source-options.ts'
 import { githubTypes } from './shared/source/type-forms.ts'
 
-/** GitHub webhooks, as JSON or as a form. The type is `X-GitHub-Event`, such as `push`. */
+/**
+ * GitHub webhooks, as JSON or as a form. The type is `X-GitHub-Event`, such as `push`. It has no action, so handle
+ * `pull_request`, and read `body.action`.
+ */
 export function github(options: UnsignedIdOptions): Source<'github'> {
   warnUnknown('github()', options, [...signedOptions, 'identity'])
   return defineSource('github', options, (settings) => {

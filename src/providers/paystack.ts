@@ -17,7 +17,7 @@ const oncePerObject: readonly unknown[] = [
   'transfer.reversed',
 ]
 
-/** Paystack webhooks. The signing secret is the API secret key. */
+/** Paystack webhooks. The signing secret is the API secret key. Charges and transfers are identified by their ids. */
 export function paystack(options: SignedSourceOptions): Source<'paystack'> {
   warnUnknown('paystack()', options, [...signedOptions])
   return defineSource('paystack', options, (settings) => ({

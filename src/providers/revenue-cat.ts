@@ -17,7 +17,7 @@ export interface RevenueCatOptions extends SignedSourceOptions {
 
 /**
  * RevenueCat webhooks. A secret is the HMAC signing secret, or the whole `Authorization` value, which
- * does not cover the body.
+ * does not cover the body. Only the latter was tested on a sample from RevenueCat.
  */
 export function revenueCat(options: RevenueCatOptions): Source<'revenuecat'> {
   warnUnknown('revenueCat()', options, [...signedOptions, 'acceptSandbox'])

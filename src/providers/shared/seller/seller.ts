@@ -1,4 +1,10 @@
-/** The API side of a source that sells from the catalogue. */
+/**
+ * The API side of a source that sells from the catalogue.
+ *
+ * On these providers, a refund is measured against the sale's total before the customer's balance. If the balance paid
+ * 40 USD of 50 and the other 10 are refunded, a fifth of the credits goes back, even if the provider calls the order
+ * refunded. Reconciliation compares a sale's recorded amounts with its stored event, but not with what the API shows later.
+ */
 import type { Environment } from '../../../base/core/environment.ts'
 import type { ApiOptions, SignedSourceOptions, SourceSettings } from '../source/define-source.ts'
 import type { Source } from '../source/provider.ts'
