@@ -2,6 +2,11 @@
  * Adyen's payments for `orders`. Adyen signs a payment's `reference`
  * but not its metadata, so set `reference` to `hookledger.orders.tag(id).hookledger_order`.
  * `idOf` receives any other reference as `metadata.merchantReference`.
+ *
+ * There is no reconciliation or `confirm`, because Adyen's Checkout API cannot fetch or list payments.
+ *
+ * `CAPTURE_FAILED` becomes a dead letter and leaves the order as it is, because Adyen often captures again by itself.
+ * Check the payment in the Customer Area. Dismiss the problem if the money has arrived, and otherwise take the order back.
  */
 import {
   NotDone,
