@@ -1,4 +1,18 @@
-/** Which of Stripe's events complete a sale. */
+/**
+ * Which of Stripe's events complete a sale.
+ *
+ * Only Stripe has sales that create orders. To add them to another provider, follow this folder:
+ *
+ * 1. Add `saleTypes` and `saleOf` to its `payments`. They say from an event alone which object may be complete.
+ * 2. Add `sale`, which fetches it with its payments. Every object of one sale must lead to the same `sale.id`, which
+ *    becomes the order's id. Leave the members of `raw` empty, because they are Stripe's.
+ * 3. Throw `RetryAfter` while a part may still appear, because an object is announced only once.
+ * 4. Add the provider's ids to `isSaleId` in `src/orders`, so that a held sale gets the right advice.
+ *
+ * Reconciliation recovers a sale from the provider's list of events, and passes an event's id to `sale` after a
+ * rollback. A provider without such a list, such as Mollie, must also announce its listed payments, or a lost webhook
+ * loses the sale.
+ */
 import type { SaleNotice } from '../../../orders/rules/options/payments.ts'
 import { metadataIn } from '../billing/fields.ts'
 import { idIn, objectIn, textIn, type Json } from '../records/json-fields.ts'
