@@ -1,4 +1,8 @@
-# This workflow passes actionlint, but has not run on GitHub yet. docs/internals/releasing.md has its set-up.
+# Runs `npm run sandbox`, and keeps the recording as an artifact. It fails if a scenario ends wrongly, or if Stripe
+# contradicts docs/reference/stripe-questions.md. It passes actionlint, but has not run on GitHub yet. To set it up:
+#
+# 1. Create a Stripe sandbox for it, without webhook endpoints, and turn on SEPA Direct Debit there.
+# 2. Save its secret key as the repository secret HOOKLEDGER_SANDBOX_KEY. Without that, the run says that it was skipped.
 name: Sandbox
 
 on:
