@@ -1,5 +1,8 @@
 // @module-tag infrastructure
-/** Follows the recipes of docs/operations/hosts.md, with the app that `init` writes. */
+/**
+ * Follows the recipes of docs/operations/hosts.md, with the app that `init` writes. A local PostgreSQL imitates each
+ * host, with a plain owner, required TLS and 20 connections. PgBouncer stands in for the poolers.
+ */
 import { execSync } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
