@@ -10,13 +10,12 @@ import {
   appOrderLines,
   entitlementName,
   eventLine,
-  holdingLines,
   openLines,
-  openingLines,
   sections,
   story,
   whatWasAsked,
-} from './explain-text.ts'
+} from './explain-record.ts'
+import { holdingLines, openingLines } from './explain-text.ts'
 import type { PaymentLines } from '../payment-lines.ts'
 import type { Style } from './output.ts'
 import { joinLines, moment } from './table.ts'
