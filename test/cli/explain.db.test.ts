@@ -43,3 +43,19 @@ it('does not ask for a tag where a sale needs none', async () => {
   const { email } = (await site.sell()).customer_details
   expect((await site.cli('explain', email)).stdout).not.toContain('tag')
 })
+
+it('advises payments delivered while fulfill is retried, and then calls it by that name', async () => {
+  const site = await open('cron', { fulfill: () => Promise.reject(new Error('no column')) })
+  const { id } = await site.sell()
+  await site.keepRunning(6)
+  expect(await site.rows('select from inbox_dead')).toEqual([])
+  expect((await site.cli('status')).stdout).toMatch(/are retried.+hookledger payments delivered/)
+
+  const answer = site.cli('payments', 'delivered', id)
+  await site.until('exists (select from hand_deliveries)')
+  await site.tick()
+  await answer
+  const { stdout } = await site.cli('explain', id)
+  expect(stdout).toContain('ran payments delivered')
+  expect(stdout).not.toContain('takings')
+})

@@ -220,12 +220,15 @@ function isToldAsRepair({ repairs }: OrderRecord, { target, acted_at: at }: ActV
 
 function acted(record: OrderRecord, act: OrderRecord['acts'][number]): TimelineEntry {
   const problem = record.findings.find(({ finding_id: id }) => act.target === `finding:${id}`)
-  const command = act.act.replace(/^findings /, 'problems ')
+  const command = act.act.replace(/^findings /, 'problems ').replace(/^takings /, 'payments ')
+  const about = problem === undefined ? act.target : `“${problem.title}”`
   return {
     at: act.acted_at,
     what: 'acted',
     text: `${act.actor} ran ${act.act} on ${act.target}`,
-    ...(problem && { plain_text: `${act.actor} ran ${command} on “${problem.title}”` }),
+    ...((problem !== undefined || command !== act.act) && {
+      plain_text: `${act.actor} ran ${command} on ${about}`,
+    }),
     details: [`because ${act.reason}`, ...figures(act.request)],
     event_id: null,
     decision_id: null,

@@ -44,7 +44,7 @@ export const deliveredCommand: CommandDef = databaseCommand(
     actor: byArgs.actor,
   },
   async ({ args, out, world, db, parts }) => {
-    const { reason = 'hookledger takings delivered', actor = actorOf(world) } = args
+    const { reason = 'hookledger payments delivered', actor = actorOf(world) } = args
     const { undo, unknown, rest, myself, handler } = args
     const given = args.given === undefined ? undefined : givenIn(args.given)
     const isChosen = [undo, rest, myself, handler, given].some(Boolean)

@@ -98,7 +98,7 @@ const confirmCommand: CommandDef = databaseCommand(
     const sales = args.all ? await salesWith(db, args.outcome ?? 'declined', args) : []
     if (args.group) sales.push(...(await salesOfGroup(db, args.group)))
     for (const id of ids) sales.push(await findSale(parts, id))
-    const { reason = 'hookledger takings confirm', actor = actorOf(world) } = args
+    const { reason = 'hookledger payments confirm', actor = actorOf(world) } = args
     const offered = sales.map((each) => ({ ...each, isInBulk: ids.length === 0 }))
     const results = await confirmSales(parts, offered, { reason, actor }, ({ sale, result }) =>
       out.progress(`${sale}: ${result}`),
@@ -163,7 +163,7 @@ const markCommand: CommandDef = databaseCommand(
     const {
       group,
       as = 'other_app',
-      reason = 'hookledger takings mark',
+      reason = 'hookledger payments mark',
       actor = actorOf(world),
     } = args
     const { changed, sales } = await markGroup(parts, group, as, { reason, actor })
