@@ -45,6 +45,19 @@ describe('hookledger init', () => {
     expect((await run(['init'], { cwd: directory })).code).toBe(2)
   })
 
+  it('leaves the worker to dev as Getting started does, unless the written app starts one', async () => {
+    const stepsOf = async (way) => {
+      const cwd = join(directory, way)
+      mkdirSync(cwd)
+      writeFileSync(join(cwd, 'package.json'), '{"dependencies":{"hono":"4"}}')
+      return (await run(['init', `--${way}`], { cwd })).stdout
+    }
+    const lines = (await stepsOf('orders')).match(/hookledger dev.*|if \(.*start\(\)/g)
+    expect(lines).toHaveLength(2)
+    for (const line of lines) expect(page('docs/getting-started.md').text).toContain(line)
+    expect(await stepsOf('checkout')).toMatch(/ dev .+ --no-worker\n/)
+  })
+
   it('follows the package manager, variables and webhook route of an existing app', async () => {
     const old = 'app/api/webhooks/stripe/route.ts'
     const files = {

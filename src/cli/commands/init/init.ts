@@ -199,6 +199,11 @@ function initText(report: InitReport, way: WayIn, tools: Tools, style: Style): s
   ].join('\n')
 }
 
+const onlyWorker = [
+  'dev has a worker that follows your edits, so start yours only in production:',
+  'if (!process.env.STRIPE_API_BASE) await hookledger.start()',
+]
+
 /** The lines of each step. */
 function steps(
   { routes, handlers, inline, hmac, orders, checkout, call, written }: InitReport,
@@ -210,15 +215,12 @@ function steps(
       : ` --forward-to http://localhost:3000${routes.path}`
   const isNext = routes?.framework === 'Next.js'
   const server = written.find((path) => path.endsWith('shop.mjs'))
-  // A second worker would keep serving events with the code from before an edit.
-  const appHasWorker = routes !== undefined && !isNext && !inline
+  // A second worker would keep serving events with the code from before an edit. Only shop.mjs always starts one.
+  const appHasWorker = routes !== undefined && server !== undefined
   const startApp = [
     isNext
       ? 'Copy .hookledger/dev.env to .env.development.local, and start the app.'
       : 'Start the app with the variables in .hookledger/dev.env.',
-    ...(appHasWorker
-      ? ['It runs the worker, so restart it after you edit a hook or a handler.']
-      : []),
   ]
   const startShop =
     server === undefined
@@ -227,9 +229,9 @@ function steps(
           "For the email's link and http://localhost:3000/buy, start the app in another terminal:",
           ...(forServer.length > 0 ? [`${add} ${forServer.join(' ')}`] : []),
           `npx tsx --env-file=.hookledger/dev.env ${server}`,
-          ...(appHasWorker
-            ? []
-            : ['It runs a worker of its own, so first restart dev with --no-worker.']),
+          appHasWorker
+            ? 'It runs the worker, so restart it after you edit a hook.'
+            : 'It runs a worker of its own, so first restart dev with --no-worker.',
         ]
   return [
     missing.length > 0 && [`${add} ${missing.join(' ')}`],
@@ -237,7 +239,11 @@ function steps(
       'Give Hookledger and your app the same secret:',
       'export SHOP_SIGNING_SECRET=whsec_$(openssl rand -base64 32)',
     ],
-    routes && !isNext && [`In your ${routes.framework} app, ${routes.step}.`],
+    routes &&
+      !isNext && [
+        `In your ${routes.framework} app, ${routes.step}.`,
+        ...(inline || appHasWorker ? [] : onlyWorker),
+      ],
     [
       `${program} dev${forward}${appHasWorker ? ' --no-worker' : ''}`,
       "It creates a database without your app's other tables. To use your development database, set DATABASE_URL in the shell.",
