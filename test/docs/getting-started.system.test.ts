@@ -185,4 +185,22 @@ it('builds a shop that ships each order once', async () => {
 
   expect(reader.output).toContain('GO: every case that ran passed')
   await expect.poll(reader.shipped, patiently).toEqual(['1', '2', '3', '4'])
+
+  // An owner gives access while the row is pending, and records that. `changed` runs, and must not end it.
+  const pool = database.pool()
+  const column = async (sql) => (await pool.query({ text: sql, rowMode: 'array' })).rows.flat()
+  await reader.open(reader.local('http://localhost:3000/buy'))
+  // This row also makes `fulfill` fail.
+  await pool.query('insert into public.access (order_id) values (5)')
+  await reader.click('Pay')
+  await vi.waitUntil(
+    async () => (await pool.query('table hookledger.inbox_delayed')).rowCount,
+    patiently,
+  )
+  await reader.type('npx hookledger payments delivered 5')
+  const state = () => column(`select state from hookledger.orders where order_id = '5'`)
+  await expect.poll(state, patiently).toEqual(['paid'])
+  const row =
+    'select status, active from public.orders join public.access on order_id = id where id = 5'
+  expect(await column(row)).toEqual(['pending', true])
 }, 900_000)
