@@ -101,7 +101,7 @@ export async function loadAnyConfig(
       setup,
     }
   } catch (error) {
-    throw named(error, relative(cwd, file) || file)
+    throw named(error, relative(cwd, file) || file, cwd)
   }
 }
 
@@ -148,15 +148,25 @@ function functionOf(module: Readonly<Record<string, unknown>>, name: string): un
 }
 
 /** The same failure, with the file's name in front, in one line. */
-function named(error: unknown, file: string): HookledgerError {
+function named(error: unknown, file: string, cwd: string): HookledgerError {
   const message = error instanceof Error ? error.message : String(error)
   const line = message.replace(/\s+/g, ' ').trim().slice(0, 300)
   const fix = /Definitely assigned fields|Decorating class property/.test(line)
     ? '; decorated fields need your own compiler, so build the project and pass the output with --config'
     : ''
-  return new HookledgerError(codeOf(error), `${file}: ${line || 'it failed to load'}${fix}`, {
-    cause: error,
-  })
+  const text = `${file}: ${line || 'it failed to load'}${placeOf(error, cwd)}${fix}`
+  return new HookledgerError(codeOf(error), text, { cause: error })
+}
+
+/** The app's line that threw. Hookledger's own errors name an option, and the message of a syntax error has its line. */
+function placeOf(error: unknown, cwd: string): string {
+  if (textIn(error, 'code')?.startsWith('HKL_') || !(error instanceof Error)) return ''
+  const frames = error.stack?.matchAll(/^ +at (?:[^(\n]*\()?(?:file:\/\/)?(\/.+):(\d+):\d+\)?$/gm)
+  for (const [frame, path = '', line] of frames ?? []) {
+    const file = relative(cwd, frame.includes('file://') ? decodeURIComponent(path) : path)
+    if (!/^\.\.\/|node_modules\//.test(file)) return `, at ${file}:${line}`
+  }
+  return ''
 }
 
 /** The code of an error of whichever copy of Hookledger. */

@@ -9,7 +9,7 @@ import { findOwnDev } from './dev/dev-file.ts'
 import { Environment } from './environment.ts'
 
 /** Later files win. */
-const fileNames = ['.env', '.env.local']
+export const envFileNames: readonly string[] = ['.env', '.env.local']
 
 /** In an application's file these describe the application's own server. */
 const applicationSettings = /^(?:PORT|HOST|LOG_LEVEL|NODE_\w+)$/
@@ -32,7 +32,7 @@ export function loadEnvFiles(
 ): string | null {
   // Child processes inherit what their parent loaded.
   if (command.startsWith('internal-')) return null
-  const files = fileNames.filter((name) =>
+  const files = envFileNames.filter((name) =>
     statSync(join(cwd, name), { throwIfNoEntry: false })?.isFile(),
   )
   if (files.length === 0) return null

@@ -37,6 +37,8 @@ export interface ServeOptions {
   readonly pretty: boolean
   /** Milliseconds for what is in hand when it stops. */
   readonly stopMs: number
+  /** Once it is aborted, the worker finishes its current work and takes no more, also if it is still starting. */
+  readonly stopWorker?: AbortSignal
 }
 
 /** A served project. */
@@ -46,15 +48,13 @@ export interface Serving {
   /** From now on `/readyz` answers by what the database says. */
   ready(): void
   setLogLevel(level: LogLevel): void
-  /** Lets the worker finish its current work, and take no more. */
-  stopWorker(): void
   /** Ends the worker at once. */
   killWorker(): void
 }
 
 /** Starts the server and the worker; what they need is checked and registered already. */
 export async function serve(options: ServeOptions): Promise<Serving> {
-  const { project, log, closing, roles, host, port, stopMs } = options
+  const { project, log, closing, roles, host, port, stopMs, stopWorker } = options
   const { parts } = project
   // before anything listens: a console that would be open to anybody is no console
   const routes = extraRoutes(options)
@@ -77,7 +77,8 @@ export async function serve(options: ServeOptions): Promise<Serving> {
     routes,
   })
   const address = await server.listen(port, host)
-  if (worker !== undefined) {
+  if (worker !== undefined && stopWorker?.aborted !== true) {
+    stopWorker?.addEventListener('abort', () => void worker.stop(stopMs))
     closing.add('worker', () => worker.stop(stopMs))
     parts.signals.on('inbox.events.stored', () => worker.wake('work'))
     parts.signals.on('outbox.operations.recorded', () => worker.wake('dispatch'))
@@ -99,7 +100,6 @@ export async function serve(options: ServeOptions): Promise<Serving> {
       log.level = level
       worker?.setLogLevel(level)
     },
-    stopWorker: () => void worker?.stop(stopMs),
     killWorker: () => worker?.kill(),
   }
 }

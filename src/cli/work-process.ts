@@ -50,7 +50,7 @@ export class WorkProcess {
   }
 
   /**
-   * Starts the worker and resolves when it is at work.
+   * Starts the worker and resolves when it is at work, or was stopped before that.
    *
    * @throws HookledgerError HKL_WORKER_STOPPED when the first one ends before that; it said why itself.
    */
@@ -64,7 +64,7 @@ export class WorkProcess {
     })
     const late = `did not respond for ${readyWithinMs / 1000} s`
     const failure = await withTimeout(readyWithinMs, ready, () => late)
-    if (failure === null) return
+    if (failure === null || this.#stopping) return
     this.kill()
     throw new HookledgerError(
       'HKL_WORKER_STOPPED',

@@ -7,11 +7,13 @@ import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
+import { createHookledger, stripe } from 'hookledger'
 import { invoicePaid } from 'hookledger/testing'
+import { signStripe } from '../../src/testing/simulators/sign.ts'
 import { makeTestDir, removeDataDir } from '../support/data-dirs.ts'
 import { createTestDatabase } from '../support/test-database.ts'
 import { run } from './memory-world.ts'
-import { post, runProcess, Spawned } from './spawned-dev.ts'
+import { childrenOf, isAlive, post, runProcess, secret, Spawned } from './spawned-dev.ts'
 
 /** `fulfill` logs each run with the version that `lib/version.ts` exports. */
 const withLog = (text) =>
@@ -25,7 +27,7 @@ const withLog = (text) =>
       `await db.query('create table if not exists served (id int, version text)')\n$&`,
     )
 
-async function start(way, edit, flags = []) {
+async function start(way, edit, exitCode = 0) {
   // In this folder, without the checkout's path aliases, "hookledger" is the compiled source.
   const cwd = mkdtempSync(join(import.meta.dirname, '../../.build/init-'))
   const save = (file, text) => writeFileSync(join(cwd, file), text)
@@ -40,13 +42,13 @@ async function start(way, edit, flags = []) {
   const dataDir = makeTestDir()
   const database = await createTestDatabase()
   const env = { HOOKLEDGER_DATA_DIR: dataDir, DATABASE_URL: database.url }
-  const dev = new Spawned(['dev', '--no-console', '--config', config, ...flags], env)
+  const dev = new Spawned(['dev', '--no-console', '--config', config], env, cwd)
   onTestFinished(async () => {
     dev.child.kill()
     const { code } = await dev.ended
     rmSync(cwd, { recursive: true })
     await database.drop().finally(() => removeDataDir(dataDir))
-    expect(code).toBe(0)
+    expect(code).toBe(exitCode)
   })
   const at = await dev.until(
     () =>
@@ -96,8 +98,10 @@ test('keeps events while the code does not load, and says why', async () => {
   const shop = await start('--orders', withLog)
   const { save, order, pay, says } = shop
   const [first, second] = [await order(), await order()]
-  save('lib/version.ts', `throw new Error('not today')`)
-  await says(/not today[^]*events wait/)
+  save('lib/version.ts', `type Unused = 1\n\nthrow new Error('not today')`)
+  await says(/not today, at lib\/version.ts:3 [^]*events wait/)
+  save('lib/version.ts', `\nexport const version = = 1`)
+  await says(/Unexpected token.*lib\/version.ts:2:\d+ \(HKL[^]*events wait/)
   await pay(first)
   expect((await fetch(shop.at.providerUrl)).status).toBe(503)
   expect(await post(shop.at.url, invoicePaid())).toBe(503)
@@ -130,6 +134,93 @@ test('fulfills each order once while the file is saved again and again', async (
   expect(shop.dev.stderr.match(/It would ship/g)).toHaveLength(16)
 })
 
+test('lets no worker begin with code that was edited while it loaded', async () => {
+  const shop = await start('--orders', withLog)
+  const { save, says } = shop
+  const checkout = await shop.order()
+  save('lib/version.ts', `throw new Error('not today')`)
+  await says(/events wait/)
+  // Stores the events as the app's route would, while no worker runs.
+  await shop.pay(checkout)
+  const headers = { authorization: 'Bearer sk_test_app' }
+  const { data } = await (await fetch(`${shop.at.providerUrl}/v1/events`, { headers })).json()
+  save(
+    'lib/version.ts',
+    `import { existsSync } from 'node:fs'
+    export const version = 'old'
+    if (process.argv.includes('internal-work')) {
+      console.error('the worker loads')
+      while (!existsSync('go')) await new Promise((resolve) => setTimeout(resolve, 20))
+    }`,
+  )
+  await says(/the worker loads/)
+  const source = stripe({ signingSecrets: [secret] })
+  const app = createHookledger({
+    database: shop.env.DATABASE_URL,
+    environment: 'test',
+    sources: { stripe: source },
+  })
+  for (const event of data.filter(({ type }) => type === 'payment_intent.succeeded')) {
+    const body = JSON.stringify(event)
+    const request = new Request('http://shop.test', {
+      method: 'POST',
+      body,
+      headers: signStripe(body, secret),
+    })
+    expect((await app.receive(request, { source: 'stripe' })).status).toBe(200)
+  }
+  await app.stop()
+  save('lib/version.ts', `export const version = 'new'`)
+  await says(/the worker loads[^]*reloading/)
+  save('go', '')
+  await shop.served().toBe('new')
+  expect(shop.dev.stderr).not.toContain('before it was ready')
+})
+
+test('lets a running hook finish once, and gives the next order the new code', async () => {
+  const wait = `console.error('fulfilling'); while (!existsSync('go')) await db.query('select pg_sleep(0.02)')`
+  const shop = await start('--orders', (text) =>
+    `import { existsSync } from 'node:fs'\n${withLog(text)}`.replace(
+      'await outbox.add',
+      `${wait}\n$&`,
+    ),
+  )
+  const [first, second] = [await shop.order(), await shop.order()]
+  await shop.pay(first)
+  await shop.says(/fulfilling/)
+  await shop.pay(second)
+  shop.save('lib/version.ts', `export const version = 'b'`)
+  await shop.says(/reloading/)
+  await sleep(500) // Nothing reports that the worker has got the order to stop.
+  shop.save('go', '')
+  await shop.served().toBe('ab')
+})
+
+test('outlives a broken tsconfig.json, and says what it cannot follow', async () => {
+  const { dev, save, says } = await start('--orders', withLog)
+  save('tsconfig.json', '{ "extends": "./absent.json" }')
+  await says(/tsconfig.json changed: reloading/)
+  save('lib/version.ts', 'export const version = (name) => import(`./${name}.js`)')
+  await says(/lib\/version.ts imports a computed name/)
+  save('tsconfig.json', '{}')
+  save('.env', 'PRICE=2')
+  await says(/\.env changed: restart dev/)
+  save('package-lock.json', '{}')
+  await says(/package-lock.json changed: restart dev/)
+  await says(/computed name[^]*reloaded/)
+  expect(dev.stderr.match(/computed name/g)).toHaveLength(1)
+})
+
+test('leaves no process after a second Ctrl-C while the code blocks', async () => {
+  const { dev, save, says } = await start('--orders', withLog, 130)
+  save('lib/version.ts', `export const version = 'b'\nconsole.error('spinning')\nfor (;;);`)
+  await says(/spinning/)
+  const [session] = childrenOf(dev.pid)
+  onTestFinished(() => void (isAlive(session) && process.kill(session, 'SIGKILL')))
+  await dev.until(() => dev.child.kill('SIGINT') && false).catch(() => {})
+  await expect.poll(() => isAlive(session)).toBe(false)
+})
+
 test('reloads an inline handler', async () => {
   const { at, text, save, says, column } = await start('--inline', (same) => same)
   expect(await post(at.url, invoicePaid({ id: 'in_1', amount: 1 }))).toBe(200)
@@ -155,11 +246,12 @@ test('sells a new product, and processes every event after that edit is undone',
     pay((await fetch(at.providerUrl, { method: 'POST', body: `product=${product}` })).url)
   const shows = (line) =>
     expect.poll(async () => (await fetch(at.providerUrl)).text()).toContain(line)
-  const more = `big: { ids: { stripe: 'big_pack' }, credits: { tokens: 7 } }, pack: {`
+  const more = `big: { ids: { stripe: 'big_pack' }, credits: { tokens: 7 }, entitlements: { seats: Infinity } }, pack: {`
   save('hookledger.config.ts', text.replace('pack: {', more))
   await says(/reloading/)
   await buy('big')
   await shows('Credits: 7 tokens')
+  await shows('Access: unlimited × seats')
   save('hookledger.config.ts', text)
   await says(/reloaded[^]*reloaded/)
   await buy('pack')

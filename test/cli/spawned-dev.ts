@@ -27,9 +27,9 @@ export class Spawned {
   stdout = ''
   stderr = ''
 
-  constructor(line: readonly string[], env: Readonly<Record<string, string>>) {
+  constructor(line: readonly string[], env: Readonly<Record<string, string>>, cwd = root) {
     this.child = spawn(process.execPath, compiledCli(line), {
-      cwd: root,
+      cwd,
       env: {
         PATH: process.env['PATH'],
         HOME: process.env['HOME'],

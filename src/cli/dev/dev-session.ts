@@ -84,8 +84,8 @@ export class DevSession {
   async run(): Promise<void> {
     // The terminal sends these to the supervisor too, which answers them.
     for (const signal of ['SIGINT', 'SIGHUP'] as const) process.on(signal, () => {})
-    process.on('SIGTERM', () => this.#stop())
-    process.on('message', (order: SessionOrder) => order === 'stop' && this.#stop())
+    process.on('SIGTERM', () => this.#stopping.abort())
+    process.on('message', (order: SessionOrder) => order === 'stop' && this.#stopping.abort())
     process.once('disconnect', () => this.#stopAtOnce())
     if (!process.connected) return
     try {
@@ -262,6 +262,8 @@ export class DevSession {
       port: 0,
       pretty,
       stopMs,
+      // The worker stops first, so that it takes no further event with code that is now old.
+      stopWorker: this.#stopping.signal,
     })
     return this.#serving
   }
@@ -270,12 +272,6 @@ export class DevSession {
   #logLevel(simulating: boolean): LogLevel {
     const { environment, stderr } = this.#world
     return environment.logLevel ?? (simulating ? 'error' : stderr.isTTY === true ? 'info' : 'warn')
-  }
-
-  /** The worker stops first, so that it takes no further event with code that is now old. */
-  #stop(): void {
-    this.#stopping.abort()
-    this.#serving?.stopWorker()
   }
 
   /** The supervisor is gone. Nothing is lost: the worker's transaction is rolled back. */

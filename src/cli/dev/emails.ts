@@ -10,7 +10,7 @@ import { printable } from '../../base/telemetry/printable.ts'
 type Email = Partial<Record<'to' | 'subject' | 'text' | 'html', string>>
 
 export class DevEmails {
-  /** By idempotency key. They last until `dev` stops. */
+  /** By idempotency key. They last until `dev` stops or reloads. */
   readonly #sent = new Map<string, { readonly id: string; readonly text: string }>()
   readonly #print: (line: string) => void
 

@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { html } from 'hono/html'
 import type Stripe from 'stripe'
+import { unlimited } from '../../billing/rules/catalogue.ts'
 import { partsOf, type Hookledger } from '../../hookledger.ts'
 import { checkoutList } from '../../testing/simulators/stripe/pages/hosted-pages.ts'
 import { dateText, priceText } from '../../testing/simulators/stripe/pages/page-text.ts'
@@ -41,7 +42,9 @@ export async function storefront(
   const overview = await billing.overview(subject)
   const tag = billing.tag(subject).hookledger
   const access = overview.entitlements.map(({ entitlement, quantity }) =>
-    quantity === 1 ? entitlement : `${quantity} × ${entitlement}`,
+    quantity === 1
+      ? entitlement
+      : `${quantity >= unlimited ? 'unlimited' : quantity} × ${entitlement}`,
   )
   const credits = Object.entries(overview.balances).map(
     ([credit, balance]) => `${balance} ${credit}`,

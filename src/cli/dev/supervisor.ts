@@ -3,6 +3,7 @@
  * runs that in a child process, which is replaced when a file changes, because Node cannot unload a module.
  */
 import { fork, type ChildProcess } from 'node:child_process'
+import { once } from 'node:events'
 import type { RequestListener } from 'node:http'
 import { relative } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -14,6 +15,7 @@ import { listenForShutdown, type Shutdown } from '../shutdown.ts'
 import { lastProviderPort, removeDevFile } from './dev-file.ts'
 import { keepPostgres, type KeptPostgres } from './embedded.ts'
 import { lockDataDir } from './lock.ts'
+import { warnOfNeededRestart } from './needs-restart.ts'
 import { Relay, serveRelayed } from './relay.ts'
 import {
   stopMs,
@@ -37,6 +39,8 @@ export class DevSupervisor {
   readonly #outputFlags: readonly string[]
   readonly #shutdown: Shutdown
   readonly #relays = { server: new Relay(), provider: new Relay(), mail: new Relay() }
+  /** The files whose computed imports have had their warning. */
+  readonly #computing = new Set<string>()
   #postgres: KeptPostgres | undefined
   #session: ChildProcess | undefined
   #aheadMs = 0
@@ -57,6 +61,7 @@ export class DevSupervisor {
     const closing = new Closing((text) => this.#out.warn(text))
     try {
       await lockDataDir(dataDir, closing, this.#shutdown.signal)
+      warnOfNeededRestart(this.#world.cwd, closing, this.#out)
       await this.#openDatabase(closing)
       closing.add('dev.json', () => removeDevFile(dataDir))
       for (const relay of [server, provider, mail]) closing.add('address', () => relay.close())
@@ -89,6 +94,7 @@ export class DevSupervisor {
     for (let isFirst = true; !signal.aborted; isFirst = false) {
       // It begins before the session reads the files, so that no edit falls between the two.
       const watch = new ImportWatch(plan.file)
+      this.#warnOfComputed(watch.computing)
       void watch.changed.then((file) =>
         this.#out.note(`${relative(this.#world.cwd, file)} changed: reloading`),
       )
@@ -107,6 +113,15 @@ export class DevSupervisor {
       await sleep(settleMs)
     }
     return 0
+  }
+
+  #warnOfComputed(files: readonly string[]): void {
+    for (const file of files.filter((each) => !this.#computing.has(each))) {
+      this.#computing.add(file)
+      this.#out.warn(
+        `${relative(this.#world.cwd, file)} imports a computed name, which dev cannot watch: after you edit what it imports, save the configuration to reload`,
+      )
+    }
   }
 
   /** Resolves once the session's process is gone, so that two never run at the same time. */
@@ -173,8 +188,12 @@ export class DevSupervisor {
 
   /** Nothing is lost by it: what was in hand is rolled back, and the database recovers. */
   async #stopAtOnce(signal: NodeJS.Signals): Promise<void> {
-    if (this.#session?.connected === true) this.#session.disconnect()
-    await Promise.race([this.#postgres?.stop('immediate').catch(() => {}), sleep(2000)])
+    const session = this.#session
+    const gone = session?.connected === true ? once(session, 'exit') : undefined
+    if (gone !== undefined) session?.disconnect()
+    await Promise.race([Promise.allSettled([gone, this.#postgres?.stop('immediate')]), sleep(2000)])
+    // Code that blocks its event loop never notices the disconnect, and the session ignores the terminal's signals.
+    session?.kill('SIGKILL')
     removeDevFile(this.#world.environment.dataDir)
     process.exit(signal === 'SIGINT' ? 130 : 143)
   }

@@ -43,6 +43,18 @@ export const workCommand: CommandDef = command(
       color: world.stderr.isTTY === true && !world.environment.noColor,
       base: { pid: process.pid },
     })
+    let running: Running = {}
+    let isStopped = false
+    process.on('message', (order: WorkOrder) => {
+      if (order.kind === 'stop') {
+        isStopped = true
+        end(order.timeoutMs)
+      } else if (order.kind === 'log') log.level = order.level
+      else {
+        for (const role of order.roles) running[role]?.wake?.()
+        report({ kind: 'awake' })
+      }
+    })
     const { parts } = await openProject(world, args.config)
     // Only its parent knows: at the first start, dev.json does not exist yet.
     parts.isDev = args['watch-writes'] === true
@@ -52,6 +64,8 @@ export const workCommand: CommandDef = command(
     if (!process.connected) return 0
     // The parent has already played the workflows' histories, which can take seconds.
     await parts.registration.ensure()
+    // Under dev, the code that it has just loaded may already be old.
+    if (isStopped) return 0
     logSignals(parts.signals, log)
     if (args['watch-writes'] === true)
       watchOutsideWrites(parts.config.schemaName, (text) => log.warn({}, text))
@@ -62,7 +76,7 @@ export const workCommand: CommandDef = command(
     const flush = reportCounts(parts.signals)
     const roles = list('roles')
     const fetches = roles.includes('gather') && parts.asksProviders
-    const running: Running = {
+    running = {
       ...(roles.includes('work') && { work: await startWork(parts) }),
       ...(fetches && { gather: started(await parts.gatherer()) }),
       ...(roles.includes('dispatch') && { dispatch: started(await parts.dispatcher()) }),
@@ -70,14 +84,6 @@ export const workCommand: CommandDef = command(
     }
     const heartbeat = parts.heartbeat(roles)
     heartbeat.start()
-    process.on('message', (order: WorkOrder) => {
-      if (order.kind === 'stop') end(order.timeoutMs)
-      else if (order.kind === 'log') log.level = order.level
-      else {
-        for (const role of order.roles) running[role]?.wake?.()
-        report({ kind: 'awake' })
-      }
-    })
     report({ kind: 'ready' })
     const timeoutMs = await ended
     await Promise.all(Object.values(running).map((each) => each.stop(timeoutMs)))
