@@ -13,7 +13,7 @@ import { authorizations, debits, type Authorization } from '../facts/attempts.ts
 import type { Report } from '../route/read-report.ts'
 import { sum } from '../facts/amounts.ts'
 import type { OrderFacts } from '../facts/order-facts.ts'
-import type { Origin } from '../facts/record-payment.ts'
+import type { Origin } from '../facts/report-origin.ts'
 import type { AppRow } from '../rows/app-rows.ts'
 import { balanceOf, flawOf, holdOn, isExternal, isShipped } from '../decide/state.ts'
 import { isPending, ownKeyPrefix, requestsFor, requestsOf, type Request } from './facts.ts'

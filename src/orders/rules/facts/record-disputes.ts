@@ -1,0 +1,113 @@
+/**
+ * Records the disputes in a provider's report about one payment. A dispute is `open` until it gets a *verdict*:
+ * `won` or `lost`. Each change adds a `dispute` fact, and the newest one counts.
+ *
+ * A dispute has three *sums*, any of which a report can leave out: the `amount` that the seller loses, what the
+ * provider has taken as a refund instead (`refunded`), and what it has given back (`restored`).
+ */
+import { sum } from './amounts.ts'
+import type { FactData, PaymentKey } from './fact-data.ts'
+import { refundId, type OrderFacts } from './order-facts.ts'
+import type { ProviderDispute, ProviderPayment } from '../options/payments.ts'
+import type { Origin } from './report-origin.ts'
+
+/** Adds a fact for each dispute whose status or sums have changed. Its status is `open`, or a verdict: won or lost. */
+export function recordDisputes(
+  facts: OrderFacts,
+  key: PaymentKey,
+  { disputes = [] }: ProviderPayment,
+  { event, isFetched }: Origin,
+): void {
+  for (const reported of disputes) {
+    const { id: dispute, status } = reported
+    recordReinstatement(facts, key, reported)
+    const receivedMs = event.receivedAt.getTime()
+    const atMs = isFetched ? receivedMs : (event.occurredAt?.getTime() ?? receivedMs)
+
+    // 1. An opening that arrives late must not undo a verdict.
+    const known = facts.disputes(key).find((each) => each.dispute === dispute)
+    if (known !== undefined && status === 'open') continue
+
+    // 2. Of two verdicts, the later one counts. Providers give whole seconds, and a fetch gives no time. So
+    //    within one second, and for a fetch, the order of arrival decides.
+    const isOlderVerdict =
+      known !== undefined &&
+      known.status !== 'open' &&
+      (isFetched || Math.abs(atMs - known.atMs) < 1000
+        ? receivedMs < known.receivedMs
+        : atMs < known.atMs)
+
+    // 3. A report with the recorded status can only add or correct sums. One with another status replaces the
+    //    recorded one, unless it is older.
+    let data = { ...key, dispute, status, atMs, receivedMs, ...sumsOf(reported) }
+    if (known?.status === status) {
+      if (known.hasFinalSums) continue
+      const [older, newer] = isOlderVerdict ? [data, known] : [known, data]
+      // The older report fills in the sums that the newer one leaves null.
+      data = { ...data, ...older, ...withoutNulls(newer) }
+      if (sumNames.every((each) => data[each] === known[each])) continue
+    } else if (isOlderVerdict) continue
+
+    // 4. Record the change under the next number.
+    const due = status === 'open' && reported.dueAt && { dueMs: reported.dueAt.getTime() }
+    const number = facts.all('dispute').length + 1
+    facts.add('dispute', `${dispute}:${number}`, { ...data, ...due, number })
+  }
+}
+
+/**
+ * Gives the order its money back after a won dispute. For example, the provider takes a disputed 30 as a refund
+ * (a reversal), and credits 30 again when the seller wins. That refund is then marked as failed.
+ */
+export function restoreReversals(facts: OrderFacts, key: PaymentKey): void {
+  const won = facts.disputes(key).filter(({ status }) => status === 'won')
+  // Earlier decisions have used a part of the credit for other reversals.
+  const alreadyRestored = facts.all('reversal', key).flatMap(({ data }) =>
+    facts
+      .all('refund', key)
+      .filter(({ reference, reversed }) => reversed && refundId(key, reference) === data.refund)
+      .map((each) => BigInt(each.data.amount)),
+  )
+  let unusedCredit = sum(won.map(({ restored }) => BigInt(restored ?? 0))) - sum(alreadyRestored)
+
+  for (const { reference, amount, currency } of facts.reversals(key)) {
+    if (amount > unusedCredit) continue
+    unusedCredit -= amount
+    facts.failRefund(reference, { ...key, amount: String(amount), currency })
+  }
+}
+
+/**
+ * Records money that the bank has given back after a lost dispute, because the seller had already refunded it.
+ * That does not change what the order keeps, so it is a separate fact, which runs no hook.
+ */
+function recordReinstatement(
+  facts: OrderFacts,
+  key: PaymentKey,
+  { id, status, restored }: ProviderDispute,
+): void {
+  if (status !== 'lost' || !restored?.amount) return
+  if (facts.all('reinstatement', key).some(({ data }) => data.dispute === id)) return
+  facts.append('reinstatement', { ...key, dispute: id, amount: String(restored.amount) })
+}
+
+const sumNames = ['amount', 'refunded', 'restored'] as const
+
+/** The dispute's sums as strings. What is `restored` after a loss is left to `recordReinstatement`. */
+function sumsOf(
+  dispute: ProviderDispute,
+): Pick<FactData['dispute'], (typeof sumNames)[number] | 'currency'> {
+  const currency = (dispute.amount ?? dispute.refunded ?? dispute.restored)?.currency
+  return {
+    amount: dispute.amount?.amount.toString() ?? null,
+    refunded: dispute.refunded?.amount.toString() ?? null,
+    restored: dispute.status === 'lost' ? null : (dispute.restored?.amount.toString() ?? null),
+    ...(currency !== undefined && { currency }),
+  }
+}
+
+function withoutNulls<T extends object>(data: T): Partial<T> {
+  return Object.fromEntries(
+    Object.entries(data).filter(([, value]) => value !== null),
+  ) as Partial<T>
+}

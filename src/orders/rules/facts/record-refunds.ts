@@ -1,0 +1,146 @@
+/**
+ * Records the refunds in a provider's report about one payment. Reports repeat and arrive in any order, so each
+ * step adds only what the order's facts lack. A refund's status decides which fact it gets:
+ *
+ * - Pending: a `pendingRefund`.
+ * - Succeeded: a `refund`, or an `earlyRefund` until its payment has been reported.
+ * - Failed: a `refund` that is marked as reversed, and a `failedRefund` or `canceledRefund` for the cause.
+ */
+import { money } from '../../../base/core/money.ts'
+import { least, sum } from './amounts.ts'
+import type { FactData, PaymentKey } from './fact-data.ts'
+import { refundId, refundSuffix, type OrderFacts } from './order-facts.ts'
+import { isRelease, recordIfRelease } from './record-limits.ts'
+import type { ProviderPayment } from '../options/payments.ts'
+import { beganMs, hasCause, refundsOf, reportsOf } from './refunds.ts'
+import { timeOf, type Origin } from './report-origin.ts'
+
+/** Records each reported refund by its status. */
+export function recordRefunds(
+  facts: OrderFacts,
+  key: PaymentKey,
+  payment: ProviderPayment,
+  origin: Origin,
+): void {
+  const atMs = timeOf(origin)
+  for (const refund of payment.refunds ?? []) {
+    // 1. Skip the uncaptured rest of an authorization, which some providers report as a refund.
+    if (recordIfRelease(facts, key, refund, atMs)) continue
+    const { id, amount, status, reversal, operationId } = refund
+
+    // 2. If Hookledger has made the refund, its metadata has the id of that outbox operation. Anyone with access
+    //    to the provider can write metadata, so only a UUID is accepted.
+    const hasOperationId = operationId !== undefined && /^[\da-f-]{36}$/.test(operationId)
+    if (
+      hasOperationId &&
+      !facts.all('refundOperation', key).some((each) => each.data.refund === id)
+    )
+      facts.append('refundOperation', { ...key, refund: id, operationId })
+
+    const createdMs = refund.createdAt?.getTime() ?? null
+    const data = { ...key, amount: String(amount.amount), currency: amount.currency, createdMs }
+    const reference = refundReference(facts, key, id)
+
+    // 3. Note a *reversal*, which is a refund that the provider has made by itself because of a dispute.
+    if (reversal && !facts.all('reversal', key).some((each) => each.data.refund === id))
+      facts.append('reversal', { ...key, refund: id })
+
+    // 4. Record a failure, and its cause. After `failedRefund`, the buyer is still owed the money. Nothing is
+    //    owed if the seller has canceled the refund, or if it was a reversal.
+    const isNewFailure = status === 'failed' && facts.failRefund(reference, data)
+    if (isNewFailure && !refund.canceled && !reversal)
+      facts.append('failedRefund', {
+        ...key,
+        refund: id,
+        currency: data.currency,
+        ...circumstancesOfFailure(facts, payment, origin),
+      })
+    if (
+      status === 'failed' &&
+      refund.canceled &&
+      (isNewFailure || endedWithoutCause(facts, key, id))
+    )
+      facts.append('canceledRefund', { ...key, refund: id })
+
+    // 5. Record a success, or a pending refund that is not known yet.
+    if (status === 'succeeded')
+      addRefund(facts, reference, { ...data, ...(atMs !== undefined && { atMs }) })
+    if (status !== 'pending' || facts.hasRefund(key, id)) continue
+    const receivedMs = origin.event.receivedAt.getTime()
+    facts.append('pendingRefund', { ...data, refund: id, receivedMs })
+  }
+
+  // The refunds that were reported before their payment count once it has arrived.
+  for (const { reference, data } of facts.all('earlyRefund', key))
+    if (!isRelease(facts, key, refundId(key, reference))) addRefund(facts, reference, data)
+}
+
+/**
+ * Whether the refund succeeded and was then reversed, but an older release did not record whether it had failed
+ * or was canceled. A new report can then supply the cause.
+ */
+function endedWithoutCause(facts: OrderFacts, key: PaymentKey, id: string): boolean {
+  return !hasCause(facts, key, id) && reportsOf(facts, key, id).at(-1)?.atMs !== undefined
+}
+
+/**
+ * When a refund failed, and which refunds existed then. If a refund of 15 fails, only a refund that begins
+ * afterwards can make up for it.
+ */
+function circumstancesOfFailure(
+  facts: OrderFacts,
+  { status, refunds = [] }: ProviderPayment,
+  origin: Origin,
+): Pick<FactData['failedRefund'], 'atMs' | 'known' | 'isEarly'> {
+  const recorded = facts.captures.flatMap((capture) =>
+    refundsOf(facts, capture).map(({ id }) => ({ id, ms: beganMs(facts, capture, id) })),
+  )
+  const reported = refunds.map(({ id, createdAt }) => ({
+    id,
+    ms: createdAt?.getTime() ?? timeOf(origin) ?? 0,
+  }))
+  const all = [...recorded, ...reported]
+  const newestMs = Math.max(0, ...all.map(({ ms }) => ms).filter(Number.isFinite))
+
+  return {
+    // A fetch of the whole payment, which has a status, does not say when the refund failed. The start of the
+    // newest refund stands in, because any refund that the fetch lacks began after that.
+    atMs: origin.isFetched && status !== undefined ? newestMs : (timeOf(origin) ?? newestMs),
+    known: [...new Set(all.map(({ id }) => id))],
+    ...(facts.fulfillment === undefined && { isEarly: true }),
+  }
+}
+
+/** Records a succeeded refund, or keeps it as an `earlyRefund` until its payment arrives. */
+function addRefund(facts: OrderFacts, reference: string, data: FactData['earlyRefund']): void {
+  const captured = facts.payment(data)
+  if (captured === undefined) return facts.add('earlyRefund', reference, data)
+
+  // A shop can refund more than was paid, as for return postage. The ledger's amount is capped by what is left.
+  const earlierAmounts = facts
+    .all('refund', data)
+    .map((each) => (each.reversed ? 0n : (each.amount ?? 0n)))
+  const amount = money(
+    least(BigInt(data.amount), captured.amount - sum(earlierAmounts)),
+    data.currency,
+  )
+
+  // The ledger adds up the refunds that name a payment. If an older release recorded this payment twice, under
+  // two sources, that sum could count a refund twice, so the refund names no payment.
+  facts.add('refund', reference, data, {
+    amount,
+    payment: facts.hasCopies ? undefined : data.payment,
+  })
+}
+
+/**
+ * The unique reference under which a refund is stored. It is the refund's id, unless a refund of another payment
+ * has that id too. It then gets a suffix, repeatedly if that is taken as well.
+ */
+function refundReference(facts: OrderFacts, key: PaymentKey, id: string): string {
+  const isTaken = (about?: PaymentKey): boolean =>
+    [...facts.all('refund', about), ...facts.all('earlyRefund', about)].some(
+      ({ reference }) => reference === id,
+    )
+  return isTaken() && !isTaken(key) ? refundReference(facts, key, id + refundSuffix(key)) : id
+}
