@@ -1,18 +1,18 @@
 /**
- * The step "decide" of a worker's transaction. It takes a *batch* of events that the worker has locked
- * (`claimed`), finds each event's order, locks those orders, and applies the workflows in memory. Start at
- * `decideBatch`.
+ * The step "decide" of a worker's transaction. It takes a *batch* of events that the worker has locked, finds
+ * each event's order, locks those orders, and applies the workflows in memory. Start at `decideBatch`.
  *
  * - A *name* is a provider's id that leads to an order. A refund mentions only `pi_1`, and finds its order
  *   because the payment's event has *bound* that name to it.
- * - A *claim* is an event that has found its order and its workflow.
+ * - An event of the kind `claim` has found its order and its workflow.
  * - A *plain* handler is a function of the app for one type of event. It has no order.
+ * - To *open* an order is to insert its row. An `unopened` event stays queued, because it would have to do that.
  *
  * The orders stay locked until the commit, and the app's checkout may be waiting for one. Until then:
  *
  * - Call no provider. An event that needs a fetch leaves the batch, and other calls go through the outbox.
  * - Use no second connection. It could wait for this one's locks, and PostgreSQL would see no deadlock.
- * - Take locks only in the order of docs/internals/subsystems.md, sorted by key, and never without the lock timeout.
+ * - Follow "Lock order" in docs/internals/subsystems.md, and never take a lock without the lock timeout.
  * - Emit no signal about a decision, because it may still roll back.
  */
 import { reach } from '../../../base/core/failpoints.ts'
@@ -62,44 +62,51 @@ export interface BatchMode {
 export async function decideBatch(
   ctx: DecideBatchContext,
   tx: Executor,
-  claimed: ClaimedBatch,
+  batch: ClaimedBatch,
   { openNew: mayInsert, checkPayers, broken: failedLookups }: BatchMode,
 ): Promise<DecidedBatch> {
   await reach('W1')
 
   // 1. One event with only a plain handler needs no query, so it takes a direct path.
   const isFirstTry = mayInsert && !checkPayers && failedLookups === undefined
-  const direct = isFirstTry ? decideLoneHandler(ctx, claimed) : undefined
+  const direct = isFirstTry ? decideLoneHandler(ctx, batch) : undefined
   if (direct !== undefined) {
     await reach('W2')
     return direct
   }
 
-  // 2. A transaction that expected the direct path has the app's settings for the query planner, so switch to
-  //    the engine's. `later` sends that together with the next statement.
-  if (claimed.enginePlanner) await tx.execute({ ...claimed.enginePlanner, later: (error) => error })
+  // 2. The engine's queries need planner settings that force index lookups, which the app's SQL must not inherit.
+  //    A transaction that expected the direct path began without them, so `enginePlanner` sets them now. `later`
+  //    saves a round trip: the statement goes out with the next one, and its error is passed on as it is.
+  if (batch.enginePlanner) await tx.execute({ ...batch.enginePlanner, later: (error) => error })
 
   const { db, registry, limits } = ctx
-  const claimedByEvent = new Map(claimed.open.map((each) => [each.event, each]))
+  // `batch.open` has the events that still need a decision (it is unrelated to opening an order). `claimedOf`
+  // gives an event's row in the queue, and the id for its decision.
+  const claimedByEvent = new Map(batch.open.map((each) => [each.event, each]))
   const claimedOf: ClaimedOf = (event) => claimedByEvent.get(event) as ClaimedEvent
   const events = [...claimedByEvent.keys()]
 
-  // 3. Find each event's order. To save a round trip, a single event *guesses* its order, and locks that while
-  //    its names are being read. That is cheap to get wrong, because only this event would run again.
-  const isLone = claimed.rows.length === 1 && !events.some((event) => hasGather(event, registry))
+  // 3. Find each event's order, which takes a query for its names. Step 6 normally locks the orders afterwards.
+  //    A single event is *optimistic*: to save a round trip, it guesses its order, and locks it during that query.
+  const isLone = batch.rows.length === 1 && !events.some((event) => hasGather(event, registry))
   const isOptimistic = isLone && isFirstTry
-  // Batches with earlier events go first, since they may have the same order.
-  if (isOptimistic) await ctx.turn?.follow()
-  const loader = new OrderLoader(ctx, tx, mayInsert, claimed.budget)
 
+  // A worker runs several batches at once. So that an order's events keep their sequence, each batch waits for its
+  // `turn` before it locks orders. Others do that in step 6, but a guess locks sooner, and so must wait here.
+  if (isOptimistic) await ctx.turn?.follow()
+
+  const loader = new OrderLoader(ctx, tx, mayInsert, batch.budget)
   const [{ resolved, names, bound }] = await routeEvents(ctx, tx, [events], {
     // Whether events may be ignored is asked only if one is unknown, because that takes a query.
     mayIgnore: events.some((event) => !hasReader(event, registry)) && (await ctx.mayIgnore(tx)),
     whileReadingNames: isOptimistic ? (unrouted) => loader.startGuess(unrouted) : undefined,
   })
 
-  // 4. Apply three exceptions. In a backlog, a renewal's payment that has overtaken its invoice leaves the batch.
-  const movedKeys = await moveEarlyRenewals(db.schema, tx, claimed.selection, resolved)
+  // 4. Apply three exceptions.
+  // A renewal's payment finds its order only through its invoice. If it has overtaken that in a backlog, it
+  // moves to the back of the queue, which is cheaper than recording that it waits.
+  const movedKeys = await moveEarlyRenewals(db.schema, tx, batch.selection, resolved)
   // A sale that the owner has delivered by hand does not run its handler.
   const withoutHandDelivered = await withoutAnswered(ctx.ledger, db.schema, tx, resolved)
   // A plain handler with `gather` needs a fetch from the provider first.
@@ -136,10 +143,10 @@ export async function decideBatch(
   await reach('W2')
 
   // An `unread` event goes to a later batch, because its body or its fetched data did not fit into memory.
-  const open = claimed.open.filter(({ row }) => !loaded.unread.includes(row.key))
-  const unread = [...loaded.unread, ...claimed.unread]
+  const remaining = batch.open.filter(({ row }) => !loaded.unread.includes(row.key))
+  const unread = [...loaded.unread, ...batch.unread]
   return {
-    claimed: { ...claimed, open, unread, enginePlanner: undefined },
+    claimed: { ...batch, open: remaining, unread, enginePlanner: undefined },
     // Each decision gets the plain handler that must run with it, if any.
     settled: settled.map((each) =>
       withCompanion(

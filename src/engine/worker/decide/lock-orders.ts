@@ -7,12 +7,17 @@
  * 3. Read the responses that were fetched from providers for these events.
  * 4. Read the linked customers, and run the *lookups*, which are built-in workflows' own queries.
  *
- * A dropped event stays queued. Read `#loadWithoutGuess` first, because the rest only saves round trips:
+ * A dropped event stays queued. `#loadWithoutGuess` runs these four steps, so read it first.
  *
- * - Steps 2 and 3 are sent together if each event has a fetch that no other shares (`hasOwnFetch`).
- * - A batch of one event *guesses* its order. A payment's metadata may say order 7, while only a query can show
- *   whether that payment already belongs to another order. `startGuess` loads order 7 during that query, and
- *   `load` checks afterwards that it was right.
+ * The rest saves a round trip for a batch of one event, by a *guess*. A payment's metadata may say order 7, while
+ * only a query can show whether that payment already belongs to another order. `startGuess` loads order 7 during
+ * that query, and `load` checks afterwards that it was right. How far a guess goes depends on the event's fetch:
+ *
+ * | The event has                        | `startGuess` runs | If the guess was right | If it was wrong         |
+ * | ------------------------------------ | ----------------- | ---------------------- | ----------------------- |
+ * | No fetch                             | Steps 1, 2 and 4  | Nothing is left to do. | The batch runs again.   |
+ * | A fetch of its own (`hasOwnFetch`)   | Steps 1, 2 and 3  | `load` adds step 4.    | `load` runs steps 1-4.  |
+ * | A fetch that it shares with others   | No guess          |                        |                         |
  */
 import { reach } from '../../../base/core/failpoints.ts'
 import type { Limits } from '../../../base/core/limits.ts'
@@ -74,23 +79,23 @@ export class OrderLoader {
    * order. For an event that cannot be guessed, this does nothing.
    */
   startGuess(resolved: readonly Resolved[]): void {
+    // Route the event as if the query had found nothing. A `claim` means that it has an order even so.
     const [guess] = routeByNames(resolved, new Map()).resolved
     if (guess?.kind !== 'claim' || !guess.event.accountAllowed) return
 
-    // No guess if the event shares its fetch with others, because that may be locked only after the order.
+    // A shared fetch may be locked only after the order, so the two cannot be sent together.
     if (usesFetch(guess) && !hasOwnFetch(guess)) return
 
     // Two more kinds of event get no guess:
-    // - One whose order only the app may create (`opens`), because locking that can take a second statement.
-    // - One whose order depends on the query. `routeByNames` has then returned a new object. Such a guess is
-    //   likely enough only in the `orders` workflow.
+    // - The app creates its order (`opens` is not `event`). Locking such an order can take a second statement.
+    // - Its order depends on the query, which `routeByNames` shows by returning a new object. The query would
+    //   overrule the guess too often, except in the `orders` workflow.
     const { opens, builtIn } = guess.candidate.workflow
     if (opens !== 'event' || (resolved[0] !== guess && builtIn?.feature !== 'orders')) return
 
-    // If the event has its own fetch, steps 2 and 3 are sent now, and step 4 once the guess is confirmed. If it
-    // has no fetch, steps 2 and 4 are sent now.
     const loading = this.#admit([guess]).then(async (claims) => {
       if (hasOwnFetch(guess)) return this.#lockAndReadResponses(claims)
+      // Without a fetch, `#readInputs` is only step 4.
       const [locked, inputs] = await Promise.all([
         this.#lockOrders(claims),
         this.#readInputs(claims),
@@ -113,12 +118,12 @@ export class OrderLoader {
 
     const { guess, loading } = this.#guessed
     const forGuess = await loading.catch((error: unknown) => {
-      // A `poison` error comes from the event's data. A lookup can handle one, but it also fails the other reads
-      // of the same round trip, so the batch runs again with separate reads.
+      // A `poison` error comes from the event's data. A lookup could handle that by itself, but here it has also
+      // failed the other queries of its round trip. So the batch runs again, and sends them separately.
       throw classify(error) === 'poison' ? new BatchOutdated() : error
     })
 
-    // The guess was right, so the real claim gets its inputs.
+    // The guess was right: same order, same handler (`candidate`). The real claim takes over the guess's inputs.
     const [claim] = claims
     if (claim?.orderId === guess.orderId && claim.candidate === guess.candidate) {
       const confirmed = {
@@ -141,6 +146,7 @@ export class OrderLoader {
   /** Steps 1 to 4. */
   async #loadWithoutGuess(claims: readonly Claim[]): Promise<Loaded> {
     const admitted = await this.#admit(claims)
+    // Steps 2 and 3 can share a round trip if no fetch is shared.
     if (admitted.length > 0 && admitted.every(hasOwnFetch))
       return this.#addLookups(await this.#lockAndReadResponses(admitted))
 
@@ -169,7 +175,7 @@ export class OrderLoader {
     }
   }
 
-  /** Step 4. */
+  /** Step 4: adds the customers and the lookups' results. A lookup may ask for its order's other queued events. */
   async #addLookups<Read extends ClaimsWithEvidence>(read: Read): Promise<Read> {
     const [ctx, tx] = [this.#ctx, this.#tx]
     const claims = await withCustomersAndLookups(ctx.db, tx, read.claims, 'batch', (lookedUp) =>
@@ -178,7 +184,7 @@ export class OrderLoader {
     return { ...read, claims }
   }
 
-  /** Step 1. The worker's queue runs a dropped event later, when its turn comes. */
+  /** Step 1: drops the events that must wait. The worker's queue runs them later, when their turn comes. */
   async #admit(claims: readonly Claim[]): Promise<readonly Claim[]> {
     const { turn } = this.#ctx
     if (turn === undefined || claims.length === 0) return claims
@@ -186,10 +192,11 @@ export class OrderLoader {
     return (await turn.admit(events)).map(({ claim }) => claim)
   }
 
-  /** Step 2. */
+  /** Step 2: locks the orders, and keeps the claims whose order is now locked. */
   async #lockOrders(claims: readonly Claim[]): Promise<LockedClaims> {
-    // A missing order is inserted, so that it has a row to lock. One that only the app may create is deleted
-    // again before the commit. If the app creates it at this moment, it waits for this batch, and so sees its events.
+    // A missing order is inserted, so that it has a row to lock. If only the app may create it, that row is
+    // deleted again before the commit. Meanwhile it makes the app's own insert wait, so that the app then sees
+    // this batch's events.
     const { ledgers: orders, held: lockedByOthers } = await lockClaimed(
       this.#ctx.ledger,
       this.#tx,
@@ -209,7 +216,7 @@ export class OrderLoader {
     return { before: orders, ready, unopened }
   }
 
-  /** Steps 3 and 4. */
+  /** Steps 3 and 4. Step 3 (`readEvidence`) is skipped if no event has a fetch. */
   async #readInputs(claims: readonly Claim[]): Promise<ClaimsWithEvidence> {
     const { db, reading, limits } = this.#ctx
     const responses = claims.some(usesFetch)

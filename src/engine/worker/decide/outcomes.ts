@@ -105,8 +105,8 @@ export function withOrderIfDead(settled: Settled, resolved: readonly Resolved[])
  * Adds to each outcome the `waits` that will wake its event, if it is deferred.
  *
  * For example, a refund arrives before its payment, and waits for the *name* `pi_1`. The payment's event *binds*
- * that name to an order, which wakes the refund. If `pi_1` is bound already, nothing would ever wake it, so this
- * function must not let it wait.
+ * that name to an order, which wakes the refund. But the payment may be decided while this batch runs, in it or
+ * beside it. Nothing would then wake the refund, so no event may wait for a name that is bound by now.
  *
  * @param boundBefore - The names that were bound when the batch was routed.
  */
@@ -117,11 +117,12 @@ export async function withWaits(
   boundBefore: BoundNames,
   claimedOf: ClaimedOf,
 ): Promise<Settled[]> {
-  // Find the names that will be bound after this commit: before this batch, by it (`learned`), or by another one.
+  // Collect the names that will be bound after this commit. Besides `boundBefore`, those are the ones that this
+  // batch binds (`learned`), and the ones that a new query finds, because another batch has bound them meanwhile.
   const withOrder = outcomes.filter(({ orderId }) => orderId !== null)
   const boundByBatch = withOrder.flatMap((each) => inSource(each.event, each.learned)).map(nameKey)
-  const storedNames = await ledger.lookupNames(tx, withOrder.flatMap(awaitedNames))
-  const boundAfter = new Set([...boundBefore.keys(), ...boundByBatch, ...storedNames.keys()])
+  const boundMeanwhile = await ledger.lookupNames(tx, withOrder.flatMap(awaitedNames))
+  const boundAfter = new Set([...boundBefore.keys(), ...boundByBatch, ...boundMeanwhile.keys()])
   const isBound = (name: SourceName): boolean => boundAfter.has(nameKey(name))
   const isNewlyBound = (name: SourceName): boolean =>
     isBound(name) && !boundBefore.has(nameKey(name))
@@ -130,8 +131,8 @@ export async function withWaits(
     const { event, wait } = outcome
     const awaited = awaitedNames(outcome)
 
-    // 1. The event found no order, or created none (`unopened`), but its name has just been bound. It gets no
-    //    decision and stays queued, so that its next run finds the order.
+    // 1. The event has no order, because it found none or created none (`unopened`), but the name that it waits
+    //    for has just been bound. Drop its outcome: it stays queued, and its next run finds the order.
     if ((outcome.orderId === null || outcome.unopened) && awaited.some(isNewlyBound)) return []
 
     // 2. It waits for the names that are still unbound, and for any change of its order, if it has asked for
@@ -139,9 +140,9 @@ export async function withWaits(
     const waits = awaited.filter((name) => !isBound(name))
     if (wait?.orderId != null) waits.push({ sourceId: 0, kind: 'order', value: wait.orderId })
 
-    // 3. In billing (the workflows with a `projection`), an invoice waits for its subscription, which says who
-    //    the buyer is. If that name is bound by now, the decision is already outdated, and the same commit wakes
-    //    the event.
+    // 3. Billing, whose workflows have a `projection`, has one more case. An invoice has its order, but waits for
+    //    its subscription's name to learn who the buyer is. If that is bound by now, the outcome is recorded as
+    //    `isOutdated`, and the same commit wakes the event again.
     const projection = registry.workflows.get(outcome.workflow ?? '')?.builtIn?.projection
     const isOutdated = projection !== undefined && awaited.some(isBound)
     return { row: claimedOf(event).row, outcome: linkedOutcome(outcome), waits, isOutdated }

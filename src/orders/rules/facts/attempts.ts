@@ -9,12 +9,19 @@
  * - An *approval* is a PayPal buyer's consent to pay. It reserves nothing.
  *
  * On Stripe, a payment keeps one id throughout. On PayPal, each step gets a new id, and a `replacement` fact
- * links it to the old one:
+ * links it to the old one. For example, the PayPal order O1 is replaced by the authorization A1 of 100, which is
+ * then captured in two parts, C1 and C2. A capture is `processing` too until it is paid. The main functions return:
  *
- *   order O1 -> authorization A1 of 100 -> partial capture C1 of 30
+ * | Stage                  | `underWay`   | `authorizations` | `reservations`   | `replacedBy(A1)` |
+ * |                        | (is running) | (can be taken)   | (is not paid)    | (has ended A1)   |
+ * | ---------------------- | ------------ | ---------------- | ---------------- | ---------------- |
+ * | A1 is authorized       | A1           | A1: 100          | A1: 100          | none             |
+ * | C1 of 30 is processing | A1, C1       | A1: 70           | A1: 100          | none             |
+ * | C1 is paid             | A1           | A1: 70           | A1: 70           | none             |
+ * | C2 of 70 is processing | C2           | none             | A1: 70           | C1 or C2         |
+ * | C2 is paid             | none         | none             | none             | C1 or C2         |
  *
- * Here A1 has replaced O1, and still offers the 70 that C1 has left. PayPal can also *renew* A1. The new
- * authorization A2 then replaces O1 too, and stands for the same money.
+ * PayPal can also *renew* A1. The new authorization A2 then replaces O1 too, and stands for the same money.
  */
 import { largestOrZero, sum } from './amounts.ts'
 import type { FactData, PaymentKey } from './fact-data.ts'
@@ -38,14 +45,14 @@ export interface Approval extends PaymentKey {
   readonly currency: string
 }
 
-/** The payment that has replaced this one, such as an authorization's capture. Of several, it returns any one. */
+/** A payment that has ended this one by replacing it, such as its capture. A partial capture ends nothing. */
 export function replacedBy(facts: OrderFacts, key: PaymentKey): PaymentKey | undefined {
-  return successors(facts, key)[0]
+  return endingReplacements(facts, key)[0]
 }
 
-/** The attempts of all authorizations and debits that have neither ended nor been replaced. */
+/** The attempts that are processing: the authorizations, debits and captures that have not ended. */
 export function underWay(facts: OrderFacts): Attempt[] {
-  return openAttempts(facts).filter(
+  return attemptsThatCanSucceed(facts).filter(
     (each) => each.status === 'processing' && !replacedBy(facts, each),
   )
 }
@@ -101,8 +108,8 @@ function renewalsOf(facts: OrderFacts, key: PaymentKey): PaymentKey[] {
     : [key]
 }
 
-/** The payments that have replaced this one or any of its renewals. */
-function replacementsOf(facts: OrderFacts, key: PaymentKey): FactData['replacement'][] {
+/** The stored links from this payment or its renewals to their replacements, including partial captures. */
+function replacementFacts(facts: OrderFacts, key: PaymentKey): FactData['replacement'][] {
   return renewalsOf(facts, key).flatMap((each) =>
     facts.all('replacement', each).map(({ data }) => data),
   )
@@ -110,7 +117,7 @@ function replacementsOf(facts: OrderFacts, key: PaymentKey): FactData['replaceme
 
 /** The partial captures with ids of their own that have not failed. */
 function partialCapturesOf(facts: OrderFacts, key: PaymentKey): Omit<Authorization, 'currency'>[] {
-  return replacementsOf(facts, key)
+  return replacementFacts(facts, key)
     .flatMap(({ source, by, part }) => (part ? { source, payment: by, amount: BigInt(part) } : []))
     .filter((each) => facts.all('attempt', each).every(({ data }) => data.status !== 'failed'))
 }
@@ -134,9 +141,12 @@ export function reservations(facts: OrderFacts): Authorization[] {
   const paidCapturesOf = (key: PaymentKey): Omit<Authorization, 'currency'>[] =>
     partialCapturesOf(facts, key).filter((each) => facts.payment(each))
 
-  // An authorization reserves money while nothing has replaced it, or while its unpaid captures are all processing.
+  // An authorization reserves money in two situations:
+  // - No capture has ended it, so `captures` is empty. That includes a partial capture, like C1 alone.
+  // - Captures have ended it, but some are unpaid, and all of those are processing, like C2.
+  // Otherwise, as when all of them are paid, it reserves nothing.
   const stillReserves = (key: PaymentKey): boolean => {
-    const captures = successors(facts, key)
+    const captures = endingReplacements(facts, key)
     const unpaid = captures.filter(
       (each) => !paidCapturesOf(key).some((part) => isSame(part, each)),
     )
@@ -144,7 +154,7 @@ export function reservations(facts: OrderFacts): Authorization[] {
   }
 
   // The partial captures that are paid are no longer reserved.
-  return authorizationsAmong(openAttempts(facts).filter(stillReserves)).map((each) => ({
+  return authorizationsAmong(attemptsThatCanSucceed(facts).filter(stillReserves)).map((each) => ({
     ...each,
     amount: largestOrZero([each.amount - sum(paidCapturesOf(each).map(({ amount }) => amount))]),
   }))
@@ -152,7 +162,9 @@ export function reservations(facts: OrderFacts): Authorization[] {
 
 /** The approvals that are neither captured nor withdrawn, oldest first. */
 export function approvals(facts: OrderFacts): Approval[] {
-  const open = openAttempts(facts).filter((each) => each.approved && !replacedBy(facts, each))
+  const open = attemptsThatCanSucceed(facts).filter(
+    (each) => each.approved && !replacedBy(facts, each),
+  )
   return byPayment(open).map((reports) => {
     const { source, payment, capturable, currency } =
       reports.find((each) => each.capturable !== undefined) ?? reports[0]
@@ -186,9 +198,9 @@ export function paymentStatus(facts: OrderFacts, key: PaymentKey): OrderPaymentS
   return reports.some(({ status }) => status === 'failed') ? 'failed' : 'open'
 }
 
-/** The payments that have ended this one by replacing it. C1 alone does not end A1, because 70 are left. */
-function successors(facts: OrderFacts, key: PaymentKey): PaymentKey[] {
-  const replacements = replacementsOf(facts, key)
+/** All payments that have replaced this one, or none while a rest can be captured, as the 70 after C1. */
+function endingReplacements(facts: OrderFacts, key: PaymentKey): PaymentKey[] {
+  const replacements = replacementFacts(facts, key)
   // A replacement with `part` is a partial capture of that amount.
   const isOnlyPartlyCaptured =
     replacements.every(({ part }) => part) &&
@@ -202,7 +214,7 @@ function successors(facts: OrderFacts, key: PaymentKey): PaymentKey[] {
  * The attempts that can still succeed. A declined card ends only its own attempt, because the buyer can try
  * another card for the same payment. A capture, cancellation or renewal ends every attempt of the payment.
  */
-function openAttempts(facts: OrderFacts): Attempt[] {
+function attemptsThatCanSucceed(facts: OrderFacts): Attempt[] {
   const hasFailed = (report: Attempt): boolean =>
     facts
       .all('attempt', report)

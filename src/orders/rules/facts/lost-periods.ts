@@ -1,5 +1,6 @@
 /**
- * Tracks which orders are in doubt after the database was restored from a backup. Pure.
+ * Tracks which orders are in doubt after the database was restored from a backup.
+ * It does no I/O, and only adds to the order's `facts` in memory.
  *
  * Suppose that the backup is from 10:00, and the database failed at 10:20. The commits of that *lost period* are
  * gone, which endangers two kinds of order:

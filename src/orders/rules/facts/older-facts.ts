@@ -32,8 +32,8 @@ interface Stored {
   readonly currency: string
 }
 
-/** For each type of fact, a function that returns the members which a stored one lacks, or false if it lacks none. */
-const additions: {
+/** For each type of fact, a function that returns the members to add or overwrite, or false for no change. */
+const upgrades: {
   readonly [Type in keyof FactData]?: (
     data: Partial<FactData[Type]>,
     stored: Stored,
@@ -93,11 +93,14 @@ function numericTotal(total: string | null | undefined): string | null {
 function refundsIfReportedAsPaidTwice({ effect, all, payments }: Stored): string[] {
   const earlierFacts = all.slice(0, all.indexOf(effect))
 
-  // Each decision writes a `change` fact, whose `problems` is set if the order has a finding. It is sorted
-  // before the same decision's `latePayment`. So the last two changes show the order before and after this payment.
+  // The finding itself is not among the facts, so it is inferred from two signs:
+  //
+  // 1. This payment gave the order its first problem. Each decision writes a `change` fact, whose `problems` is
+  //    set if the order has a finding. A decision's `change` is sorted before its `latePayment`, so the last two
+  //    changes show the order before and after this payment.
   const [changeBefore, changeAfter] = earlierFacts.filter(({ type }) => type === 'change').slice(-2)
 
-  // Whether this is the late payment, and the order has another payment of the same amount.
+  // 2. The order has another payment of the same amount as this one.
   const repeatsAnAmount = (each: LedgerPayment): boolean =>
     each.id === effect.data['payment'] &&
     payments.some((other) => other !== each && other.amount === each.amount)
@@ -128,16 +131,16 @@ export function inPresentForm(
   payments: readonly LedgerPayment[],
 ): Fact<unknown>[] {
   return all.map((effect) => {
-    const missingMembersOf = additions[effect.type as keyof FactData]
-    if (missingMembersOf === undefined) return effect
+    const upgrade = upgrades[effect.type as keyof FactData]
+    if (upgrade === undefined) return effect
     const { source, payment } = effect.data as PaymentKey
     const itsPayment = payments.find(({ id, sourceId }) => id === payment && sourceId === source)
-    const missing = missingMembersOf(effect.data as never, {
+    const changes = upgrade(effect.data as never, {
       effect,
       all,
       payments,
       currency: itsPayment?.currency ?? 'XXX',
     })
-    return missing ? { ...effect, data: { ...effect.data, ...missing } } : effect
+    return changes ? { ...effect, data: { ...effect.data, ...changes } } : effect
   })
 }

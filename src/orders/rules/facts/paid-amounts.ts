@@ -82,11 +82,17 @@ export function keptOrCompensated(facts: OrderFacts, counted: readonly Capture[]
 /**
  * The amount that is compared with the total to find an overpayment.
  *
- * The kept money alone would hide one. Suppose that a buyer pays a total of 49, gets 15 back as a compensation,
- * and then pays 10 by mistake. The seller keeps only 44, yet the 10 are too much. So this adds the 15 back, and
- * returns 59. The steps below use these numbers.
+ * The kept money alone would hide one. Suppose that a buyer pays a total of 49, and gets 15 back as a
+ * compensation. They then pay 10 by mistake. The seller keeps only 44, yet the 10 are too much, so the 15 are
+ * *added back*. Later the total grows to 55, and they pay those 6. The loop runs once for each late payment:
  *
- * A refund after the last late payment is never added back, because that is how an owner returns an excess.
+ * | Late payment | Refunded before | Kept before | Paid off before | Added back          | Result       | Total |
+ * | ------------ | --------------- | ----------- | --------------- | ------------------- | ------------ | ----- |
+ * | 10           | 15              | 34          | 49              | 49 - 34 = 15        | 44 + 15 = 59 | 49    |
+ * | 6            | 15              | 44          | 49              | still 15, not 49-44 | 50 + 15 = 65 | 55    |
+ *
+ * Both times, the result is 10 above the total. A refund after the last late payment is never added back,
+ * because that is how an owner returns such an excess.
  */
 export function keptPlusEarlierRefunds(
   facts: OrderFacts,
@@ -96,12 +102,13 @@ export function keptPlusEarlierRefunds(
   const latePayments = facts.inOrder('latePayment')
   let [pendingRefunds, addedBack] = [0n, 0n]
 
-  // Each turn computes both sums again for one late payment, so the last one that is still kept decides.
+  // Each turn overwrites both sums, and only step 4 uses the previous turn's. A payment that has gone back is skipped.
   for (const [index, late] of latePayments.entries()) {
     const capture = counted.find((each) => isSame(each, late) && each.kept > 0n)
     if (capture === undefined) continue
 
-    // 1. Find the refunds that had begun before this payment: 15. None counts if an operator has accepted it.
+    // 1. Find the refunds that had begun before this payment: 15. If an operator has accepted this payment as one
+    //    that pays the order, no refund is added back, and the order is judged by the kept money alone.
     const isAccepted = facts.all('acceptance', capture).length > 0
     const earlierPayments = counted.filter(
       (each) => !latePayments.slice(index).some((one) => isSame(one, each)),
@@ -117,14 +124,16 @@ export function keptPlusEarlierRefunds(
     // 2. Find what the seller had just before this payment: 49 - 15 = 34.
     const keptBefore = sum(earlierPayments.map(({ amount }) => amount)) - refunded
 
-    // 3. Recognize an exchange. If the total has changed to 44, then 34 + 10 pays it exactly. The 15 were a
-    //    return in that case, and nothing is added back.
+    // 3. Recognize an exchange: the total has changed, and this payment completes it exactly. Had the total become
+    //    44, then 34 + 10 would pay it. The 15 were a return in that case, and nothing is added back.
     const isExchange =
+      // The previous total is that of the previous late payment, or for the first one, that of the fulfillment.
       late.total !== (latePayments[index - 1] ?? facts.fulfillment)?.total &&
+      // Facts store their totals as strings.
       late.total === String(keptBefore + capture.amount)
 
     // 4. Keep what the previous late payment has added back, unless a return (`lowered`) came between the two.
-    //    Before a second mistaken payment the seller has 44, so step 5 alone would find only 49 - 44 = 5.
+    //    In the table's second line, the mistaken 10 would otherwise hide 10 of the 15.
     const carriedOver = facts.all('lowered').some(({ data }) => data.after === index)
       ? 0n
       : addedBack

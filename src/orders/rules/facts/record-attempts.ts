@@ -19,6 +19,7 @@ export function recordAttempt(
   payment: ProviderPayment,
   origin: Origin,
 ): void {
+  // `approved` is a PayPal buyer's consent to pay, and `capturable` is its amount.
   const { status, attempt = payment.id, authorized, approved, capturable, canceled } = payment
   if (status === undefined || status === 'paid') return
   const { account, isFetched } = origin
@@ -74,7 +75,10 @@ export function recordMissedAuthorization(
   })
 }
 
-/** Adds the attempt, unless a recorded one has the same value in each of its members. */
+/**
+ * Adds the attempt, unless a recorded one has the same value in each member of `report`. The `sighting` (where and
+ * when it was made) is stored with it, but not compared, because each repetition of a report has another time.
+ */
 function addAttempt(facts: OrderFacts, report: FactData['attempt'], sighting: Sighting = {}): void {
   const members = Object.keys(report) as (keyof typeof report)[]
   const isKnown = facts

@@ -11,7 +11,7 @@ import { refundId, type OrderFacts } from './order-facts.ts'
 import type { ProviderDispute, ProviderPayment } from '../options/payments.ts'
 import type { Origin } from './report-origin.ts'
 
-/** Adds a fact for each dispute whose status or sums have changed. Its status is `open`, or a verdict: won or lost. */
+/** Adds a fact for each dispute whose status or sums have changed. */
 export function recordDisputes(
   facts: OrderFacts,
   key: PaymentKey,
@@ -41,9 +41,11 @@ export function recordDisputes(
     //    recorded one, unless it is older.
     let data = { ...key, dispute, status, atMs, receivedMs, ...sumsOf(reported) }
     if (known?.status === status) {
+      // A fact of release 0.5.0 is never corrected, because an upgrade must not change how much an order has.
       if (known.hasFinalSums) continue
       const [older, newer] = isOlderVerdict ? [data, known] : [known, data]
-      // The older report fills in the sums that the newer one leaves null.
+      // Later spreads win: the newer report counts, and the older one fills its gaps. If the older says
+      // `amount` 30 and the newer only `refunded` 5, the result has both.
       data = { ...data, ...older, ...withoutNulls(newer) }
       if (sumNames.every((each) => data[each] === known[each])) continue
     } else if (isOlderVerdict) continue

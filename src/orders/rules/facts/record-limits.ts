@@ -79,11 +79,13 @@ export function recordIfRelease(
   const releases = facts.all('release', key).map(({ data }) => data)
   // The first fact announces the release, and the second names its refund.
   const [expected, identified] = releases
+  // If none is expected, or it has been found already, there is nothing to record.
   if (expected === undefined || identified !== undefined) return isRelease(facts, key, id)
 
   const isRealRefund =
     // Only a refund that Hookledger has made has an operation id.
     operationId !== undefined ||
+    // The release has exactly the expected amount, comes with its capture, and is not recorded as a refund.
     String(amount.amount) !== expected.amount ||
     (createdAt?.getTime() ?? reportedMs ?? Infinity) > expected.atMs + releaseWindowMs ||
     facts.hasRefund(key, id)

@@ -1,6 +1,7 @@
 /**
  * Turns a provider's report about one payment into facts of its order. It runs at the start of each decision,
- * and `recordPayment` has the steps. Pure.
+ * and `recordPayment` has the steps.
+ * It does no I/O, and only adds to the order's `facts` in memory.
  *
  * A report is either a webhook, which may be late and show only one refund, or a fetch, which shows the payment
  * as it is now. Reports repeat and arrive in any order, so each step adds only what the facts lack.
@@ -28,7 +29,7 @@ export function recordPayment(
   const { sourceId: source } = origin
   const key = { source, payment: id }
 
-  // 1. Record the capture. Only the report of a captured payment has an amount.
+  // 1. Record the capture, with where and when it was made (its *sighting*). Only a captured payment has an amount.
   const wasCaptured = facts.payment(key) !== undefined
   const isNewCapture = amount !== undefined && amount.amount > 0n && !wasCaptured
   if (isNewCapture) {
@@ -41,7 +42,8 @@ export function recordPayment(
     })
   }
 
-  // 2. Record what precedes a capture, such as an authorization or a declined card.
+  // 2. Record what precedes a capture, such as an authorization or a declined card. Once the payment is captured,
+  //    only an authorization that is reported late is still of interest.
   if (!wasCaptured && !isNewCapture) recordAttempt(facts, key, payment, origin)
   else if (facts.fulfillment === undefined) recordMissedAuthorization(facts, key, payment)
 
@@ -53,14 +55,15 @@ export function recordPayment(
     const knownLinks = facts.all('replacement', replaced).filter(({ data }) => data.by === id)
     const addsLink =
       knownLinks.length === 0
-        ? // A new link is added, unless both this payment and the fulfillment are already recorded.
+        ? // A new link is added, except for a known payment of a fulfilled order. Release 0.5.0 stored no links,
+          // so a repeated report would otherwise change the orders that it has fulfilled.
           !wasCaptured || facts.fulfillment === undefined
         : // A known link is added again if the capture was partial so far, and is now reported as final.
           !part && knownLinks.every(({ data }) => data.part)
     if (addsLink) facts.append('replacement', { ...replaced, by: id, ...part })
   }
 
-  // 4. Record the authorization's expiry, and the money that has gone back.
+  // 4. Record the authorization's expiry and other limits, and the money that has gone back or come back.
   recordLimits(facts, key, payment, timeOf(origin))
   recordRefunds(facts, key, payment, origin)
   recordDisputes(facts, key, payment, origin)

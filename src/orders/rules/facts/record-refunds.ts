@@ -29,7 +29,7 @@ export function recordRefunds(
     const { id, amount, status, reversal, operationId } = refund
 
     // 2. If Hookledger has made the refund, its metadata has the id of that outbox operation. Anyone with access
-    //    to the provider can write metadata, so only a UUID is accepted.
+    //    to the provider can write metadata, so the id must at least have the length and characters of a UUID.
     const hasOperationId = operationId !== undefined && /^[\da-f-]{36}$/.test(operationId)
     if (
       hasOperationId &&
@@ -47,6 +47,7 @@ export function recordRefunds(
 
     // 4. Record a failure, and its cause. After `failedRefund`, the buyer is still owed the money. Nothing is
     //    owed if the seller has canceled the refund, or if it was a reversal.
+    //    `failRefund` returns false if the failure is already recorded.
     const isNewFailure = status === 'failed' && facts.failRefund(reference, data)
     if (isNewFailure && !refund.canceled && !reversal)
       facts.append('failedRefund', {
@@ -62,9 +63,11 @@ export function recordRefunds(
     )
       facts.append('canceledRefund', { ...key, refund: id })
 
-    // 5. Record a success, or a pending refund that is not known yet.
+    // 5. Record a success, with its time.
     if (status === 'succeeded')
       addRefund(facts, reference, { ...data, ...(atMs !== undefined && { atMs }) })
+
+    // 6. Record a pending refund, unless it is already known in any status.
     if (status !== 'pending' || facts.hasRefund(key, id)) continue
     const receivedMs = origin.event.receivedAt.getTime()
     facts.append('pendingRefund', { ...data, refund: id, receivedMs })
@@ -80,6 +83,7 @@ export function recordRefunds(
  * or was canceled. A new report can then supply the cause.
  */
 function endedWithoutCause(facts: OrderFacts, key: PaymentKey, id: string): boolean {
+  // Only a success stores `atMs`, and a refund keeps it when it fails later.
   return !hasCause(facts, key, id) && reportsOf(facts, key, id).at(-1)?.atMs !== undefined
 }
 
@@ -89,7 +93,7 @@ function endedWithoutCause(facts: OrderFacts, key: PaymentKey, id: string): bool
  */
 function circumstancesOfFailure(
   facts: OrderFacts,
-  { status, refunds = [] }: ProviderPayment,
+  { status: paymentStatus, refunds = [] }: ProviderPayment,
   origin: Origin,
 ): Pick<FactData['failedRefund'], 'atMs' | 'known' | 'isEarly'> {
   const recorded = facts.captures.flatMap((capture) =>
@@ -103,9 +107,9 @@ function circumstancesOfFailure(
   const newestMs = Math.max(0, ...all.map(({ ms }) => ms).filter(Number.isFinite))
 
   return {
-    // A fetch of the whole payment, which has a status, does not say when the refund failed. The start of the
-    // newest refund stands in, because any refund that the fetch lacks began after that.
-    atMs: origin.isFetched && status !== undefined ? newestMs : (timeOf(origin) ?? newestMs),
+    // A fetch does not say when the refund failed. If it has read the whole payment, which its `paymentStatus`
+    // shows, it lists all refunds so far. The start of the newest then stands in, since any other began later.
+    atMs: origin.isFetched && paymentStatus !== undefined ? newestMs : (timeOf(origin) ?? newestMs),
     known: [...new Set(all.map(({ id }) => id))],
     ...(facts.fulfillment === undefined && { isEarly: true }),
   }

@@ -1,6 +1,7 @@
 /**
  * Moves an order's *requests* forward, which are the refunds, captures and cancellations that Hookledger was
- * asked to make. Every decision does this before it may fulfill the order. Pure.
+ * asked to make. Every decision does this before it may fulfill the order.
+ * It does no I/O, and only adds to the order's `facts` in memory.
  *
  * A refund usually takes two decisions. The first records the request and *plans* it, which chooses its payment
  * and amount. The outbox then calls the provider, in an *operation*. The second decision sees the result, and

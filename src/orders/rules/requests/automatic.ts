@@ -1,5 +1,6 @@
 /**
- * The option `autoCapture`: decides which authorizations to capture or release, without a request of the app. Pure.
+ * The option `autoCapture`: decides which authorizations to capture or release, without a request of the app.
+ * It does no I/O, and only adds to the order's `facts` in memory.
  *
  * For example, an order of 70 with an authorization of 100 gets a capture of 70. With two authorizations of 40,
  * the first is captured whole, and the next decision captures 30 of the second. If the app closes the order,

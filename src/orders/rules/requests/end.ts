@@ -1,5 +1,6 @@
 /**
- * Decides when a *request* (a refund, capture or cancellation that Hookledger was asked to make) is over. Pure.
+ * Decides when a *request* (a refund, capture or cancellation that Hookledger was asked to make) is over.
+ * It does no I/O, and only adds to the order's `facts` in memory.
  *
  * A request's *plan* has its *targets*, which are the payments to act on. For each, an outbox *operation* calls
  * the provider. The response alone ends nothing. It only gives a *receipt*, such as the id `re_1` of a refund.
@@ -8,7 +9,8 @@
  * - It has `failed` if they show another result, or if the provider refused the call.
  *
  * A refusal counts only at the *recheck*, which fetches the payment after the call, and so would show a result.
- * The functions `refundEnd`, `captureEnd` and `cancelEnd` return null while the outcome is open.
+ *
+ * `endRequest` calls `refundEnd`, `captureEnd` or `cancelEnd`. Each returns the end, or null to keep waiting.
  */
 import { formatMoney } from '../../../base/core/money.ts'
 import { phrases } from '../../../base/core/stored-phrases.ts'
@@ -51,24 +53,27 @@ export interface Progress {
 const done: End = { status: 'done', reason: null }
 
 /** Records the request's receipt and its end, as far as they are known. */
-export function endRequest(facts: OrderFacts, planned: Request, progress: Progress): void {
-  const { key, kind, plan, status } = planned
+export function endRequest(facts: OrderFacts, stored: Request, progress: Progress): void {
+  const { key, kind, plan, status } = stored
   const [target] = plan?.targets ?? []
   // Only a refund is checked again after its end, because it can still fail, or turn up late.
+  // A request without a target has no plan yet.
   if (target === undefined || (status !== 'pending' && kind !== 'refund')) return
 
-  const receipt = planned.receipt ?? receiptOf(facts, planned, progress)
-  if (receipt !== undefined && planned.receipt === undefined)
+  // 1. Record the receipt, if it is new.
+  const receipt = stored.receipt ?? receiptOf(facts, stored, progress)
+  if (receipt !== undefined && stored.receipt === undefined)
     facts.append('requestReceipt', { name: key, id: receipt })
 
-  const request = { ...planned, receipt }
+  // 2. Work out the end, and stop if there is none, or it is already recorded.
+  const request = { ...stored, receipt }
   const end =
     kind === 'cancel'
       ? cancelEnd(facts, request, progress)
       : (kind === 'refund' ? refundEnd : captureEnd)(facts, request, target, progress)
   if (end === null || end.status === status) return
 
-  // The request's end replaces its dead operations, which an operator could otherwise retry.
+  // 3. Record it, and discard the dead operations, so that no operator retries the call of an ended request.
   const discards = progress.operations.flatMap(({ id, state }) => (state === 'dead' ? id : []))
   facts.append('requestEnd', { name: key, ...end, discards })
 }
@@ -96,49 +101,50 @@ function receiptOf(
 /** A refund ends with the status of the provider's refund, if that is the one that was asked for. */
 function refundEnd(
   facts: OrderFacts,
-  { receipt, amount, payment, status, retries, plan }: Request,
+  { receipt, amount: askedAmount, payment: askedPayment, status, retries, plan }: Request,
   target: Target,
   progress: Progress,
 ): End | null {
   const capture = facts.captures.find((each) => isSame(each, target))
   // The request was for everything (no amount), and all that the payment still has is already being refunded.
   const isFullyRefunded =
-    amount === null && capture !== undefined && capture.kept === capture.pending
+    askedAmount === null && capture !== undefined && capture.kept === capture.pending
 
   if (receipt !== undefined) {
-    // 1. The refund with the receipt's id has failed, or has not been reported yet.
+    // 1. Find the refund with the receipt's id. If it has failed, so has the request, even after `done`. Nothing
+    //    changes if it is not reported yet, or if the request is already done.
     const refund = refundsOf(facts, target).find(({ id }) => id === receipt)
     if (refund?.status === 'failed')
       return failed(`the provider accepted refund ${receipt}, and it failed`)
     if (refund === undefined || status === 'done') return null
 
-    // 2. It is not the refund that was asked for. After a database restore, the app can use a lost request's key
-    //    for another amount or payment. The provider then returns the earlier refund.
-    const asked = { amount: BigInt(target.amount), currency: target.currency }
-    if (refund.amount.amount !== asked.amount && !isFullyRefunded)
+    // 2. Fail if it has another amount or payment than was asked for. That happens if a database restore loses a
+    //    request, and the app then uses its key for another one: the provider returns the earlier refund.
+    const planned = { amount: BigInt(target.amount), currency: target.currency }
+    if (refund.amount.amount !== planned.amount && !isFullyRefunded)
       return failed(
-        `refund ${receipt} with this key is for ${formatMoney(refund.amount)}, not ${formatMoney(asked)}`,
+        `refund ${receipt} with this key is for ${formatMoney(refund.amount)}, not ${formatMoney(planned)}`,
       )
-    // A retry may rightly have taken over its first request's refund, on whichever payment.
-    if (retries === undefined && (payment ?? target.payment) !== target.payment)
+    // A retry is exempt, because it may have taken over its first request's refund, on whichever payment.
+    if (retries === undefined && (askedPayment ?? target.payment) !== target.payment)
       return failed(
-        `refund ${receipt} with this key is for payment ${target.payment}, not ${payment}`,
+        `refund ${receipt} with this key is for payment ${target.payment}, not ${askedPayment}`,
       )
 
-    // 3. It has succeeded.
+    // 3. Wait until it has succeeded. The request is then done, unless the plan has `withheld` a part.
     if (refund.status !== 'succeeded') return null
     if (plan?.withheld === undefined) return done
 
-    // 4. It has succeeded, but a part of the payment cannot be refunded, such as a voucher's. The request is
-    //    `done`, yet has a failure's reason, so that a finding reports that part as owed.
-    const rest = formatMoney({ ...asked, amount: BigInt(plan.withheld) })
+    // 4. The provider cannot refund that part, such as a voucher's. The request is `done` with the other members
+    //    of a failure, so that a finding reports the part as owed.
+    const rest = formatMoney({ ...planned, amount: BigInt(plan.withheld) })
     return {
       ...failed(`the provider cannot refund the other ${rest}: return it in another way`),
       status: 'done',
     }
   }
 
-  // 5. There is no receipt, so only a refusal ends the request.
+  // 5. There is no receipt, so only a refusal of the call (the first and only one) ends the request.
   const refusal = refusalOf(progress, 0)
   if (refusal === null) return null
   return isFullyRefunded
@@ -147,7 +153,10 @@ function refundEnd(
 }
 
 /**
- * A capture is done once the order has a payment of the planned amount. `auto` means that the app did not ask for it.
+ * A capture is done once the order has a payment of the planned amount.
+ *
+ * The second argument of `failed` marks a failure as *expected*, so that it opens no finding. That applies only
+ * to an automatic request (`auto`), which the app did not ask for.
  */
 function captureEnd(
   facts: OrderFacts,
@@ -159,8 +168,8 @@ function captureEnd(
   const isAuto = request.origin === 'auto'
   const refusal = refusalOf(progress, 0)
 
-  // 1. Look for the captured payment. It has the receipt's id, or has replaced the authorization, or has the
-  //    authorization's own id. The payments that were `known` at the plan cannot be it.
+  // 1. Look for the captured payment. Its id is the receipt, or else that of the authorization's replacement (on
+  //    PayPal), or else the authorization's own (on Stripe). Payments from before the plan (`known`) are skipped.
   const expectedPayment = request.receipt
     ? { source: target.source, payment: request.receipt }
     : (replacedBy(facts, target) ?? target)
@@ -168,8 +177,8 @@ function captureEnd(
     captureOf(facts, expectedPayment, request.plan?.known) ??
     captureOf(facts, target, request.plan?.known)
 
-  // 2. It has the planned amount. If 30 were captured earlier under the same id and the plan is for 70, the
-  //    payment shows 100. The request still waits for an operation that has not been sent.
+  // 2. If it has the planned amount, the request is done once its operation has left the queue. If 30 were
+  //    captured earlier under the same id and the plan is for 70, the payment must show 100.
   const capturedEarlier = captured && isSame(captured, target) ? BigInt(target.captured ?? 0) : 0n
   if (captured?.amount === plannedAmount(request) + capturedEarlier)
     return state === 'pending' ? null : done
@@ -181,8 +190,8 @@ function captureEnd(
   if (captured !== undefined)
     return failed(`${formatMoney(captured)} was captured, some or all of it elsewhere`, isAuto)
 
-  // 5. Nothing is captured. An *expected* failure opens no finding: an automatic capture was dropped before it
-  //    was sent, or PayPal has declined it, which the app's own page tells the buyer.
+  // 5. Nothing is captured. A failure is expected if the capture was dropped before it was sent, because the app
+  //    changed or canceled the order, or if PayPal has declined it, which the app's own page tells the buyer.
   const isExpectedFailure =
     isAuto && (refusal === rowChanged || refusal === canceledFirst || isApproval(facts, target))
   if (refusal !== null) return failed(refusal, isExpectedFailure)
@@ -198,15 +207,16 @@ function cancelEnd(facts: OrderFacts, request: Request, progress: Progress): End
     const state = progress.operations[index]?.state
     const refusal = refusalOf(progress, index)
 
-    // 1. A capture that the plan did not know has overtaken the cancellation. That fails once the call has ended.
+    // 1. A capture from after the plan (not `known`) has overtaken the cancellation. That is a failure, as soon as
+    //    the call has been accepted or refused.
     const capturedAs = captureOf(facts, target, plan?.known) ?? replacedBy(facts, target)
     if (capturedAs && !plan?.known?.includes(capturedAs.payment))
       return refusal === null && state !== 'sent'
         ? null
         : failed(`payment ${target.payment} was captured first`, origin === 'auto')
 
-    // 2. The authorization is released. A capture that the plan knew shows that too: it was partial, and
-    //    replaces the authorization only once the rest is released.
+    // 2. The authorization is released. If `capturedAs` is set here, it is a partial capture from before the plan.
+    //    That shows a release too, because it replaces its authorization only once the rest is gone.
     if (capturedAs || isReleased(facts, target)) return state === 'pending' ? null : done
 
     // 3. It is still open, so only a refusal ends it.
@@ -216,6 +226,8 @@ function cancelEnd(facts: OrderFacts, request: Request, progress: Progress): End
   // An authorization that was not among the targets may have been captured meanwhile too.
   const late = capturedDespiteCancel(facts, request).find((each) => wasAuthorized(facts, each))
   if (late !== undefined) ends.push(failed(`payment ${late.payment} was captured first`))
+
+  // Wait for every outcome. The first failure, if there is one, then stands for the request.
   return ends.includes(null) ? null : (ends.find((each) => each?.status === 'failed') ?? done)
 }
 
@@ -226,9 +238,11 @@ function refusalOf(
 ): string | null {
   const operation = operations[index]
   if (operation === undefined || !isRecheck) return null
+  // The error's prefix only says that the call had no effect, so it is cut off.
   if (operation.state === 'dead')
     return (operation.error ?? 'refused').replace(`${phrases.notDone} `, '')
   if (operation.state === 'missing') return "the payment's source cannot make this request"
+  // A discarded call may have reached the provider, and only a successful fetch shows that it did not.
   return operation.state === 'discarded' && !hasFetchFailed
     ? 'an operator discarded its operation'
     : null

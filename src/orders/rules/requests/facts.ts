@@ -2,7 +2,7 @@
  * The types of an order's *requests*, which are the refunds, captures and cancellations that Hookledger was
  * asked to make, and small functions that read them. Pure.
  *
- * A request is stored as up to four facts in the order's ledger. For a refund of 15, they are:
+ * A request is stored as facts in the order's ledger. A refund of 15 usually gets these four:
  *
  * 1. `request`: the app has asked for 15, under a key of its choice.
  * 2. `requestPlan`: payment `pi_1` is chosen, and the outbox has an operation that will call the provider.

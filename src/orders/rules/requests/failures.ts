@@ -8,6 +8,9 @@
  * - An operator dismisses the finding about it.
  *
  * Another refund of 15 is not enough, because it may be for a second ticket at the same price.
+ *
+ * The exception is a failure that release 0.6.0 recorded. It had no `retries`, so an app repeated a failed refund
+ * of 15 by simply asking for 15 again. Such a *legacy retry* still makes up for one such failure.
  */
 import type { PaymentKey } from '../facts/fact-data.ts'
 import { numbered, type OrderFacts } from '../facts/order-facts.ts'
@@ -34,16 +37,16 @@ export function openFailures(
 ): Request[] {
   const requests = requestsOf(facts)
 
-  // An order's requests are numbered as they end (`endNumber`). If three have ended when an operator dismisses
-  // the finding, that covers the failures `through` number 3. An older release stored the failed request's key instead.
+  // 1. Find how far each dismissal reaches. Requests are numbered as they end (`endNumber`), so a dismissal after
+  //    three have ended covers those `through` number 3. An older release stored the failed request's key
+  //    instead, which is turned into its number here. Zero covers nothing.
   const dismissedThrough = history.dismissed.map(
     ({ through, key }) =>
       through ?? requests.find((each) => each.key === key && !each.needsRetry)?.endNumber ?? 0,
   )
 
-  // This set is empty unless the order has requests of release 0.6.0 (`mayBeRetry`). That had no `retries`, so
-  // an app repeated a failed refund of 15 by simply asking for 15 again. These are the requests that can be such
-  // a repetition: they have succeeded, or have failed too and are then owed in the first one's place.
+  // 2. Collect the requests that can be a legacy retry. Only those of 0.6.0 have `mayBeRetry`, so this is usually
+  //    empty. One counts if it has succeeded, or if it has failed too and is now owed in the first one's place.
   const unusedLegacyRetries = new Set(
     requests
       .filter((each) => each.mayBeRetry && each.kind !== 'cancel')
@@ -53,14 +56,15 @@ export function openFailures(
       .map(({ key }) => key),
   )
 
+  // 3. Keep the failures that are not dismissed, not covered by a retry, and not made up for in another way.
   return requests.filter(
     (each) =>
       hasFailed(each) &&
       each.endNumber > Math.max(0, ...dismissedThrough) &&
       stillOwed(requests, each) !== 0n &&
       !isAimReached(facts, row, each) &&
-      // Only a failure of 0.6.0 lacks `needsRetry`. A later request of the same amount makes up for it. `delete`
-      // returns true only once, so each such request makes up for one failure.
+      // Today's failures all have `needsRetry`, and pass. One of 0.6.0 is dropped if it finds a legacy retry.
+      // `delete` returns true if the set had the key, and so uses each retry up.
       (each.needsRetry ||
         !similarRequests(requests, each, history).some(({ key }) =>
           unusedLegacyRetries.delete(key),
@@ -88,12 +92,14 @@ export function similarRequests(
   { decisions }: RequestHistory,
 ): Request[] {
   // `decisions` has the id of the decision that recorded each fact, under keys such as `request no.2`.
+  // Ids grow with time, and a fact without one is being added now, so `Infinity` makes it the newest.
   const failingDecision = decisions[`requestEnd ${numbered(failure.endNumber)}`] ?? Infinity
   return requests.filter(
     (each, index) =>
       (decisions[`request ${numbered(index + 1)}`] ?? Infinity) > failingDecision &&
       each.kind === failure.kind &&
       each.retries === undefined &&
+      // If the failed amount is unknown, only another request for everything is similar.
       (askedAmount(failure) === null
         ? each.amount === null
         : askedAmount(each) === askedAmount(failure)),

@@ -1,6 +1,7 @@
 /**
  * Opens and closes the findings about an order's *requests*, which are the refunds, captures and cancellations
- * that Hookledger was asked to make. A finding is a problem that is shown to an operator. Pure.
+ * that Hookledger was asked to make. A finding is a problem that is shown to an operator.
+ * It does no I/O, and only adds to the order's `facts` in memory.
  *
  * - `request_failed`: a request has failed, and nothing has made up for it.
  * - `request_overdue`: a request still has no result.
@@ -33,6 +34,7 @@ export function recordIfOverdue(facts: OrderFacts, { follows, waits, days = 0 }:
   )
   if (request === undefined) return
   const isKnown = facts.all('requestOverdue').some(({ data }) => data.name === request.key)
+  // The first limit is 1 day, and the second 14.
   if (!isKnown && days >= overdueDays[isUnderWay(facts, request) ? 1 : 0])
     facts.append('requestOverdue', { name: request.key })
 }

@@ -1,8 +1,12 @@
 /**
- * Reads three things that the pure rules about an order's *requests* (its refunds, captures and cancellations)
- * cannot learn from its facts: in which sequence the facts were recorded, which failures an operator has
- * dismissed, and whether a payment may still be stuck in the inbox. `readHistories` reads them in one statement,
- * and the functions above it build its parts.
+ * Reads three things that the rules about an order's *requests* (its refunds, captures and cancellations) cannot
+ * learn from its facts:
+ *
+ * - In which sequence the facts were recorded.
+ * - Which failures an operator has dismissed (`dismissalsSql`).
+ * - Whether a payment may still be stuck in the inbox (`mayGetPaymentSql`).
+ *
+ * Start at `readHistories`, which reads all three in one statement. In every function, `s` is the schema's prefix.
  */
 import { phrases } from '../../../base/core/stored-phrases.ts'
 import type { BuiltInSql } from '../../../engine/workflow/define/built-in.ts'
@@ -40,15 +44,16 @@ export const noHistory: RequestHistory = {
 /** SQL that is true for a dismissal with a real end date. A permanent one is stored with a date far ahead. */
 export const isTemporary = `dismissed_until < now() + interval '5 years'`
 
-/** SQL with one row for each entry of `RequestHistory.dismissed`. `s` is the schema, and `order` is SQL for the id. */
+/** SQL with one row for each entry of `RequestHistory.dismissed`. `order` is SQL for the order's id. */
 export function dismissalsSql(s: string, order: string): string {
-  const findingsWhere = `${s}findings finding
+  // Both selects end their `from` with this, and add their own conditions to its `where`.
+  const findingOfThisOrder = `${s}findings finding
     where finding.order_id = ${order} and finding.kind = 'request_failed'`
 
   // The first select reads the dismissals that are in force. A finding stores only its last one, so a temporary
   // dismissal can overwrite an earlier `keep`. The second select rebuilds that from the record of the repair.
   return `select dismissed_evidence || jsonb_build_object('isKept', not ${isTemporary}) as evidence
-    from ${findingsWhere}
+    from ${findingOfThisOrder}
       and dismissed_until > now()
 
     union all
@@ -61,28 +66,31 @@ export function dismissalsSql(s: string, order: string): string {
         where order_id = ${order}
           and effect_type = 'requestEnd'
           and decision_id <= repair.decision_id))
-    from ${s}repairs repair, ${findingsWhere}
+    from ${s}repairs repair, ${findingOfThisOrder}
       and ${isTemporary}
       and repair.finding_id = finding.finding_id
       and repair.plan ->> 'choice' = 'keep'`
 }
 
 /**
- * SQL that is true if an unfinished event may still bring the payment of `request`, for the order `given.id`.
- * Those aliases, $2 and $3 belong to the statement in `readHistories`.
+ * SQL that is true if an unfinished event may still bring the payment that a request needs.
  *
  * For example, a buyer pays at 10:00, that webhook waits for a retry, and the app asks for a refund at 10:01.
  * The refund must wait too. Otherwise it would end as "nothing was refunded", and the order would be fulfilled later.
  *
- * A queued event does not name its order, so the payment events of all orders count.
+ * A queued event does not name its order, so the payment events of all orders count. The SQL uses:
+ *
+ * - `given.id` and `request`: the order's id and the request's row, from the statement in `readHistories`.
+ * - $2 and $3: the event types that can bring a payment, and the keys of the events that are being decided.
+ * - `queued` and `stored`: an event's row in its queue and in `inbox_events`, from `hasEventIn`.
  */
 function mayGetPaymentSql(s: string): string {
-  // Hookledger stores these two types itself, some time after the payment, while it fetches a sale. So the time
-  // of the payment (`occurred_at`) counts for them, and not their arrival.
+  // Hookledger stores these two types itself while it fetches a sale, some time after the payment. Their arrival
+  // and their key are thus too late to compare with, and the time of the payment (`occurred_at`) counts instead.
   const isOfSale = `stored.event_type in ('${announcedType}', '${saleType}')`
 
-  // Whether this queue has a payment event that meets `condition`, and came before the request. `margin` extends
-  // that, for an event that arrived during the request's transaction.
+  // Whether this queue has a payment event that meets `condition`, and came at most `margin` after the request.
+  // A request has the time at which its transaction began, so a margin covers what arrived before its commit.
   const hasEventIn = (table: string, condition: string, margin: string): string =>
     `exists (
       select from ${s}${table} queued
@@ -96,8 +104,9 @@ function mayGetPaymentSql(s: string): string {
           <= request.created_at + interval '${margin}')`
 
   // A sale's fetch can fail for days in the app's function `orders.creates`, and must not hold up every order.
-  // Its error says "for sale ID:", and the sale's id is also its order's.
-  const isForAnotherOrder = `exists (
+  // Only the error's text names the sale, whose id is also its order's: "orders.creates threw ... for sale 7: ...".
+  // `like` finds an error of that form, and `strpos(...) = 0` means that it does not name this order.
+  const failsForAnotherOrder = `exists (
     select from ${s}fetches failing
     where (failing.order_id, failing.source_id, failing.kind, failing.object_id)
         = (queued.order_id, queued.source_id, queued.kind, queued.object_id)
@@ -105,7 +114,8 @@ function mayGetPaymentSql(s: string): string {
       and strpos(failing.last_error, ' ${phrases.forSale} ' || given.id || ':') = 0)`
 
   return `
-    -- 1. An event is ready, and was stored before those that are being decided, or belongs to a sale.
+    -- 1. An event is ready, and belongs to a sale or was stored before those that are being decided.
+    -- This has no margin. The rules learn of a later ready event of this order separately, as isFollowed.
     ${hasEventIn(
       'inbox_ready',
       `queued.event_key <> all ($3::bigint[])
@@ -115,7 +125,7 @@ function mayGetPaymentSql(s: string): string {
     -- 2. An event waits for a retry.
     or ${hasEventIn('inbox_delayed', 'true', '1 minute')}
     -- 3. An event waits for a fetch from the provider.
-    or ${hasEventIn('inbox_gathers', `queued.waiting and not ${isForAnotherOrder}`, '1 minute')}
+    or ${hasEventIn('inbox_gathers', `queued.waiting and not ${failsForAnotherOrder}`, '1 minute')}
     -- 4. An event of this order is dead. An internal command counts only if it carries a payment.
     or exists (
       select from ${s}inbox_dead dead

@@ -1,6 +1,7 @@
 /**
  * *Plans* the refunds, captures and cancellations that Hookledger was asked to make. A plan has a request's
- * *targets*: the payments to act on, with the amounts. The outbox then calls the provider for each. Pure.
+ * *targets*: the payments to act on, with the amounts. The outbox then calls the provider for each.
+ * It does no I/O, and only adds to the order's `facts` in memory.
  *
  * For example, an order has payments of 49 and, later, 10. A refund of 15 takes the payment of 49, because the
  * newest has too little left. A refund without an amount returns all of the newest. A refund of 60 fails,

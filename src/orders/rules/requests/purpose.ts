@@ -1,5 +1,6 @@
 /**
- * Decides whether a refund that the app requests after the fulfillment is a *return* or a *compensation*. Pure.
+ * Decides whether a refund that the app requests after the fulfillment is a *return* or a *compensation*.
+ * It does no I/O, and only adds to the order's `facts` in memory.
  *
  * Take a fulfilled order of 49. All 49 are *paid off*, which means that they are no longer due. The app refunds 15.
  *

@@ -1,5 +1,6 @@
 /**
- * Finds the refund that a request has already made, so that it is not made again. Pure.
+ * Finds the refund that a request has already made, so that it is not made again.
+ * It does no I/O, and only adds to the order's `facts` in memory.
  *
  * For example, the app refunds 15 under the key `A`, a database restore loses that request, and the app repeats
  * it. The provider's refund carries an *operation id*, which is derived from the key. So the request is linked
@@ -29,8 +30,11 @@ export function equivalentTries(facts: OrderFacts, request: Request): Request[] 
   const tries = triesOf(requestsOf(facts), request)
   const position = tries.findIndex(({ key }) => key === request.key)
 
-  // An earlier try counts if it seemed to fail, if this request retries it, or if it was for the whole amount.
-  // One that returned only 5 of 15 does not, because 10 are still owed. A `reason` means that it fell short.
+  // An earlier try counts in three situations:
+  // - It seemed to fail.
+  // - This request names it in `retries`. It had failed then, but is `done` if its refund has turned up since.
+  // - It was for the whole amount, and has no `reason`, which would mean that it fell short.
+  // So another retry that has returned only 5 of 15 does not count, because 10 are still owed.
   const wholeAmount = askedAmount(tries[0] ?? request)
   const isForWholeAmount = (each: Request): boolean =>
     each.reason === null &&
@@ -81,15 +85,20 @@ export function recognizeRefund(
   // An operation that may still call the provider looks for the refund itself, just before the call.
   if (['pending', 'sending', 'uncertain'].includes(operation?.state ?? '')) return
 
-  // `link` records the refund's id as the request's receipt. Unless the request's plan already names that
-  // payment, it gets a new plan, which sends nothing (`isFound`).
   const refunds = refundsWithOperation(facts, operation)
-  const link = ({ id, capture }: RefundWithOperation, amount: bigint, isPlanned = false): void => {
-    if (!isPlanned) addPlan(facts, request, [{ ...capture, amount }], { isFound: true })
+
+  // Records the refund's id as the request's receipt. Unless the request's plan already names that payment, it
+  // gets a new plan, which sends nothing (`isFound`). The request fails later if the refund is not for `expected`.
+  const link = (
+    { id, capture }: RefundWithOperation,
+    expected: bigint,
+    isPlanned = false,
+  ): void => {
+    if (!isPlanned) addPlan(facts, request, [{ ...capture, amount: expected }], { isFound: true })
     facts.append('requestReceipt', { name: request.key, id })
   }
 
-  // Cases 1 and 2.
+  // Cases 1 and 2: look for a refund with the operation id of this request, and then of each earlier try.
   for (const candidate of equivalentTries(facts, request)) {
     const isOwn = candidate === request
     const refund = refunds.find(
@@ -101,9 +110,12 @@ export function recognizeRefund(
 
     const { capture, status, amount } = refund
     const refunded = status === 'failed' ? 0n : amount.amount
+
+    // Case 2 expects the refund's own amount, because `fulfills` has already checked that.
     if (!isOwn) return link(refund, refunded)
 
-    // A request without an amount asked for everything: this refund, plus what is kept and not yet being refunded.
+    // Case 1 expects what the request has asked for. Without an amount, that is everything: this refund, plus what
+    // is kept and not being refunded. A failed refund counts as zero there, because its money is still in `kept`.
     const isPlanned = request.plan?.targets.some((target) => isSame(target, capture))
     return link(
       refund,
@@ -125,6 +137,7 @@ export function recognizeRefund(
   const lost = refunds.find(
     (each) => isOfLostRetry(facts, request, ids, each) && hasAskedAmount(each),
   )
+  // As in case 2, the amount is already checked.
   if (lost !== undefined) link(lost, lost.amount.amount)
 }
 

@@ -49,7 +49,8 @@ export async function storeRequest(
     values: [id],
   })
 
-  // 4. Refuse an unknown order. One of the two is enough, so a payment whose row was deleted can be refunded.
+  // 4. Refuse an unknown order. If the ledger has the id, it must belong to the workflow `orders`, and then needs
+  //    no row: a payment can be refunded after its row was deleted. If the ledger lacks the id, it needs a row.
   if (order === undefined ? !hasRow : order.workflow !== ordersWorkflowName)
     throw new HookledgerError(
       'HKL_ORDER_UNKNOWN',

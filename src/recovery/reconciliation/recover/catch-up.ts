@@ -8,12 +8,15 @@
  * - Its reconciliation moved the *checkpoints*, which say how far each of the provider's lists has been read,
  *   past any lost webhook. Those must be *rewound*.
  *
- * So each workflow stores a *position* in `catch_ups` at every reconciliation run. Tuesday's runs leave it
- * alone, and Wednesday's first run continues from Monday's. It calls `beforeLists`, reads the lists, and calls
- * `afterLists`. Refunds are replayed first and payments last, so that no refunded sale is fulfilled.
+ * So at every reconciliation run, each workflow stores its *position* in `catch_ups`: a copy of the checkpoints,
+ * and the time of its last replay. Tuesday's runs leave that alone, so Wednesday's first run finds Monday's:
  *
- * If a run ends before the payments are replayed, the next one repeats that step. There is one limit: if
- * Wednesday's release handles more event types than Monday's, no position fits it, and it catches up on nothing.
+ * 1. `beforeLists` rewinds the checkpoints, and replays the refunds and disputes.
+ * 2. The run reads the provider's lists, which brings the lost webhooks.
+ * 3. `afterLists` replays the rest. Payments come last, so that no refunded sale is fulfilled.
+ *
+ * If a run ends before step 3, the next one makes up for it. There is one limit: if Wednesday's release handles
+ * more event types than Monday's, no position fits it, and it catches up on nothing.
  */
 import { phrases } from '../../../base/core/stored-phrases.ts'
 import { requeueIgnoredSql } from '../../../engine/inbox/requeue-ignored.ts'
@@ -68,6 +71,7 @@ export class CatchUp {
     )
     if (workflows.length === 0) return
 
+    // A configured source has one stored row for each of its accounts, and `identify` finds the row's source.
     const stored = await db.query<Parameters<SourceLookup['identify']>[0] & { id: number }>({
       text: `select source_id as id, provider, provider_account as account, environment from ${db.schema}sources`,
     })
@@ -77,13 +81,15 @@ export class CatchUp {
       for (const workflow of workflows.filter((each) => each.sources.includes(source)))
         this.#positions.push(await this.#rewind({ source, sourceIds, workflow }))
     }
-    await this.#replay(true)
+    await this.#replay(/* refundsAndDisputes */ true)
   }
 
   /** Replays all other events, and records that. Call it once the lists are read, so that every refund is known. */
   async afterLists(): Promise<void> {
     const { db } = this.#deps
-    await this.#replay(false)
+    await this.#replay(/* refundsAndDisputes */ false)
+
+    // $1 to $3: the position's key. $4: the start of this run.
     for (const { source, workflow } of this.#positions)
       await db.query({
         text: `update ${db.schema}catch_ups
@@ -101,7 +107,7 @@ export class CatchUp {
       text: rewindCheckpointsSql(db.schema),
       values: [at.source, name, version, [...handlers.keys()], at.sourceIds, this.#now],
     })
-    // Without an earlier position there is no row, and nothing to catch up on.
+    // `row` overrides the two defaults. Without an earlier position there is none, and nothing to catch up on.
     return { ...at, replayedAt: this.#now, otherConfigurationRan: false, ...row }
   }
 
@@ -114,6 +120,7 @@ export class CatchUp {
       const internalTypes = [...workflow.handlers].flatMap(([type, each]) =>
         each.isInternal ? type : [],
       )
+      // `followUps` are the types from which a built-in workflow derives events of its own.
       const types = [...workflow.handlers.keys(), ...(registry.followUps?.types ?? [])]
 
       // The condition for an ignored event `i`. $1: the event types to replay. $2: the time of the last replay.
@@ -128,6 +135,7 @@ export class CatchUp {
           -- unless it was ignored because it found no order.
           i.event_type = any ($4::text[]) and i.reason not like '${phrases.unclaimed}%'
           -- Any other event is replayed once, or two running configurations would pass it back and forth.
+          -- So it must not have been ignored before the last replay too.
           or not exists (
             select from ${s}ledger_decisions d
             where d.event_key = i.event_key
@@ -172,9 +180,10 @@ function rewindCheckpointsSql(s: string): string {
       from ${s}catch_ups
       where workflow = $2
         and event_types @> $4::text[]
+        -- The position of another source counts only if an earlier run has stored it.
         and (source = $1 or listed_at < $6::timestamptz)
       order by
-        -- Only a new or renamed source starts where the others are.
+        -- Prefer this source, so that only a new or renamed one starts where the others are.
         source = $1 desc,
         -- Prefer this very version, because one in between may have lacked an option, and skipped more.
         version = $3 and listed_at > now() - interval '30 days' desc,
@@ -190,6 +199,7 @@ function rewindCheckpointsSql(s: string): string {
         where workflow = $2
           and event_types @> $4::text[]
           and not exists (select from stored_position)
+        -- The second column is first_registered_at.
         order by 2
         limit 1)),
 
@@ -198,10 +208,10 @@ function rewindCheckpointsSql(s: string): string {
     other_configurations as materialized (
       select from ${s}workflow_versions v, start_position
       where v.workflow = '${configurationName}'
-        -- A running configuration updates seen_at every five minutes.
+        -- It has run since the last replay. Six minutes allow for seen_at, which is updated every five.
         and greatest(v.seen_at, v.last_registered_at) > start_position.replayed_at - interval '6 minutes'
-        -- It has neither this version nor that of the position. If the position is over 30 days old,
-        -- any version with these event types counts as the workflow too.
+        -- Its list has no overlap with the versions that count as this workflow. Those are this version and
+        -- that of the position, and for a position over 30 days old, any version with these event types.
         and not v.event_types && array(
           select workflow || '@' || w.version
           from ${s}workflow_versions w
@@ -213,6 +223,7 @@ function rewindCheckpointsSql(s: string): string {
     rewound as (
       update ${s}reconciliation_checkpoints c
       set version = c.version + 1,
+        -- The earliest of its present time, the last run of the workflow, and the copy in the position.
         through = least(through, listed_at, (checkpoints ->> (${checkpointKey}))::timestamptz),
         window_from = null, window_to = null, slice_from = null, slice_to = null, cursor = null
       from start_position

@@ -60,14 +60,18 @@ export function eventPages(
   const limits = handlerScope(deps, run, hasFollowUp)
   const webhooksSince = ownSince(db, list.sourceId)
 
-  // The events that are meant for this app, if several apps share the provider's account. `sinceMs` is when a
-  // record's webhook URL began to lead here, and `Infinity` if it never did. Step 2 ignores changes before `fromMs`.
+  // The events that are meant for this app, if several apps share the provider's account. A record is another
+  // app's if no webhook for its URL has ever arrived here (`Infinity`). Each event also gets `fromMs`, the time
+  // since which both its URL and its handler have been this app's. Step 2 ignores the changes before that.
   const ownEventsOf = async (records: readonly ProviderRecord[]): Promise<OwnEvent[]> => {
     const events: OwnEvent[] = []
     for (const record of records) {
-      const sinceMs = await webhooksSince(record)
-      for (const event of sinceMs === Infinity ? [] : api.eventsOf(record))
-        events.push({ ...event, fromMs: Math.max(sinceMs, await limits.neededFromMs(event)) })
+      const firstWebhookMs = await webhooksSince(record)
+      for (const event of firstWebhookMs === Infinity ? [] : api.eventsOf(record))
+        events.push({
+          ...event,
+          fromMs: Math.max(firstWebhookMs, await limits.neededFromMs(event)),
+        })
     }
     return events
   }

@@ -7,7 +7,7 @@
  *
  * - `refreshStale` does that for the 100 objects that have gone longest without a fetch.
  * - `refreshSuspects` does it for *suspects*, which are subscriptions whose money a check doubts.
- * - Both call `queueFetches`, which builds and inserts the events.
+ * - Both call `queueFetches`, which builds each event (`refreshEvent`) and inserts it.
  *
  * The table `looked_at` has a row for each mirrored object. `answered_at` is when it was last fetched. The
  * fetches are numbered: `answered` is the number of the newest response, and `applied` that of the newest one
@@ -75,6 +75,7 @@ export async function refreshStale(
   const s = db.schema
 
   // An order in a final state needs no fetch. `gone` means that the provider no longer had the object.
+  // That is not final if the object may reappear.
   const finals = workflows
     .flatMap(finalStates)
     .filter(({ state }) => state !== 'gone' || !mayReappear(run))
@@ -150,6 +151,7 @@ export async function verifiedSuspects(
   db: Database,
   orderIds: readonly string[],
 ): Promise<Set<string>> {
+  // $1: the suspects' order ids. A fetch is decided once its response is newer than the suspicion, and applied.
   const rows = await db.query<{ order_id: string }>({
     text: `select l.order_id
       from unnest($1::text[]) k(id)
@@ -346,6 +348,7 @@ async function fetchingEventOf(
   record: ProviderRecord,
 ): Promise<MadeEvent | null> {
   const events = eventsOf(source.source.records, record)
+  // A preview decides events without storing anything, and returns an outcome for each.
   const [outcomes = []] = await preview.previewEach(source, account, [events], [record])
   const found = outcomes.find(
     (each) =>

@@ -6,7 +6,7 @@
  * instead. A sale is reported if:
  *
  * 1. A handler should have run for it (`expectedEventType`).
- * 2. No list of events can recover it (`beforeFirstWebhook`).
+ * 2. No list of events can recover it: the provider has none, or the sale is too old (`beforeFirstWebhook`).
  * 3. The inbox has no event about it (`withoutEvent`).
  */
 import { lastInlineMs } from '../../../engine/inbox/inline-deliveries.ts'
@@ -47,8 +47,12 @@ export function reportingUnhandledSales(
     const sale = paidSaleOf(record)
     // The webhook of a recent change may be on its way. The next run lists the record again.
     if (sale === undefined || sale.changedAt >= settledBefore) return undefined
+
+    // Condition 1.
     const type = await typeOf(sale)
     if (type === undefined) return undefined
+
+    // Condition 2 always holds for a list of sales, so it is checked only for a list of events.
     if (list.holds === 'events' && !(await isBeforeWebhooks(record, sale.at))) return undefined
 
     const figures = { source: source.name, sale: sale.id, type, at: sale.at.toISOString() }
@@ -80,6 +84,11 @@ export function reportingUnhandledSales(
 /**
  * Returns a function that gives the event type whose handler should have run for a sale, or undefined if none
  * should have. `types` are the events that every such sale causes, such as `order_created`.
+ *
+ * Which of them can be expected depends on today's configuration:
+ *
+ * - If a handler (`plain`) or a workflow reads any of them, those that have a handler.
+ * - If nothing reads them, those whose handler was removed, because that may have been a mistake.
  */
 function expectedEventType(
   deps: RunDeps,
@@ -89,26 +98,25 @@ function expectedEventType(
   const historyOf = handlerTimes(deps, source)
   const readersOf = (type: string) => deps.registry.candidates(source.name, type)
   return async ({ types, at }) => {
-    // Choose the types to check. There are two situations:
-    // - A handler (`plain`) or a workflow reads these sales now. Check the types that have a handler.
-    // - Nothing reads them, so a handler may have been removed by mistake. Check the types whose handler was removed.
-    const hasReader = types.some(
+    // 1. Choose the types: the filter serves the first situation, and the `continue` the second.
+    const isReadToday = types.some(
       (type) => readersOf(type)?.plain || readersOf(type)?.workflows.length,
     )
-    for (const type of types.filter((each) => !hasReader || readersOf(each)?.plain)) {
+    for (const type of types.filter((each) => !isReadToday || readersOf(each)?.plain)) {
       const history = await historyOf(type)
-      if (!hasReader && history.removedMs === 0) continue
+      if (!isReadToday && history.removedMs === 0) continue
 
-      // Find whether the app had the handler at the time of the sale. A removed one is absent from its removal
-      // on. `elsewhere` means that other code has served the sale: the handler did not exist yet, or an operator
-      // has confirmed its removal.
-      const openAbsence = hasReader ? [] : [[history.removedMs, Infinity] as const]
+      // 2. Find whether the app had the handler at the time of the sale. The history has only the absences that
+      //    have ended, so a removed handler gets one more.
+      const absenceUntilNow = isReadToday ? [] : [[history.removedMs, Infinity] as const]
       const presence = presenceAt(
-        { ...history, absences: [...history.absences, ...openAbsence] },
+        { ...history, absences: [...history.absences, ...absenceUntilNow] },
         at,
       )
 
-      // A sale from before the handler's history or this list began counts only if an operator has chosen that range.
+      // 3. Expect the type, unless other code has served the sale (`elsewhere`): the handler did not exist yet, or
+      //    an operator has confirmed its removal. Sales from before the history or this list began are skipped,
+      //    unless an operator has chosen the run's time range.
       const fromMs =
         options.how === 'range' ? 0 : Math.max(history.upgradedMs, Number(list.notBefore ?? 0))
       if (+at >= fromMs && presence !== 'elsewhere') return type
@@ -120,19 +128,23 @@ function expectedEventType(
 /**
  * Returns a function that tells whether a sale precedes the first webhook that came here. It is needed only for
  * a provider that does list events. Those recover any later sale, but not one from before the webhooks were set up.
+ *
+ * Several apps can share an account, each with its own webhook URL. So two times matter: the first webhook for
+ * the sale's URL shows that the sale is this app's, and the first of any URL shows when the webhooks were set up.
  */
 function beforeFirstWebhook(
   db: Database,
   sourceId: number,
 ): (record: ProviderRecord, at: Date) => Promise<boolean> {
   const webhooksSince = ownSince(db, sourceId)
-  let firstWebhook: readonly { ms: number }[] | undefined
+  let firstOfAnyUrl: readonly { ms: number }[] | undefined
   return async (record, at) => {
-    // When webhooks for this record's URL began to arrive here. `Infinity` means never, so it may be another app's.
-    const sinceMs = await webhooksSince(record)
-    if (+at >= sinceMs) return false
+    // `Infinity` means that no webhook for this URL has ever arrived here.
+    const firstForUrlMs = await webhooksSince(record)
+    if (+at >= firstForUrlMs) return false
 
-    firstWebhook ??= await db.query<{ ms: number }>({
+    // This has one row, or none if the source has never had a webhook.
+    firstOfAnyUrl ??= await db.query<{ ms: number }>({
       text: `select extract(epoch from received_at)::float8 * 1000 as ms
         from ${db.schema}inbox_events
         where source_id = $1 and via = 'webhook'
@@ -141,9 +153,9 @@ function beforeFirstWebhook(
       values: [sourceId],
     })
 
-    // If the source has never had a webhook, the list is empty, and every sale counts. Otherwise the sale must
-    // be this app's, and older than that webhook.
-    return firstWebhook.every(({ ms }) => sinceMs !== Infinity && +at < Number(ms))
+    // Without a row, `every` is true: the webhooks were never set up, so each sale counts. With a row, the sale
+    // must have this app's URL, and be older than that first webhook.
+    return firstOfAnyUrl.every(({ ms }) => firstForUrlMs !== Infinity && +at < Number(ms))
   }
 }
 
@@ -175,6 +187,7 @@ async function withoutEvent(
   // That names no sale, so any inline delivery after the sale may have been this sale's.
   const types = [...new Set(rows.map(({ type }) => type))]
   const namespace = { provider: source.source.provider, account, environment: source.environment }
+  // `types` is passed twice: as the types that have a handler, and as those whose deliveries to look for.
   const lastInlineDeliveryMs = inlineTable
     ? await lastInlineMs(db, inlineTable, namespace, types, types)
     : 0
