@@ -123,12 +123,20 @@ export async function checkDeliveries(
   })
 }
 
-/** On a shared account, an unlisted price opens no problem of its own, although the owner has called the sale theirs. */
-function restNotGiven(db: Database): Promise<{ sale: string }[]> {
+/**
+ * On a shared account, an unlisted price opens no problem of its own, although the owner has called the sale theirs.
+ * Once it is listed, the sale stays foreign while it waits for its user, which has its own problem.
+ */
+async function restNotGiven(db: Database): Promise<{ sale: string }[]> {
   const s = db.schema
+  const answers = await db.query({
+    text: `select from ${s}hand_deliveries where given is not null limit 1`,
+  })
+  if (answers.length === 0) return []
   return db.query({
     text: `select distinct split_part(order_id, ':sale:', 2) as sale from (${restSalesSql(s)}) r
-      where (select state from ${s}orders o where o.order_id = r.order_id) = 'foreign'`,
+      where (select state from ${s}orders o where o.order_id = r.order_id) = 'foreign'
+        and not exists (select from ${s}inbox_waits w where (w.kind, w.source_id, w.name) = ('order', 0, r.order_id) offset 0)`,
   })
 }
 

@@ -201,6 +201,20 @@ it('reports an answer whose rest a shared account takes for another app’s', as
   await expectLasting(shop, { ada: { tokens: 9000 } })
 })
 
+it('asks only for the user of such a sale once its price is listed', async () => {
+  const shop = await openBilling(open, {}, { sharedAccount: true })
+  const customer = shop.stripe.createCustomer({}).id
+  const { id } = await shop.buy('ada', 'gold', { metadata: {}, customer })
+  await shop.deliver()
+  await shop.deploy(withGold(shop))
+  await rest(shop, id, 0)
+  await shop.pass(2 * hour)
+  expect(await shop.findings()).toMatchObject([{ kind: 'wait_overdue' }])
+  await shop.cli(`subject link ${customer} ada --source stripe --reason found`)
+  await shop.work()
+  await expectLasting(shop, { ada: { tokens: 9000 } })
+})
+
 it('counts the sale as billing’s own when its product gains a credit', async () => {
   const { shop, id } = await failing()
   await rest(shop, id, 0)

@@ -27,6 +27,8 @@ export async function outage(shop, step) {
     await answer(shop, waiting[0], id, false)
     await shop.run(`payments delivered ${id} --undo`)
     if (shop.drawn.hasHandler) await shop.run(`payments delivered ${id} --handler --undo`)
+    // A sale without a row is fetched again before `fulfill` runs.
+    await shop.work()
     await shop.pass(2000)
   }
   if (dismissal === 'dated') {
