@@ -26,6 +26,8 @@ export interface Item {
   readonly isUsage?: boolean | undefined
   /** How often a subscription's item is billed. */
   readonly interval?: Interval | undefined
+  /** The list price of one unit for one period. It tells an upgrade from a downgrade during the free days of a move. */
+  readonly unitAmount?: number | undefined
 }
 
 /** The length of a billing period. */

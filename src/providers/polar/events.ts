@@ -28,6 +28,7 @@ import {
 import { Vocabulary } from '../shared/payments/vocabulary.ts'
 import { isPaidRenewal, ordersOf, pages } from './lists.ts'
 import { billsOf, needsLookup, saleOf } from './orders.ts'
+import { costIn, price } from './prices.ts'
 import { paymentFailure } from '../shared/payments/payment-failure.ts'
 import { dateOfText } from '../shared/source/event-naming.ts'
 
@@ -275,6 +276,12 @@ function unbilledPeriod(current: z.infer<typeof subscription>, interval: Interva
   return isOwn ? periodFrom(start, interval) : undefined
 }
 
+/** Undefined if a price cannot be read, which must not stop the subscription. */
+function unitCost(object: unknown): number | undefined {
+  const prices = z.array(price).safeParse(fieldOf(object, 'prices')).data ?? []
+  return costIn(prices, undefined)?.costOf?.(1)
+}
+
 function scheduledChange(
   { pending_update: next, product_id, current_period_end }: z.infer<typeof subscription>,
   quantity: number,
@@ -367,7 +374,9 @@ export const subscriptions: SubscriptionEvents<RestApi> = {
       buyer: buyerOf(current),
       createdAt: current.created_at,
       status: new Vocabulary().meaning('status', status, statuses) ?? { unknown: status },
-      items: [{ ...item, interval }],
+      items: [
+        { ...item, interval, ...(status === 'trialing' && { unitAmount: unitCost(object) }) },
+      ],
       periodStart: current.current_period_start,
       periodEnd: current.current_period_end,
       trialEnd: current.trial_end,

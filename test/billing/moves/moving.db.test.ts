@@ -149,6 +149,70 @@ describe('a checkout at another source', () => {
   })
 })
 
+describe('a change at the provider during the free days', () => {
+  async function moved(to) {
+    const shop = await canceled('paddle', to, { interval: 'year', quantity: 2 })
+    return { shop, ...(await shop.checkout({ quantity: 2 })) }
+  }
+
+  test.each(['stripe', 'polar'])('on %s is reported if it adds seats', async (to) => {
+    const { shop, subscription } = await moved(to)
+    const setSeats = (quantity) =>
+      to === 'stripe'
+        ? shop.next.api.changeSubscription(subscription, { quantity })
+        : shop.next.api.changeQuantity(subscription, quantity, true)
+    setSeats(1)
+    expect(await shop.problems()).toEqual([])
+    setSeats(3)
+    expect([await shop.problems(), shop.next.charges()]).toEqual([['quantity_differs'], 0])
+    expect((await findProblem(shop, 'quantity_differs')).evidence).toMatchObject({
+      has: 'pro × 3',
+      paid_for: expect.stringContaining('pro × 2 at its former source'),
+    })
+    setSeats(2)
+    expect(await shop.problems()).toEqual([])
+  })
+
+  test('is time that was paid twice if it ends the trial', async () => {
+    const { shop, subscription } = await moved('stripe')
+    shop.next.api.changeSubscription(subscription, { quantity: 3, trialEnd: 'now' })
+    expect([await shop.problems(), shop.next.charges()]).toEqual([['paid_twice'], 1])
+  })
+
+  test('is reported if its webhook is the first to arrive', async () => {
+    const shop = await canceled('paddle', 'stripe')
+    shop.silent.add('next')
+    const { subscription } = await shop.checkout()
+    shop.silent.clear()
+    shop.next.api.changeSubscription(subscription, { quantity: 3 })
+    await shop.pass(day)
+    expect(await shop.problems()).toContain('quantity_differs')
+  })
+
+  test.each([
+    [2000, ['quantity_differs']],
+    [500, []],
+  ])('to another product that costs %i opens %j', async (unitAmount, problems) => {
+    const { shop, subscription } = await moved('stripe')
+    const price = shop.next.api.createPrice({
+      lookupKey: 'other',
+      unitAmount,
+      interval: 'month',
+    }).id
+    const other = { ids: { next: 'other' }, group: 'plan', entitlements: ['other'] }
+    await shop.deploy({ billing: { products: { ...shop.app.options.billing.products, other } } })
+    shop.next.api.changeSubscription(subscription, { price })
+    expect([await shop.problems(), (await planOf(shop)).product]).toEqual([problems, 'other'])
+  })
+
+  test('is not reported in the trial of an import', async () => {
+    const shop = await canceled('paddle', 'stripe')
+    const { subscription } = await shop.import({ asTrial: true })
+    shop.next.api.changeSubscription(subscription, { quantity: 3 })
+    expect(await shop.problems()).toEqual([])
+  })
+})
+
 describe('an import', () => {
   test.each([
     ['lemonSqueezy', 'paddle', {}],

@@ -65,7 +65,8 @@ export const moneyCheckKinds: KindTable<FindingKind> = {
   },
   quantity_differs: {
     ...contradiction('medium'),
-    meaning: "A subscription's items differ from what its period was billed for.",
+    meaning:
+      "A subscription's items differ from what its period was billed for, or were upgraded at the provider during the [free days of a move](../guides/changing-providers.md#5-give-the-others-a-button).",
     cause: 'The subscription has {has}, but billed {paid_for}.',
     plainCause: 'A subscription’s items differ from what its period was billed for.',
     advice: sentenceOf(fixes.quantity_differs),

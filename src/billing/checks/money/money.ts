@@ -25,6 +25,7 @@ import {
   type Cancellation,
 } from './cancellations.ts'
 import { creditMismatches } from './credits.ts'
+import { freeUpgradeMismatch } from './free-days.ts'
 import { ignoredPayments, stillIgnored } from './ignored.ts'
 import { isExplained } from './item-changes.ts'
 import { readUnbilled } from './prorations.ts'
@@ -160,6 +161,8 @@ async function checkSubscription(
     reported.get(of.orderId)?.some(({ kind }) => kind === 'quantity_differs') === true
   if (quantity && !(await isExplained(s, tx, { ...quantity, terms, of, nowMs, isReported })))
     mismatches.push(quantity)
+  const freeUpgrade = freeUpgradeMismatch(terms, of, nowMs)
+  if (freeUpgrade) mismatches.push(freeUpgrade)
   const { repair } = of.memo
   const atProvider = repair ? { ...of, memo: { ...of.memo, endsAt: repair.providerEnd } } : of
   const differing = recordDiffers(of, subscriptionDifferences(terms, atProvider))

@@ -140,6 +140,9 @@ export interface Subscription extends Account {
     readonly endedAt?: string
     /** Set if `endsAt` comes from a repair. */
     readonly repair?: { readonly providerEnd?: string }
+    /** True if its trial is time that was paid at another source. `unitAmounts` then has its prices by product and interval. */
+    readonly hasFreeDays?: boolean
+    readonly unitAmounts?: Readonly<Record<string, Readonly<Record<string, number>>>>
     readonly pause?: string
     readonly returnsUnusedTime?: boolean
     readonly bills?: readonly Bill[]

@@ -36,6 +36,8 @@ export interface Memo extends Pick<Subscription, Times | 'returnsUnusedTime' | '
   readonly afterFetch?: string | null | undefined
   /** True if `billing.checkout` gave it the paid days of another source's subscription as its trial. */
   readonly hasFreeDays?: true | undefined
+  /** During those days: what one unit has cost, by product and then by interval, such as `1 month`. */
+  readonly unitAmounts?: Readonly<Record<string, Readonly<Record<string, number>>>> | undefined
   /** True if the source now has the key of another account, which does not know this subscription. */
   readonly isUnreadable?: true | undefined
   /** Set if `endsAt` comes from `billing sync --problem`. `providerEnd` is the end that the provider had. */

@@ -50,13 +50,30 @@ export function nextMemo(followed: Followed, hasPaidTime: boolean): Memo {
     ...bills,
     // A dry run reads past renewals again, which may bill earlier prices.
     prices: prices && { ...before?.prices, ...prices },
-    ...((before?.hasFreeDays ?? paidDaysKey in subscription.buyer.metadata) && {
-      hasFreeDays: true,
-    }),
+    ...freeDays(followed, items),
     ...(before?.repair?.problem === 'refunded_but_running' &&
       endsAt === before.endsAt && { repair: before.repair }),
     ...(isPlain && { terms: termsOf(subscription), catalogue: version, createdAt }),
   }
+}
+
+/** The prices of earlier items stay, so that the money checks can compare a later product with the one that was moved. */
+function freeDays(
+  { setup, input, subscription, source }: Followed,
+  items: readonly Item[],
+): Pick<Memo, 'hasFreeDays' | 'unitAmounts'> {
+  const before = input.context?.memo
+  if (!(before?.hasFreeDays ?? paidDaysKey in subscription.buyer.metadata)) return {}
+  if (subscription.status !== 'trialing') return { hasFreeDays: true }
+  const unitAmounts = { ...before?.unitAmounts }
+  for (const item of items) {
+    const { unitAmount, interval, isUsage } = item
+    const product = productOf(setup.catalogue, source, item)?.name
+    if (product === undefined || unitAmount === undefined || !interval || isUsage) continue
+    const period = `${interval.count} ${interval.unit}`
+    unitAmounts[product] = { ...unitAmounts[product], [period]: unitAmount }
+  }
+  return { hasFreeDays: true, unitAmounts }
 }
 
 /** The last paid bill always stays, because it shows that the subscription was paid at all. */

@@ -94,6 +94,7 @@ export function itemOf(item: Stripe.SubscriptionItem): StripeItem {
     ...priceIds(price),
     ...(isMetered(price) ? { quantity: 0, isUsage: true } : { quantity: item.quantity ?? 1 }),
     interval: intervalOf(recordIn(price, 'recurring') ?? price),
+    ...(typeof price['unit_amount'] === 'number' && { unitAmount: price['unit_amount'] }),
     item,
   }
 }
