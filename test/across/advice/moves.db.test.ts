@@ -87,6 +87,35 @@ row('source_removed', 'end what a confirmed key has left behind', {
   money: month,
 })
 
+row('account_changed', 'confirm a key of another Paddle account, and end what it has left behind', {
+  app: { from: 'paddle', to: 'paddle' },
+  cause: (shop) =>
+    shop.start({ adds: false }).then(() => shop.deploy({ sources: { old: 'next' } })),
+  async follow(problem, shop) {
+    problem.says(/source_removed then ends the access/)
+    await problem.dismiss()
+    await shop.pass(day + hour)
+    await cancelAndEnd(await findProblem(shop, 'source_removed'), shop)
+  },
+  money: month,
+})
+
+row('quantity_differs', 'take back seats that were added during the free days of a move', {
+  app: { from: 'paddle', to: 'stripe' },
+  async cause(shop) {
+    await shop.start()
+    await shop.cancelOld()
+    const { subscription } = await shop.checkout()
+    shop.next.api.changeSubscription(subscription, { quantity: 3 })
+    return subscription
+  },
+  follow(problem, shop, subscription) {
+    problem.says(/correct the subscription's items/i)
+    shop.next.api.changeSubscription(subscription, { quantity: 1 })
+  },
+  money: { ada: { seats: 2, tokens: 1000 } },
+})
+
 row('paid_twice', 'cancel the older of two sources’ subscriptions', {
   app: { from: 'lemonSqueezy', to: 'paddle' },
   cause: (shop) => shop.start().then(() => shop.import()),

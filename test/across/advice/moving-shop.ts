@@ -2,7 +2,7 @@
 import { stripe } from 'hookledger'
 import * as providers from 'hookledger/providers'
 import { expect, onTestFinished } from 'vitest'
-import { simulateSeller } from '../../../src/testing/kit/simulate-seller.ts'
+import { simulatedSecret, simulateSeller } from '../../../src/testing/kit/simulate-seller.ts'
 import { signStripe } from '../../../src/testing/simulators/sign.ts'
 import { timeline } from '../../../src/testing/simulators/stripe/clocks/timeline.ts'
 import { serveStripeDouble } from '../../../src/testing/simulators/stripe/serve.ts'
@@ -60,7 +60,7 @@ async function openStripe(name) {
   }
 }
 
-async function openSeller(provider) {
+async function openSeller(provider, name) {
   const seller = await simulateSeller(providers[provider]({ signingSecrets: [] }))
   onTestFinished(() => seller.close())
   seller.addPrice(prices['pro year'], 'year')
@@ -72,7 +72,12 @@ async function openSeller(provider) {
   const dues = () => seller.all('subscriptions').map((each) => seller.nextWork(each)?.at)
   return {
     api: seller,
-    source: () => seller.source,
+    source: ({ account, apiKey = `key_${name}` }) =>
+      providers[provider]({ signingSecrets: [], account }).standIn({
+        secret: simulatedSecret,
+        apiKey,
+        apiBase: seller.apiBase,
+      }),
     take: () => seller.takeDeliveries(),
     runDue: () => seller.advance(0),
     nextDue: () => Math.min(...dues().map((at) => Date.parse(at) + 5000 || Infinity)),
@@ -87,7 +92,7 @@ async function openSeller(provider) {
 
 /**
  * Beside the fields of `Shop`, `app` has the providers `from` and `to`, and `sources`, which maps each configured
- * source's name to `old` or `next`. `source` has options of the Stripe sources, and `closed` names the side whose key is refused.
+ * source's name to `old` or `next`. `source` has options of the sources, and `closed` names the side whose key is refused.
  */
 export class MovingShop extends Shop {
   buyers = new Set([subject])
@@ -96,7 +101,7 @@ export class MovingShop extends Shop {
 
   async deploy(changes = {}) {
     const open = (provider, name) =>
-      provider === 'stripe' ? openStripe(name) : openSeller(provider)
+      provider === 'stripe' ? openStripe(name) : openSeller(provider, name)
     this.old ??= await open(this.app.from, 'old')
     this.next ??= await open(this.app.to ?? 'stripe', 'next')
     const app = { sources: { old: 'old' }, ...this.app, ...changes }

@@ -61,7 +61,7 @@ function formerSql(s: string, selling: Selling): string {
   return `selling as (select * from ${sellingSql(selling)}),
     stored as materialized (
       select n.source_id, n.provider, n.provider_account as account, n.family, own.name is not null as sells,
-        case when own.name = own.account then a.key_accepted_at end as key_accepted_at, a.key_digest,
+        case when own.name is not null then a.key_accepted_at end as key_accepted_at, a.key_digest,
         coalesce(a.name, n.provider_account) as name
       from ${s}sources n left join selling own on (own.provider, own.account) = (n.provider, n.provider_account)
       left join lateral (select * from ${s}source_accounts a where (a.provider, a.account) = (n.provider, n.provider_account)
@@ -112,7 +112,7 @@ export async function wasLeftBehind(
   const rows = await db.query({
     text: `select from (${leftBehindSql(s, selling, 'array[$1::text]')}) b where (b.provider, b.account) not in (select provider, account from ${sellingSql(selling)})
       union all select from ${s}orders o join ${s}source_accounts a on (a.provider, a.name) = (split_part(o.order_id, ':', 1), $2)
-      where o.order_id = $1 and $3 and a.account = a.name and o.provider_account = a.account
+      where o.order_id = $1 and $3 and o.provider_account = a.account
         and a.key_digest = $4 and o.opened_at < a.key_accepted_at`,
     values: [order, source, isMissing, keyDigest ?? null],
   })

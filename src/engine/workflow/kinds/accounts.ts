@@ -20,7 +20,7 @@ export const accountKinds: KindTable<'account_changed'> = {
     ...contradiction('high'),
     label: 'a source’s account changed',
     meaning:
-      "A source's [`account` has changed](../guides/changing-providers.md), or its new Stripe key is of another account. Webhooks are processed, and recovery waits for your answer.",
+      "A source's [`account` has changed](../guides/changing-providers.md), or its new API key is of another account. Webhooks are processed, and recovery waits for your answer.",
     cause: ({ changed }) =>
       changed === 'key'
         ? 'The new API key of {source} finds none of its earlier records, so it is of another account. Lost webhooks are not recovered meanwhile.'

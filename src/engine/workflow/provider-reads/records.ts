@@ -183,7 +183,7 @@ export interface Records {
   readonly isMetered?: boolean | undefined
   /** Rejects with {@link KeyRefused} if the API key belongs to another environment or account. */
   readonly checkKey?: ((check: KeyCheck) => Promise<void>) | undefined
-  /** A hash of the API key. When it changes, reconciliation checks that the new key finds the stored events. */
+  /** A hash of the API key. When it changes, reconciliation checks that the new key finds earlier records. */
   readonly keyDigest?: string | undefined
   /** What the API key must be able to read if these event types are handled. Pure. */
   readonly needs?: ((handled: readonly string[]) => KeyNeeds) | undefined
@@ -290,11 +290,14 @@ export class KeyRefused extends RecordsError {
   readonly scope: 'key' | 'request'
   /** The cause and its fix. It is the same for every occurrence, because it identifies a finding. */
   readonly fix: string
+  /** True for a 404 from a provider that never deletes the record, so that the key may be another account's. */
+  readonly isObjectMissing: boolean
 
-  constructor(scope: 'key' | 'request', context: string, fix: string) {
+  constructor(scope: 'key' | 'request', context: string, fix: string, isObjectMissing = false) {
     super('refused', `${context}: ${fix}`)
     this.scope = scope
     this.fix = fix
+    this.isObjectMissing = isObjectMissing
   }
 }
 

@@ -15,7 +15,8 @@ export function recordsError(failure: ReturnType<ProviderApi['failureOf']>): Rec
   if (failure.kind === 'later')
     return new RecordsError('unavailable', failure.text, { retryAfterMs: failure.retryAfterMs })
   if (failure.kind !== 'refused') return new RecordsError('garbage', failure.text)
-  return new KeyRefused('request', 'the provider refused a request', failure.text)
+  const { text, isObjectMissing } = failure
+  return new KeyRefused('request', 'the provider refused a request', text, isObjectMissing)
 }
 
 /** @throws PermanentError for a value that is not listed, so that its meaning is never guessed */

@@ -5,6 +5,7 @@
  * 40 USD of 50 and the other 10 are refunded, a fifth of the credits goes back, even if the provider calls the order
  * refunded. Reconciliation compares a sale's recorded amounts with its stored event, but not with what the API shows later.
  */
+import { hash } from 'node:crypto'
 import type { Environment } from '../../../base/core/environment.ts'
 import type { ApiOptions, SignedSourceOptions, SourceSettings } from '../source/define-source.ts'
 import type { Source } from '../source/provider.ts'
@@ -41,7 +42,8 @@ export function sellerApi(
       base: apiBase || settings.base,
       callsPerMinute: callsPerMinute ?? settings.callsPerMinute,
     })
-    return { calls, records: newestFirst(calls, listings) }
+    const keyDigest = hash('sha256', key).slice(0, 16)
+    return { calls, records: { ...newestFirst(calls, listings), keyDigest } }
   }
   return { ...apiIn(environment), apiIn }
 }

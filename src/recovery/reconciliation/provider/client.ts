@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { deadlines } from '../../../base/core/deadlines.ts'
 import { backoffMs } from '../../../base/core/backoff.ts'
 import {
+  KeyRefused,
   RecordsError,
   type ProviderRecord,
   type RecordPage,
@@ -23,6 +24,8 @@ export interface ProviderClient {
   reserve(): Promise<void>
   /** The pages so far no longer count toward the few that a run may list after `listUntil`. */
   renewMinimum(): void
+  /** From now on, `fetch` returns null for any 404, because the source has left records at another account. */
+  allowMissing(): void
   /** Requests so far, including retries. */
   readonly calls: number
 }
@@ -58,6 +61,7 @@ export function createProviderClient(
   const throttle = createThrottle(callsPerSecond, signal)
   let calls = 0
   let pages = 0
+  let allowsMissing = false
 
   async function request<T>(
     call: (signal: AbortSignal) => Promise<T>,
@@ -96,7 +100,12 @@ export function createProviderClient(
       if (pages++ >= minPages && performance.now() >= listUntil) throw new BudgetSpent(outOfTime)
       return request((until) => records.list({ ...query, signal: until }), query.account, listShare)
     },
-    fetch: (reference) => request((until) => records.fetch(reference, until), reference.account),
+    allowMissing: () => void (allowsMissing = true),
+    fetch: (reference) =>
+      request((until) => records.fetch(reference, until), reference.account).catch((error) => {
+        if (allowsMissing && error instanceof KeyRefused && error.isObjectMissing) return null
+        throw error
+      }),
     async checkKey(mayRead) {
       const { environment } = source
       await request(async () => records.checkKey?.({ environment, mayRead, signal }))

@@ -2,18 +2,21 @@
  * Stops a source's run while its account is in doubt. Another account's lists would move the checkpoints past lost
  * webhooks, and would make every recent payment look unknown.
  *
- * It notices a new Stripe key by its hash, and fetches up to four earlier records with it. If it
+ * It notices a new API key by its hash, and fetches up to four earlier records with it. If it
  * finds none, the key is another account's.
  */
+import type { Database } from '../../../base/postgres/executor.ts'
 import type { FindingPolicy } from '../../../engine/ledger/findings.ts'
 import { acceptConfirmed, askAboutAccount } from '../../../engine/maintenance/source-accounts.ts'
 import {
+  KeyRefused,
   MalformedRecord,
   RecordsError,
   type RecordReference,
 } from '../../../engine/workflow/provider-reads/records.ts'
 import type { RunDeps } from '../run-deps.ts'
 import type { SourceRun } from '../schedule/source-run.ts'
+import type { ApiSource } from './sources.ts'
 
 interface Stored {
   readonly isChanged: boolean
@@ -40,6 +43,7 @@ export async function sameAccountSince(
   })
   const { keyDigest: key } = source.records
   const since = new Date(stored?.keyAcceptedMs ?? 0)
+  if (stored?.keyAcceptedMs != null) run.client.allowMissing()
   let isDoubted = stored?.isChanged === true
   if (stored !== undefined && key !== undefined && !isDoubted) {
     const isNew = ![null, key].includes(stored.key) && key !== stored.otherKey
@@ -71,14 +75,32 @@ export async function sameAccountSince(
 
 /** Whether a new key finds none of a few records from before it. That needs no permission to read the account. */
 async function lacksRecords({ db }: RunDeps, { source, client }: SourceRun): Promise<boolean> {
-  const s = db.schema
-  const {
-    name,
-    account,
-    source: { provider, records },
-  } = source
   // With the option `account`, this names the mistake exactly.
   await client.checkKey(true)
+  const isStripe = source.source.provider === 'stripe'
+  const references = await (isStripe ? earlierOnStripe : oldestSubscriptions)(db, source)
+  let unreadable: RecordsError | undefined
+  for (const reference of references) {
+    try {
+      if ((await client.fetch(reference)) !== null) return false
+    } catch (error) {
+      // The record has the requested id, so the key has found it.
+      if (error instanceof MalformedRecord) return false
+      if (error instanceof KeyRefused && error.isObjectMissing) continue
+      if (!(error instanceof RecordsError) || error.trouble === 'unavailable') throw error
+      // A refusal or an unreadable answer proves nothing about the account, but the next record may.
+      unreadable = error
+    }
+  }
+  if (unreadable !== undefined) throw unreadable
+  return references.length > 0
+}
+
+/** Events and payments from before the new key. */
+async function earlierOnStripe(db: Database, source: ApiSource): Promise<RecordReference[]> {
+  const s = db.schema
+  const { name, account } = source
+  const { provider, records } = source.source
   const rows = await db.query<{ id: string }>({
     text: `with own as (select f.source_id from ${s}sources n join ${s}sources f on f.source_id = n.source_id or f.family = n.family
           where (n.provider, n.provider_account) = ($1, $3)),
@@ -92,21 +114,25 @@ async function lacksRecords({ db }: RunDeps, { source, client }: SourceRun): Pro
       table earlier union all (select event_id from events where not exists (table earlier) order by event_key limit 2)`,
     values: [provider, name, account],
   })
-  const references: RecordReference[] = rows.flatMap(
-    ({ id }) => records.referenceOf('payment', id, account) ?? [],
-  )
-  let unreadable: RecordsError | undefined
-  for (const reference of references) {
-    try {
-      if ((await client.fetch(reference)) !== null) return false
-    } catch (error) {
-      // The record has the requested id, so the key has found it.
-      if (error instanceof MalformedRecord) return false
-      if (!(error instanceof RecordsError) || error.trouble === 'unavailable') throw error
-      // A refusal or an unreadable answer proves nothing about the account, but the next record may.
-      unreadable = error
-    }
-  }
-  if (unreadable !== undefined) throw unreadable
-  return references.length > 0
+  return rows.flatMap(({ id }) => records.referenceOf('payment', id, account) ?? [])
+}
+
+/**
+ * Billing's oldest running subscriptions since the last confirmed key. These providers never delete one. Those of an
+ * account that was left never end, so they are the oldest even if the new account has sold since.
+ */
+function oldestSubscriptions(db: Database, source: ApiSource): Promise<RecordReference[]> {
+  const s = db.schema
+  const { name, account, environment } = source
+  const { provider, billing } = source.source
+  return db.query({
+    text: `select $5::text as kind, l.object_id as id, n.provider_account as account
+      from ${s}sources n join ${s}looked_at l using (source_id)
+      cross join lateral (select * from ${s}orders where order_id = l.order_id and source_id = l.source_id offset 0) o
+      where (n.provider, n.provider_account, n.environment) = ($1, $3, $4) and l.kind = 'subscription'
+        and o.workflow like 'billing-%-subscription' and o.state in ('trialing', 'active', 'past_due', 'paused', 'unpaid')
+        and o.opened_at > (select coalesce(key_accepted_at, '-infinity') from ${s}source_accounts where (provider, name) = ($1, $2))
+      order by o.opened_at limit 2`,
+    values: [provider, name, account, environment, billing?.records.subscription ?? 'subscription'],
+  })
 }
