@@ -37,7 +37,7 @@ begin
           'isProration', coalesce(l #> '{parent,subscription_item_details,proration}', l #> '{parent,invoice_item_details,proration}', l -> 'proration') = 'true',
           'isTrial', (l #>> '{period,start}')::numeric >= coalesce((fetched #>> '{subscription,trial_start}')::numeric, 0)
             and (l #>> '{period,start}')::numeric < coalesce((fetched #>> '{subscription,trial_end}')::numeric, 0)
-            or jsonb_path_exists(coalesce(fetched, '{}'),
+            or l ? 'trial_offer' or jsonb_path_exists(coalesce(fetched, '{}'),
               '$.subscription.items.data[*] ? (@.id == $item).current_trial ? (@.start_date <= $start && $start < @.end_date)',
               jsonb_build_object('start', l #> '{period,start}', 'item', coalesce(l #> '{parent,subscription_item_details,subscription_item}', l -> 'subscription_item'))))))
       into sale

@@ -116,7 +116,8 @@ begin
   for minus in
     with lots as (
       select l as lot, l.lot_id, array_agg(l.lot_id) over (partition by coalesce(l.subscription_id, l.order_id), l.credit, l.period_end) as same_period,
-        array_agg(l.lot_id) over change as same_change, min(l.expires_at) over change as change_expiry
+        array_agg(l.lot_id) over change as same_change, min(l.expires_at) over change as change_expiry,
+        array_agg(l.lot_id) filter (where l.expires_at <= l.paid_at) over change as never_usable
       from /* schema */credit_lots l where l.account_id = account and l.order_id is not null
       window change as (partition by l.order_id, l.credit, l.period_start)),
     lines as (
@@ -136,6 +137,9 @@ begin
       continue when missing = 0 or (minus.lot).per_month is null;
       uncapped := minus.lot;
       uncapped.per_month := null;
+      -- A change that was billed late has kept expired months only to offset this line, so its last month stays usable.
+      select t.need, t.taken into missing, taken
+      from /* schema */take_from_lots(uncapped, minus.never_usable, false, minus.change_expiry, missing, taken) t;
       select t.taken into taken
       from /* schema */take_from_lots(uncapped, minus.same_period || minus.same_change, false, minus.change_expiry, missing, taken) t;
     end if;

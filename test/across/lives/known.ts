@@ -419,6 +419,15 @@ export const known: Record<string, Script> = {
     'renewal',
     change({ interval: 'year' }),
   ),
+  'the last month of seats that were added to a refunded year and billed with its renewal': {
+    shop: { provider: 'flexible', credits: true, expires: 'period', monthlyCredits: true },
+    steps: [
+      { do: 'subscribe', interval: 'year' },
+      { do: 'dashboardRefund' },
+      change({ quantity: 5, prorate: 'next_invoice' }),
+      { do: 'renewal' },
+    ],
+  },
   'takings explain the invoice of an extended trial': life(
     { provider: 'flexible', credits: true, trial: true },
     'extendTrial',

@@ -137,6 +137,8 @@ describe("one of Stripe's trial offers", () => {
     const { id, status, trial_end: trialEnd } = subscribe()
     expect([status, trialEnd]).toEqual(['active', null])
     expect(await store.settled()).toEqual({ gold: 1, tokens: 1050 })
+    await store.reconcile()
+    expect(await store.findings()).toEqual([])
     store.stripe.renewSubscription(id)
     expect(await store.settled()).toEqual({ gold: 1, tokens: 2050 })
     await store.reconcile()
@@ -149,10 +151,37 @@ describe("one of Stripe's trial offers", () => {
     expect(await balance(store)).toBe(3000)
   })
 
-  it('is a trial in an import', async () => {
+  /** The add-on moves to its regular price, and loses its `current_trial`. */
+  function endOffer({ stripe }, { id, items }) {
+    const change = { id: items.data[1].id, price: 'price_gold' }
+    stripe.changeSubscription(id, { items: [change], proration: 'none' })
+  }
+
+  it.each([
+    ['an offer', 45, 1050],
+    ['a free price without an offer', undefined, 3000],
+  ])('reads %s rightly after its item has moved on', async (_, offerDays, tokens) => {
+    const { store, subscribe } = await withOffer(offerDays)
+    endOffer(store, subscribe())
+    expect(await balance(store)).toBe(tokens)
+    await store.reconcile()
+    expect(await store.findings()).toEqual([])
+  })
+
+  it('is a trial on an invoice that has no other line, after it has ended', async () => {
+    const { store } = await withOffer(45)
+    const { id } = store.subscribe('solo', { price: 'price_offer', offerDays: 45 })
+    store.stripe.changeSubscription(id, { price: 'price_gold', proration: 'none' })
+    expect(await balance(store)).toBe(50)
+    await store.reconcile()
+    expect(await store.findings()).toEqual([])
+  })
+
+  it.each(['runs', 'has ended'])('is a trial in an import if it %s', async (when) => {
     const { store, subscribe } = await withOffer(45)
     store.clockMs -= 10 * day * 1000
-    subscribe()
+    const subscription = subscribe()
+    if (when === 'has ended') endOffer(store, subscription)
     store.take()
     await importBilling(store.parts, { apply: by })
     expect(

@@ -1,10 +1,12 @@
 // @module-tag long
 // @module-tag isolated
 /** Subscriptions that no source can read, and their repair. */
-import { expect, onTestFinished, test } from 'vitest'
+import { readFileSync } from 'node:fs'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { partsOf } from '../../../src/hookledger.ts'
 import { endSubscriptions } from '../../../src/billing/repairs/end-subscriptions.ts'
 import { audit } from '../../../src/operator/audit/audit.ts'
+import { Rejection } from '../../../src/testing/simulators/simulated-account.ts'
 import { everyProvider, MovingShop, subject } from '../../across/advice/moving-shop.ts'
 import { day, hour } from '../../across/advice/shop.ts'
 import { findProblem, useTable } from '../../across/advice/table.ts'
@@ -95,6 +97,65 @@ test.each([
   await shop.passEnd(2)
   expect([await shop.seats(), shop.next.charges(), await shop.problems()]).toEqual([1, 1, []])
   expect(await failedChecks(shop)).toEqual([])
+})
+
+describe.each(['paddle', 'polar', 'lemonSqueezy'])('a new key on %s', (from) => {
+  const onOneSource = (source) => started({ from, to: from, source }, { adds: false })
+
+  test.each([undefined, 'shop'])('ends in the repair, with the account %s', async (account) => {
+    const shop = await onOneSource({ account })
+    await shop.deploy({ sources: { old: 'next' } })
+    await shop.pass(day)
+    expect((await shop.causes()).map(({ name }) => name)).toEqual(['account_changed'])
+    await repair(shop)
+    expect(await accessEnd(shop)).toBeNull()
+
+    const question = await findProblem(shop, 'account_changed')
+    question.says(/the 1 subscription .+ Cancel /)
+    await question.dismiss()
+    await shop.pass(day)
+    expect(await shop.problems()).toEqual([kind])
+    await repair(shop)
+    await shop.deploy({ source: { account, apiKey: 'rotated' } })
+    await shop.pass(day)
+    expect([await shop.problems(), await shop.causes()]).toEqual([[], []])
+    expect(await accessEnd(shop)).toBe(shop.first.end)
+  })
+
+  test('is no problem if it is the same account’s, or is taken back', async () => {
+    const shop = await onOneSource()
+    await shop.deploy({ source: { apiKey: 'rotated' } })
+    expect(await shop.problems()).toEqual([])
+    await shop.deploy({ sources: { old: 'next' }, source: {} })
+    expect(await shop.problems()).toContain('account_changed')
+    await shop.deploy({ sources: { old: 'old' } })
+    await shop.pass(day)
+    expect([await shop.problems(), await accessEnd(shop)]).toEqual([[], null])
+  })
+
+  test('is not called another account’s while its API fails', async () => {
+    const shop = await onOneSource()
+    const refusal = vi.spyOn(shop.old.api, 'respond').mockImplementation(() => {
+      throw new Rejection(401, {})
+    })
+    await shop.deploy({ source: { apiKey: 'rotated' } })
+    await shop.pass(day)
+    expect(await shop.problems()).toEqual(['key_refused'])
+    refusal.mockRestore()
+    await shop.pass(day)
+    expect([await shop.problems(), await accessEnd(shop)]).toEqual([[], null])
+  })
+
+  test('is noticed if it was swapped before the upgrade that records keys', async () => {
+    const shop = await onOneSource()
+    await shop.deploy({ sources: { old: 'next' } })
+    const migration = readFileSync('migrations/0102_keys_and_offers.sql', 'utf8')
+    const [update] = /^update \S+ schema \S+source_accounts[^;]+/m.exec(migration)
+    await shop.rows(`update ${shop.schema}.source_accounts set key_digest = null`)
+    await shop.rows(update.replace('/* schema */', `${shop.schema}.`))
+    await shop.deploy()
+    expect(await shop.problems()).toContain('account_changed')
+  })
 })
 
 test('a key of another account that is not confirmed stays a question, also after an earlier move', async () => {

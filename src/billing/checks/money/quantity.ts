@@ -9,7 +9,12 @@ import {
   type Units,
 } from './lines.ts'
 import { dayMs } from '../../../base/core/durations.ts'
-import type { Mismatch, Subscription, Terms } from './records.ts'
+import type { Line, Mismatch, Subscription, Terms } from './records.ts'
+
+/** Beside a paid item, the free line of a trial offer accounts for its item too. */
+function isBilled(line: Line): boolean {
+  return buysTime({ ...line, trial: line.trial === true && signOf(line) < 0 })
+}
 
 /** The caller exempts a mismatch that a change of items explains. */
 export function quantityMismatch(
@@ -25,7 +30,7 @@ export function quantityMismatch(
   const billed: Units = new Map()
   for (const sale of of.sales) {
     const own: Units = new Map()
-    for (const line of sale.lines.filter((each) => buysTime(each) && covers(each, nowMs))) {
+    for (const line of sale.lines.filter((each) => isBilled(each) && covers(each, nowMs))) {
       // Some providers state no period, so the computed ones of two renewals can overlap.
       if (!isMixed && Math.abs(Date.parse(line.period?.end ?? '') - endMs) > dayMs / 2) continue
       const product = productOf(terms, line)

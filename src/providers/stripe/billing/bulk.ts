@@ -5,19 +5,22 @@ import type { Buyer } from '../../../billing/rules/facts.ts'
 import type { ProviderRecord } from '../../../engine/workflow/provider-reads/records.ts'
 import { idIn, listIn, recordIn, textIn, type Json } from '../records/json-fields.ts'
 import { subscriptionMetadataOf, subscriptionOf } from '../stripe-names.ts'
-import { invoiceLines, priceFinder, withPrices } from '../subscription/prices.ts'
+import { unlessRefused } from '../subscription/pages.ts'
+import { invoiceLines, priceFinder, priceIdOf, withPrices } from '../subscription/prices.ts'
 import { fetchSubscriber, sessionBuyer } from './buyer.ts'
 import { fetchCreditNotes } from './credit-notes.ts'
 import { objectOf } from './fields.ts'
 import { fetchPayments, paymentIds, paymentNames } from './invoice-payments.ts'
 import type { FetchedInvoice } from './invoices.ts'
 import { picked, pricesOf, withKnownPrices } from './renewals.ts'
+import { findOffer, withEndedOffers, type OfferFinder } from './trial-offers.ts'
 
 /** Only these are kept in memory: the fields that invoices and refunds are read with. */
 const sharedFields = ['current_period_start', 'current_period_end', 'discount', 'discounts']
 const itemFields = [...sharedFields, 'id', 'current_trial']
 const subscriptionFields = [
   ...sharedFields,
+  'status',
   ...['customer', 'metadata', 'trial_start', 'trial_end', 'billing_cycle_anchor', 'cancel_at'],
 ]
 const returnFields = ['id', 'amount', 'currency', 'status']
@@ -33,7 +36,10 @@ export async function readInBulk(
   const returns = { refund: new Map<string, Json[]>(), dispute: new Map<string, Json[]>() }
   for await (const { id, object } of list('subscription')) {
     const items = listIn(object, 'items')
-    const data = items.map((item) => picked(item, itemFields))
+    const data = items.map((item) => ({
+      ...picked(item, itemFields),
+      price: { id: priceIdOf(item) },
+    }))
     subscriptions.set(id, { ...picked(object, subscriptionFields), items: { data } })
     Object.assign(prices, pricesOf(object))
   }
@@ -50,6 +56,12 @@ export async function readInBulk(
         returns[kind].set(value, [...(returns[kind].get(value) ?? []), short])
     }
   const sessionOf = (subscription: string): Buyer => sessions.get(subscription) ?? { metadata: {} }
+  const offers = new Map<string, string | undefined>()
+  // An import grants no credits for past periods, so it needs no permission to read offers.
+  const findOnce: OfferFinder = async (api, price) => {
+    if (!offers.has(price)) offers.set(price, await unlessRefused(findOffer(api, price)))
+    return offers.get(price)
+  }
   return {
     buyer: (api, { id, object }, search) =>
       fetchSubscriber(api, { ...object, id }, { ...search, known: sessionOf(id) }),
@@ -73,7 +85,7 @@ export async function readInBulk(
       return {
         subscription,
         buyer: await fetchSubscriber(api, { ...subscription, id, metadata }, search, { email }),
-        lines,
+        lines: await withEndedOffers(api, lines, subscription, findOnce),
         payments,
         creditNotes: await fetchCreditNotes(api, invoice),
         refunds: paidBy.flatMap((payment) => returns.refund.get(payment) ?? []),

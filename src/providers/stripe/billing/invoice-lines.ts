@@ -99,7 +99,7 @@ function prorates(line: Json, { billing_reason: reason }: Json): boolean | undef
 }
 
 /**
- * A free line that starts within its item's trial offer, or within the subscription's trial. A coupon does not make
+ * A free line that bills a trial offer, or starts within the subscription's trial. A coupon does not make
  * a trial. Beside a paid item, an offer leaves the subscription `active` and without trial dates.
  *
  * Stripe no longer shows an offer that has ended, so a line that is first processed after that grants the paid
@@ -116,7 +116,8 @@ function isTrialLine(line: Json, invoice: Json, subscription: Json): boolean {
   return (
     isFree &&
     !isCreditLine(line) &&
-    (isWithin(offer['start_date'], offer['end_date']) ||
+    (line['trial_offer'] !== undefined ||
+      isWithin(offer['start_date'], offer['end_date']) ||
       isWithin(subscription['trial_start'], subscription['trial_end']))
   )
 }

@@ -31,6 +31,7 @@ import {
 import { balanceAdded } from './line-amounts.ts'
 import { isPlainRenewal, withKnownPrices } from './renewals.ts'
 import { fetchReturns, returnFacts, type Returns } from './returns.ts'
+import { withEndedOffers } from './trial-offers.ts'
 
 /** What an invoice's event lacks. */
 export interface FetchedInvoice extends Returns {
@@ -39,7 +40,7 @@ export interface FetchedInvoice extends Returns {
   /** Empty if the invoice has none. */
   readonly subscription: Json
   readonly buyer: Buyer
-  /** Each with its whole price. */
+  /** Each with its whole price, and with `trial_offer` if it bills an offer that has ended. */
   readonly lines: readonly Json[]
   /** In the shape of invoice payments. */
   readonly payments: readonly Json[]
@@ -104,7 +105,8 @@ async function gather(input: SaleGatherInput<Stripe>): Promise<FetchedInvoice> {
   const [id] = billedSubscriptions(invoice, data)
   const subscription = id === undefined ? null : { ...(await api.subscriptions.retrieve(id)) }
   const billed = await asBilled(api, subscription ?? {}, data, [invoice])
-  const lines = await withPrices(billed, priceFinder(api, subscription ?? {}))
+  const priced = await withPrices(billed, priceFinder(api, subscription ?? {}))
+  const lines = subscription === null ? priced : await withEndedOffers(api, priced, subscription)
   // Only the payment of a possible receipt is awaited. Any other follows with `invoice_payment.paid`.
   const mayBeReceipt = subscription === null && metadataIn(invoice)[operationMetadata] === undefined
   const payments = await (mayBeReceipt ? wholePayments : fetchPayments)(api, invoice)

@@ -70,6 +70,11 @@ const scenes: Record<string, (store: Store) => unknown> = {
     stripe.renewSubscription(id, { outcome: 'failed' })
     stripe.pauseSubscription(store.subscribe('team').id)
   },
+  'a trial offer that has ended before its invoice is read'(store) {
+    const { id: price } = store.stripe.createPrice({ unitAmount: 0, interval: 'month' })
+    const { id } = store.subscribe('solo', { price, offerDays: 30 })
+    store.stripe.changeSubscription(id, { price: 'price_solo', proration: 'none' })
+  },
   async 'the search for a lost payment'(store) {
     const subscription = store.subscribe('gold', { metadata: { hookledger: 'app:eve' } })
     store.take()
@@ -287,6 +292,8 @@ test('requests, responses and events match the SDK', async () => {
   expect(unlisted(store, traffic)).toEqual([
     'account (read)',
     'payment intents (write)',
+    // Stripe's name for this permission is not known. Only an invoice that is read after its offer needs it.
+    'product catalog (read)',
     'promotion codes (write)',
   ])
   const routes = new Set(traffic.map(({ method, path }) => routeOf(method, path)!.name))

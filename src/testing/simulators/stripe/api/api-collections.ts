@@ -68,6 +68,14 @@ serve('/v1/promotion_codes', 'promotion_code', [], {
   },
 })
 
+serve('/v1/product_catalog/trial_offers', 'product_catalog.trial_offer', [], {
+  filters: ['prices'],
+  filter: (parameters) => {
+    const prices = parameters.textList('prices')
+    return ({ price }) => prices?.some((id) => id === price) ?? true
+  },
+})
+
 const ofSession = ['customer', 'payment_link', 'status', 'subscription'] as const
 serve('/v1/checkout/sessions', 'checkout.session', ofSession, {
   filters: ['customer_details', 'payment_intent'],

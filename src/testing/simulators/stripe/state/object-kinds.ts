@@ -23,6 +23,7 @@ export interface ObjectKinds {
   coupon: Stripe.Coupon
   discount: Stripe.Discount
   promotion_code: Stripe.PromotionCode
+  'product_catalog.trial_offer': Stripe.ProductCatalog.TrialOffer
   invoiceitem: Stripe.InvoiceItem
   payment_method: Stripe.PaymentMethod
   subscription_schedule: Stripe.SubscriptionSchedule

@@ -36,13 +36,26 @@ export function buildSubscriptionItem(
       current_trial: {
         start_date: period.start,
         end_date: period.start + Math.round(offerDays * 86_400),
-        trial_offer: `to_${price.id}`,
+        trial_offer: offerOf(tx, price).id,
       },
     }),
     ...itemPrice(price),
     ...(price.recurring?.usage_type !== 'metered' && { quantity }),
     subscription,
   }
+}
+
+/** The trial offer that has this price. Its first use creates it. */
+function offerOf(tx: Transaction, price: Stripe.Price): Stripe.ProductCatalog.TrialOffer {
+  const [id, object] = [`to_${price.id}`, 'product_catalog.trial_offer'] as const
+  return (
+    tx.find(object, id) ??
+    tx.create<Stripe.ProductCatalog.TrialOffer>({
+      ...{ id, object, active: true, livemode: tx.livemode, nickname: null, price: price.id },
+      duration: { type: 'relative', relative: { iterations: 1 } },
+      end_behavior: { type: 'transition' },
+    })
+  )
 }
 
 /** The fields of an item that its price fills. `plan` is the older form of a recurring price, which items still carry. */

@@ -18,7 +18,7 @@ export interface NewItem {
   price: string
   /** 1 when absent. */
   quantity?: number
-  /** Gives it a `current_trial` of so many days, as a trial offer does. The change of price at its end is not simulated. */
+  /** Gives it a `current_trial` of so many days, as a trial offer does. It does not end by itself: change the item's price to end it. */
   offerDays?: number
 }
 
@@ -87,6 +87,7 @@ function changeItem(
   const changed = {
     ...rest,
     ...itemPrice(price),
+    ...(price.id !== item.price.id && { current_trial: null }),
     ...(!isMetered(price) && { quantity: change.quantity ?? quantity }),
   }
   return items.map((each) => (each === item ? changed : each))
