@@ -17,7 +17,8 @@
  * | ------------------------------------ | ----------------- | ---------------------- | ----------------------- |
  * | No fetch                             | Steps 1, 2 and 4  | Nothing is left to do. | The batch runs again.   |
  * | A fetch of its own (`hasOwnFetch`)   | Steps 1, 2 and 3  | `load` adds step 4.    | `load` runs steps 1-4.  |
- * | A fetch that it shares with others   | No guess          |                        |                         |
+ *
+ * Any other event gets no guess (see `startGuess`), and `load` simply runs steps 1 to 4.
  */
 import { reach } from '../../../base/core/failpoints.ts'
 import type { Limits } from '../../../base/core/limits.ts'
@@ -86,16 +87,20 @@ export class OrderLoader {
     // A shared fetch may be locked only after the order, so the two cannot be sent together.
     if (usesFetch(guess) && !hasOwnFetch(guess)) return
 
-    // Two more kinds of event get no guess:
-    // - The app creates its order (`opens` is not `event`). Locking such an order can take a second statement.
-    // - Its order depends on the query, which `routeByNames` shows by returning a new object. The query would
-    //   overrule the guess too often, except in the `orders` workflow.
+    // If the app creates the order (`opens` is not `event`), locking it can take a second statement.
     const { opens, builtIn } = guess.candidate.workflow
-    if (opens !== 'event' || (resolved[0] !== guess && builtIn?.feature !== 'orders')) return
+    if (opens !== 'event') return
+
+    // Some events take their order from the query, and name one only in case it finds nothing. A guess would often
+    // be wrong for those. The `orders` workflow routes every payment like that, but a payment's tag is nearly
+    // always right. `routeByNames` returns any other event as it is.
+    const isOnlyFallback = resolved[0] !== guess
+    if (isOnlyFallback && builtIn?.feature !== 'orders') return
 
     const loading = this.#admit([guess]).then(async (claims) => {
       if (hasOwnFetch(guess)) return this.#lockAndReadResponses(claims)
-      // Without a fetch, `#readInputs` is only step 4.
+      // Steps 2 and 4: without a fetch, `#readInputs` only runs the lookups. One connection sends both in this
+      // order, so the order is still locked before a lookup locks the app's row.
       const [locked, inputs] = await Promise.all([
         this.#lockOrders(claims),
         this.#readInputs(claims),
@@ -118,8 +123,9 @@ export class OrderLoader {
 
     const { guess, loading } = this.#guessed
     const forGuess = await loading.catch((error: unknown) => {
-      // A `poison` error comes from the event's data. A lookup could handle that by itself, but here it has also
-      // failed the other queries of its round trip. So the batch runs again, and sends them separately.
+      // A lookup may try a value under a savepoint, to see whether an id fits the type of the app's column. The
+      // error for a bad value (`poison`) then also fails the other queries of its round trip. So the batch runs
+      // again, and sends them separately.
       throw classify(error) === 'poison' ? new BatchOutdated() : error
     })
 

@@ -5,6 +5,8 @@
  * - The *row* is the app's own record of the order, which has its total.
  * - `fulfill` and `changed` are the app's hooks, which deliver an order and follow its state.
  * - A *source* is a provider account that is configured to send webhooks.
+ * - A *lost period* is the time between a backup and the failure after which the database was restored from it.
+ *   An order that may have lost commits in it is held, until an operator clears that doubt (`lost-periods.ts`).
  * - Amounts are minor units in strings, so that they stay exact in JSON. Names that end in `Ms` are times.
  */
 import type { Effect } from '../../../engine/workflow/order.ts'
@@ -31,8 +33,9 @@ export type Snapshot = {
 }
 
 /**
- * What the row's total meant at a decision: how much was still due, and how much was authorized. `reason` says
- * why the order needed attention, if it did.
+ * The figures that the hooks receive: the row's total, how much of it is still due, and how much is authorized.
+ * `reason` says why the order needs attention, if it does. They are stored, so that a hook gets those of its own
+ * decision even if the row has changed since.
  */
 export type Standing = {
   readonly total: string | null
@@ -50,7 +53,10 @@ export type Sighting = {
   readonly madeMs?: number
   /** It was made after the backup from which the database was restored, so its order may have been lost. */
   readonly isFromLostPeriod?: true
-  /** It was made before that backup, but may have succeeded after it. This has a time in each lost period. */
+  /**
+   * It was made before that backup, but may have succeeded in a lost period. Each such period is identified by one
+   * time within it, such as 10:05 for a period from 10:00 to 10:20.
+   */
   readonly doubtedTimes?: readonly number[]
 }
 
@@ -157,7 +163,7 @@ export interface FactData extends RequestFacts {
     readonly amount: string | null
     /** What the seller loses in a form that the provider also reports as a refund. */
     readonly refunded: string | null
-    /** What the provider has credited to the seller again after a win. */
+    /** What the provider has credited to the seller again after a win. It is always null for a lost dispute. */
     readonly restored: string | null
     /** Set for a fact of 0.5.0. A later report with the same status does not change its sums. */
     readonly hasFinalSums?: true
@@ -194,9 +200,12 @@ export interface FactData extends RequestFacts {
     readonly reason: string | null
     /** A hash of the row that was refused, so that a change of the row can end the hold. */
     readonly rowHash: string
-    /** Set if the only reason is that a database restore may have lost the order's fulfillment. */
+    /** Set if the only reason is that the order may have been fulfilled in a lost period. One time for each period. */
     readonly doubtedTimes?: readonly number[]
-    /** It only stops workers of earlier releases, which do not know `exclusion` and would count the payment. */
+    /**
+     * Today's rules ignore a hold with this mark, and use an `exclusion` of the one doubtful payment instead. Workers
+     * of earlier releases know neither, so the hold keeps them from fulfilling the order during a deploy.
+     */
     readonly isForOlderWorkers?: true
   }
   /**
@@ -209,7 +218,7 @@ export interface FactData extends RequestFacts {
    * more money than its total.
    */
   acceptance: PaymentKey & { readonly leavesExcess?: true }
-  /** An operator has confirmed that the database lost nothing at these times, which were in doubt. */
+  /** An operator has confirmed that the database lost nothing at these `doubtedTimes`, which ends that doubt. */
   notLost: { readonly times: readonly number[] }
   /** The order was fulfilled. */
   fulfillment: Snapshot & {
@@ -233,11 +242,17 @@ export interface FactData extends RequestFacts {
     readonly runsHook: boolean
     /** An operator has asked for `changed` to overwrite the row, so that it matches the ledger. */
     readonly restoring?: true
-    /** Set if several sources have reported one payment id. It is empty if those are different payments. */
+    /**
+     * Absent unless two sources have reported the same payment id. `[[1, 2]]` then says that sources 1 and 2 read one
+     * account, so it is one payment. `[]` says that they read different accounts, so there are two payments.
+     */
     readonly sameSources?: SameSources
     /** The order is due for its fulfillment, and waits for the fetch of its sale. */
     readonly awaitsSale?: true
-    /** The order was created from a sale, and had a row at this decision. */
+    /**
+     * The order was created from a sale, and had a row at this decision. If such an order's last change lacks this,
+     * a configuration without `orders.creates` made it and did not call `changed`, so that call is made up for.
+     */
     readonly hadRow?: true
     /** Absent if an operator's repair made the decision. */
     readonly standing?: Standing

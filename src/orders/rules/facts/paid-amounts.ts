@@ -100,24 +100,27 @@ export function keptPlusEarlierRefunds(
   rowTotal: bigint,
 ): bigint {
   const latePayments = facts.inOrder('latePayment')
-  let [pendingRefunds, addedBack] = [0n, 0n]
+  // Only the last late payment decides the result, so each turn replaces these two. They stay 0 without one.
+  let addedBack = 0n
+  let pendingEarlierRefunds = 0n
 
-  // Each turn overwrites both sums, and only step 4 uses the previous turn's. A payment that has gone back is skipped.
   for (const [index, late] of latePayments.entries()) {
+    // A late payment that has been refunded in full does not count.
     const capture = counted.find((each) => isSame(each, late) && each.kept > 0n)
     if (capture === undefined) continue
 
-    // 1. Find the refunds that had begun before this payment: 15. If an operator has accepted this payment as one
-    //    that pays the order, no refund is added back, and the order is judged by the kept money alone.
+    // 1. Find the refunds that had begun before this payment: 15. None counts if an operator has accepted this
+    //    payment as one that pays the order, which is then judged by the kept money alone.
     const isAccepted = facts.all('acceptance', capture).length > 0
+    const thisAndLaterPayments = latePayments.slice(index)
     const earlierPayments = counted.filter(
-      (each) => !latePayments.slice(index).some((one) => isSame(one, each)),
+      (each) => !thisAndLaterPayments.some((one) => isSame(one, each)),
     )
-    const earlierRefunds = earlierPayments
+    const earlierRefunds = (isAccepted ? [] : earlierPayments)
       .flatMap((each) => refundsOf(facts, each))
-      .filter(({ id, status }) => !isAccepted && status !== 'failed' && late.refunds?.includes(id))
+      .filter(({ id, status }) => status !== 'failed' && late.refunds?.includes(id))
     const refunded = sum(earlierRefunds.map(({ amount }) => amount.amount))
-    pendingRefunds = sum(
+    pendingEarlierRefunds = sum(
       earlierRefunds.map(({ amount, status }) => (status === 'pending' ? amount.amount : 0n)),
     )
 
@@ -126,36 +129,32 @@ export function keptPlusEarlierRefunds(
 
     // 3. Recognize an exchange: the total has changed, and this payment completes it exactly. Had the total become
     //    44, then 34 + 10 would pay it. The 15 were a return in that case, and nothing is added back.
+    const previous = index === 0 ? facts.fulfillment : latePayments[index - 1]
     const isExchange =
-      // The previous total is that of the previous late payment, or for the first one, that of the fulfillment.
-      late.total !== (latePayments[index - 1] ?? facts.fulfillment)?.total &&
-      // Facts store their totals as strings.
-      late.total === String(keptBefore + capture.amount)
+      late.total !== previous?.total && late.total === String(keptBefore + capture.amount)
 
-    // 4. Keep what the previous late payment has added back, unless a return (`lowered`) came between the two.
-    //    In the table's second line, the mistaken 10 would otherwise hide 10 of the 15.
-    const carriedOver = facts.all('lowered').some(({ data }) => data.after === index)
-      ? 0n
-      : addedBack
-
-    // 5. The compensation is what was paid off, but no longer kept: 49 - 34 = 15. Had the 15 been a return, only
+    // 4. The compensation is what was paid off, but no longer kept: 49 - 34 = 15. Had the 15 been a return, only
     //    34 would be paid off, which gives 0.
-    const compensation = largestOrZero([
-      paidOffTotal(facts, counted, rowTotal, index) - keptBefore,
-      carriedOver,
-    ])
+    const earlierLateCount = index
+    const paidOffButGone = paidOffTotal(facts, counted, rowTotal, earlierLateCount) - keptBefore
+
+    // 5. In the table's second line, that gives only 49 - 44 = 5, because the mistaken 10 are among the kept money.
+    //    So the previous turn's 15 stay, unless a return (`lowered`) has come between the two payments.
+    const hasReturnSince = facts.all('lowered').some(({ data }) => data.after === earlierLateCount)
+    const compensation = largestOrZero([paidOffButGone, hasReturnSince ? 0n : addedBack])
     addedBack = isExchange ? 0n : least(refunded, compensation)
   }
 
-  // A refund that has not succeeded yet is still a part of `kept`, so it is subtracted here. So is a return that
-  // is only requested, because a buyer can pay for an exchange before its refund is sent. One refund can be in
-  // both sums, so only the larger counts.
+  // Money counts as `kept` until its refund has succeeded. If the 15 are still pending, 59 are kept and not 44, and
+  // adding them back would count them twice. So an earlier refund that is pending is subtracted. So is a return
+  // that is only requested, because a buyer can pay for an exchange before its refund is sent. One refund can be
+  // in both sums, so only the larger counts.
   const requestedReturns = movedAmount(
     requestsOf(facts).filter((each) => each.purpose === 'return' && isPending(each)),
   )
   return (
     sum(counted.map(({ kept }) => kept)) -
-    largestOrZero([pendingRefunds, requestedReturns]) +
+    largestOrZero([pendingEarlierRefunds, requestedReturns]) +
     addedBack
   )
 }

@@ -4,7 +4,8 @@
  *
  * - Pending: a `pendingRefund`.
  * - Succeeded: a `refund`, or an `earlyRefund` until its payment has been reported.
- * - Failed: a `refund` that is marked as reversed, and a `failedRefund` or `canceledRefund` for the cause.
+ * - Failed: a `refund` that is marked as reversed. A `failedRefund` adds that the buyer is still owed the money,
+ *   and a `canceledRefund` that the seller has withdrawn the refund.
  */
 import { money } from '../../../base/core/money.ts'
 import { least, sum } from './amounts.ts'
@@ -45,9 +46,8 @@ export function recordRefunds(
     if (reversal && !facts.all('reversal', key).some((each) => each.data.refund === id))
       facts.append('reversal', { ...key, refund: id })
 
-    // 4. Record a failure, and its cause. After `failedRefund`, the buyer is still owed the money. Nothing is
-    //    owed if the seller has canceled the refund, or if it was a reversal.
-    //    `failRefund` returns false if the failure is already recorded.
+    // 4. Record a failure. `failRefund` returns false if it is already recorded. The buyer is still owed the money,
+    //    unless the seller has canceled the refund, or it was a reversal.
     const isNewFailure = status === 'failed' && facts.failRefund(reference, data)
     if (isNewFailure && !refund.canceled && !reversal)
       facts.append('failedRefund', {
@@ -56,6 +56,9 @@ export function recordRefunds(
         currency: data.currency,
         ...circumstancesOfFailure(facts, payment, origin),
       })
+
+    // 5. Record a cancellation. A repeated report also adds it to a failure that an older release has recorded,
+    //    which would otherwise count as money that is owed.
     if (
       status === 'failed' &&
       refund.canceled &&
@@ -63,11 +66,11 @@ export function recordRefunds(
     )
       facts.append('canceledRefund', { ...key, refund: id })
 
-    // 5. Record a success, with its time.
+    // 6. Record a success, with its time.
     if (status === 'succeeded')
       addRefund(facts, reference, { ...data, ...(atMs !== undefined && { atMs }) })
 
-    // 6. Record a pending refund, unless it is already known in any status.
+    // 7. Record a pending refund, unless it is already known in any status.
     if (status !== 'pending' || facts.hasRefund(key, id)) continue
     const receivedMs = origin.event.receivedAt.getTime()
     facts.append('pendingRefund', { ...data, refund: id, receivedMs })
@@ -80,7 +83,7 @@ export function recordRefunds(
 
 /**
  * Whether the refund succeeded and was then reversed, but an older release did not record whether it had failed
- * or was canceled. A new report can then supply the cause.
+ * or was canceled.
  */
 function endedWithoutCause(facts: OrderFacts, key: PaymentKey, id: string): boolean {
   // Only a success stores `atMs`, and a refund keeps it when it fails later.
@@ -88,8 +91,10 @@ function endedWithoutCause(facts: OrderFacts, key: PaymentKey, id: string): bool
 }
 
 /**
- * When a refund failed, and which refunds existed then. If a refund of 15 fails, only a refund that begins
- * afterwards can make up for it.
+ * If a refund of 15 fails, only a refund that begins afterwards can make up for it. Two things rule out the others:
+ *
+ * - `known` has the ids of the refunds that have been reported so far.
+ * - `atMs` is the time of the failure. It rules out a refund that began earlier, but whose report is still to come.
  */
 function circumstancesOfFailure(
   facts: OrderFacts,
@@ -106,10 +111,11 @@ function circumstancesOfFailure(
   const all = [...recorded, ...reported]
   const newestMs = Math.max(0, ...all.map(({ ms }) => ms).filter(Number.isFinite))
 
+  // A webhook has the time of the failure, but a fetch does not. Suppose that a fetch of the whole payment lists
+  // refunds from 10:00 and 10:30. A refund that is not in that list must have begun after 10:30, so 10:30 will do.
+  const listsAllRefunds = origin.isFetched && paymentStatus !== undefined
   return {
-    // A fetch does not say when the refund failed. If it has read the whole payment, which its `paymentStatus`
-    // shows, it lists all refunds so far. The start of the newest then stands in, since any other began later.
-    atMs: origin.isFetched && paymentStatus !== undefined ? newestMs : (timeOf(origin) ?? newestMs),
+    atMs: listsAllRefunds ? newestMs : (timeOf(origin) ?? newestMs),
     known: [...new Set(all.map(({ id }) => id))],
     ...(facts.fulfillment === undefined && { isEarly: true }),
   }

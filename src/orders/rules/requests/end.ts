@@ -106,7 +106,8 @@ function refundEnd(
   progress: Progress,
 ): End | null {
   const capture = facts.captures.find((each) => isSame(each, target))
-  // The request was for everything (no amount), and all that the payment still has is already being refunded.
+  // The request was for everything (no amount), and nothing is left to refund: the payment has no money any more,
+  // or all of it is in pending refunds. The request has then reached its goal, whichever refunds did that.
   const isFullyRefunded =
     askedAmount === null && capture !== undefined && capture.kept === capture.pending
 
@@ -119,14 +120,16 @@ function refundEnd(
     if (refund === undefined || status === 'done') return null
 
     // 2. Fail if it has another amount or payment than was asked for. That happens if a database restore loses a
-    //    request, and the app then uses its key for another one: the provider returns the earlier refund.
+    //    request, and the app then uses its key for another one. The request then finds the earlier refund, and
+    //    its plan is replaced by one whose target is that refund's payment (`recognize.ts`).
     const planned = { amount: BigInt(target.amount), currency: target.currency }
     if (refund.amount.amount !== planned.amount && !isFullyRefunded)
       return failed(
         `refund ${receipt} with this key is for ${formatMoney(refund.amount)}, not ${formatMoney(planned)}`,
       )
     // A retry is exempt, because it may have taken over its first request's refund, on whichever payment.
-    if (retries === undefined && (askedPayment ?? target.payment) !== target.payment)
+    const isOtherPayment = (askedPayment ?? target.payment) !== target.payment
+    if (isOtherPayment && retries === undefined)
       return failed(
         `refund ${receipt} with this key is for payment ${target.payment}, not ${askedPayment}`,
       )
@@ -169,7 +172,8 @@ function captureEnd(
   const refusal = refusalOf(progress, 0)
 
   // 1. Look for the captured payment. Its id is the receipt, or else that of the authorization's replacement (on
-  //    PayPal), or else the authorization's own (on Stripe). Payments from before the plan (`known`) are skipped.
+  //    PayPal), or else the authorization's own (on Stripe). If that is missing, any other capture of this
+  //    authorization is taken, as from the provider's dashboard. Payments from before the plan (`known`) are skipped.
   const expectedPayment = request.receipt
     ? { source: target.source, payment: request.receipt }
     : (replacedBy(facts, target) ?? target)
@@ -207,17 +211,20 @@ function cancelEnd(facts: OrderFacts, request: Request, progress: Progress): End
     const state = progress.operations[index]?.state
     const refusal = refusalOf(progress, index)
 
-    // 1. A capture from after the plan (not `known`) has overtaken the cancellation. That is a failure, as soon as
-    //    the call has been accepted or refused.
-    const capturedAs = captureOf(facts, target, plan?.known) ?? replacedBy(facts, target)
-    if (capturedAs && !plan?.known?.includes(capturedAs.payment))
+    // The authorization may have become a payment. `known` has the payments from before the plan.
+    const capture = captureOf(facts, target, plan?.known) ?? replacedBy(facts, target)
+    const isCapturedSincePlan = capture !== undefined && !plan?.known?.includes(capture.payment)
+
+    // 1. A capture has overtaken the cancellation. That is a failure, as soon as the call is accepted or refused.
+    if (isCapturedSincePlan)
       return refusal === null && state !== 'sent'
         ? null
         : failed(`payment ${target.payment} was captured first`, origin === 'auto')
 
-    // 2. The authorization is released. If `capturedAs` is set here, it is a partial capture from before the plan.
-    //    That shows a release too, because it replaces its authorization only once the rest is gone.
-    if (capturedAs || isReleased(facts, target)) return state === 'pending' ? null : done
+    // 2. The authorization is released. Suppose that 30 of 100 were captured before the plan. That capture replaces
+    //    the authorization only once the other 70 are gone, so it shows the release too.
+    const isRestReleased = capture !== undefined
+    if (isRestReleased || isReleased(facts, target)) return state === 'pending' ? null : done
 
     // 3. It is still open, so only a refusal ends it.
     return refusal === null ? null : failed(refusal)

@@ -50,8 +50,9 @@ function isUnderWay(facts: OrderFacts, { kind, plan, receipt }: Request): boolea
 }
 
 /**
- * Returns the findings to open (`flags`), and the kinds to close (`settles`). A finding opens only in the
- * decision that adds its cause (`facts.added`), so that a dismissed one does not return with every event.
+ * Returns the findings to open (`flags`), and the kinds to close (`settles`). A finding opens only in a
+ * decision that adds a fact which can cause it (`facts.added`), so that a dismissed one does not return with
+ * every event.
  */
 export function requestFindings(
   facts: OrderFacts,

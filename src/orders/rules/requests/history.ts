@@ -19,7 +19,10 @@ import { refundIdsOf, type RefundIds } from './operations.ts'
 export interface RequestHistory {
   /** Recognizes the refunds that this order's requests have made, by the operation id in their metadata. */
   readonly ids: RefundIds
-  /** The id of the decision that recorded each fact, under a key such as `request no.2`. Ids grow with time. */
+  /**
+   * The id of the decision that recorded each fact, under a key such as `request no.2`. Ids grow with time, so they
+   * tell whether a request, a refund or an operator's acceptance came after a failure.
+   */
   readonly decisions: Readonly<Record<string, number>>
   /** The dismissals of the order's finding `request_failed`. */
   readonly dismissed: readonly {
@@ -41,19 +44,17 @@ export const noHistory: RequestHistory = {
   behindEvents: [],
 }
 
-/** SQL that is true for a dismissal with a real end date. A permanent one is stored with a date far ahead. */
+/** SQL that is true for a finding whose dismissal has a real end date. A permanent one has a date far ahead. */
 export const isTemporary = `dismissed_until < now() + interval '5 years'`
 
 /** SQL with one row for each entry of `RequestHistory.dismissed`. `order` is SQL for the order's id. */
 export function dismissalsSql(s: string, order: string): string {
-  // Both selects end their `from` with this, and add their own conditions to its `where`.
-  const findingOfThisOrder = `${s}findings finding
-    where finding.order_id = ${order} and finding.kind = 'request_failed'`
-
-  // The first select reads the dismissals that are in force. A finding stores only its last one, so a temporary
-  // dismissal can overwrite an earlier `keep`. The second select rebuilds that from the record of the repair.
+  // The first select reads the dismissals that are in force. `dismissed_evidence` has their `through` or `key`.
+  // A finding stores only its last dismissal, so a temporary one can overwrite an earlier `keep`. The second select
+  // rebuilds that `keep` from the record of its repair, and counts the requests that had ended by then.
   return `select dismissed_evidence || jsonb_build_object('isKept', not ${isTemporary}) as evidence
-    from ${findingOfThisOrder}
+    from ${s}findings finding
+    where finding.order_id = ${order} and finding.kind = 'request_failed'
       and dismissed_until > now()
 
     union all
@@ -66,7 +67,8 @@ export function dismissalsSql(s: string, order: string): string {
         where order_id = ${order}
           and effect_type = 'requestEnd'
           and decision_id <= repair.decision_id))
-    from ${s}repairs repair, ${findingOfThisOrder}
+    from ${s}repairs repair, ${s}findings finding
+    where finding.order_id = ${order} and finding.kind = 'request_failed'
       and ${isTemporary}
       and repair.finding_id = finding.finding_id
       and repair.plan ->> 'choice' = 'keep'`
@@ -115,7 +117,7 @@ function mayGetPaymentSql(s: string): string {
 
   return `
     -- 1. An event is ready, and belongs to a sale or was stored before those that are being decided.
-    -- This has no margin. The rules learn of a later ready event of this order separately, as isFollowed.
+    -- It needs no margin, because advance.ts also waits for any later ready event of this order.
     ${hasEventIn(
       'inbox_ready',
       `queued.event_key <> all ($3::bigint[])
@@ -126,7 +128,8 @@ function mayGetPaymentSql(s: string): string {
     or ${hasEventIn('inbox_delayed', 'true', '1 minute')}
     -- 3. An event waits for a fetch from the provider.
     or ${hasEventIn('inbox_gathers', `queued.waiting and not ${failsForAnotherOrder}`, '1 minute')}
-    -- 4. An event of this order is dead. An internal command counts only if it carries a payment.
+    -- 4. An event of this order is dead. The decision that gave up on it names the order, and is not final,
+    -- because an operator can replay the event. An internal command counts only if it carries a payment.
     or exists (
       select from ${s}inbox_dead dead
       join ${s}ledger_decisions decision on decision.event_key = dead.event_key and not decision.final

@@ -107,7 +107,7 @@ export class CatchUp {
       text: rewindCheckpointsSql(db.schema),
       values: [at.source, name, version, [...handlers.keys()], at.sourceIds, this.#now],
     })
-    // `row` overrides the two defaults. Without an earlier position there is none, and nothing to catch up on.
+    // `row` overrides the two defaults. It is missing if the workflow has neither a position nor an earlier deploy.
     return { ...at, replayedAt: this.#now, otherConfigurationRan: false, ...row }
   }
 
@@ -131,11 +131,11 @@ export class CatchUp {
           select from ${s}inbox_events e
           where e.event_key = i.event_key and e.source_id = any ($3::integer[]))
         and (
-          -- No list of the provider can bring an internal event back, so it is replayed again,
-          -- unless it was ignored because it found no order.
+          -- An internal event is replayed however often it was ignored, because no list of the provider can
+          -- bring it back. The exception is one that was ignored because it found no order.
           i.event_type = any ($4::text[]) and i.reason not like '${phrases.unclaimed}%'
-          -- Any other event is replayed once, or two running configurations would pass it back and forth.
-          -- So it must not have been ignored before the last replay too.
+          -- Any other event is replayed only if it was first ignored after the last replay. Two configurations
+          -- that run side by side would otherwise replay and ignore it forever.
           or not exists (
             select from ${s}ledger_decisions d
             where d.event_key = i.event_key
@@ -160,9 +160,15 @@ export class CatchUp {
 /**
  * One statement that finds a workflow's position, rewinds the checkpoints to it, and stores the new position.
  *
- * A position has the start of the workflow's last run (`listed_at`), the time of its last replay
- * (`replayed_at`), and a copy of the checkpoints. A checkpoint's list has been read `through` a time, and its
- * other columns describe a scan that is under way.
+ * On Wednesday of the example above, it finds these times:
+ *
+ * | Row        | Column        | Meaning                                    | Before  | Afterwards          |
+ * | ---------- | ------------- | ------------------------------------------ | ------- | ------------------- |
+ * | Checkpoint | `through`     | The provider's list has been read so far.  | Tuesday | Monday              |
+ * | Position   | `listed_at`   | The workflow's last run started then.      | Monday  | Wednesday           |
+ * | Position   | `replayed_at` | Ignored events have been replayed so far.  | Monday  | Monday until step 3 |
+ *
+ * A checkpoint's other columns describe a scan that is under way. The parameters are:
  *
  * - $1: the source's name
  * - $2, $3 and $4: the workflow's name, version and event types
@@ -185,7 +191,8 @@ function rewindCheckpointsSql(s: string): string {
       order by
         -- Prefer this source, so that only a new or renamed one starts where the others are.
         source = $1 desc,
-        -- Prefer this very version, because one in between may have lacked an option, and skipped more.
+        -- Prefer this very version, if it ran in the last 30 days.
+        -- A version in between may have lacked an option such as orders.creates, and skipped its sales.
         version = $3 and listed_at > now() - interval '30 days' desc,
         listed_at desc
       limit 1),
@@ -210,14 +217,17 @@ function rewindCheckpointsSql(s: string): string {
       where v.workflow = '${configurationName}'
         -- It has run since the last replay. Six minutes allow for seen_at, which is updated every five.
         and greatest(v.seen_at, v.last_registered_at) > start_position.replayed_at - interval '6 minutes'
-        -- Its list has no overlap with the versions that count as this workflow. Those are this version and
-        -- that of the position, and for a position over 30 days old, any version with these event types.
+        -- None of its workflows counts as this one.
         and not v.event_types && array(
           select workflow || '@' || w.version
           from ${s}workflow_versions w
           where workflow = $2
-            and (w.version in ($3, start_position.version)
-              or w.event_types @> $4::text[] and start_position.replayed_at < now() - interval '30 days'))),
+            and (
+              -- This version counts, and so does that of the position.
+              w.version in ($3, start_position.version)
+              -- After 30 days, so does any version that handles these event types. Releases up to 0.7.0 store no
+              -- position, so a long time on one of them would otherwise look like a rollback.
+              or (w.event_types @> $4::text[] and start_position.replayed_at < now() - interval '30 days')))),
 
     -- 4. If there is one, rewind the checkpoints that have moved past the position, and drop their scans.
     rewound as (

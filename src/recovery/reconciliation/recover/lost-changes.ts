@@ -55,7 +55,8 @@ export async function lostChanges(
     return rows.flatMap(({ object }) => events.find((each) => objectOf(each) === object) ?? [])
   }
 
-  // 1. Fetch each object that seems to have such a change, because a listed copy can be incomplete.
+  // 1. Fetch each object that seems to have such a change, because a listed copy can be incomplete. The
+  //    adapter accepts a copy's id, and fetches the object in its present state.
   const fresh: OwnEvent[] = []
   for (const { eventId: id } of await withUnseenChange(unknownCopies)) {
     const record = await client.fetch({ kind, id, account })
