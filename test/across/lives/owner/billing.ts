@@ -100,32 +100,12 @@ export class BillingShop extends Shop {
   async sync() {
     const printed = await this.run('billing sync --apply')
     this.hasUnfinishedSync ||= printed.includes('Not finished')
-    for (const each of this.purchases)
-      each.looksForeign &&= !this.config.listed.includes(each.product)
-  }
-
-  /** Only a webhook of Lemon Squeezy has the tag. Without it, `sharedAccount` says that an unlisted price is another app's. */
-  #loseTag(purchase) {
-    const { provider, sharedAccount } = this.drawn
-    purchase.lacksTag = provider === 'lemon' && sharedAccount
-    this.#noteForeign()
-  }
-
-  #noteForeign() {
-    for (const each of this.purchases)
-      each.looksForeign ||= each.lacksTag && !this.config.listed.includes(each.product)
-  }
-
-  async lostPeriod(step) {
-    await super.lostPeriod(step)
-    for (const purchase of this.purchases.slice(-2)) this.#loseTag(purchase)
   }
 
   async rollBack() {
     await super.rollBack()
     // The events of an unfinished sync wait for its catalogue, until the owner retires that.
     if (this.hasUnfinishedSync) for (const each of this.purchases) each.countedBy.add('rolled_back')
-    this.#noteForeign()
   }
 
   async edit({ product = 'workbook' }) {
@@ -135,8 +115,7 @@ export class BillingShop extends Shop {
 
   async buy({ product = 'book', lost }) {
     const subject = `user:${this.purchases.length}`
-    const purchase = this.record({ product, subject, ...this.till.sell(product, subject) })
-    if (lost) this.#loseTag(purchase)
+    this.record({ product, subject, ...this.till.sell(product, subject) })
     await this.deliver({ lost })
   }
 
@@ -178,6 +157,8 @@ export class BillingShop extends Shop {
         // A subscriber whose payment was served by hand is still owed the subscription's access.
         purchase.isInDoubt ||=
           Boolean(purchase.subscription) && !entitlements[this.config.entitlement]
+        // After "Give the rest", billing must still grant the sale, and needs its user for that.
+        purchase.awaitsRest = this.choice && purchase.parcels.length > 0 && !names(lots, purchase)
         purchase.lacks = isLacking ? 'an entitlement' : undefined
       }
     }
@@ -224,6 +205,5 @@ export class BillingShop extends Shop {
   async repeatAll() {
     await this.deploy({ listed: ['book', ...entitling, 'workbook'] })
     await this.run('billing sync --grant-credits --apply')
-    for (const each of this.purchases) each.looksForeign = false
   }
 }

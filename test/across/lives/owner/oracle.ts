@@ -18,6 +18,9 @@ export const covers = (problem, purchase) =>
 
 const isOwed = ({ due, received, lacks }) => received.length < due || lacks !== undefined
 
+const isJustified = ({ kind }, purchase) =>
+  isOwed(purchase) || purchase.isInDoubt || (kind === 'wait_overdue' && purchase.awaitsRest)
+
 export function checkOnce(purchases) {
   for (const purchase of purchases) {
     const { due, received } = purchase
@@ -27,7 +30,7 @@ export function checkOnce(purchases) {
 }
 
 export function checkCovered(purchases, problems) {
-  for (const purchase of purchases.filter((each) => isOwed(each) && !each.looksForeign))
+  for (const purchase of purchases.filter(isOwed))
     demand(
       problems.some((problem) => covers(problem, purchase)),
       `no problem covers a buyer who lacks ${purchase.lacks ?? 'the goods'}`,
@@ -42,7 +45,7 @@ export function checkCovered(purchases, problems) {
 export function checkProblems(purchases, problems, expected) {
   for (const problem of problems.filter(({ kind }) => !expected.has(kind)))
     demand(
-      purchases.some((each) => covers(problem, each) && (isOwed(each) || each.isInDoubt)),
+      purchases.some((each) => covers(problem, each) && isJustified(problem, each)),
       `false alarm (${problem.kind})`,
       problem,
     )
@@ -50,7 +53,7 @@ export function checkProblems(purchases, problems, expected) {
 
 /** After the owner has followed all advice. */
 export function checkSettled(purchases, problems) {
-  const owed = purchases.filter((each) => isOwed(each) && !each.looksForeign).map(describe)
+  const owed = purchases.filter(isOwed).map(describe)
   demand(owed.length === 0, 'the advice leaves a buyer unserved', { owed, problems })
   demand(problems.length === 0, `the advice does not end ${problems[0]?.kind}`, problems)
 }
