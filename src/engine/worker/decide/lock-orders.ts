@@ -91,9 +91,8 @@ export class OrderLoader {
     const { opens, builtIn } = guess.candidate.workflow
     if (opens !== 'event') return
 
-    // Some events take their order from the query, and name one only in case it finds nothing. A guess would often
-    // be wrong for those. The `orders` workflow routes every payment like that, but a payment's tag is nearly
-    // always right. `routeByNames` returns any other event as it is.
+    // An event that was not a `claim` before has only a fallback: "the order that has this payment, or else order 7".
+    // That is too often wrong, except in the `orders` workflow, where order 7 comes from the app's own tag.
     const isOnlyFallback = resolved[0] !== guess
     if (isOnlyFallback && builtIn?.feature !== 'orders') return
 
@@ -152,7 +151,7 @@ export class OrderLoader {
   /** Steps 1 to 4. */
   async #loadWithoutGuess(claims: readonly Claim[]): Promise<Loaded> {
     const admitted = await this.#admit(claims)
-    // Steps 2 and 3 can share a round trip if no fetch is shared.
+    // Steps 2 and 3 can share a round trip if every event has a fetch of its own.
     if (admitted.length > 0 && admitted.every(hasOwnFetch))
       return this.#addLookups(await this.#lockAndReadResponses(admitted))
 
@@ -200,7 +199,8 @@ export class OrderLoader {
 
   /** Step 2: locks the orders, and keeps the claims whose order is now locked. */
   async #lockOrders(claims: readonly Claim[]): Promise<LockedClaims> {
-    // A missing order is inserted, so that it has a row to lock. If only the app may create it, that row is
+    // After a lock timeout, a batch may not insert orders. It returns their events as `unopened`, and they run apart.
+    // Otherwise a missing order is inserted, so that it has a row to lock. If only the app may create it, that row is
     // deleted again before the commit. Meanwhile it makes the app's own insert wait, so that the app then sees
     // this batch's events.
     const { ledgers: orders, held: lockedByOthers } = await lockClaimed(
@@ -236,7 +236,7 @@ export class OrderLoader {
 /**
  * Whether the event has a fetch that belongs to it alone (`gather`), unlike an object such as a subscription,
  * which several events share (`mirror`). No other batch locks such a fetch, so it can be locked together with
- * the order without a deadlock.
+ * the order without a deadlock. That also needs an order that the event may open, which one statement locks.
  */
 function hasOwnFetch({ candidate: { handler, workflow } }: Claim): boolean {
   return handler.gather !== undefined && handler.mirror === undefined && workflow.opens === 'event'

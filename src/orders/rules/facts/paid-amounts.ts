@@ -100,8 +100,9 @@ export function keptPlusEarlierRefunds(
   rowTotal: bigint,
 ): bigint {
   const latePayments = facts.inOrder('latePayment')
-  // Only the last late payment decides the result, so each turn replaces these two. They stay 0 without one.
+  // The table's column "Added back". Each turn computes it anew, and step 5 sees the previous turn's value.
   let addedBack = 0n
+  // The part of the column "Refunded before" that has not succeeded yet. Only the last turn's value is used.
   let pendingEarlierRefunds = 0n
 
   for (const [index, late] of latePayments.entries()) {
@@ -145,16 +146,13 @@ export function keptPlusEarlierRefunds(
     addedBack = isExchange ? 0n : least(refunded, compensation)
   }
 
-  // Money counts as `kept` until its refund has succeeded. If the 15 are still pending, 59 are kept and not 44, and
-  // adding them back would count them twice. So an earlier refund that is pending is subtracted. So is a return
-  // that is only requested, because a buyer can pay for an exchange before its refund is sent. One refund can be
-  // in both sums, so only the larger counts.
+  // Money counts as `kept` until its refund has succeeded, so two kinds of open refund are subtracted here:
+  // - An earlier refund that is pending. If the 15 are, the table's first result is 59 - 15 + 15 = 59 again.
+  // - A return that is only requested, because a buyer can pay for an exchange before its refund is sent.
+  // One refund can be of both kinds, so only the larger sum counts.
   const requestedReturns = movedAmount(
     requestsOf(facts).filter((each) => each.purpose === 'return' && isPending(each)),
   )
-  return (
-    sum(counted.map(({ kept }) => kept)) -
-    largestOrZero([pendingEarlierRefunds, requestedReturns]) +
-    addedBack
-  )
+  const openRefunds = largestOrZero([pendingEarlierRefunds, requestedReturns])
+  return sum(counted.map(({ kept }) => kept)) - openRefunds + addedBack
 }

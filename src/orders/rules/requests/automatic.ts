@@ -50,7 +50,7 @@ export function wantedRequest(
   if (requests.some((each) => isPending(each) && each.kind === 'capture')) return null
 
   const due = balanceOf(facts, row)
-  // An authorization that the app has tried to release is neither captured nor released again.
+  // An authorization that has had a cancellation, by the app or automatically, is neither captured nor released again.
   const hasNoCancellation = (each: Authorization): boolean =>
     requestsFor(requests, 'cancel', each).length === 0
 

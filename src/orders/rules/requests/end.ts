@@ -120,15 +120,15 @@ function refundEnd(
     if (refund === undefined || status === 'done') return null
 
     // 2. Fail if it has another amount or payment than was asked for. That happens if a database restore loses a
-    //    request, and the app then uses its key for another one. The request then finds the earlier refund, and
-    //    its plan is replaced by one whose target is that refund's payment (`recognize.ts`).
+    //    request, and the app then uses its key for another one. Suppose that the key `A` refunded `pi_1` before
+    //    the restore, and now asks for `pi_2`. The request finds the earlier refund, so its target becomes `pi_1`.
     const planned = { amount: BigInt(target.amount), currency: target.currency }
     if (refund.amount.amount !== planned.amount && !isFullyRefunded)
       return failed(
         `refund ${receipt} with this key is for ${formatMoney(refund.amount)}, not ${formatMoney(planned)}`,
       )
     // A retry is exempt, because it may have taken over its first request's refund, on whichever payment.
-    const isOtherPayment = (askedPayment ?? target.payment) !== target.payment
+    const isOtherPayment = typeof askedPayment === 'string' && askedPayment !== target.payment
     if (isOtherPayment && retries === undefined)
       return failed(
         `refund ${receipt} with this key is for payment ${target.payment}, not ${askedPayment}`,
@@ -171,9 +171,16 @@ function captureEnd(
   const isAuto = request.origin === 'auto'
   const refusal = refusalOf(progress, 0)
 
-  // 1. Look for the captured payment. Its id is the receipt, or else that of the authorization's replacement (on
-  //    PayPal), or else the authorization's own (on Stripe). If that is missing, any other capture of this
-  //    authorization is taken, as from the provider's dashboard. Payments from before the plan (`known`) are skipped.
+  // 1. Look for the payment that was captured from the authorization `A1`. Its expected id depends on the case:
+  //
+  //    | The order has                                   | Expected payment |
+  //    | ----------------------------------------------- | ---------------- |
+  //    | The call's receipt `C1`                         | `C1`             |
+  //    | No receipt, but `C1` has replaced `A1` (PayPal) | `C1`             |
+  //    | Neither, as on Stripe, which keeps the id       | `A1`             |
+  //
+  //    If that is missing, any capture of `A1` is taken, such as one from the provider's dashboard. Payments from
+  //    before the plan (`known`) are skipped.
   const expectedPayment = request.receipt
     ? { source: target.source, payment: request.receipt }
     : (replacedBy(facts, target) ?? target)
@@ -211,20 +218,21 @@ function cancelEnd(facts: OrderFacts, request: Request, progress: Progress): End
     const state = progress.operations[index]?.state
     const refusal = refusalOf(progress, index)
 
-    // The authorization may have become a payment. `known` has the payments from before the plan.
-    const capture = captureOf(facts, target, plan?.known) ?? replacedBy(facts, target)
-    const isCapturedSincePlan = capture !== undefined && !plan?.known?.includes(capture.payment)
-
-    // 1. A capture has overtaken the cancellation. That is a failure, as soon as the call is accepted or refused.
-    if (isCapturedSincePlan)
+    // 1. A capture has overtaken the cancellation, if it is not among the payments from before the plan (`known`).
+    //    It may have succeeded, or so far only have replaced the authorization. That is a failure, as soon as the
+    //    call is accepted or refused.
+    const replacement = replacedBy(facts, target)
+    const hasNewCapture = captureOf(facts, target, plan?.known) !== undefined
+    const hasNewReplacement =
+      replacement !== undefined && !plan?.known?.includes(replacement.payment)
+    if (hasNewCapture || hasNewReplacement)
       return refusal === null && state !== 'sent'
         ? null
         : failed(`payment ${target.payment} was captured first`, origin === 'auto')
 
-    // 2. The authorization is released. Suppose that 30 of 100 were captured before the plan. That capture replaces
-    //    the authorization only once the other 70 are gone, so it shows the release too.
-    const isRestReleased = capture !== undefined
-    if (isRestReleased || isReleased(facts, target)) return state === 'pending' ? null : done
+    // 2. The authorization is released. An old replacement shows that too: if 30 of 100 were captured before the
+    //    plan, that capture replaces the authorization only once the other 70 are gone.
+    if (replacement || isReleased(facts, target)) return state === 'pending' ? null : done
 
     // 3. It is still open, so only a refusal ends it.
     return refusal === null ? null : failed(refusal)

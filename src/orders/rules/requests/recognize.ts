@@ -10,8 +10,11 @@
  * are three cases:
  *
  * 1. A request finds its own refund, as above.
- * 2. `A` seemed to fail, but its refund exists after all. `B` takes that one.
+ * 2. An earlier try has made the refund, as when `A` seemed to fail, but its refund exists. `B` takes that one.
  * 3. `B` made the refund, a restore lost both requests, and the app repeats only `A`. `A` takes that one.
+ *
+ * The call to the provider, which is an *operation* of the outbox, also checks for such a refund just before it is
+ * made. If it finds one, it makes no call, and stores the refund's id as its `receipt`, and the rest as `found`.
  *
  * Start at `recognizeRefund`.
  */
@@ -33,7 +36,8 @@ export function equivalentTries(facts: OrderFacts, request: Request): Request[] 
   // An earlier try counts in three situations:
   // - It seemed to fail.
   // - This request names it in `retries`. It had failed then, but is `done` if its refund has turned up since.
-  // - It was for the whole amount, and has no `reason`, which would mean that it fell short.
+  // - It is another retry for the whole amount, as when `B` and `C` both retry `A`. The buyer needs only one of
+  //   them. A try with a `reason` has fallen short, and so is not for the whole amount.
   // So another retry that has returned only 5 of 15 does not count, because 10 are still owed.
   const wholeAmount = askedAmount(tries[0] ?? request)
   const isForWholeAmount = (each: Request): boolean =>
@@ -87,16 +91,13 @@ export function recognizeRefund(
 
   const refunds = refundsWithOperation(facts, operation)
 
-  // Records the refund's id as the request's receipt. Unless the request's plan already names that payment, it
-  // gets a new plan, which sends nothing (`isFound`). The request fails later if the refund is not for `expected`.
-  const link = (
-    { id, capture }: RefundWithOperation,
-    expected: bigint,
-    isPlanned = false,
-  ): void => {
-    if (!isPlanned) addPlan(facts, request, [{ ...capture, amount: expected }], { isFound: true })
+  // Linking takes two facts. A plan says which payment and amount the request expects, and `isFound` keeps it from
+  // sending anything. The receipt is the refund's id. `endRequest` then fails a request whose refund has another
+  // amount than its plan, as when the app has used the key `A` for 15 before a restore, and for 20 afterwards.
+  const planAsFound = ({ capture }: RefundWithOperation, amount: bigint): void =>
+    addPlan(facts, request, [{ ...capture, amount }], { isFound: true })
+  const addReceipt = ({ id }: RefundWithOperation): void =>
     facts.append('requestReceipt', { name: request.key, id })
-  }
 
   // Cases 1 and 2: look for a refund with the operation id of this request, and then of each earlier try.
   for (const candidate of equivalentTries(facts, request)) {
@@ -111,17 +112,17 @@ export function recognizeRefund(
     const { capture, status, amount } = refund
     const refunded = status === 'failed' ? 0n : amount.amount
 
-    // Case 2 expects the refund's own amount, because `fulfills` has already checked that.
-    if (!isOwn) return link(refund, refunded)
-
-    // Case 1 expects what the request has asked for. Without an amount, that is everything: this refund, plus what
-    // is kept and not being refunded. A failed refund counts as zero there, because its money is still in `kept`.
-    const isPlanned = request.plan?.targets.some((target) => isSame(target, capture))
-    return link(
-      refund,
-      BigInt(request.amount ?? refunded + capture.kept - capture.pending),
-      isPlanned,
-    )
+    if (!isOwn) {
+      // Case 2 expects the refund's own amount, because `fulfills` has already checked that.
+      planAsFound(refund, refunded)
+    } else if (!request.plan?.targets.some((target) => isSame(target, capture))) {
+      // Case 1 keeps a plan for this payment. Without one, it expects what the request has asked for. If that is
+      // everything, and this refund returned 15 of 49, it expects 15 + 34, and so fails. A failed refund counts as
+      // zero, because its money is still in `kept`.
+      const everything = refunded + capture.kept - capture.pending
+      planAsFound(refund, BigInt(request.amount ?? everything))
+    }
+    return addReceipt(refund)
   }
 
   // Case 3. A failed request must not take the refund, because its pending retry would then find none, and send
@@ -137,8 +138,10 @@ export function recognizeRefund(
   const lost = refunds.find(
     (each) => isOfLostRetry(facts, request, ids, each) && hasAskedAmount(each),
   )
+  if (lost === undefined) return
   // As in case 2, the amount is already checked.
-  if (lost !== undefined) link(lost, lost.amount.amount)
+  planAsFound(lost, lost.amount.amount)
+  addReceipt(lost)
 }
 
 interface RefundWithOperation extends OrderRefund {

@@ -191,8 +191,8 @@ function rewindCheckpointsSql(s: string): string {
       order by
         -- Prefer this source, so that only a new or renamed one starts where the others are.
         source = $1 desc,
-        -- Prefer this very version, if it ran in the last 30 days.
-        -- A version in between may have lacked an option such as orders.creates, and skipped its sales.
+        -- Prefer this very version, if it ran in the last 30 days. Suppose that version 2 added orders.creates
+        -- on Monday, and version 1 ran on Tuesday. The position of version 1 is newer, but it has skipped the sales.
         version = $3 and listed_at > now() - interval '30 days' desc,
         listed_at desc
       limit 1),
@@ -210,8 +210,9 @@ function rewindCheckpointsSql(s: string): string {
         order by 2
         limit 1)),
 
-    -- 3. Find the configurations that have run since then without the workflow. Each has a row in
-    -- workflow_versions, whose event_types list its workflows as NAME@VERSION.
+    -- 3. Find the configurations that have run since then without the workflow. The table workflow_versions also
+    -- has a row for each whole configuration, in which the column event_types lists its workflows instead, as
+    -- NAME@VERSION. That of Monday has app-orders@2, for example, and that of Tuesday lacks it.
     other_configurations as materialized (
       select from ${s}workflow_versions v, start_position
       where v.workflow = '${configurationName}'
@@ -233,7 +234,8 @@ function rewindCheckpointsSql(s: string): string {
     rewound as (
       update ${s}reconciliation_checkpoints c
       set version = c.version + 1,
-        -- The earliest of its present time, the last run of the workflow, and the copy in the position.
+        -- The earliest of its present time, the last run of the workflow, and the copy in the position. The copy is
+        -- earlier if the list was behind at that run, and it is missing for a list that was added since.
         through = least(through, listed_at, (checkpoints ->> (${checkpointKey}))::timestamptz),
         window_from = null, window_to = null, slice_from = null, slice_to = null, cursor = null
       from start_position

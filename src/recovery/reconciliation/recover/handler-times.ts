@@ -27,7 +27,7 @@ export type HandlerTimes = (type: string) => Promise<HandlerTime>
 
 /**
  * Returns a function that reads an event type's history, and caches it for one scan. A type that never had a
- * handler gets zeros and no absences.
+ * handler has no absences, and its times are zero, except `answeredMs`, which is now.
  */
 export function handlerTimes(
   { db, registry }: RunDeps,

@@ -46,6 +46,15 @@ interface KeyRange {
 const firstPauseMs = 20
 const maxPauseMs = 250
 
+/**
+ * After `waitUntilDecided`, its three public members tell how the wait has ended:
+ *
+ * | The events                          | `hasUndecided` | `isBehind` | `backoffError`                  |
+ * | ----------------------------------- | -------------- | ---------- | ------------------------------- |
+ * | Are all decided                     | false          | false      | null                            |
+ * | Have failed, and wait for a retry   | true           | false      | One of their errors             |
+ * | Were not all reached by the workers | true           | true       | null, unless each has an error  |
+ */
 export class RecoveredEvents {
   readonly #deps: RecoveredDeps
   readonly #run: SourceRun
@@ -92,7 +101,7 @@ export class RecoveredEvents {
     this.announce(keys)
   }
 
-  /** Widens the range of undecided keys to include these events. */
+  /** Widens the range of undecided keys to include these events. `waitWithFollowUps` sets `hasInternal` afterwards. */
   #track(events: readonly Pick<NewEvent, 'eventKey'>[]): void {
     for (const { eventKey: key } of events) {
       const { first, last } = this.#undecided ?? { first: key, last: key }
@@ -216,11 +225,13 @@ async function readUndecided(db: Database, range: KeyRange, leftMs: number): Pro
           select event_key, waits_for, false as backing_off, null as error
           from ${schema}inbox_ready ${between}
           union all
-          -- 2. Waiting for a retry. That is not worth waiting for after a second failure, if no worker has taken
-          -- it for 3 seconds, or if it is due only after this wait.
+          -- 2. Waiting for a retry. Any of three things makes it backing_off, and so not worth waiting for.
           select event_key, waits_for,
+            -- It has failed twice.
             attempts > 1
+              -- It has been due for 3 seconds, so no worker seems to run.
               or due_at < now() - interval '3 seconds'
+              -- It is due only after this wait.
               or due_at > now() + $3::float8 * interval '1 millisecond',
             last_error
           from ${schema}inbox_delayed ${between}
@@ -240,9 +251,11 @@ async function readUndecided(db: Database, range: KeyRange, leftMs: number): Pro
                 and f.told and f.leased_until is null and f.due_at > now() offset 0)) u
         cross join lateral (
           select i.via from ${schema}inbox_events i where i.event_key = u.event_key offset 0) e
-        -- New webhooks have keys in the same range. Only recovered, replayed and ($4) internal events count.
+        -- New webhooks have keys in the same range, and do not count. An event counts if a run has recovered it,
         where e.via = 'reconciliation'
+          -- if a catch-up has replayed it,
           or u.waits_for = '${afterRollback}'
+          -- or, with $4, if a decision has stored it. Such events have the same via as those of confirm().
           or $4::boolean and e.via = 'confirm'
         limit 1000) some_events`,
     values: [range.first.toString(), range.last.toString(), leftMs, range.hasInternal === true],
