@@ -21,6 +21,7 @@ afterAll(() => history.close())
 /** What a route needs to be asked with. */
 const queries: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   '/search': { q: '1001' },
+  '/takings/question': { sale: 'pi_unknown' },
 }
 
 /** Plans that ask the provider, which this shop cannot. */
