@@ -8,6 +8,12 @@
  * - A *plain* handler is a function of the app for one type of event. It has no order.
  * - To *open* an order is to insert its row. An `unopened` event stays queued, because it would have to do that.
  *
+ * A batch takes one of three paths. The first two save round trips, and a batch that runs again takes the third.
+ *
+ * - *Direct*: one event with only a plain handler is decided without any query (step 1).
+ * - *Optimistic*: any other single event locks its probable order while its names are read (step 3).
+ * - Otherwise the names are read first, and the orders are locked afterwards (step 6).
+ *
  * The orders stay locked until the commit, and the app's checkout may be waiting for one. Until then:
  *
  * - Call no provider. An event that needs a fetch leaves the batch, and other calls go through the outbox.
@@ -87,8 +93,8 @@ export async function decideBatch(
   const claimedOf: ClaimedOf = (event) => claimedByEvent.get(event) as ClaimedEvent
   const events = [...claimedByEvent.keys()]
 
-  // 3. Find each event's order, which takes a query for its names. Step 6 normally locks the orders afterwards.
-  //    A single event is *optimistic*: to save a round trip, it guesses its order, and locks it during that query.
+  // 3. Find each event's order, which takes a query for its names. On the optimistic path, `startGuess` runs
+  //    meanwhile. Steps 4 and 5 narrow the result, `resolved`, down to `toDecide`, which the rest uses.
   const isLone = batch.rows.length === 1 && !events.some((event) => hasGather(event, registry))
   const isOptimistic = isLone && isFirstTry
 
@@ -134,8 +140,9 @@ export async function decideBatch(
     names,
     decisionId: (event) => claimedOf(event).decisionId,
   }
-  // `null` skips the check whether a payment belongs to another order, and `undefined` runs it.
-  const [folded] = await foldClaims(ctx, tx, [foldInput], checkPayers ? undefined : null)
+  // Only a batch that runs again reads whether a payment belongs to another order. `null` skips that query.
+  const readPayers = checkPayers ? undefined : null
+  const [folded] = await foldClaims(ctx, tx, [foldInput], readPayers)
 
   // 7. Sort the events into those with an outcome to record, those to retry, and those that wait for a fetch.
   const { outcomes, retried, fetching } = sortResults(toDecide, loaded, folded, claimedOf, limits)

@@ -119,6 +119,7 @@ export async function withWaits(
 ): Promise<Settled[]> {
   // Collect the names that will be bound after this commit. Besides `boundBefore`, those are the ones that this
   // batch binds (`learned`), and the ones that a new query finds, because another batch has bound them meanwhile.
+  // That query covers only the outcomes that have an order.
   const withOrder = outcomes.filter(({ orderId }) => orderId !== null)
   const boundByBatch = withOrder.flatMap((each) => inSource(each.event, each.learned)).map(nameKey)
   const boundMeanwhile = await ledger.lookupNames(tx, withOrder.flatMap(awaitedNames))

@@ -14,7 +14,7 @@ export interface PaymentHistory {
   readonly pendingRefunds: readonly bigint[]
   readonly disputes: readonly {
     readonly status: 'open' | 'won' | 'lost'
-    /** What the seller loses with the dispute. Null stands for the whole payment. */
+    /** What the seller loses with the dispute, apart from `refunded`. Null stands for the whole payment. */
     readonly amount: bigint | null
     /** What the seller loses in the form of a refund, which the provider lists in `refunds` too. */
     readonly refunded: bigint

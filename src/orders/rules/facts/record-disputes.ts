@@ -24,7 +24,7 @@ export function recordDisputes(
     const receivedMs = event.receivedAt.getTime()
     const atMs = isFetched ? receivedMs : (event.occurredAt?.getTime() ?? receivedMs)
 
-    // 1. An opening that arrives late must not undo a verdict.
+    // 1. An opening that arrives late must not undo a verdict, so only a dispute's first opening counts.
     const known = facts.disputes(key).find((each) => each.dispute === dispute)
     if (known !== undefined && status === 'open') continue
 

@@ -88,7 +88,7 @@ function doubtedTimesOfSuccess(
   if (underWay.length === 0 || facts.fulfillment !== undefined) return {}
 
   // It cannot have succeeded before it was made, before its webhook's time, before its last attempt, or before
-  // the request to capture it.
+  // the order's last request to capture a payment.
   const earliestMs = Math.max(
     madeMs,
     isFetched ? 0 : (event.occurredAt?.getTime() ?? 0),

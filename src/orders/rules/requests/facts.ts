@@ -92,7 +92,8 @@ export interface RequestFacts {
     /** An automatic request has failed in an ordinary way, as by a decline. That opens no finding. */
     readonly isExpected?: true
     /**
-     * Money is owed until a retry succeeds. Every failure since 0.7.0 has this, and so does a `done` refund
+     * Unless the failure `isExpected`, money is owed until a retry succeeds.
+     * Every failure since 0.7.0 has this, and so does a `done` refund
      * whose plan has `withheld`.
      */
     readonly needsRetry?: true

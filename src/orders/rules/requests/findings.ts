@@ -63,23 +63,23 @@ export function requestFindings(
   const [flags, settles]: [Flag[], string[]] = [[], []]
 
   // 1. Close `refund_excess` if nothing is in excess. A dispute that is lost after a refund opens this kind too
-  //    (`doubleReturns`), so that is checked as well.
+  //    (`doubleReturns`), so that is checked as well. An order with neither has no such finding to close.
   const refundRequests = requests.filter(({ kind, receipt }) => kind === 'refund' && receipt)
   const excesses = refundRequests.flatMap((each) => excessOf(facts, each) ?? [])
-  const mayHaveExcess = refundRequests.length + facts.all('dispute').length > 0
-  if (mayHaveExcess && excesses.length + doubleReturns(facts).length === 0)
+  const mayHaveFinding = refundRequests.length > 0 || facts.all('dispute').length > 0
+  if (mayHaveFinding && excesses.length === 0 && doubleReturns(facts).length === 0)
     settles.push('refund_excess')
   if (requests.length === 0) return { flags, settles }
 
-  // 2. Close `request_failed` if the order has had a failure, and nothing is owed any more. `needsRetry` also
-  //    marks a refund that could return only a part.
+  // 2. Close `request_failed` if the order has had a failure, and nothing is owed any more. `needsRetry` means that
+  //    money was owed at a request's end: it has failed, or its refund could return only a part.
   const ends = facts.all('requestEnd')
   const failures = openFailures(facts, row, history)
   if (failures.length === 0 && ends.some(({ data }) => data.status === 'failed' || data.needsRetry))
     settles.push('request_failed')
 
-  // 3. Open it if something is owed, and this decision has ended a request or a refund. A failure without
-  //    `needsRetry` is from 0.6.0, and opens nothing by itself.
+  // 3. Open it if something is owed, and this decision has ended a request or a refund. 0.6.0 did not set
+  //    `needsRetry`, so its failures open nothing by themselves.
   const failure = failures.findLast(({ needsRetry }) => needsRetry)
   if (failure && facts.added.some(({ type }) => type === 'requestEnd' || type === 'refund')) {
     // The finding names a later request of the same amount, because the app may have meant it as a retry.
@@ -99,7 +99,7 @@ export function requestFindings(
   if (newest && facts.added.some(({ type }) => type === 'requestOverdue'))
     flags.push({ kind: 'request_overdue', figures: figuresOf(newest, overdue) })
 
-  // 5. Open `refund_excess` in the decision that first shows an excess.
+  // 5. Open `refund_excess` if this decision brings a request's refund, and that one causes an excess.
   const figures = excesses.findLast(({ isNew }) => isNew)?.figures
   if (figures !== undefined) flags.push({ kind: 'refund_excess', figures })
   return { flags, settles }
@@ -124,12 +124,14 @@ function excessOf(
   const excess = sum(refunds.map((each) => each.amount.amount)) - capture.amount
   if (excess <= 0n || !refunds.some(({ id }) => id === receipt)) return null
 
-  // The excess is new if this decision has added all reports of the refund, or has linked it to the request.
+  // The refund is new to the request in two cases. Either the order knew nothing of it before this decision, not
+  // even as pending. Or it was reported earlier, and this decision has added the receipt that links the two.
   const reports = [
     ...facts.all('pendingRefund', capture).filter(({ data }) => data.refund === receipt),
     ...facts.all('refund', capture).filter((each) => refundId(capture, each.reference) === receipt),
   ]
   const receipts = facts.all('requestReceipt').filter(({ data }) => data.name === key)
+  // A fact that this decision has added is in `facts.added`, with the same `data` object.
   const isAdded = (fact: { readonly data: unknown }): boolean =>
     facts.added.some(({ data }) => data === fact.data)
   return {

@@ -29,7 +29,7 @@ export function requestDestination(source: string, kind: RequestKind): string {
   return `orders:${source}:${kind}s`
 }
 
-/** The id of a request's first try. A repeated request gets the same id, so the provider recognizes it. */
+/** Derives an id from a request's key. A repeated request gets the same id, so the provider recognizes it. */
 export function requestOperationId(
   installationId: string,
   destination: string,

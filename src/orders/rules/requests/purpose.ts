@@ -18,7 +18,8 @@ import type { Asked } from './facts.ts'
 
 /**
  * Returns the refund's purpose, and records what a return leaves paid off, as a `lowered` fact. Undefined leaves
- * the purpose open: a later decision treats the refund as a return if it sees the total fall.
+ * the purpose open: a later decision treats the refund as a return if it sees the total fall. A capture, a
+ * cancellation and a refund before the fulfillment have no purpose at all.
  */
 export function recordPurpose(facts: OrderFacts, asked: Asked): Asked['purpose'] {
   const { fulfillment } = facts
@@ -27,11 +28,12 @@ export function recordPurpose(facts: OrderFacts, asked: Asked): Asked['purpose']
   if (kind !== 'refund' || fulfillment === undefined) return undefined
 
   // 1. A compensation lowers nothing. Neither does a retry, because its first request has already done that.
+  //    Without the row's total, nothing can be compared, so the app's word stands.
   const total = totalOf({ total: rowTotal })
   if (purpose === 'compensation' || retries || total === null) return purpose
 
   // 2. Find what was paid off when the request was stored. That includes the payments that came after the
-  //    fulfillment, except one that this decision has only just added.
+  //    fulfillment. One that this decision has only just added was not known then, and is left out.
   const latePaymentCount =
     facts.all('latePayment').length -
     facts.added.filter(({ type }) => type === 'latePayment').length
@@ -44,15 +46,14 @@ export function recordPurpose(facts: OrderFacts, asked: Asked): Asked['purpose']
   const hasFallen = total < paidOff
   if (!hasFallen && purpose !== 'return') return undefined
 
-  // 4. Record what stays paid off. For 49 paid off, a refund of 15, and a total that has fallen to 40:
-  //    - 34 if the app calls it a return, because it may lower the total further.
-  //    - 40 if the app does not say. The other 6 are a compensation.
-  //    - 40 if the refund has no amount, and so is for everything. That would be 0 if the total had not fallen.
+  // 4. Record what stays paid off. A refund of 15 lowers 49 to 34, and a refund of everything lowers it to 0.
+  const afterRefund = amount == null ? 0n : paidOff - BigInt(amount)
+
+  // But if the total has fallen only to 40, then 40 stay paid off, and the other 6 are a compensation. That does
+  // not apply if the app calls all 15 a return, because it may still lower the total further.
   const isDeclaredReturn = purpose === 'return' && amount != null
-  const stillPaidOff = largestOrZero([
-    hasFallen && !isDeclaredReturn ? total : 0n,
-    paidOff - BigInt(amount ?? paidOff),
-  ])
+  const atLeast = hasFallen && !isDeclaredReturn ? total : 0n
+  const stillPaidOff = largestOrZero([afterRefund, atLeast])
   facts.append('lowered', { amount: String(stillPaidOff), after: latePaymentCount })
   return 'return'
 }

@@ -30,7 +30,7 @@ export interface CatchUpDeps extends RunDeps {
   readonly sourceLookup: SourceLookup
 }
 
-/** One workflow's catch-up on one source. */
+/** What a run remembers of one workflow's position on one source, from step 1 until step 3. */
 interface Position {
   readonly source: string
   /** The ids of the source's accounts. */
@@ -132,8 +132,8 @@ export class CatchUp {
           where e.event_key = i.event_key and e.source_id = any ($3::integer[]))
         and (
           -- An internal event is replayed however often it was ignored, because no list of the provider can
-          -- bring it back. The exception is one that was ignored because it found no order.
-          i.event_type = any ($4::text[]) and i.reason not like '${phrases.unclaimed}%'
+          -- bring it back. One that was ignored because it found no order is treated like any other.
+          (i.event_type = any ($4::text[]) and i.reason not like '${phrases.unclaimed}%')
           -- Any other event is replayed only if it was first ignored after the last replay. Two configurations
           -- that run side by side would otherwise replay and ignore it forever.
           or not exists (
@@ -186,13 +186,13 @@ function rewindCheckpointsSql(s: string): string {
       from ${s}catch_ups
       where workflow = $2
         and event_types @> $4::text[]
-        -- The position of another source counts only if an earlier run has stored it.
+        -- The position of another source counts, unless this very run has just stored it.
         and (source = $1 or listed_at < $6::timestamptz)
       order by
         -- Prefer this source, so that only a new or renamed one starts where the others are.
         source = $1 desc,
-        -- Prefer this very version, if it ran in the last 30 days. Suppose that version 2 added orders.creates
-        -- on Monday, and version 1 ran on Tuesday. The position of version 1 is newer, but it has skipped the sales.
+        -- Prefer this very version, if it ran in the last 30 days. A rollback may remove only an option,
+        -- such as the one that makes orders from sales. That version has a newer position, but has skipped events.
         version = $3 and listed_at > now() - interval '30 days' desc,
         listed_at desc
       limit 1),
@@ -210,25 +210,8 @@ function rewindCheckpointsSql(s: string): string {
         order by 2
         limit 1)),
 
-    -- 3. Find the configurations that have run since then without the workflow. The table workflow_versions also
-    -- has a row for each whole configuration, in which the column event_types lists its workflows instead, as
-    -- NAME@VERSION. That of Monday has app-orders@2, for example, and that of Tuesday lacks it.
-    other_configurations as materialized (
-      select from ${s}workflow_versions v, start_position
-      where v.workflow = '${configurationName}'
-        -- It has run since the last replay. Six minutes allow for seen_at, which is updated every five.
-        and greatest(v.seen_at, v.last_registered_at) > start_position.replayed_at - interval '6 minutes'
-        -- None of its workflows counts as this one.
-        and not v.event_types && array(
-          select workflow || '@' || w.version
-          from ${s}workflow_versions w
-          where workflow = $2
-            and (
-              -- This version counts, and so does that of the position.
-              w.version in ($3, start_position.version)
-              -- After 30 days, so does any version that handles these event types. Releases up to 0.7.0 store no
-              -- position, so a long time on one of them would otherwise look like a rollback.
-              or (w.event_types @> $4::text[] and start_position.replayed_at < now() - interval '30 days')))),
+    -- 3. Find the configurations that have run since then without the workflow.
+    other_configurations as materialized (${otherConfigurationsSql(s)}),
 
     -- 4. If there is one, rewind the checkpoints that have moved past the position, and drop their scans.
     rewound as (
@@ -261,4 +244,28 @@ function rewindCheckpointsSql(s: string): string {
     select to_json(replayed_at) #>> '{}' as "replayedAt",
       exists (select from other_configurations) as "otherConfigurationRan"
     from start_position`
+}
+
+/**
+ * Part 3 of that statement, with its parameters and its `start_position`.
+ *
+ * The table `workflow_versions` also has a row for each whole configuration. In such a row, `event_types` lists the
+ * configuration's workflows instead, as NAME@VERSION. Monday's has `app-orders@2`, for example, and Tuesday's lacks it.
+ */
+function otherConfigurationsSql(s: string): string {
+  return `select from ${s}workflow_versions v, start_position
+    where v.workflow = '${configurationName}'
+      -- It has run since the last replay. Six minutes allow for seen_at, which is updated every five.
+      and greatest(v.seen_at, v.last_registered_at) > start_position.replayed_at - interval '6 minutes'
+      -- None of its workflows counts as this one.
+      and not v.event_types && array(
+        select workflow || '@' || w.version
+        from ${s}workflow_versions w
+        where workflow = $2
+          and (
+            -- This version counts, and so does that of the position.
+            w.version in ($3, start_position.version)
+            -- After 30 days, so does any version that handles these event types. Releases up to 0.7.0 store no
+            -- position, so a long time on one of them would otherwise look like a rollback.
+            or (w.event_types @> $4::text[] and start_position.replayed_at < now() - interval '30 days')))`
 }

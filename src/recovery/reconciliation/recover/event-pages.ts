@@ -57,7 +57,7 @@ export function eventPages(
     return upgraded
   }
 
-  const limits = handlerScope(deps, run, hasFollowUp)
+  const scope = handlerScope(deps, run, hasFollowUp)
   const webhooksSince = ownSince(db, list.sourceId)
 
   // The events that are meant for this app, if several apps share the provider's account. A record is another
@@ -67,10 +67,11 @@ export function eventPages(
     const events: OwnEvent[] = []
     for (const record of records) {
       const firstWebhookMs = await webhooksSince(record)
-      for (const event of firstWebhookMs === Infinity ? [] : api.eventsOf(record))
+      if (firstWebhookMs === Infinity) continue
+      for (const event of api.eventsOf(record))
         events.push({
           ...event,
-          fromMs: Math.max(firstWebhookMs, await limits.neededFromMs(event)),
+          fromMs: Math.max(firstWebhookMs, await scope.neededFromMs(event)),
         })
     }
     return events
@@ -85,24 +86,24 @@ export function eventPages(
     const known = await knownEvents(db, db.schema, list.sourceId, listed)
     const missing = listed.filter(({ eventId }) => !known.has(eventId))
 
-    // 2. `lostChanges` matters only for a provider that lists copies of objects instead of events, such as
-    //    Mollie. It keeps the copies for which a webhook was due.
-    // 3. `divide` sets aside the events from a time in which the app lacked their handler. They must not run it.
-    const { queued, ignored } = await limits.divide(
-      await lostChanges({ db, ownEventsOf }, run, list, missing),
-    )
+    // 2. A provider such as Mollie lists copies of objects instead of events. Keep only those for which a webhook
+    //    was due. For other providers, this keeps everything.
+    const undelivered = await lostChanges({ db, ownEventsOf }, run, list, missing)
+
+    // 3. Set aside the events from a time in which the app lacked their handler. They must not run it.
+    const { queued, ignored } = await scope.divide(undelivered)
     const [toQueue, toIgnore] = [await convertAll(queued), await convertAll(ignored)]
 
     // 4. Decide which events get a finding. One whose id ends in `withoutHandler` gets none: step 3 has queued
     //    it only for a workflow, because it is from a time without its handler.
-    const notLost = new Set(await target.notLost(toQueue))
-    const isLost = (event: MadeEvent): boolean =>
-      isHandled(event) && !notLost.has(event) && !event.eventId.endsWith(withoutHandler)
+    const withoutFinding = new Set(await target.notLost(toQueue))
+    const getsFinding = (event: MadeEvent): boolean =>
+      isHandled(event) && !withoutFinding.has(event) && !event.eventId.endsWith(withoutHandler)
 
     // 5. Prepare the write, which the scan runs in the transaction that records its progress.
     const page = target.recovered.page(list, {
       events: await target.storable(list, toQueue, listed),
-      findingFor: (event) => (isLost(event) ? eventMissing(source, list, event) : null),
+      findingFor: (event) => (getsFinding(event) ? eventMissing(source, list, event) : null),
       count: (injected) => ({
         records: records.length,
         injected,

@@ -76,8 +76,8 @@ export function handlerTimes(
 /**
  * Whether the app had the handler at this moment.
  *
- * - `present`: it had.
- * - `absent`: it was removed, and no operator has confirmed that.
+ * - `present`: it had. A removal that still lasts is not among the `absences`, so a caller checks `removedMs` too.
+ * - `absent`: it was removed for a while, and no operator has confirmed that.
  * - `elsewhere`: other code served the event, because the handler did not exist yet, or its removal was confirmed.
  */
 export function presenceAt(

@@ -47,7 +47,7 @@ const firstPauseMs = 20
 const maxPauseMs = 250
 
 /**
- * After `waitUntilDecided`, its three public members tell how the wait has ended:
+ * After `waitUntilDecided`, three members tell how the wait has ended:
  *
  * | The events                          | `hasUndecided` | `isBehind` | `backoffError`                  |
  * | ----------------------------------- | -------------- | ---------- | ------------------------------- |
@@ -59,7 +59,7 @@ export class RecoveredEvents {
   readonly #deps: RecoveredDeps
   readonly #run: SourceRun
   #undecided: KeyRange | null = null
-  /** The last error of an undecided event, if all of them are waiting for a retry. */
+  /** The error of one undecided event, if all of them are waiting for a retry. */
   backoffError: string | null = null
 
   constructor(deps: RecoveredDeps, run: SourceRun) {
@@ -101,7 +101,7 @@ export class RecoveredEvents {
     this.announce(keys)
   }
 
-  /** Widens the range of undecided keys to include these events. `waitWithFollowUps` sets `hasInternal` afterwards. */
+  /** Widens the range of undecided keys to include these events. */
   #track(events: readonly Pick<NewEvent, 'eventKey'>[]): void {
     for (const { eventKey: key } of events) {
       const { first, last } = this.#undecided ?? { first: key, last: key }
@@ -162,14 +162,18 @@ export class RecoveredEvents {
       this.isBehind = found.open && !found.backing_off
 
       // The accounts of a run share this object. If another one has widened the range meanwhile, the wait goes on.
-      if (!found.open) this.#undecided = this.#undecided === range ? null : this.#undecided
-      else if (found.backing_off || performance.now() >= deadline) return
-      else await sleep(pauseMs, undefined, { signal: this.#run.signal })
+      const isWidened = this.#undecided !== range
+      if (!found.open && !isWidened) this.#undecided = null
+      if (found.open && (found.backing_off || performance.now() >= deadline)) return
+      if (found.open) await sleep(pauseMs, undefined, { signal: this.#run.signal })
       pauseMs = Math.min(maxPauseMs, pauseMs * 2)
     }
   }
 
-  /** Waits for the recovered events, and then for the events that their decisions have stored. */
+  /**
+   * Waits for the recovered events, and then for the internal events that their decisions have stored. Call it only
+   * on an object that no other account uses, because `#track` would drop `hasInternal`.
+   */
   async waitWithFollowUps(): Promise<void> {
     const { db } = this.#deps
     const [range, until] = [this.#undecided, performance.now() + this.maxWaitMs]
@@ -207,7 +211,7 @@ interface Undecided {
 
 /**
  * Looks for the range's events in the four queues of undecided events. Deferred, ignored and dead events count
- * as decided.
+ * as decided. A sample of 1,000 is enough to tell whether to wait.
  *
  * $1 and $2: the first and last key. $3: how many milliseconds of the wait are left. $4: `hasInternal`.
  */

@@ -120,7 +120,7 @@ export async function refreshStale(
 }
 
 /**
- * Queues a fetch of each suspect that had none in the last day. The mark `suspected_at` makes the fetch read the
+ * Queues a fetch of each suspect, unless it was already suspected in the last day. The mark `suspected_at` makes the fetch read the
  * subscription's invoices too.
  */
 export async function refreshSuspects(
@@ -146,7 +146,7 @@ export async function refreshSuspects(
   await queueFetches(deps, run, suspects, recovered, 'suspected_at')
 }
 
-/** The suspects that a check may now judge: their fetch has been decided, or has been failing for an hour. */
+/** The suspects that a check may now judge: their fetch has been decided, or was queued over an hour ago. */
 export async function verifiedSuspects(
   db: Database,
   orderIds: readonly string[],

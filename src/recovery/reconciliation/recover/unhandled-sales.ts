@@ -98,16 +98,17 @@ function expectedEventType(
   const historyOf = handlerTimes(deps, source)
   const readersOf = (type: string) => deps.registry.candidates(source.name, type)
   return async ({ types, at }) => {
-    // 1. Choose the types: the filter serves the first situation, and the `continue` the second.
     const isReadToday = types.some(
       (type) => readersOf(type)?.plain || readersOf(type)?.workflows.length,
     )
-    for (const type of types.filter((each) => !isReadToday || readersOf(each)?.plain)) {
+    for (const type of types) {
+      // 1. If any type is read today, skip those without a handler. Otherwise skip those that never had one.
+      if (isReadToday && !readersOf(type)?.plain) continue
       const history = await historyOf(type)
       if (!isReadToday && history.removedMs === 0) continue
 
       // 2. Find whether the app had the handler at the time of the sale. The history has only the absences that
-      //    have ended, so a removed handler gets one more.
+      //    have ended, so a handler that is still removed gets one more, from its removal on.
       const absenceUntilNow = isReadToday ? [] : [[history.removedMs, Infinity] as const]
       const presence = presenceAt(
         { ...history, absences: [...history.absences, ...absenceUntilNow] },
@@ -115,8 +116,8 @@ function expectedEventType(
       )
 
       // 3. Expect the type, unless other code has served the sale (`elsewhere`): the handler did not exist yet, or
-      //    an operator has confirmed its removal. Sales from before the history or this list began are skipped,
-      //    unless an operator has chosen the run's time range.
+      //    an operator has confirmed its removal. Unless an operator has chosen the run's time range, sales are
+      //    skipped if they precede the handlers' history (`upgradedMs`), or the start of this list (`notBefore`).
       const fromMs =
         options.how === 'range' ? 0 : Math.max(history.upgradedMs, Number(list.notBefore ?? 0))
       if (+at >= fromMs && presence !== 'elsewhere') return type
@@ -129,8 +130,9 @@ function expectedEventType(
  * Returns a function that tells whether a sale precedes the first webhook that came here. It is needed only for
  * a provider that does list events. Those recover any later sale, but not one from before the webhooks were set up.
  *
- * Several apps can share an account, each with its own webhook URL. So two times matter: the first webhook for
- * the sale's URL shows that the sale is this app's, and the first of any URL shows when the webhooks were set up.
+ * For example, the first webhook came on Friday. A sale of Thursday is then reported, and one of Saturday is not.
+ * Several apps can share an account, each with its own webhook URL. So Thursday's sale must also be this app's,
+ * which any later webhook for its URL shows.
  */
 function beforeFirstWebhook(
   db: Database,
@@ -153,9 +155,12 @@ function beforeFirstWebhook(
       values: [sourceId],
     })
 
-    // Without a row, `every` is true: the webhooks were never set up, so each sale counts. With a row, the sale
-    // must have this app's URL, and be older than that first webhook.
-    return firstOfAnyUrl.every(({ ms }) => firstForUrlMs !== Infinity && +at < Number(ms))
+    const [first] = firstOfAnyUrl
+
+    // If the webhooks were never set up, every sale counts.
+    if (first === undefined) return true
+    const hasOwnUrl = firstForUrlMs !== Infinity
+    return hasOwnUrl && +at < Number(first.ms)
   }
 }
 
