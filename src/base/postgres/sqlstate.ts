@@ -63,12 +63,12 @@ export const sqlstateTable: Readonly<Record<string, Failure>> = {
 
 /**
  * The SQLSTATE of a driver's error; undefined when the connection broke without one. Codes of the
- * operating system (EPIPE) can have five letters too.
+ * operating system (EPIPE) can have five letters too, but unlike an app's own code (ELIMT), they have no severity.
  */
 export function sqlstateOf(error: unknown): string | undefined {
-  const code = isRecord(error) ? error['code'] : undefined
-  if (typeof code !== 'string') return undefined
-  return /^[0-9A-Z]{5}$/.test(code) && !/^E[A-Z]+$/.test(code) ? code : undefined
+  const { code, severity } = isRecord(error) ? error : {}
+  if (typeof code !== 'string' || !/^[0-9A-Z]{5}$/.test(code)) return undefined
+  return /^E[A-Z]+$/.test(code) && severity === undefined ? undefined : code
 }
 
 /**
@@ -87,10 +87,14 @@ const withContext = new WeakSet<object>()
 /**
  * Whether a function in the database has failed with a code that otherwise means a failing server or connection.
  * For example, PostGIS reports an invalid geometry as XX000, dblink reports its own lost connection in class 08,
- * and a large sort exceeds `temp_file_limit` with 53400. The errors of a pooler name no function.
+ * and a large sort exceeds `temp_file_limit` with 53400. An app may also raise a general code of its own accord,
+ * such as `insufficient_resources` for a quota. The errors of a pooler name no function.
  */
 export function isFailureOfFunction(error: unknown): boolean {
-  return withContext.has(error as object) && /^(08|XX000|53400)/.test(sqlstateOf(error) ?? '')
+  return (
+    withContext.has(error as object) &&
+    /^(08|XX000|53400|53000|58000)/.test(sqlstateOf(error) ?? '')
+  )
 }
 
 /**

@@ -4,6 +4,7 @@ import { conditionsQuery } from '../../base/postgres/conditions.ts'
 import { withOptions, type TransactionOptions } from '../../base/postgres/executor.ts'
 import { describeDatabaseError } from '../../base/postgres/sqlstate.ts'
 import type { Job } from '../../base/runtime/jobs.ts'
+import { urgentTypes } from '../workflow/define/urgent-types.ts'
 import { suspectCondition } from './claim/claim.ts'
 import { runDueJobs, type JobsContext } from './upkeep/due-jobs.ts'
 import type { Gatherer } from './fetch/fetch.ts'
@@ -129,6 +130,9 @@ function invocationJobs(
     done.events += report.settled.length
     return report.settled.length + report.asked.length + report.retried.length > 0
   }
+  // An ordinary turn meets these too, if they are at the head of a backlog.
+  const isPayment = ({ source, eventType }: RunReport['asked'][number]): boolean =>
+    urgentTypes(work.registry)?.(source.name, eventType) === true
   const ready: Job = {
     name: 'claim',
     condition: `exists (select from ${db.schema}inbox_ready)`,
@@ -151,7 +155,8 @@ function invocationJobs(
         await fetchFor?.(next.report)
         // Asking which jobs are due costs a round trip, so a backlog does not do that after each event.
         more = hasWorked ? scan.hasBacklog && performance.now() < pauseAt : next.more
-        if (next.isUrgent && !fetchFor) urgent.push(...next.report.asked)
+        if (!fetchFor)
+          urgent.push(...next.report.asked.filter((event) => next.isUrgent || isPayment(event)))
         const mayFindMore = more && next.isUrgent && next.report.claimed.length > 0
         if (urgent.length > 0 && !mayFindMore) await fetchNow(parts, urgent.splice(0), until)
       }

@@ -16,6 +16,7 @@ provokes("used the application's pool")
 
 const inlineTable = 'public.hookledger_events'
 const note = (db, n) => db.query('insert into public.seen values ($1)', [n])
+const block = () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2500)
 const lockRow = (id) => `select from public.users where id = ${id} for update`
 
 describe.each(['directly', 'behind PgBouncer'])('%s', (place) => {
@@ -125,16 +126,14 @@ describe.each(['directly', 'behind PgBouncer'])('%s', (place) => {
 
     it.each([
       ['waits', () => sleep(2500)],
-      [
-        'blocks the process',
-        () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2500),
-      ],
+      ['blocks the process', block],
+      ['queries after blocking the process', ({ db }) => (block(), note(db, 1))],
     ])('calls a function too slow that %s past the idle timeout', async (_, spend) => {
       const scene = await open()
       await scene.store(1)
       onTestFinished(setDeadlines({ idleAfterFunction: 1500 }))
       const limits = { watchdogMs: 500, maxAttempts: 1 }
-      await workOff(scene.app(async () => void (await spend()), { limits }))
+      await workOff(scene.app(async (input) => void (await spend(input)), { limits }))
       expect(await scene.states()).toEqual([
         '1 dead 1 failed 1 times, last: its function did not return within 500 ms',
       ])
@@ -153,6 +152,8 @@ describe.each(['directly', 'behind PgBouncer'])('%s', (place) => {
       ['a refusal to wait', raise('55P03'), '55P03'],
       ["an extension's internal error", raise('XX000'), 'XX000'],
       ['a failed connection to another database', raise('08001'), '08001'],
+      ['a quota of the app', raise('insufficient_resources'), '53000'],
+      ['a code of the app that looks like one of the system', raise('ELIMT'), 'ELIMT'],
       ['too large a temporary file', raise('53400'), '53400'],
     ])('uses one attempt of its event for %s, and stops no other', async (_, body, code) => {
       const scene = await open()

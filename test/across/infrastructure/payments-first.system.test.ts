@@ -102,6 +102,16 @@ describe.each(['directly', 'behind PgBouncer'])('%s', (place) => {
     expect(firstOrder()).toBeLessThanOrEqual(200)
   })
 
+  it('fetches at once for a payment at the head of a backlog', async () => {
+    const fetching = { gather: async () => 1 }
+    const handlers = [handle('stripe', 'payment_intent.succeeded', async () => {}, fetching)]
+    const { ran, burst, sell, firstOrder, hosts } = await open({ more: () => ({ handlers }) })
+    await sell('a')
+    await burst(400)
+    await hosts['cron host'](() => ran.length === 401)
+    expect(firstOrder()).toBeLessThanOrEqual(200)
+  })
+
   it("beside billing, makes a sale's steps urgent, and none of a renewal's", async () => {
     const { shop, sell } = await open({ isSale: true, more: () => ({ billing }) })
     const urgentTypes = async (after) => {

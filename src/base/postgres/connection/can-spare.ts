@@ -19,12 +19,13 @@ export function mayReset(pool: Partial<pg.Pool>): boolean {
     (name) => pool.listeners?.(name).every(isWatcher) !== true,
   )
   return (
-    isBehindPooler(pool) || hasListener || pool.options?.maxUses === 1 || !hasDriversConnect(pool)
+    isBehindPooler(pool) || hasListener || pool.options?.maxUses === 1 || !hasDriversMethods(pool)
   )
 }
 
 /** The driver's class is the one that counts the waiters. It may come from any copy of pg. */
-function hasDriversConnect(pool: object | null): boolean {
+function hasDriversMethods(pool: object | null): boolean {
   if (pool === null || Object.hasOwn(pool, 'waitingCount')) return true
-  return !Object.hasOwn(pool, 'connect') && hasDriversConnect(Reflect.getPrototypeOf(pool))
+  const isOverridden = Object.hasOwn(pool, 'connect') || Object.hasOwn(pool, 'emit')
+  return !isOverridden && hasDriversMethods(Reflect.getPrototypeOf(pool))
 }

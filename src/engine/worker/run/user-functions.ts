@@ -86,11 +86,13 @@ export async function callFunction<T>(
     await db.finish()
     return result
   }
+  // A function that blocks the event loop ends before the timer fires, even if the server has ended its transaction.
+  const mayBeEnded = (): boolean => performance.now() - startedAt > idleTimeoutMs(ctx.limits)
   try {
-    const result = await withTimeout(watchdogMs, runToEnd(), () => overdue)
-    // A function that blocks the event loop returns before the timer fires, even if the server has ended its transaction.
-    const mayBeEnded = performance.now() - startedAt > idleTimeoutMs(ctx.limits)
-    if (result !== overdue && !mayBeEnded) return result as T
+    const result = await withTimeout(watchdogMs, runToEnd(), () => overdue).catch(
+      (error: unknown) => (mayBeEnded() ? overdue : Promise.reject(error)),
+    )
+    if (result !== overdue && !mayBeEnded()) return result as T
     db.close(
       `this query was refused, because ${name} timed out after ${watchdogMs} ms: move slow work out of it, or raise limits.watchdogMs`,
     )

@@ -259,6 +259,15 @@ describe("the app's pool", () => {
       const connect = pool.connect.bind(pool)
       return Object.assign(pool, { connect: () => connect().then((each) => (discard(each), each)) })
     },
+    'resets it in its own emit': (open) => {
+      const pool = open()
+      const original = pool.emit.bind(pool)
+      const emit = (name, ...args) => (
+        name === 'acquire' && discard(args[0]),
+        original(name, ...args)
+      )
+      return Object.assign(pool, { emit })
+    },
     'is a wrapper that resets it': (open) => {
       const pool = open().on('acquire', discard)
       return { connect: () => pool.connect(), on: pool.on.bind(pool) }
