@@ -221,6 +221,21 @@ test('leaves no process after a second Ctrl-C while the code blocks', async () =
   await expect.poll(() => isAlive(session)).toBe(false)
 })
 
+test('reconciles after a reload only if the last run was interrupted', async () => {
+  const { save, says, column } = await start('--orders', withLog)
+  const runs = () => column('select state from hookledger.reconciliation_runs order by started_at')
+  await expect.poll(runs).toEqual(['complete'])
+  save('lib/version.ts', `export const version = 'b'`)
+  await says(/reloaded/)
+  // With code that does not load, no session can read the runs during the update.
+  save('lib/version.ts', 'export {')
+  await says(/events wait/)
+  await column(`update hookledger.reconciliation_runs set state = 'incomplete'`)
+  save('lib/version.ts', `export const version = 'c'`)
+  await says(/reloaded[^]*reloaded/)
+  await expect.poll(runs).toEqual(['incomplete', 'complete'])
+})
+
 test('reloads an inline handler', async () => {
   const { at, text, save, says, column } = await start('--inline', (same) => same)
   expect(await post(at.url, invoicePaid({ id: 'in_1', amount: 1 }))).toBe(200)

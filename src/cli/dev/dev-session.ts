@@ -164,6 +164,8 @@ export class DevSession {
     this.#announce(serving.url, where, whereText)
     keepCounting(project, provider.url, this.#closing, this.#out)
     warnOfSecondWorker(project.parts.database(), plan.worker, this.#closing, this.#out)
+    if (plan.worker && plan.simulated === null)
+      reconcileOnce(project, provider.url, this.#closing, this.#out, plan.printed !== null)
     if (plan.printed === null)
       await this.#begin(project, { provider, mail, sender, consoleUrl, url: serving.url })
     else if (!plan.worker)
@@ -185,8 +187,7 @@ export class DevSession {
       await withConnection(world, project, (db) =>
         simulate({ ...services, out, world, project, orders, fullReport, db, printedUrl, signal }),
       )
-    else if (worker) reconcileOnce(project, services.provider.url, this.#closing, out)
-    else out.note('no worker: events wait until your app calls hookledger.start()')
+    else if (!worker) out.note('no worker: events wait until your app calls hookledger.start()')
   }
 
   async #runInline(loaded: LoadedInline, provider: Provider, mail: Mail): Promise<void> {
