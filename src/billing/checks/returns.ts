@@ -1,5 +1,6 @@
 /** Finds the sales whose buyer is owed a failed refund, or got money back twice. */
 import { groupBy } from '../../base/core/group-by.ts'
+import { isRefundAnswerSql } from '../../engine/ledger/hand-deliveries.ts'
 import { readOrders } from '../../engine/ledger/read-orders.ts'
 import type { Executor } from '../../base/postgres/executor.ts'
 import {
@@ -128,15 +129,14 @@ function flagsOf(
 
 /** The usual advice allows a dismissal if the buyer keeps the purchase, but this one has never got it. */
 function settledAdvice(order: string): string {
-  return `this sale was settled as refunded, so its buyer has paid and has got nothing. Refund what is missing again, or return it in another way and dismiss this. To deliver the sale instead, run "hookledger payments delivered ${order} --undo", also with --handler if you have a handler for it, and dismiss this if it stays open`
+  return `this sale was settled as refunded, so its buyer has paid and has got nothing. Refund what is missing again, or return it in another way and dismiss this. To deliver the sale instead, run "hookledger payments delivered ${order} --undo" and dismiss this if it stays open`
 }
 
-/** SQL for whether the answer about the sale `o` is "Settled", which only the audit log tells from a delivery by hand. */
+/** SQL for whether the answer about the sale `o` is "Settled". */
 function isSettledSql(s: string): string {
   return `exists (select from ${s}hand_deliveries h
     where h.scope = split_part(o.order_id, ':', 1) and h.object_id = split_part(o.order_id, ':sale:', 2)
-      and (select details ->> 'refunded' from ${s}operator_acts
-        where target = 'order:' || h.sale and act = 'takings delivered' order by act_id desc limit 1) = 'true' offset 0)`
+      and ${isRefundAnswerSql(s, 'h.sale')} offset 0)`
 }
 
 function sum(all: readonly { readonly amount: bigint | null }[]): bigint {

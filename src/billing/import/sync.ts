@@ -70,13 +70,14 @@ interface Gap {
 export interface SyncReport {
   readonly applied: boolean
   checked: number
-  readonly changes: (Entry & { readonly change: string })[]
+  /** `warning` says that a change may repeat what the owner has given by hand. */
+  readonly changes: (Entry & { readonly change: string; readonly warning?: string })[]
   /** Sales that lack a credit of their product. It may have been forgotten, or be meant for new sales only. */
   readonly missing_credits: (Entry & Gap & { readonly skipped: boolean })[]
   /** Sales whose product now gives another amount. They keep what they were sold with. */
   readonly changed_amounts: (Entry & Gap)[]
   readonly renamed_credits: readonly RenamedCredit[]
-  /** Sales whose settled `unknown_price` reopens instead, because their buyer has got manual credits since. */
+  /** Sales whose settled `unknown_price` reopens instead, because their buyer may have got manual credits since. */
   readonly reopened: Entry[]
   readonly unfinished: Unfinished[]
 }
@@ -102,6 +103,9 @@ interface ListedOrder extends Omit<Sold, 'source'> {
   readonly hasProblem: boolean
   readonly isSettledByHand: boolean
 }
+
+const warning =
+  'its problem was settled and manual credits were granted since, so this may give them twice: if they were for this sale, record them before the sync with "hookledger payments delivered SALE --rest", and afterwards take them back with "hookledger credits"'
 
 /** Grants lines that were unknown, restates entitlements and refreshes subscriptions. It never resizes a lot. */
 export async function syncBilling(parts: BillingParts, options: SyncOptions): Promise<SyncReport> {
@@ -136,11 +140,17 @@ export async function syncBilling(parts: BillingParts, options: SyncOptions): Pr
           if (gaps.get(order)?.missing) renamed.add({ ...each, source: seller.name })
           const step = plan(catalogue, seller, kind, each, credits, options.problem)
           if (step === undefined) return []
-          if (each.isSettledByHand && !each.isDeliveredByHand && !options.includeSkipped) {
+          const mayRepeat = each.isSettledByHand && !each.isDeliveredByHand
+          if (mayRepeat && options.problem && !options.includeSkipped) {
             report.reopened.push({ order, subject })
             return []
           }
-          report.changes.push({ order, subject, change: step.change })
+          report.changes.push({
+            order,
+            subject,
+            change: step.change,
+            ...(mayRepeat && { warning }),
+          })
           return step
         })
         if (report.applied) {
@@ -232,7 +242,7 @@ async function* ordersOf(
             and (f.state = 'open' or f.state = 'dismissed' and $6 = 'unknown_price')
             and f.order_id = any (o.order_id || array(select ${accountOfSale} from ${s}fulfillment_effects f
               where $6 <> 'unknown_price' and f.order_id = o.order_id and f.effect_type = 'sale')) offset 0) as "hasProblem",
-          ($6 = 'unknown_price' and ${isSettledByHandSql(s)}) is true as "isSettledByHand",
+          coalesce($6, 'unknown_price') = 'unknown_price' and ${isSettledByHandSql(s)} as "isSettledByHand",
           array(select w.event_key::text from ${s}inbox_waits w where w.kind = 'order' and w.source_id = 0 and w.name = o.order_id) as waiting
         from ${s}orders o where o.order_id > $1 and o.workflow = $2 and o.provider_account = $3 order by o.order_id limit 200`,
       values: [after, workflow, account, version, provider, problem ?? null],

@@ -74,6 +74,18 @@ export async function queueReviews(
   })
 }
 
+/** Whether the review of one of these sales has no event yet, because its provider could not be read. */
+export async function awaitsReview(
+  db: Database,
+  deliveries: readonly HandDelivery[],
+): Promise<boolean> {
+  const rows = await db.query({
+    text: `select from ${db.schema}sale_reviews where order_id = any ($1::text[]) and event_key is null`,
+    values: [await recordedSales(db.schema, db, deliveries)],
+  })
+  return rows.length > 0
+}
+
 interface Review {
   readonly id: string
   readonly sourceId: number

@@ -4,6 +4,7 @@ import { throwIfFailed } from '../../engine/outbox/destinations/returned-failure
 import type { Destination } from '../../engine/outbox/destination.ts'
 import type { Database } from '../../base/postgres/executor.ts'
 import type { AnyEffectClaim } from '../../engine/workflow/decision.ts'
+import type { Effect } from '../../engine/workflow/order.ts'
 import type { BuiltInApplyInput, EffectOptions } from '../../engine/workflow/workflow.ts'
 import { NotDone } from '../../engine/outbox/destinations/not-done.ts'
 import type { Catalogue } from './catalogue.ts'
@@ -57,6 +58,11 @@ export function hookEffects(
         : [{ to, name: hook, body: { ...data, subject: mergedInto ?? subject } }]
     return { type: 'hook', reference: id, data, send }
   })
+}
+
+/** Set if an earlier hook got another subject than the order's. `refunded` must name the one that `paid` has served. */
+export function lastHookSubject(effects: readonly Effect[]): string | undefined {
+  return (effects.findLast(({ type }) => type === 'hook')?.data as StoredHook | undefined)?.subject
 }
 
 /** The options of the effect `hook`. */

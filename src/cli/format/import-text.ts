@@ -107,12 +107,13 @@ export function syncLines(report: SyncReport, problem?: string): string[] {
     ...section(
       'Changes',
       changes.map(
-        ({ order, subject, change }) => `${order} (${subject ?? 'no subject'}): ${change}`,
+        ({ order, subject, change, warning }) =>
+          `${order} (${subject ?? 'no subject'}): ${change}${warning ? `; warning: ${warning}` : ''}`,
       ),
     ),
     ...section(
-      'Sales that get nothing, and whose settled problem reopens, because the buyer has got manual credits since. If those were for the sale, run "hookledger payments delivered SALE --rest --given CREDIT=NUMBER". Then grant the others by repeating this sync with --include-skipped',
-      report.reopened.map(({ order, subject }) => `${order} (${subject})`),
+      'Sales that get nothing, and whose settled problem reopens, because manual credits were granted since to the buyer, or to anyone if the sale has no subject yet. If those were for the sale, run "hookledger payments delivered SALE --rest --given CREDIT=NUMBER". Then grant the others by repeating this sync with --include-skipped',
+      report.reopened.map(({ order, subject }) => `${order} (${subject ?? 'no subject'})`),
     ),
     ...report.renamed_credits.flatMap(({ product, from, to, bought_since: bought }) => [
       `${product} gave ${from}, and now gives ${to}. If that is a rename, restore the name ${from}, because balances stay under it.`,

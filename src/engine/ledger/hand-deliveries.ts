@@ -62,6 +62,12 @@ export function isBilledDeliveredSql(s: string, orderId: string): string {
     where found -> 'given' = 'null' or (found ->> 'untilMs')::numeric <= ${paidMs} offset 0)`
 }
 
+/** SQL for whether the answer under this id is "Settled", which only the audit log tells from a delivery by hand. */
+export function isRefundAnswerSql(s: string, sale: string): string {
+  return `(select details ->> 'refunded' = 'true' from ${s}operator_acts
+    where target = 'order:' || ${sale} and act = 'takings delivered' order by act_id desc limit 1) is true`
+}
+
 /** Whether it is the id of one of Stripe's checkouts. Other providers' payments name their sale. */
 export function isCheckoutId(id: string): boolean {
   return id.startsWith('cs_')

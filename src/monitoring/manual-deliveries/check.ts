@@ -30,6 +30,7 @@ import {
   wasAlsoDelivered,
   type RecordedDelivery,
 } from './ledger.ts'
+import { reopenOwed } from './reopen.ts'
 import { eventsNaming, fetchIds, linkedIds, reportsPayment } from './trace.ts'
 import { closeAnswered } from './unhandled.ts'
 
@@ -89,6 +90,7 @@ export async function checkDeliveries(
   const found: Discrepancy[] = []
   const isWatching = (await unmatched(db)).length > 0
   await closeAnswered(db.schema, db, isWatching)
+  await reopenOwed(db)
   const watched = isWatching ? await unmatched(db) : []
   // An id of unknown origin is stored in several scopes.
   for (const [sale, answer] of groupBy(watched, (each) => each.sale)) {

@@ -22,8 +22,8 @@ export type EventContext = CrashContext & { readonly registry: Registry }
 /** What reading the events of a sale needs. */
 export type ReadContext = Pick<EventContext, 'db' | 'sources' | 'registry'>
 
-/** Which answer has settled an event: the one about its sale, or the one about its handler. */
-export type SettledBy = 'sale' | 'handler'
+/** Which answer has settled an event: the one about its sale, the one about its handler, or "Settled" for an order's refund. */
+export type SettledBy = 'sale' | 'handler' | `refund:${string}`
 
 export interface SaleEvent {
   readonly key: string

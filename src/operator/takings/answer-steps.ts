@@ -39,7 +39,7 @@ interface Steps {
 export async function followAnswer(
   parts: HookledgerParts,
   deliveries: readonly HandDelivery[],
-  { given, stopsHandlers = false }: Answer,
+  { given, stopsHandlers = false, isRefunded }: Answer,
   by: ActReason,
 ): Promise<Steps> {
   const ctx = await eventContext(parts)
@@ -54,7 +54,8 @@ export async function followAnswer(
   return {
     async run(tx, _changed, queued = []) {
       escaped.push(...(await settleEvents(ctx, tx, serving, 'sale', by)))
-      escaped.push(...(await settleEvents(ctx, tx, beside, 'handler', by)))
+      // "Settled" is one answer, so taking it back also runs the handlers.
+      escaped.push(...(await settleEvents(ctx, tx, beside, isRefunded ? 'sale' : 'handler', by)))
       // An event that waits for its first attempt needs no help, unless it was just stopped.
       const due = events.filter(
         (each) =>

@@ -1,18 +1,29 @@
 /** The answer "Already delivered" as the command line and the API take it: its choices, their checks, and its notes. */
 import { z } from 'zod'
 import { readAnsweredSale, readTakenBack } from '../../billing/calls/answered-sale.ts'
+import { awaitsReview } from '../../billing/recovery/answered-sales.ts'
 import { creditNames } from '../../billing/rules/catalogue.ts'
 import { HookledgerError } from '../../base/core/errors.ts'
 import type { ActReason } from '../../base/core/recorded-text.ts'
 import type { GivenCredits, HandDelivery } from '../../engine/ledger/hand-deliveries.ts'
 import type { HookledgerParts } from '../../wiring.ts'
-import { answersAbout, type RecordedDelivery } from '../../monitoring/manual-deliveries/ledger.ts'
+import {
+  answersAbout,
+  ordersOf,
+  type RecordedDelivery,
+} from '../../monitoring/manual-deliveries/ledger.ts'
 import { eventsOfSales, type SaleEvent } from '../../monitoring/manual-deliveries/sale-events.ts'
 import { flag, text, type View } from '../shared/columns.ts'
 import { billingNotes, restCommand } from './billing-notes.ts'
 import { markDelivered, undoDelivered } from './delivered.ts'
 import { findDelivery } from './find-delivery.ts'
-import { answerHandlers, eventContext, undoHandlers, withHandler } from './handler-answers.ts'
+import {
+  answerHandlers,
+  eventContext,
+  isServedByHandler,
+  undoHandlers,
+  withHandler,
+} from './handler-answers.ts'
 import { featureOf } from './question.ts'
 import { handlerNotes } from './still-handled.ts'
 
@@ -55,9 +66,8 @@ export async function answerSales(
   if (handler && !rest && !myself) return answerOnlyHandlers(parts, ids, undo === true, by)
   if (undo) {
     const sales = await undoDelivered(parts, ids, by)
-    const others = await answersTo(parts, ids)
-    const notes = others.map(({ sale }) => `The answer for ${sale} still covers this sale.`)
-    for (const id of ids) notes.push(...undoneNotes((await find(parts, id)).events))
+    const notes = await coverNotes(parts, ids)
+    for (const id of ids) notes.push(...(await undoneNotes(parts, id)))
     return { sales, notes: [...new Set(notes)] }
   }
   if (myself) for (const id of ids) await requireOpenChoice(parts, id, null)
@@ -120,13 +130,31 @@ function failureNotes(events: readonly SaleEvent[]): string[] {
     )
 }
 
-function undoneNotes(events: readonly SaleEvent[]): string[] {
-  return events
-    .filter(({ hasFailed, isSettled }) => hasFailed && !isSettled)
+async function coverNotes(parts: HookledgerParts, ids: readonly string[]): Promise<string[]> {
+  const answers = await answersTo(parts, ids)
+  return answers.map(({ sale }) => `The answer for ${sale} still covers this sale.`)
+}
+
+/** A handler beside `orders` or billing is left out, because the sale's answer has not skipped it. */
+async function undoneNotes(parts: HookledgerParts, id: string): Promise<string[]> {
+  const db = parts.database()
+  const { deliveries, events } = await find(parts, id)
+  const undone = 'What the answer had skipped is not done yet, because it'
+  const notes = events
+    .filter((each) => each.hasFailed && !each.isSettled)
+    .filter((each) => !each.hasHandler || isServedByHandler(parts, each))
     .map(
       ({ key }) =>
-        `What the answer had skipped is not done yet, because it fails. "hookledger explain event:${key}" shows why. Fix that, and then "hookledger replay --failed" does it, once.`,
+        `${undone} fails. "hookledger explain event:${key}" shows why. Fix that, and then "hookledger replay --failed" does it, once.`,
     )
+  if (notes.length > 0) return notes
+  const orders = await ordersOf(db.schema, db, deliveries)
+  const isFetching = orders.some(({ state, isPaid }) => state === 'processing' && isPaid)
+  return isFetching || (await awaitsReview(db, deliveries))
+    ? [
+        `${undone} needs the provider's data. A worker or the next reconciliation does it, and opens a problem if your code fails.`,
+      ]
+    : []
 }
 
 async function answerOnlyHandlers(
@@ -143,6 +171,7 @@ async function answerOnlyHandlers(
     if (await (isUndo ? undoHandlers : answerHandlers)(parts, events, by)) result.sales.push(id)
     result.notes.push(...failureNotes((await find(parts, id)).events))
   }
+  if (isUndo) result.notes.push(...(await coverNotes(parts, ids)))
   return result
 }
 

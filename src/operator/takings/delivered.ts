@@ -7,7 +7,11 @@ import { HookledgerError } from '../../base/core/errors.ts'
 import type { ActReason } from '../../base/core/recorded-text.ts'
 import { groupBy } from '../../base/core/group-by.ts'
 import { injectEvents, type NewEvent } from '../../engine/inbox/inject.ts'
-import { storeDeliveries, type HandDelivery } from '../../engine/ledger/hand-deliveries.ts'
+import {
+  isRefundAnswerSql,
+  storeDeliveries,
+  type HandDelivery,
+} from '../../engine/ledger/hand-deliveries.ts'
 import { insertActions } from '../../engine/ledger/operator-actions.ts'
 import { commandEvent } from '../../orders/rules/route/read-report.ts'
 import type { HookledgerParts } from '../../wiring.ts'
@@ -262,18 +266,19 @@ async function store(
   s: string,
   tx: Executor,
   deliveries: readonly HandDelivery[],
-  { given }: Answer,
+  { given, isRefunded = false }: Answer,
 ): Promise<string[]> {
   const stored = await storeDeliveries(s, tx, deliveries)
   const chosen = await tx.query<{ sale: string }>({
-    text: `update ${s}hand_deliveries set given = $3::text::jsonb
+    text: `update ${s}hand_deliveries h set given = $3::text::jsonb
       where (scope, sale) in (select * from unnest($1::text[], $2::text[])) and object_id = sale
-        and $4::boolean and given is distinct from $3::text::jsonb returning sale`,
+        and ($4::boolean and given is distinct from $3::text::jsonb or not $5::boolean and ${isRefundAnswerSql(s, 'h.sale')}) returning sale`,
     values: [
       deliveries.map(({ scope }) => scope),
       deliveries.map(({ sale }) => sale),
       given ? JSON.stringify(given) : null,
       given !== undefined,
+      isRefunded,
     ],
   })
   const sales = [...new Set([...stored, ...chosen.map(({ sale }) => sale)])]

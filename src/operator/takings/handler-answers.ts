@@ -12,6 +12,7 @@ import {
   type EventContext,
   type ReadContext,
   type SaleEvent,
+  type SettledBy,
 } from '../../monitoring/manual-deliveries/sale-events.ts'
 import { processNow } from './process-now.ts'
 
@@ -37,8 +38,9 @@ export async function stopHandlers(
   tx: Executor,
   events: readonly SaleEvent[],
   by: ActReason,
+  answer: SettledBy,
 ): Promise<void> {
-  const [escaped] = await settleEvents(ctx, tx, events, 'handler', by)
+  const [escaped] = await settleEvents(ctx, tx, events, answer, by)
   if (escaped !== undefined)
     throw new HookledgerError('HKL_TAKINGS_INVALID', `${tooLate(escaped)}, so nothing was changed`)
 }
@@ -62,10 +64,11 @@ export async function answerHandlers(
   parts: HookledgerParts,
   events: readonly SaleEvent[],
   by: ActReason,
+  answer: SettledBy = 'handler',
 ): Promise<boolean> {
   const ctx = await eventContext(parts)
   const keys = await ctx.db.transaction(async (tx) => {
-    await stopHandlers(ctx, tx, events, by)
+    await stopHandlers(ctx, tx, events, by, answer)
     return resumeEvents(ctx.db, tx, events, by)
   })
   await processNow(parts, keys)

@@ -2,6 +2,7 @@
 import { z } from 'zod'
 import { readAnsweredSale } from '../../billing/calls/answered-sale.ts'
 import { orderScope, type HandDelivery } from '../../engine/ledger/hand-deliveries.ts'
+import type { Database } from '../../base/postgres/executor.ts'
 import type { HookledgerParts } from '../../wiring.ts'
 import { ordersOf } from '../../monitoring/manual-deliveries/ledger.ts'
 import { eventsOfSales, type SaleEvent } from '../../monitoring/manual-deliveries/sale-events.ts'
@@ -84,8 +85,10 @@ export async function refundedPayments(
   const named = new Map<string, HandDelivery>()
   for (const each of deliveries) {
     if (each.scope !== orderScope) named.set(each.sale, each)
-    // A row's payments are known only from its events.
-    else
+    else {
+      for (const paid of await recordedPayments(parts.database(), each.sale))
+        named.set(paid.sale, { ...paid, objects: [] })
+      // A payment whose event fails is known only from that event.
       for (const {
         provider,
         ids: [sale],
@@ -93,9 +96,21 @@ export async function refundedPayments(
       } of await eventsNaming(config, parts.database(), each))
         if (isUnfinished && sale !== undefined)
           named.set(sale, { scope: provider, sale, objects: [] })
+    }
   }
   const fetched = await Promise.all([...named.values()].map((each) => fetchIds(config, each)))
   return fetched.every((each) => each?.isRefunded)
     ? [...new Set(fetched.flatMap((each) => each?.ids[0] ?? []))]
     : []
+}
+
+function recordedPayments(
+  db: Database,
+  order: string,
+): Promise<Pick<HandDelivery, 'scope' | 'sale'>[]> {
+  return db.query({
+    text: `select n.provider as scope, p.payment_id as sale
+      from ${db.schema}ledger_payments p join ${db.schema}sources n using (source_id) where p.order_id = $1`,
+    values: [order],
+  })
 }

@@ -75,6 +75,7 @@ async function recordRefund(
     parts,
     events.filter(({ hasHandler }) => hasHandler),
     by,
+    `refund:${id}`,
   )
   const failed = events.filter(({ hasHandler, order }) => !hasHandler && order !== null)
   await processNow(parts, await db.transaction((tx) => requeueEvents(db, tx, failed, by)))

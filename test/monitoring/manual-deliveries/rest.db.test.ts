@@ -147,7 +147,7 @@ it.each([
   const fault = shop.stripe.fault({
     respond: { status: 401, body: { error: { type: 'invalid_request_error' } } },
   })
-  expect((await answer(shop, id, flags)).stderr).not.toContain('has granted')
+  expect((await answer(shop, id, flags)).stderr).toMatch(/has not granted|not done yet/)
   fault.remove()
   await shop.pass(11 * minute)
   await shop.work()
@@ -266,6 +266,41 @@ it.each([
   await expectLasting(shop, { ada })
 })
 
+/** The owner has given the credits of an unknown price, and settled its problem. It is listed now. */
+async function settledPrice(session = {}, before = (_shop, _id) => {}) {
+  const shop = await openBilling(open, {}, { subject: ({ reference }) => reference })
+  const { id } = await shop.buy('ada', 'gold', session)
+  await shop.deliver()
+  await give(shop, 9000)
+  await dismissAll(shop)
+  await before(shop, id)
+  await shop.deploy(withGold(shop))
+  return { shop, id }
+}
+
+it('reopens the settled unknown price of a sale that has no subject yet', async () => {
+  const { shop, id } = await settledPrice({ metadata: {}, clientReferenceId: 'ada' })
+  expect([(await shop.cli(sync)).code, await shop.money()]).toEqual([3, { ada: { tokens: 9000 } }])
+  await rest(shop, id, 9000)
+  await expectLasting(shop, { ada: { tokens: 9000 } })
+})
+
+it('does not ask again about a settled unknown price that has an answer', async () => {
+  const { shop } = await settledPrice({}, (each, id) => rest(each, id, 9000))
+  expect((await shop.cli(sync)).code).toBe(0)
+  await expectLasting(shop, { ada: { tokens: 9000 } })
+})
+
+it('warns in the plan and the result of a plain sync that grants such a sale', async () => {
+  const { shop } = await settledPrice()
+  for (const line of ['billing sync', 'billing sync --apply'])
+    expect(await shop.cli(line)).toMatchObject({
+      code: 0,
+      stdout: expect.stringContaining('may give them twice'),
+    })
+  expect(await shop.money()).toEqual({ ada: { tokens: 18_000, served: 1 } })
+})
+
 it('grants an unknown price that was never settled on top of manual credits', async () => {
   const shop = await openBilling(open)
   await shop.buy('ada', 'gold')
@@ -279,14 +314,17 @@ it('grants an unknown price that was never settled on top of manual credits', as
 it.each(['--myself', '--rest --given tokens=0'])(
   'runs paid for the subject that remains of a merge, when %s is taken back',
   async (flags) => {
-    const { shop, id } = await failing()
+    const { shop, id, paymentIntent } = await failing()
     const told = []
-    const afterCommit = { paid: ({ subject }) => void told.push(subject) }
+    const tell = ({ subject }) => void told.push(subject)
+    const afterCommit = { paid: tell, refunded: tell }
     await answer(shop, id, flags)
     await shop.deploy({ serve: undefined, billing: { ...shop.app.billing, afterCommit } })
     await shop.cli('subject merge ada team --reason joined')
     await answer(shop, id, '--undo')
     await expectLasting(shop, { team: { tokens: 500, served: 1 } })
-    expect(told).toEqual(['team'])
+    shop.stripe.refund({ paymentIntent })
+    await shop.deliver()
+    expect(told).toEqual(['team', 'team'])
   },
 )

@@ -218,7 +218,7 @@ it('does not hold a sale without a row whose answer is taken back', async () => 
   await shop.deliver()
   await say(shop, `payments delivered ${id}`)
   await fix(shop)
-  await say(shop, `payments delivered ${id} --undo`)
+  expect((await shop.cli(`payments delivered ${id} --undo`)).stderr).toContain('A worker')
   await shop.work()
   expect([await shop.money(), await alarms(shop)]).toEqual([{ ada: { served: 1 } }, []])
 })

@@ -37,7 +37,7 @@ import type { DecideInput } from '../../../engine/workflow/workflow.ts'
 import { productOf, unknownIds, unknownPrice, unknownValues, type Catalogue } from '../catalogue.ts'
 import type { BillingContext } from '../context.ts'
 import type { Sale, SaleFacts } from '../facts.ts'
-import { hookEffects, type Announcement } from '../hooks.ts'
+import { hookEffects, lastHookSubject, type Announcement } from '../hooks.ts'
 import { commandOf, subscriberName, type BillingSetup } from '../routing.ts'
 import { awaitSubject, orBySync, ownershipOf, subjectOf } from '../subject.ts'
 import { recalled } from '../subscription/memo.ts'
@@ -293,7 +293,7 @@ function grant(
  */
 function hooksOf(
   catalogue: Catalogue,
-  { event, order, context }: SaleInput,
+  { event, order, context, effects: earlier }: SaleInput,
   subject: string | undefined,
   announcements: readonly Announcement[],
   state: string,
@@ -302,9 +302,10 @@ function hooksOf(
   const flags: Flag[] = []
   if (subject === undefined) return { effects, flags }
   const about = { order: order.id, source: event.source.name ?? '', subject }
+  const mergedInto = commandOf(event)?.mergedInto ?? lastHookSubject(earlier)
   const isTooLate = commandOf(event)?.review !== undefined && ['refunded', 'lost'].includes(state)
   for (const each of announcements.filter(({ hook }) => hook !== 'paid' || !isTooLate)) {
-    const own = hookEffects(catalogue, about, each, commandOf(event)?.mergedInto)
+    const own = hookEffects(catalogue, about, each, mergedInto)
     if (own.length > 0 && each.hook === 'paid' && context?.mayBeServedInline)
       flags.push({ kind: 'hook_withheld', figures: { sale: each.fact.id } })
     else effects.push(...own)

@@ -1,0 +1,108 @@
+// @module-tag slow
+// @module-tag isolated
+/** An undo or a settlement whose reason ends leaves no buyer unserved in silence, and serves none twice. */
+import { expect, it } from 'vitest'
+import { day, hour, minute } from '../../across/advice/shop.ts'
+import { findProblem, useTable } from '../../across/advice/table.ts'
+import { alarms, broken, dismissAll, fix, give, openBilling, withHandler } from './apps.ts'
+
+const { open } = useTable()
+const once = { served: 1 }
+
+async function failing(kind, app = {}) {
+  const deploy = { serve: broken, ...app }
+  const shop = await (kind === 'billing' ? openBilling(open, deploy) : open({ kind, ...deploy }))
+  const sale = await shop.buy('ada', kind === 'billing' ? 'pack' : 'book')
+  await shop.deliver()
+  const answer = (flags = '') => shop.cli(`payments delivered ${sale.id} ${flags}`.trim())
+  return { shop, answer, ...sale }
+}
+
+async function refundAndSettle(shop, paymentIntent) {
+  const refund = shop.stripe.refund({ paymentIntent })
+  await shop.deliver()
+  const { id } = (await shop.findings('dead_event')).find((each) => each.order_id !== null)
+  await shop.cli(`problems dismiss ${id} --refunded --reason refunded`)
+  return refund
+}
+
+async function expectEnd(shop, money) {
+  await shop.pass(11 * minute)
+  await shop.pass(day + hour)
+  await shop.pass(2 * hour)
+  expect([await shop.money(), await alarms(shop)]).toEqual([money, []])
+}
+
+it.each(['rows', 'sales', 'billing'])(
+  'reopens the failing undo of %s that a script has settled',
+  async (kind) => {
+    const { shop, answer } = await failing(kind)
+    await answer()
+    await answer('--undo')
+    await shop.work()
+    await dismissAll(shop)
+    await fix(shop)
+    await shop.pass(11 * minute)
+    await (await findProblem(shop, 'hook_fails')).run(/^replay/)
+    await expectEnd(shop, { ada: { ...once, ...(kind === 'billing' && { tokens: 500 }) } })
+  },
+)
+
+it.each(['rows', 'sales'])('settles the failing undo of %s after a refund', async (kind) => {
+  const { shop, answer, paymentIntent } = await failing(kind)
+  await answer()
+  await answer('--undo')
+  await shop.work()
+  await refundAndSettle(shop, paymentIntent)
+  await fix(shop)
+  await expectEnd(shop, { stripe: { refunded: 4900 } })
+})
+
+it('reopens the handler of a settled order that a failed refund has fulfilled', async () => {
+  const { shop, paymentIntent } = await failing('sales', { handler: broken, options: withHandler })
+  const refund = await refundAndSettle(shop, paymentIntent)
+  await fix(shop)
+  await expectEnd(shop, { stripe: { refunded: 4900 } })
+  shop.stripe.failRefund(refund.id)
+  await shop.pass(11 * minute)
+  await (await findProblem(shop, 'hook_fails')).run(/^replay/)
+  await expectEnd(shop, { ada: once, handler: once })
+})
+
+it('also runs the handler of a settled sale of billing that is taken back', async () => {
+  const app = { handler: broken, options: withHandler }
+  const { shop, paymentIntent, answer } = await failing('billing', app)
+  const refund = await refundAndSettle(shop, paymentIntent)
+  await fix(shop)
+  shop.stripe.failRefund(refund.id)
+  await shop.pass(11 * minute)
+  expect((await answer('--handler --undo')).stderr).toContain('still covers')
+  const problem = await findProblem(shop, 'refund_failed')
+  await problem.run(/--undo/)
+  await problem.dismiss()
+  await expectEnd(shop, { ada: { ...once, tokens: 500 }, handler: once })
+})
+
+it('stops advising a delivery once the owner has served a settled sale', async () => {
+  const { shop, paymentIntent, answer } = await failing('billing')
+  const refund = await refundAndSettle(shop, paymentIntent)
+  await fix(shop)
+  shop.stripe.failRefund(refund.id)
+  await shop.pass(11 * minute)
+  await give(shop, 500)
+  expect((await answer()).stdout).toContain('1 sale marked')
+  expect((await answer()).stdout).toContain('nothing changed')
+  await shop.pass(11 * minute)
+  const problem = await findProblem(shop, 'refund_failed')
+  expect(problem.advice).not.toContain('--undo')
+  await problem.dismiss()
+  await expectEnd(shop, { ada: { tokens: 500 } })
+})
+
+it('does not call an undo unfinished because of a handler that it never skipped', async () => {
+  const app = { serve: undefined, handler: broken, options: withHandler }
+  const { shop, answer } = await failing('billing', app)
+  await answer('--myself')
+  expect((await answer('--undo')).stderr).toBe('')
+  expect(await shop.money()).toEqual({ ada: { ...once, tokens: 500 } })
+})
