@@ -267,7 +267,7 @@ it.each([
 })
 
 /** The owner has given the credits of an unknown price, and settled its problem. It is listed now. */
-async function settledPrice(session = {}, before = (_shop, _id) => {}) {
+async function settledPrice(session = {}, before = async (_shop, _id) => {}) {
   const shop = await openBilling(open, {}, { subject: ({ reference }) => reference })
   const { id } = await shop.buy('ada', 'gold', session)
   await shop.deliver()
