@@ -168,6 +168,15 @@ describe("one of Stripe's trial offers", () => {
     expect(await store.findings()).toEqual([])
   })
 
+  it('holds no invoice if the key may not list offers', async () => {
+    const { store, subscribe } = await withOffer(undefined)
+    const error = { type: 'invalid_request_error', message: 'The key lacks the permission.' }
+    const match = { path: '/v1/product_catalog/trial_offers' }
+    store.stripe.fault({ match, respond: { status: 403, body: { error } } })
+    endOffer(store, subscribe())
+    expect(await balance(store)).toBe(3000)
+  })
+
   it('is a trial on an invoice that has no other line, after it has ended', async () => {
     const { store } = await withOffer(45)
     const { id } = store.subscribe('solo', { price: 'price_offer', offerDays: 45 })

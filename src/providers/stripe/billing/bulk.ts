@@ -5,7 +5,6 @@ import type { Buyer } from '../../../billing/rules/facts.ts'
 import type { ProviderRecord } from '../../../engine/workflow/provider-reads/records.ts'
 import { idIn, listIn, recordIn, textIn, type Json } from '../records/json-fields.ts'
 import { subscriptionMetadataOf, subscriptionOf } from '../stripe-names.ts'
-import { unlessRefused } from '../subscription/pages.ts'
 import { invoiceLines, priceFinder, priceIdOf, withPrices } from '../subscription/prices.ts'
 import { fetchSubscriber, sessionBuyer } from './buyer.ts'
 import { fetchCreditNotes } from './credit-notes.ts'
@@ -57,9 +56,8 @@ export async function readInBulk(
     }
   const sessionOf = (subscription: string): Buyer => sessions.get(subscription) ?? { metadata: {} }
   const offers = new Map<string, string | undefined>()
-  // An import grants no credits for past periods, so it needs no permission to read offers.
   const findOnce: OfferFinder = async (api, price) => {
-    if (!offers.has(price)) offers.set(price, await unlessRefused(findOffer(api, price)))
+    if (!offers.has(price)) offers.set(price, await findOffer(api, price))
     return offers.get(price)
   }
   return {

@@ -13,12 +13,15 @@ const firstVersion = '2026-09-30'
 /** Returns the id of an offer whose trial has this price. */
 export type OfferFinder = (api: Stripe, price: string) => Promise<string | undefined>
 
-/** The list includes archived offers. Older SDKs have no method for it, and an account that lacks it has no offers. */
+/**
+ * The list includes archived offers, and older SDKs have no method for it. A refusal counts as no offer, because a shop
+ * with a free plan and a restricted key must not need this permission.
+ */
 export const findOffer: OfferFinder = async (api, price) => {
   if (api.getApiField('version') < firstVersion) return undefined
   const query = new URLSearchParams({ 'prices[0]': price, limit: '1' })
   const request = api.rawRequest('GET', `/v1/product_catalog/trial_offers?${query}`)
-  const offers = await unlessRefused<Stripe.ApiList<{ id: string }>>(request, [400, 404])
+  const offers = await unlessRefused<Stripe.ApiList<{ id: string }>>(request)
   return offers?.data[0]?.id
 }
 
