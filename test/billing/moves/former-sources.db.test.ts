@@ -133,10 +133,10 @@ describe.each(['paddle', 'polar', 'lemonSqueezy'])('a new key on %s', (from) => 
     expect([await shop.problems(), await accessEnd(shop)]).toEqual([[], null])
   })
 
-  test('is not called another account’s while its API fails', async () => {
+  test.each([401, 404])('is not called another account’s during errors %i', async (status) => {
     const shop = await onOneSource()
     const refusal = vi.spyOn(shop.old.api, 'respond').mockImplementation(() => {
-      throw new Rejection(401, {})
+      throw new Rejection(status, {})
     })
     await shop.deploy({ source: { apiKey: 'rotated' } })
     await shop.pass(day)
@@ -156,6 +156,54 @@ describe.each(['paddle', 'polar', 'lemonSqueezy'])('a new key on %s', (from) => 
     await shop.deploy()
     expect(await shop.problems()).toContain('account_changed')
   })
+})
+
+describe('on Paddle', () => {
+  /** Ada has paid at the first account. Bea pays at the second, before its key is checked. */
+  async function swapped() {
+    const shop = await started({ from: 'paddle', to: 'paddle' }, { adds: false, days: 1 })
+    await shop.deploy({ sources: { old: 'next' } })
+    // The two simulated accounts count their ids alike.
+    for (let n = 0; n < 30; n++) shop.next.api.add('customers', { email: `${n}@example.com` })
+    await shop.checkout({ subject: 'bea', params: { customer_email: 'bea@example.com' } })
+    expect(await shop.problems()).toContain('account_changed')
+    return shop
+  }
+
+  test('the former key is a question again once the new account has a subscriber', async () => {
+    const shop = await swapped()
+    await (await findProblem(shop, 'account_changed')).dismiss()
+    await shop.pass(day + hour)
+    await repair(shop)
+    await shop.deploy({ sources: { old: 'old' } })
+    await shop.pass(day + hour)
+    expect(await shop.problems()).toContain('account_changed')
+    expect((await repair(shop)).stdout).toContain('No subscription needs an end')
+  })
+
+  test('a key that finds its subscription again is no longer doubted', async () => {
+    const shop = await started({ from: 'paddle' }, { adds: false, days: 1 })
+    const respond = shop.old.api.respond.bind(shop.old.api)
+    const missing = vi
+      .spyOn(shop.old.api, 'respond')
+      .mockImplementation((to) =>
+        /subscriptions\/./.test(to.url.pathname) ? undefined : respond(to),
+      )
+    await shop.deploy({ source: { apiKey: 'rotated' } })
+    expect(await shop.problems()).toContain('account_changed')
+    missing.mockRestore()
+    expect(await shop.problems()).toEqual([])
+  })
+})
+
+test('of two Lemon Squeezy stores with one key, a removed one is reported at once', async () => {
+  const shop = await started({
+    from: 'lemonSqueezy',
+    to: 'lemonSqueezy',
+    source: { apiKey: 'one' },
+  })
+  await shop.retire()
+  expect(await shop.problems()).toEqual([kind])
 })
 
 test('a key of another account that is not confirmed stays a question, also after an earlier move', async () => {

@@ -46,7 +46,9 @@ export async function sameAccountSince(
   if (stored?.keyAcceptedMs != null) run.client.allowMissing()
   let isDoubted = stored?.isChanged === true
   if (stored !== undefined && key !== undefined && !isDoubted) {
-    const isNew = ![null, key].includes(stored.key) && key !== stored.otherKey
+    // Stripe's earlier records expire, so its verdict on a key stands. Elsewhere each run checks a doubted key again.
+    const isJudged = key === stored.otherKey && source.provider === 'stripe'
+    const isNew = ![null, key].includes(stored.key) && !isJudged
     let isOther = isNew ? undefined : key === stored.otherKey
     if (isNew)
       await run.steps.attempt(
@@ -74,11 +76,11 @@ export async function sameAccountSince(
 }
 
 /** Whether a new key finds none of a few records from before it. That needs no permission to read the account. */
-async function lacksRecords({ db }: RunDeps, { source, client }: SourceRun): Promise<boolean> {
+async function lacksRecords({ db }: RunDeps, { source, client, now }: SourceRun): Promise<boolean> {
   // With the option `account`, this names the mistake exactly.
   await client.checkKey(true)
   const isStripe = source.source.provider === 'stripe'
-  const references = await (isStripe ? earlierOnStripe : oldestSubscriptions)(db, source)
+  const references = await (isStripe ? earlierOnStripe : oldestSubscription)(db, source)
   let unreadable: RecordsError | undefined
   for (const reference of references) {
     try {
@@ -93,6 +95,10 @@ async function lacksRecords({ db }: RunDeps, { source, client }: SourceRun): Pro
     }
   }
   if (unreadable !== undefined) throw unreadable
+  // A gateway or a wrong `apiBase` answers 404 to a list too, and that says nothing about the account.
+  if (!isStripe)
+    for (const { kind, account } of references)
+      await client.list({ kind, account, from: now, to: now, cursor: null })
   return references.length > 0
 }
 
@@ -118,21 +124,22 @@ async function earlierOnStripe(db: Database, source: ApiSource): Promise<RecordR
 }
 
 /**
- * Billing's oldest running subscriptions since the last confirmed key. These providers never delete one. Those of an
- * account that was left never end, so they are the oldest even if the new account has sold since.
+ * Billing's oldest running subscription that was not left at an earlier account. These providers never delete one. It
+ * cannot end after a swap of the key, so it is the oldest even if the new account has sold since.
  */
-function oldestSubscriptions(db: Database, source: ApiSource): Promise<RecordReference[]> {
+function oldestSubscription(db: Database, source: ApiSource): Promise<RecordReference[]> {
   const s = db.schema
-  const { name, account, environment } = source
+  const { account, environment } = source
   const { provider, billing } = source.source
   return db.query({
-    text: `select $5::text as kind, l.object_id as id, n.provider_account as account
+    text: `select $4::text as kind, l.object_id as id, n.provider_account as account
       from ${s}sources n join ${s}looked_at l using (source_id)
       cross join lateral (select * from ${s}orders where order_id = l.order_id and source_id = l.source_id offset 0) o
-      where (n.provider, n.provider_account, n.environment) = ($1, $3, $4) and l.kind = 'subscription'
+      where (n.provider, n.provider_account, n.environment) = ($1, $2, $3) and l.kind = 'subscription'
         and o.workflow like 'billing-%-subscription' and o.state in ('trialing', 'active', 'past_due', 'paused', 'unpaid')
-        and o.opened_at > (select coalesce(key_accepted_at, '-infinity') from ${s}source_accounts where (provider, name) = ($1, $2))
-      order by o.opened_at limit 2`,
-    values: [provider, name, account, environment, billing?.records.subscription ?? 'subscription'],
+        and not exists (select from ${s}ledger_decisions d
+          where d.decision_id = l.applied_by and d.evidence -> 'memo' ? 'isUnreadable' offset 0)
+      order by o.opened_at limit 1`,
+    values: [provider, account, environment, billing?.records.subscription ?? 'subscription'],
   })
 }
