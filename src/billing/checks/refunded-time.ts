@@ -8,6 +8,8 @@ import type {
   SubscriptionSale,
 } from '../rules/subscription/payments.ts'
 
+type KeptUnits = ReturnType<typeof keptUnits>
+
 /** A refunded month that is set to end may run out without a problem. */
 const quietMs = 31 * dayMs
 
@@ -37,54 +39,128 @@ export function refundedTimes(given: readonly PaidSubscription[], nowMs: number)
   }))
   return all.flatMap((billed) =>
     billed.sales.flatMap((sale) => {
-      const { isKept, period } = sale
-      if (isKept || period === undefined || period.endMs <= nowMs) return []
-      const elsewhere = all.filter((each) => each.source !== billed.source)
-      // After a move, the former source's payment also covers this subscription, even if that one has ended.
-      const former = elsewhere.filter((each) => all.indexOf(each) < all.indexOf(billed))
-      const coveredMs = Math.max(
-        shareEndMs(keptShareOf(sale, period, billed), period, elsewhere),
-        ...former.map((each) => Math.min(paidByOthersMs([each], period), unrefundedEndMs(each))),
-      )
-      const units = keptUnits(billed.sales)
-      const keptMs = Math.max(paidUntilMs(units), coveredMs)
-      const others = all.filter((each) => each !== billed && each.state !== 'ended')
-      const running = all
-        .filter(({ state }) => state === 'active' || state === 'trialing')
-        .filter((each) => each === billed || continues(each, billed, period))
-      return running.map((subscription) => {
-        const { endsAt = '', periodEnd = '' } = subscription.memo ?? {}
-        const ends = [endsAt, periodEnd].map((time) => Date.parse(time) || Infinity)
-        const wholeMs = Math.max(nowMs, coveredMs, wholeUntilMs(units, period, subscription))
-        const fromMs = Math.max(wholeMs, period.startMs, paidByOthersMs(others, period))
-        return {
-          sale: sale.order,
-          subscription,
-          isOwn: subscription === billed,
-          isLong: Math.min(period.endMs, ...ends) - fromMs > quietMs,
-          paidUntil: keptMs > nowMs ? new Date(Math.round(keptMs)).toISOString() : undefined,
-          isPartlyPaid: keptMs > wholeMs,
-        }
-      })
+      if (sale.isKept) return []
+      return sale.period === undefined
+        ? refundedChange(all, billed, sale, nowMs)
+        : refundedPeriod(all, billed, { ...sale, period: sale.period }, nowMs)
     }),
   )
 }
 
+function refundedPeriod(
+  all: readonly PaidSubscription[],
+  billed: PaidSubscription,
+  { order, period, returnedShare }: SubscriptionSale & { readonly period: BoughtPeriod },
+  nowMs: number,
+): RefundedTime[] {
+  if (period.endMs <= nowMs) return []
+  const elsewhere = all.filter((each) => each.source !== billed.source)
+  // After a move, the former source's payment also covers this subscription, even if that one has ended.
+  const former = elsewhere.filter((each) => all.indexOf(each) < all.indexOf(billed))
+  const formerEnds = new Map(
+    former.map((each) => [each, Math.min(paidByOthersMs([each], period), unrefundedEndMs(each))]),
+  )
+  // A refund of the time that another source was paid for leaves the rest covered.
+  const overlapMs = elsewhere
+    .map((each) => paidAtBothMs(period, each, formerEnds.get(each)))
+    .reduce((sum, ms) => sum + ms, 0)
+  const units = keptUnits(billed.sales)
+  const others = all.filter((each) => each !== billed && each.state !== 'ended')
+  return runningOn(all, billed, period).map((subscription) => {
+    const share = keptShareOf(returnedShare, period, subscription, units)
+    const shareEndMs = share && period.startMs + (period.endMs - period.startMs) * share + overlapMs
+    const coveredMs = Math.max(Math.min(period.endMs, shareEndMs), ...formerEnds.values())
+    const keptMs = Math.max(paidUntilMs(units), coveredMs)
+    const wholeMs = Math.max(nowMs, coveredMs, wholeUntilMs(units, period, subscription))
+    const fromMs = Math.max(wholeMs, period.startMs, paidByOthersMs(others, period))
+    return {
+      sale: order,
+      subscription,
+      isOwn: subscription === billed,
+      isLong: runsLong(subscription, fromMs, period.endMs),
+      paidUntil: keptMs > nowMs ? new Date(Math.round(keptMs)).toISOString() : undefined,
+      isPartlyPaid: keptMs > wholeMs,
+    }
+  })
+}
+
+/**
+ * Seats or a product that were added within a period, whose payment went back while the subscription still has them.
+ * If no kept payment covers the period, the period's own sale is reported instead.
+ */
+function refundedChange(
+  all: readonly PaidSubscription[],
+  billed: PaidSubscription,
+  sale: SubscriptionSale,
+  nowMs: number,
+): RefundedTime[] {
+  const { lines } = sale.bill
+  const endMs = Math.max(0, ...lines.map(({ period }) => Date.parse(period?.end ?? '') || 0))
+  const kept = keptUnits(billed.sales)
+  if (endMs <= nowMs || paidUntilMs(kept) <= nowMs) return []
+  const sold = keptUnits(billed.sales.map((o) => (o === sale ? { ...o, isKept: true } : o)))
+  const keptShare = sale.returnedShare > 0.5 ? 1 - sale.returnedShare : 0
+  const lacksUnits = (subscription: PaidSubscription, product: string): boolean => {
+    const [without, bought] = [unitsOf(kept, product, endMs), unitsOf(sold, product, endMs)]
+    const paid = Math.round(without + keptShare * (bought - without))
+    return paid < Math.min(bought, heldOf(subscription, product) ?? 0)
+  }
+  return runningOn(all, billed, { lines, endMs })
+    .filter((subscription) => lines.some(({ product }) => lacksUnits(subscription, product)))
+    .map((subscription) => ({
+      sale: sale.order,
+      subscription,
+      isOwn: subscription === billed,
+      isLong: runsLong(subscription, nowMs, endMs),
+      paidUntil: new Date(paidUntilMs(kept)).toISOString(),
+      isPartlyPaid: true,
+    }))
+}
+
+/** The subscriptions that give the time which `billed` has sold. */
+function runningOn(
+  all: readonly PaidSubscription[],
+  billed: PaidSubscription,
+  bought: Pick<BoughtPeriod, 'lines' | 'endMs'>,
+): PaidSubscription[] {
+  return all
+    .filter(({ state }) => state === 'active' || state === 'trialing')
+    .filter((each) => each === billed || continues(each, billed, bought))
+}
+
+function runsLong({ memo }: PaidSubscription, fromMs: number, endMs: number): boolean {
+  const ends = [memo?.endsAt, memo?.periodEnd].map((time) => Date.parse(time ?? '') || Infinity)
+  return Math.min(endMs, ...ends) - fromMs > quietMs
+}
+
+function heldOf({ memo }: PaidSubscription, product: string): number | undefined {
+  return memo?.items?.find((item) => item.product === product)?.quantity
+}
+
+/** The units of a product that are paid until this time. */
+function unitsOf(units: KeptUnits, product: string, endMs: number): number {
+  const own = units.filter((each) => each.product === product && Date.parse(each.until) >= endMs)
+  return Math.max(0, ...own.map(({ quantity }) => quantity))
+}
+
 /**
  * The share of the period that a mostly refunded sale still pays for. A refund for seats that were given up takes no
- * time from the others: a quarter of the price of 20 seats pays 5 seats for the whole period.
+ * time from the others: a quarter of the price of 20 seats pays 5 seats for the whole period. Seats that a later sale
+ * has paid for do not count. After a change to another product, the refund may be the difference of the prices, so the
+ * share is infinite.
  */
 function keptShareOf(
-  { returnedShare }: SubscriptionSale,
-  { lines }: BoughtPeriod,
-  { memo }: PaidSubscription,
+  returnedShare: number,
+  { lines, endMs }: BoughtPeriod,
+  subscription: PaidSubscription,
+  units: KeptUnits,
 ): number {
   if (returnedShare <= 0.5 || returnedShare >= 1) return 0
   const heldShares = lines.map(({ product, quantity }) => {
-    const held = memo?.items?.find((item) => item.product === product)?.quantity
-    return Math.min(1, (held || quantity) / quantity)
+    const held = (heldOf(subscription, product) ?? 0) - unitsOf(units, product, endMs)
+    return Math.min(1, held / quantity)
   })
-  return (1 - returnedShare) / Math.max(...heldShares)
+  return (1 - returnedShare) / Math.max(0, ...heldShares)
 }
 
 /** Any refund at a former source is taken to be for the end of its period, as after a move. */
@@ -93,29 +169,27 @@ function unrefundedEndMs({ sales }: PaidSubscription): number {
   return period ? period.endMs - returnedShare * (period.endMs - period.startMs) : Infinity
 }
 
-/** Where the kept share of a period ends. A refund of the time that another source was paid for leaves the rest covered. */
-function shareEndMs(
-  keptShare: number,
+/** How much of a period another subscription's kept payments cover too, up to `untilMs`. */
+function paidAtBothMs(
   { startMs, endMs, lines }: BoughtPeriod,
-  elsewhere: readonly PaidSubscription[],
+  { sales }: PaidSubscription,
+  untilMs: number = Infinity,
 ): number {
-  if (keptShare === 0) return 0
-  const overlapMs = elsewhere
-    .flatMap(({ sales }) => sales.flatMap(({ isKept, period }) => (isKept && period) || []))
+  return sales
+    .flatMap(({ isKept, period }) => (isKept && period) || [])
     .filter((other) => other.lines.some((a) => lines.some((b) => a.plan === b.plan)))
-    .map((other) => Math.max(0, Math.min(endMs, other.endMs) - Math.max(startMs, other.startMs)))
-    .reduce((sum, ms) => sum + ms, 0)
-  return Math.min(endMs, startMs + (endMs - startMs) * keptShare + overlapMs)
+    .map((other) => Math.min(endMs, other.endMs, untilMs) - Math.max(startMs, other.startMs))
+    .reduce((sum, ms) => sum + Math.max(0, ms), 0)
 }
 
 /** Until when the kept units stand in for those of the refunded period that the subscription still has. One added seat pays for no others. */
 function wholeUntilMs(
-  units: ReturnType<typeof keptUnits>,
+  units: KeptUnits,
   { lines }: BoughtPeriod,
-  { memo }: PaidSubscription,
+  subscription: PaidSubscription,
 ): number {
   const ends = lines.map(({ product, plan, quantity }) => {
-    const held = memo?.items?.find((item) => item.product === product)?.quantity
+    const held = heldOf(subscription, product)
     // The subscription has since changed to another product, or dropped an add-on.
     if (held === undefined) return paidUntilMs(units)
     const needed = Math.min(quantity, held)
@@ -137,7 +211,7 @@ function paidByOthersMs(others: readonly PaidSubscription[], { lines }: BoughtPe
 function continues(
   next: PaidSubscription,
   billed: PaidSubscription,
-  bought: BoughtPeriod,
+  bought: Pick<BoughtPeriod, 'lines' | 'endMs'>,
 ): boolean {
   const { items = [], periodEnd = '' } = next.memo ?? {}
   return (

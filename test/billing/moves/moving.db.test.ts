@@ -167,7 +167,7 @@ describe('a change at the provider during the free days', () => {
     expect([await shop.problems(), shop.next.charges()]).toEqual([['quantity_differs'], 0])
     expect((await findProblem(shop, 'quantity_differs')).evidence).toMatchObject({
       has: 'pro × 3',
-      paid_for: expect.stringContaining('pro × 2 at its former source'),
+      paid_for: expect.stringContaining('pro × 2 when it moved'),
     })
     setSeats(2)
     expect(await shop.problems()).toEqual([])

@@ -176,3 +176,102 @@ test('time that the former source has refunded covers no refund at the new one',
   shop.next.refund(sale, 1000)
   expect(await shop.problems()).toContain(kind)
 })
+
+describe('a year of which most was refunded', () => {
+  async function year(quantity, from = 'stripe') {
+    const shop = await open({ from, to: 'stripe' })
+    await shop.start({ interval: 'year', quantity, days: 2 })
+    return shop
+  }
+
+  test('stays quiet if seats were given up, and some are bought again', async () => {
+    const shop = await year(20)
+    await shop.billing.change({ subject, quantity: 5, prorate: 'none', key: 'reduce' })
+    refund(shop, 14_900)
+    await shop.pass(10 * day)
+    await shop.billing.change({ subject, quantity: 8, key: 'add' })
+    expect([await shop.problems(), await shop.seats()]).toEqual([[], 8])
+  })
+
+  test('stays quiet after a change to a cheaper product', async () => {
+    const shop = await year(1)
+    shop.old.api.createPrice({ lookupKey: 'basic', unitAmount: 300, interval: 'year' })
+    const basic = { ids: { old: 'basic' }, group: 'plan', entitlements: { seats: 1 } }
+    await shop.deploy({ billing: { products: { ...shop.app.options.billing.products, basic } } })
+    await shop.billing.change({ subject, product: 'basic', prorate: 'none', key: 'down' })
+    refund(shop, 696)
+    expect(await shop.problems()).toEqual([])
+  })
+
+  test('is judged by the seats of the subscription that has moved', async () => {
+    const shop = await year(10)
+    await shop.cancelOld()
+    const { subscription } = await shop.checkout({ price: '1004', quantity: 10 })
+    shop.old.api.changeSubscription(shop.first.subscription, { quantity: 1, proration: 'none' })
+    refund(shop, 8950)
+    expect([await shop.problems(), await adviceOf(shop)]).toEqual([
+      [kind],
+      expect.stringContaining(subscription),
+    ])
+  })
+
+  test.each([
+    ['fewer seats', 20, 0],
+    ['time that it has refunded', 1, 500],
+  ])('is not covered by a former source’s %s', async (_, quantity, returned) => {
+    const shop = await year(1, 'paddle')
+    shop.old.end(shop.first.subscription)
+    if (returned > 0) refund(shop, returned)
+    await shop.deliver()
+    const { sale } = await shop.checkout({ price: '1004', quantity })
+    shop.next.refund(sale, 990 * quantity)
+    expect(await shop.problems()).toContain(kind)
+  })
+})
+
+describe('seats that were added to a year', () => {
+  async function added(from = 'stripe') {
+    const shop = await open({ from, to: 'stripe' })
+    await shop.start({ interval: 'year', days: 2 })
+    await shop.billing.change({ subject, quantity: 10, key: 'add' })
+    await shop.cancelOld()
+    const [sale] = await shop.rows(
+      `select effect_reference as id, amount::integer from ${shop.schema}.fulfillment_effects
+        where effect_type = 'sale' and data ->> 'reason' = 'change'`,
+    )
+    const refundAll = (less = 0) => shop.old.refund(sale.id, sale.amount - less)
+    return { shop, refundAll }
+  }
+
+  test.each(['stripe', 'paddle', 'polar'])('and refunded on %s are reported', async (from) => {
+    const { shop, refundAll } = await added(from)
+    refundAll()
+    expect(await shop.problems()).toEqual([kind])
+    expect(await adviceOf(shop)).toMatch(/only some of the seats/)
+  })
+
+  test('may keep as many as the rest of their payment covers', async () => {
+    const { shop, refundAll } = await added()
+    refundAll(2000)
+    expect(await shop.problems()).toEqual([kind])
+    shop.old.api.changeSubscription(shop.first.subscription, { quantity: 3, proration: 'none' })
+    expect([await shop.problems(), await shop.seats()]).toEqual([[], 3])
+  })
+
+  test('and mostly refunded get no free days in a move', async () => {
+    const { shop, refundAll } = await added()
+    refundAll(50)
+    await shop.deliver()
+    await shop.checkout({ price: '1004', quantity: 10 })
+    expect(shop.next.charges()).toBe(1)
+  })
+
+  test('and refunded after a move are reported on the new subscription', async () => {
+    const { shop, refundAll } = await added()
+    const { subscription } = await shop.checkout({ price: '1004', quantity: 10 })
+    refundAll()
+    shop.old.end(shop.first.subscription)
+    expect(await shop.problems()).toEqual([kind])
+    expect(await adviceOf(shop)).toContain(subscription)
+  })
+})

@@ -83,7 +83,8 @@ function paidEndMs(
   if (memo?.returnsUnusedTime === true) return 0
   // A goodwill refund leaves the days, but one of most of the period does not.
   const undisputed = sales.map((sale) => {
-    const isMostlyKept = sale.returned * 2 <= (sale.period?.amount ?? Infinity)
+    const { period, returned, returnedShare } = sale
+    const isMostlyKept = period ? returned * 2 <= period.amount : returnedShare <= 0.5
     return { ...sale, isKept: sale.isKept && isMostlyKept && !sale.isDisputed }
   })
   const units = keptUnits(undisputed)

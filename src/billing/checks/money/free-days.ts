@@ -36,7 +36,7 @@ export function freeUpgradeMismatch(
     kind: 'quantity_differs',
     key: `free:${until}`,
     has: describe(held),
-    paidFor: `${describe(moved)} at its former source, and is free until ${until.slice(0, 10)}`,
+    paidFor: `${describe(moved)} when it moved, and is free until ${until.slice(0, 10)}`,
   }
 }
 

@@ -38,7 +38,7 @@ export interface SubscriptionSale {
   readonly openedMs: number
   /** Refunds and lost disputes, in minor units. */
   readonly returned: number
-  /** The part of its period's money that went back, from 0 to 1. Of several lines, the least counts. */
+  /** The part of its period's money that went back, from 0 to 1. Of several lines, the least counts. Without a period, that of its total. */
   readonly returnedShare: number
   readonly isKept: boolean
   readonly isDisputed: boolean
@@ -126,10 +126,10 @@ function paymentOf(
   const reason = sale.reason === 'change' ? 'change' : 'period'
   const bill = { id: sale.id, status: 'paid', createdAt: sale.paidAt, reason, lines } as const
   const period = boughtPeriod(bill, Number(total), earlier)
-  const shares = period?.lines.map(({ id }) => returnedShareOf(record, returned, id)) ?? [0]
+  const shares = period?.lines.map(({ id }) => returnedShareOf(record, returned, id))
   return {
     returned: Number(returned),
-    returnedShare: Math.min(...shares),
+    returnedShare: Math.min(1, ...(shares ?? [Number(returned) / Number(total) || 0])),
     isKept,
     isDisputed: [...disputes.values()].some(({ status }) => status === 'open'),
     period,
