@@ -1,6 +1,6 @@
 /** Finds the sales whose buyer is owed a failed refund, or got money back twice. */
 import { groupBy } from '../../base/core/group-by.ts'
-import { isRefundAnswerSql } from '../../engine/ledger/hand-deliveries.ts'
+import { isSettledSaleSql } from '../../engine/ledger/hand-deliveries.ts'
 import { readOrders } from '../../engine/ledger/read-orders.ts'
 import type { Executor } from '../../base/postgres/executor.ts'
 import {
@@ -132,13 +132,6 @@ function settledAdvice(order: string): string {
   return `this sale was settled as refunded, so its buyer has paid and has got nothing. Refund what is missing again, or return it in another way and dismiss this. To deliver the sale instead, run "hookledger payments delivered ${order} --undo" and dismiss this if it stays open`
 }
 
-/** SQL for whether the answer about the sale `o` is "Settled". */
-function isSettledSql(s: string): string {
-  return `exists (select from ${s}hand_deliveries h
-    where h.scope = split_part(o.order_id, ':', 1) and h.object_id = split_part(o.order_id, ':sale:', 2)
-      and ${isRefundAnswerSql(s, 'h.sale')} offset 0)`
-}
-
 function sum(all: readonly { readonly amount: bigint | null }[]): bigint {
   return all.reduce((total, { amount }) => total + (amount ?? 0n), 0n)
 }
@@ -168,7 +161,7 @@ function refundsSql(s: string): string {
   const effects = `${s}fulfillment_effects where order_id = o.order_id`
   return `select o.order_id as "order", o."isSettled", r.*, (select dismissed_evidence from ${s}findings
         where order_id = o.order_id and kind = 'refund_failed' and dismissed_until > now() limit 1) as dismissal
-    from unnest($1::text[]) k(id) cross join lateral (select order_id, ${isSettledSql(s)} as "isSettled" from ${s}orders o
+    from unnest($1::text[]) k(id) cross join lateral (select order_id, ${isSettledSaleSql(s, 'o.order_id')} as "isSettled" from ${s}orders o
       where order_id = k.id collate "C" and workflow = any ($2::text[]) and state <> 'foreign'
         and exists (select from ${effects} and effect_type in ('refund:reversed', 'dispute') offset 0) offset 0) o
     cross join lateral (

@@ -68,6 +68,13 @@ export function isRefundAnswerSql(s: string, sale: string): string {
     where target = 'order:' || ${sale} and act = 'takings delivered' order by act_id desc limit 1) is true`
 }
 
+/** SQL that is true if billing withholds the sale of this order because it was settled as refunded. */
+export function isSettledSaleSql(s: string, orderId: string): string {
+  return `exists (select from ${s}hand_deliveries h
+    where h.scope = split_part(${orderId}, ':', 1) and h.object_id = split_part(${orderId}, ':sale:', 2)
+      and ${isRefundAnswerSql(s, 'h.sale')} offset 0)`
+}
+
 /** Whether it is the id of one of Stripe's checkouts. Other providers' payments name their sale. */
 export function isCheckoutId(id: string): boolean {
   return id.startsWith('cs_')

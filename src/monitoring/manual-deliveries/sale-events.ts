@@ -165,7 +165,7 @@ export async function settleEvents(
 ): Promise<SaleEvent[]> {
   const s = ctx.db.schema
   const escaped: SaleEvent[] = []
-  for (const event of events.filter(({ isSettled }) => !isSettled)) {
+  for (const event of events.filter((each) => needsAnswer(each, answer))) {
     const dead = await stop(s, tx, event.key)
     if (dead === undefined) {
       escaped.push(event)
@@ -187,6 +187,11 @@ export async function settleEvents(
     })
   }
   return escaped
+}
+
+/** The owner's word about a handler's work replaces a settlement that lasts only as long as a refund. */
+export function needsAnswer({ isSettled, settledBy }: SaleEvent, answer: SettledBy): boolean {
+  return !isSettled || (answer === 'handler' && settledBy?.startsWith('refund:') === true)
 }
 
 const settled = settledUntil().toISOString()

@@ -37,7 +37,7 @@ export async function unservedSales(
           union all select event_key, order_id, hook, workflow from ${s}inbox_delayed) x
           where (order_id = any ($1::text[]) or event_key = any ($2::bigint[])) and case when workflow = '${ordersWorkflowName}'
             then ${effect('fulfillment')} = ${effect('fulfillment:reversed')} or ${isUndo}
-            else workflow like 'billing-%-sale' and ${effect('item')} = 0 end
+            else workflow like 'billing-%-sale' and (${effect('item')} = 0 or event_key in (select event_key from ${s}sale_reviews)) end
         union all select event_key, w.name, null, true from ${s}inbox_deferred d join ${s}inbox_waits w using (event_key)
           where (w.name = any ($1::text[]) or event_key = any ($2::bigint[])) and w.kind = 'order' and w.source_id = 0
             and w.name like '%:sale:%' and d.at_deadline = 'finding' and d.waits_for ~ '${noSubject}'

@@ -25,8 +25,8 @@ export interface Answer {
   readonly given?: GivenCredits | null | undefined
   /** The owner has also done the work of the handlers that run beside `orders` or billing. */
   readonly stopsHandlers?: boolean | undefined
-  /** Nobody has delivered the sale, and nothing must, because its money has gone back. */
-  readonly isRefunded?: boolean | undefined
+  /** Set to the sale's order if nobody has delivered it, and nothing must, because its money has gone back. */
+  readonly refundedOrder?: string | undefined
 }
 
 interface Steps {
@@ -39,7 +39,7 @@ interface Steps {
 export async function followAnswer(
   parts: HookledgerParts,
   deliveries: readonly HandDelivery[],
-  { given, stopsHandlers = false, isRefunded }: Answer,
+  { given, stopsHandlers = false, refundedOrder }: Answer,
   by: ActReason,
 ): Promise<Steps> {
   const ctx = await eventContext(parts)
@@ -54,8 +54,15 @@ export async function followAnswer(
   return {
     async run(tx, _changed, queued = []) {
       escaped.push(...(await settleEvents(ctx, tx, serving, 'sale', by)))
-      // "Settled" is one answer, so taking it back also runs the handlers.
-      escaped.push(...(await settleEvents(ctx, tx, beside, isRefunded ? 'sale' : 'handler', by)))
+      escaped.push(
+        ...(await settleEvents(
+          ctx,
+          tx,
+          beside,
+          refundedOrder ? `refund:${refundedOrder}` : 'handler',
+          by,
+        )),
+      )
       // An event that waits for its first attempt needs no help, unless it was just stopped.
       const due = events.filter(
         (each) =>

@@ -166,7 +166,7 @@ export async function setDelivered(
     const details = {
       undo: !isDelivered,
       given: answer.given ?? undefined,
-      refunded: answer.isRefunded,
+      refunded: answer.refundedOrder === undefined ? undefined : true,
     }
     await tx.query({
       text: `${insertActions(s)} select 'takings delivered', 'order:' || sale, $2, $3, $4::text::jsonb from unnest($1::text[]) sale`,
@@ -266,7 +266,7 @@ async function store(
   s: string,
   tx: Executor,
   deliveries: readonly HandDelivery[],
-  { given, isRefunded = false }: Answer,
+  { given, refundedOrder }: Answer,
 ): Promise<string[]> {
   const stored = await storeDeliveries(s, tx, deliveries)
   const chosen = await tx.query<{ sale: string }>({
@@ -278,7 +278,7 @@ async function store(
       deliveries.map(({ sale }) => sale),
       given ? JSON.stringify(given) : null,
       given !== undefined,
-      isRefunded,
+      refundedOrder !== undefined,
     ],
   })
   const sales = [...new Set([...stored, ...chosen.map(({ sale }) => sale)])]

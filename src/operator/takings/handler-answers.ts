@@ -5,6 +5,7 @@ import type { Executor } from '../../base/postgres/executor.ts'
 import { sourceLookup } from '../../providers/shared/source/configured-source.ts'
 import type { HookledgerParts } from '../../wiring.ts'
 import {
+  needsAnswer,
   readEvents,
   requeueEvents,
   resumeEvents,
@@ -72,7 +73,7 @@ export async function answerHandlers(
     return resumeEvents(ctx.db, tx, events, by)
   })
   await processNow(parts, keys)
-  return events.some(({ isSettled }) => !isSettled)
+  return events.some((each) => needsAnswer(each, answer))
 }
 
 export async function answerEvent(
@@ -91,7 +92,7 @@ export async function undoHandlers(
   by: ActReason,
 ): Promise<boolean> {
   const db = parts.database()
-  const stopped = events.filter(({ settledBy }) => settledBy === 'handler')
+  const stopped = events.filter(({ settledBy }) => settledBy !== null && settledBy !== 'sale')
   await processNow(parts, await db.transaction((tx) => requeueEvents(db, tx, stopped, by)))
   return stopped.length > 0
 }

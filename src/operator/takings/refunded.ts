@@ -37,7 +37,7 @@ export async function settleRefunded(
     )
       throw invalid(`the provider shows no full refund of ${order}, so nothing was changed`)
     // Billing would run `paid` for a sale that is recorded together with its refund, so it needs an answer.
-    const answer = { given: null, stopsHandlers: true, isRefunded: true }
+    const answer = { given: null, stopsHandlers: true, refundedOrder: order }
     steps.push(() =>
       isBilled
         ? setDelivered(parts, deliveries, true, by, answer)

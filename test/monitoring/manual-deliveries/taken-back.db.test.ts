@@ -69,18 +69,67 @@ it('reopens the handler of a settled order that a failed refund has fulfilled', 
   await expectEnd(shop, { ada: once, handler: once })
 })
 
-it('also runs the handler of a settled sale of billing that is taken back', async () => {
+/** The sale and its handler were settled, and the refund has then failed. */
+async function settledInVain(kind) {
+  const sale = await failing(kind, { handler: broken, options: withHandler })
+  sale.shop.stripe.failRefund((await refundAndSettle(sale.shop, sale.paymentIntent)).id)
+  await sale.shop.pass(11 * minute)
+  return sale
+}
+
+it.each([
+  ['--undo', { ...once, tokens: 500 }],
+  ['--rest --given tokens=0', { tokens: 500 }],
+])('reopens the handler of a settled sale of billing after %s', async (flags, ada) => {
+  const { shop, answer } = await settledInVain('billing')
+  await fix(shop)
+  expect(await shop.money()).toEqual({})
+  await answer(flags)
+  await shop.pass(11 * minute)
+  await (await findProblem(shop, 'hook_fails')).run(/^replay/)
+  await (await findProblem(shop, 'refund_failed')).dismiss()
+  await expectEnd(shop, { ada, handler: once })
+})
+
+it('does not run the handler of a settled sale whose work the owner has done', async () => {
+  const { shop, answer } = await settledInVain('billing')
+  await shop.serveByHand('handler')
+  expect((await answer('--handler')).stdout).toContain('1 sale marked')
+  await fix(shop)
+  await answer('--undo')
+  await shop.pass(11 * minute)
+  await (await findProblem(shop, 'refund_failed')).dismiss()
+  await expectEnd(shop, { ada: { ...once, tokens: 500 }, handler: once })
+})
+
+it('does not run the handler of a settled sale whose refund stands', async () => {
   const app = { handler: broken, options: withHandler }
   const { shop, paymentIntent, answer } = await failing('billing', app)
-  const refund = await refundAndSettle(shop, paymentIntent)
+  await refundAndSettle(shop, paymentIntent)
   await fix(shop)
-  shop.stripe.failRefund(refund.id)
+  await answer('--undo')
+  await expectEnd(shop, { stripe: { refunded: 1000 } })
+})
+
+it('does not reopen the handler of a settled order that the owner has served', async () => {
+  const { shop, answer } = await settledInVain('sales')
+  for (const each of ['ada', 'handler']) await shop.serveByHand(each)
+  await answer('--myself --handler')
   await shop.pass(11 * minute)
-  expect((await answer('--handler --undo')).stderr).toContain('still covers')
-  const problem = await findProblem(shop, 'refund_failed')
-  await problem.run(/--undo/)
-  await problem.dismiss()
-  await expectEnd(shop, { ada: { ...once, tokens: 500 }, handler: once })
+  await fix(shop)
+  await expectEnd(shop, { ada: once, handler: once })
+})
+
+it('reopens the failing undo of the rest that a script has settled', async () => {
+  const { shop, answer } = await failing('billing')
+  await give(shop, 200)
+  await answer('--rest --given tokens=200')
+  await answer('--undo')
+  expect(await dismissAll(shop)).toMatchObject([{ notes: [expect.stringContaining('can still')] }])
+  await fix(shop)
+  await shop.pass(11 * minute)
+  await (await findProblem(shop, 'hook_fails')).run(/^replay/)
+  await expectEnd(shop, { ada: { ...once, tokens: 700 } })
 })
 
 it('stops advising a delivery once the owner has served a settled sale', async () => {
