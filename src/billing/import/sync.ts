@@ -105,7 +105,7 @@ interface ListedOrder extends Omit<Sold, 'source'> {
 }
 
 const warning =
-  'its problem was settled and manual credits were granted since, so this may give them twice: if they were for this sale, record them before the sync with "hookledger payments delivered SALE --rest", and afterwards take them back with "hookledger credits"'
+  'its problem was settled and manual credits were granted since, so this may give them twice: if they were for this sale, run "hookledger payments delivered SALE --rest --given CREDIT=NUMBER" instead of this sync; only if the sync has granted the sale already, use "hookledger credits take-back"'
 
 /** Grants lines that were unknown, restates entitlements and refreshes subscriptions. It never resizes a lot. */
 export async function syncBilling(parts: BillingParts, options: SyncOptions): Promise<SyncReport> {
@@ -140,7 +140,7 @@ export async function syncBilling(parts: BillingParts, options: SyncOptions): Pr
           if (gaps.get(order)?.missing) renamed.add({ ...each, source: seller.name })
           const step = plan(catalogue, seller, kind, each, credits, options.problem)
           if (step === undefined) return []
-          const mayRepeat = each.isSettledByHand && !each.isDeliveredByHand
+          const mayRepeat = mayRepeatGrant(catalogue, seller.name, each)
           if (mayRepeat && options.problem && !options.includeSkipped) {
             report.reopened.push({ order, subject })
             return []
@@ -172,6 +172,15 @@ export async function syncBilling(parts: BillingParts, options: SyncOptions): Pr
     unfinished,
     renamed_credits: await renamed.withBuyers(() => salesOf(parts, sellers)),
   }
+}
+
+/** A grant to anyone counts for a sale without a subject, so that is doubted only if it gives credits. */
+function mayRepeatGrant(catalogue: Catalogue, source: string, listed: ListedOrder): boolean {
+  const { order, isSettledByHand, isDeliveredByHand } = listed
+  if (!isSettledByHand || isDeliveredByHand) return false
+  const products = recordOf(order)?.sale.lines.map((line) => productOf(catalogue, source, line))
+  const givesCredits = products?.some((each) => Object.keys(each?.credits ?? {}).length > 0)
+  return order.subject !== null || givesCredits === true
 }
 
 /** Such as `500 tokens`, or empty. What is not granted goes into the report. */

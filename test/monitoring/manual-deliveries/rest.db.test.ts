@@ -285,6 +285,14 @@ it('reopens the settled unknown price of a sale that has no subject yet', async 
   await expectLasting(shop, { ada: { tokens: 9000 } })
 })
 
+it('grants such a sale if its product gives no credits', async () => {
+  const { shop } = await settledPrice({ metadata: {}, clientReferenceId: 'ada' })
+  const gold = { ids: { stripe: 'price_gold' }, entitlements: ['gold'] }
+  await shop.deploy({ billing: { ...shop.app.billing, products: { ...products, gold } } })
+  expect((await shop.cli(sync)).code).toBe(0)
+  await expectLasting(shop, { ada: { gold: 1, tokens: 9000, served: 1 } })
+})
+
 it('does not ask again about a settled unknown price that has an answer', async () => {
   const { shop } = await settledPrice({}, (each, id) => rest(each, id, 9000))
   expect((await shop.cli(sync)).code).toBe(0)
