@@ -67,7 +67,7 @@ function refundedPeriod(
   const units = keptUnits(billed.sales)
   const others = all.filter((each) => each !== billed && each.state !== 'ended')
   return runningOn(all, billed, period).map((subscription) => {
-    const share = keptShareOf(returnedShare, period, subscription, units)
+    const share = keptShareOf(returnedShare, period, subscription, billed)
     const shareEndMs = share && period.startMs + (period.endMs - period.startMs) * share + overlapMs
     const coveredMs = Math.max(Math.min(period.endMs, shareEndMs), ...formerEnds.values())
     const keptMs = Math.max(paidUntilMs(units), coveredMs)
@@ -96,12 +96,17 @@ function refundedChange(
 ): RefundedTime[] {
   const { lines } = sale.bill
   const endMs = Math.max(0, ...lines.map(({ period }) => Date.parse(period?.end ?? '') || 0))
-  const kept = keptUnits(billed.sales)
-  if (endMs <= nowMs || paidUntilMs(kept) <= nowMs) return []
-  const sold = keptUnits(billed.sales.map((o) => (o === sale ? { ...o, isKept: true } : o)))
+  // After a move, the period and its changes can have been paid at different sources.
+  const payers = all.filter((each) => each === billed || each.source !== billed.source)
+  const sales = payers.map((each) => each.sales)
+  const isPeriodKept = sales
+    .flat()
+    .some(({ isKept, period }) => isKept && period && period.endMs >= endMs - periodSlackMs)
+  if (endMs <= nowMs || !isPeriodKept) return []
+  const sold = sales.map((own) => own.map((o) => (o === sale ? { ...o, isKept: true } : o)))
   const keptShare = sale.returnedShare > 0.5 ? 1 - sale.returnedShare : 0
   const lacksUnits = (subscription: PaidSubscription, product: string): boolean => {
-    const [without, bought] = [unitsOf(kept, product, endMs), unitsOf(sold, product, endMs)]
+    const [without, bought] = [unitsOf(sales, product, endMs), unitsOf(sold, product, endMs)]
     const paid = Math.round(without + keptShare * (bought - without))
     return paid < Math.min(bought, heldOf(subscription, product) ?? 0)
   }
@@ -112,7 +117,7 @@ function refundedChange(
       subscription,
       isOwn: subscription === billed,
       isLong: runsLong(subscription, nowMs, endMs),
-      paidUntil: new Date(paidUntilMs(kept)).toISOString(),
+      paidUntil: new Date(endMs).toISOString(),
       isPartlyPaid: true,
     }))
 }
@@ -124,7 +129,9 @@ function runningOn(
   bought: Pick<BoughtPeriod, 'lines' | 'endMs'>,
 ): PaidSubscription[] {
   return all
-    .filter(({ state }) => state === 'active' || state === 'trialing')
+    .filter(({ state, memo }) =>
+      state === 'paused' ? memo?.hasPaidTime : state === 'active' || state === 'trialing',
+    )
     .filter((each) => each === billed || continues(each, billed, bought))
 }
 
@@ -137,28 +144,40 @@ function heldOf({ memo }: PaidSubscription, product: string): number | undefined
   return memo?.items?.find((item) => item.product === product)?.quantity
 }
 
-/** The units of a product that are paid until this time. */
-function unitsOf(units: KeptUnits, product: string, endMs: number): number {
-  const own = units.filter((each) => each.product === product && Date.parse(each.until) >= endMs)
-  return Math.max(0, ...own.map(({ quantity }) => quantity))
+/** The units of a product that the sales of several subscriptions have together paid until about this time. */
+function unitsOf(
+  bySubscription: readonly (readonly SubscriptionSale[])[],
+  product: string,
+  endMs: number,
+): number {
+  return bySubscription
+    .flatMap((sales) => keptUnits(sales))
+    .filter((each) => each.product === product && Date.parse(each.until) >= endMs - periodSlackMs)
+    .reduce((sum, { quantity }) => sum + quantity, 0)
 }
 
 /**
  * The share of the period that a mostly refunded sale still pays for. A refund for seats that were given up takes no
  * time from the others: a quarter of the price of 20 seats pays 5 seats for the whole period. Seats that a later sale
  * has paid for do not count. After a change to another product, the refund may be the difference of the prices, so the
- * share is infinite.
+ * share is infinite, unless that change was refunded too.
  */
 function keptShareOf(
   returnedShare: number,
   { lines, endMs }: BoughtPeriod,
   subscription: PaidSubscription,
-  units: KeptUnits,
+  billed: PaidSubscription,
 ): number {
   if (returnedShare <= 0.5 || returnedShare >= 1) return 0
+  const sales = [...new Set([billed, subscription])].map((each) => each.sales)
+  const holdsRefundedChange = sales
+    .flatMap((own) =>
+      own.flatMap(({ isKept, period, bill }) => (isKept || period ? [] : bill.lines)),
+    )
+    .some(({ product }) => heldOf(subscription, product) !== undefined)
   const heldShares = lines.map(({ product, quantity }) => {
-    const held = (heldOf(subscription, product) ?? 0) - unitsOf(units, product, endMs)
-    return Math.min(1, held / quantity)
+    const held = heldOf(subscription, product) ?? (holdsRefundedChange ? quantity : 0)
+    return Math.min(1, (held - unitsOf(sales, product, endMs)) / quantity)
   })
   return (1 - returnedShare) / Math.max(0, ...heldShares)
 }

@@ -196,6 +196,15 @@ describe('on Paddle', () => {
   })
 })
 
+test('a Paddle source that ran beside its new name with the same key is not removed', async () => {
+  const shop = await started({ from: 'paddle' }, { adds: false })
+  await shop.deploy({ sources: { old: 'old', renamed: 'old' } })
+  await shop.pass(hour)
+  await shop.deploy({ sources: { renamed: 'old' } })
+  await shop.pass(hour)
+  expect(await shop.problems()).not.toContain(kind)
+})
+
 test('of two Lemon Squeezy stores with one key, a removed one is reported at once', async () => {
   const shop = await started({
     from: 'lemonSqueezy',

@@ -18,6 +18,16 @@ async function subscribed(from, interval, billing = {}) {
 const refund = (shop, amount = 1000) => shop.old.refund(shop.first.sale, amount)
 const adviceOf = async (shop) => (await findProblem(shop, kind)).advice
 
+/** Refunds the latest change of the plan, but for `less`. */
+async function refundLastChange(shop, side, less = 0) {
+  await shop.deliver()
+  const [sale] = await shop.rows(
+    `select effect_reference as id, amount::integer from ${shop.schema}.fulfillment_effects
+      where effect_type = 'sale' and data ->> 'reason' = 'change' order by decision_id desc`,
+  )
+  shop[side].refund(sale.id, sale.amount - less)
+}
+
 describe.each(everyProvider)('on %s', (from) => {
   test('a refunded month that is set to end stays quiet', async () => {
     const shop = await subscribed(from, 'month')
@@ -203,6 +213,41 @@ describe('a year of which most was refunded', () => {
     expect(await shop.problems()).toEqual([])
   })
 
+  test('is reported if its upgrade was refunded too', async () => {
+    const shop = await year(1)
+    shop.old.api.createPrice({ lookupKey: 'gold', unitAmount: 5000, interval: 'year' })
+    const gold = { ids: { old: 'gold' }, group: 'plan', entitlements: { seats: 9 } }
+    await shop.deploy({ billing: { products: { ...shop.app.options.billing.products, gold } } })
+    await shop.billing.change({ subject, product: 'gold', key: 'up' })
+    await shop.cancelOld()
+    await refundLastChange(shop, 'old', 100)
+    refund(shop, 980)
+    expect(await shop.problems()).toEqual([kind])
+  })
+
+  test.each([980, 1000])('is reported while a pause keeps its access, after %i', async (amount) => {
+    const shop = await year(1, 'paddle')
+    shop.old.api.pause(shop.first.subscription)
+    await shop.deliver()
+    refund(shop, amount)
+    await shop.pass(10 * day)
+    expect([await shop.problems(), await shop.seats()]).toEqual(
+      amount < 1000 ? [[kind], 1] : [[], 0],
+    )
+  })
+
+  test('stays quiet if seats were given up, and some are bought again after an import', async () => {
+    const shop = await open({ from: 'stripe', to: 'paddle' })
+    await shop.start({ interval: 'year', quantity: 20, days: 2 })
+    await shop.billing.change({ subject, quantity: 5, prorate: 'none', key: 'reduce' })
+    refund(shop, 14_900)
+    await shop.import({ quantity: 5 })
+    await shop.cancelOld()
+    await shop.pass(day)
+    await shop.billing.change({ subject, quantity: 8, key: 'add' })
+    expect(await shop.problems()).toEqual([])
+  })
+
   test('is judged by the seats of the subscription that has moved', async () => {
     const shop = await year(10)
     await shop.cancelOld()
@@ -235,32 +280,61 @@ describe('seats that were added to a year', () => {
     await shop.start({ interval: 'year', days: 2 })
     await shop.billing.change({ subject, quantity: 10, key: 'add' })
     await shop.cancelOld()
-    const [sale] = await shop.rows(
-      `select effect_reference as id, amount::integer from ${shop.schema}.fulfillment_effects
-        where effect_type = 'sale' and data ->> 'reason' = 'change'`,
-    )
-    const refundAll = (less = 0) => shop.old.refund(sale.id, sale.amount - less)
+    const refundAll = (less = 0) => refundLastChange(shop, 'old', less)
     return { shop, refundAll }
   }
 
   test.each(['stripe', 'paddle', 'polar'])('and refunded on %s are reported', async (from) => {
     const { shop, refundAll } = await added(from)
-    refundAll()
+    await refundAll()
     expect(await shop.problems()).toEqual([kind])
     expect(await adviceOf(shop)).toMatch(/only some of the seats/)
   })
 
   test('may keep as many as the rest of their payment covers', async () => {
     const { shop, refundAll } = await added()
-    refundAll(2000)
+    await refundAll(2000)
     expect(await shop.problems()).toEqual([kind])
     shop.old.api.changeSubscription(shop.first.subscription, { quantity: 3, proration: 'none' })
     expect([await shop.problems(), await shop.seats()]).toEqual([[], 3])
   })
 
+  test.each(['stripe', 'paddle'])('after an import at %s count beside the old ones', async (to) => {
+    const shop = await open({ from: 'stripe', to })
+    await shop.start({ interval: 'year', days: 2 })
+    await shop.import()
+    await shop.cancelOld()
+    await shop.pass(day)
+    const setSeats = async (quantity, more = {}) => {
+      await shop.billing.change({ subject, quantity, key: `${quantity} ${more.prorate}`, ...more })
+      await shop.pass(day)
+    }
+    await setSeats(2)
+    await setSeats(10)
+    await refundLastChange(shop, 'next')
+    await shop.problems()
+    expect(await adviceOf(shop)).toMatch(/only some of the seats/)
+    await setSeats(2, { prorate: 'none' })
+    await shop.billing.cancel({ subject, key: 'cancel' })
+    expect(await shop.problems()).toEqual([])
+  })
+
+  test('and refunded do not count against those that are bought after an import', async () => {
+    const shop = await open({ from: 'stripe', to: 'paddle' })
+    await shop.start({ interval: 'year', days: 2 })
+    await shop.billing.change({ subject, quantity: 10, key: 'add' })
+    await refundLastChange(shop, 'old')
+    await shop.billing.change({ subject, quantity: 1, prorate: 'none', key: 'undo' })
+    await shop.import()
+    await shop.cancelOld()
+    await shop.pass(day)
+    await shop.billing.change({ subject, quantity: 3, key: 'again' })
+    expect(await shop.problems()).toEqual([])
+  })
+
   test('and mostly refunded get no free days in a move', async () => {
     const { shop, refundAll } = await added()
-    refundAll(50)
+    await refundAll(50)
     await shop.deliver()
     await shop.checkout({ price: '1004', quantity: 10 })
     expect(shop.next.charges()).toBe(1)
@@ -269,7 +343,7 @@ describe('seats that were added to a year', () => {
   test('and refunded after a move are reported on the new subscription', async () => {
     const { shop, refundAll } = await added()
     const { subscription } = await shop.checkout({ price: '1004', quantity: 10 })
-    refundAll()
+    await refundAll()
     shop.old.end(shop.first.subscription)
     expect(await shop.problems()).toEqual([kind])
     expect(await adviceOf(shop)).toContain(subscription)

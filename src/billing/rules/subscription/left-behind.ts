@@ -53,7 +53,8 @@ export function lacksEndSql(s: string): string {
  * for it, and only then has `key_accepted_at`. A change of the option `account` counts once it is confirmed.
  *
  * Without that option, a source is stored under its name. Unless a change of its account was recorded, it may only have
- * been renamed if a present source has its name or its Stripe key, or was never configured beside it.
+ * been renamed if a present source has its name or its key, or was never configured beside it. A key of Lemon
+ * Squeezy proves nothing, because it reads all of a user's stores.
  */
 function formerSql(s: string, selling: Selling): string {
   const has = (of: string): string =>
@@ -70,7 +71,7 @@ function formerSql(s: string, selling: Selling): string {
     former as materialized (
       select f.*, f.name = f.account and f.account !~ '^acct_' and f.family is null and exists (
           select from selling own left join ${s}source_accounts a using (provider, name)
-          where own.provider = f.provider and (own.name = f.name or f.provider = 'stripe' and a.key_digest = f.key_digest or not exists (
+          where own.provider = f.provider and (own.name = f.name or f.provider <> 'lemonsqueezy' and a.key_digest = f.key_digest or not exists (
             select from ${s}workflow_versions where workflow = '${configurationName}'
               and ${has('own')} and ${has('f')}))) as may_be_renamed
       from stored f where case when f.sells then f.key_accepted_at is not null else not exists (
