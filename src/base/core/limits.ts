@@ -41,7 +41,9 @@ export interface Limits {
   readonly statementTimeoutMs: number
   /**
    * How long a worker waits for a lock. Keep it below the server's `deadlock_timeout`, so that a worker
-   * always yields to your app. Default: 500.
+   * always yields to your app. Such a wait uses no attempt. Two waits have no such limit, and use an attempt if they
+   * last until another timeout: one inside PL/pgSQL's `exception when others`, which would swallow the error, and one
+   * in the commit of the option `client`, unless that client sets its own `lock_timeout`. Default: 500.
    */
   readonly lockTimeoutMs: number
   /** After this many failed attempts, an event is dead. Default: 10. */
