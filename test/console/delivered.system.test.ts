@@ -1,3 +1,4 @@
+// @module-tag isolated
 /** "Already delivered" in a browser. */
 import { expect, it, onTestFinished } from 'vitest'
 import { useTable } from '../across/advice/table.ts'
