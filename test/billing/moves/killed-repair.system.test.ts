@@ -1,4 +1,3 @@
-// @module-tag crash
 // @module-tag isolated
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
