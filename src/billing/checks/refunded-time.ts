@@ -8,7 +8,7 @@ import type {
   SubscriptionSale,
 } from '../rules/subscription/payments.ts'
 
-type KeptUnits = ReturnType<typeof keptUnits>
+type PeriodSale = SubscriptionSale & { readonly period: BoughtPeriod }
 
 /** A refunded month that is set to end may run out without a problem. */
 const quietMs = 31 * dayMs
@@ -29,12 +29,12 @@ export interface RefundedTime {
 
 /** Of one subject's subscriptions. Periods that have ended are left out. */
 export function refundedTimes(given: readonly PaidSubscription[], nowMs: number): RefundedTime[] {
-  // A payment of which most has gone back covers only its kept share of the period.
+  // A payment covers only its kept share of the period if most of it, or its unused time, has gone back.
   const all = given.map((each) => ({
     ...each,
     sales: each.sales.map((sale) => ({
       ...sale,
-      isKept: sale.isKept && sale.returnedShare <= 0.5,
+      isKept: sale.isKept && sale.returnedShare <= 0.5 && !isCutShort(each, sale),
     })),
   }))
   return all.flatMap((billed) =>
@@ -47,12 +47,18 @@ export function refundedTimes(given: readonly PaidSubscription[], nowMs: number)
   )
 }
 
+/** Whether the buyer has left, and got the unused time back. While a subscription renews, such a refund may be goodwill. */
+function isCutShort({ memo, state }: PaidSubscription, sale: SubscriptionSale): boolean {
+  return sale.cutShortAtMs !== undefined && (state === 'ended' || memo?.endsAt !== undefined)
+}
+
 function refundedPeriod(
   all: readonly PaidSubscription[],
   billed: PaidSubscription,
-  { order, period, returnedShare }: SubscriptionSale & { readonly period: BoughtPeriod },
+  sale: PeriodSale,
   nowMs: number,
 ): RefundedTime[] {
+  const { order, period } = sale
   if (period.endMs <= nowMs) return []
   const elsewhere = all.filter((each) => each.source !== billed.source)
   // After a move, the former source's payment also covers this subscription, even if that one has ended.
@@ -67,11 +73,11 @@ function refundedPeriod(
   const units = keptUnits(billed.sales)
   const others = all.filter((each) => each !== billed && each.state !== 'ended')
   return runningOn(all, billed, period).map((subscription) => {
-    const share = keptShareOf(returnedShare, period, subscription, billed)
+    const share = keptShareOf(sale, subscription, billed)
     const shareEndMs = share && period.startMs + (period.endMs - period.startMs) * share + overlapMs
     const coveredMs = Math.max(Math.min(period.endMs, shareEndMs), ...formerEnds.values())
     const keptMs = Math.max(paidUntilMs(units), coveredMs)
-    const wholeMs = Math.max(nowMs, coveredMs, wholeUntilMs(units, period, subscription))
+    const wholeMs = Math.max(nowMs, coveredMs, wholeUntilMs(billed, period, subscription))
     const fromMs = Math.max(wholeMs, period.startMs, paidByOthersMs(others, period))
     return {
       sale: order,
@@ -157,29 +163,39 @@ function unitsOf(
 }
 
 /**
- * The share of the period that a mostly refunded sale still pays for. A refund for seats that were given up takes no
+ * The share of the period that a partly refunded sale still pays for. A refund for seats that were given up takes no
  * time from the others: a quarter of the price of 20 seats pays 5 seats for the whole period. Seats that a later sale
- * has paid for do not count. After a change to another product, the refund may be the difference of the prices, so the
- * share is infinite, unless that change was refunded too.
+ * has paid for do not count. After a change to a cheaper product, the refund may be the difference of the prices, so the
+ * share is infinite, unless the refund has returned the unused time.
  */
 function keptShareOf(
-  returnedShare: number,
-  { lines, endMs }: BoughtPeriod,
+  sale: PeriodSale,
   subscription: PaidSubscription,
   billed: PaidSubscription,
 ): number {
-  if (returnedShare <= 0.5 || returnedShare >= 1) return 0
+  const { returnedShare, period } = sale
+  const hasLeft = isCutShort(billed, sale)
+  if ((returnedShare <= 0.5 && !hasLeft) || returnedShare >= 1) return 0
   const sales = [...new Set([billed, subscription])].map((each) => each.sales)
-  const holdsRefundedChange = sales
-    .flatMap((own) =>
-      own.flatMap(({ isKept, period, bill }) => (isKept || period ? [] : bill.lines)),
-    )
-    .some(({ product }) => heldOf(subscription, product) !== undefined)
-  const heldShares = lines.map(({ product, quantity }) => {
-    const held = heldOf(subscription, product) ?? (holdsRefundedChange ? quantity : 0)
-    return Math.min(1, (held - unitsOf(sales, product, endMs)) / quantity)
+  const isUpgraded = changesOf(sales.flat(), period)
+    .filter(({ bill }) => bill.lines.reduce((sum, { amount = 0 }) => sum + amount, 0) > 0)
+    .some(({ bill }) => bill.lines.some(({ product }) => heldOf(subscription, product)))
+  const heldShares = period.lines.map(({ product, quantity }) => {
+    const held = heldOf(subscription, product) ?? (isUpgraded || hasLeft ? quantity : 0)
+    return Math.min(1, (held - unitsOf(sales, product, period.endMs)) / quantity)
   })
   return (1 - returnedShare) / Math.max(0, ...heldShares)
+}
+
+/** The sales that have changed seats or products within this period. */
+function changesOf(
+  sales: readonly SubscriptionSale[],
+  { endMs }: BoughtPeriod,
+): SubscriptionSale[] {
+  const isWithin = (end = ''): boolean => Math.abs(Date.parse(end) - endMs) <= periodSlackMs
+  return sales.filter(
+    ({ period, bill }) => !period && bill.lines.some((line) => isWithin(line.period?.end)),
+  )
 }
 
 /** Any refund at a former source is taken to be for the end of its period, as after a move. */
@@ -201,17 +217,24 @@ function paidAtBothMs(
     .reduce((sum, ms) => sum + Math.max(0, ms), 0)
 }
 
-/** Until when the kept units stand in for those of the refunded period that the subscription still has. One added seat pays for no others. */
+/**
+ * Until when the kept units stand in for those of the refunded period that the subscription still has.
+ * Added seats pay for no others, and an upgrade that has credited the refunded product pays only for the difference.
+ */
 function wholeUntilMs(
-  units: KeptUnits,
-  { lines }: BoughtPeriod,
+  billed: PaidSubscription,
+  period: BoughtPeriod,
   subscription: PaidSubscription,
 ): number {
-  const ends = lines.map(({ product, plan, quantity }) => {
+  const units = keptUnits(billed.sales)
+  const changes = changesOf(billed.sales, period)
+  const credits = changes.flatMap(({ bill }) => bill.lines.filter(({ share }) => (share ?? 1) < 0))
+  const ends = period.lines.map(({ product, plan, quantity }) => {
     const held = heldOf(subscription, product)
     // The subscription has since changed to another product, or dropped an add-on.
-    if (held === undefined) return paidUntilMs(units)
-    const needed = Math.min(quantity, held)
+    if (held === undefined)
+      return credits.some((line) => line.product === product) ? 0 : paidUntilMs(units)
+    const needed = Math.min(quantity + unitsOf([changes], product, period.endMs), held)
     return paidUntilMs(units.filter((each) => each.plan === plan && each.quantity >= needed))
   })
   return Math.min(...ends)

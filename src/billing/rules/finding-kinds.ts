@@ -81,7 +81,7 @@ export const billingFindingKinds: KindTable<FindingKind> = {
   refunded_but_running: {
     ...contradiction('medium'),
     meaning:
-      'A subscription still runs although a period or an upgrade was refunded or charged back. If it is set to end, this opens only while more than 31 days are left that no kept payment covers. A partial refund counts only if it returns more than half, and not once the subscription has changed to another product, unless that change was refunded too.',
+      'A subscription still runs although a period or an upgrade was refunded or charged back. If it is set to end, this opens only while more than 31 days are left that no kept payment covers. A partial refund counts if it returns the unused time of a subscription that is set to end. It also counts if it returns more than half, unless fewer seats or a cheaper product explain it.',
     cause: 'An invoice was refunded or charged back, but its subscription still runs.',
     advice: refundedAdvice,
   },

@@ -56,6 +56,27 @@ describe.each(everyProvider)('on %s', (from) => {
     expect(await adviceOf(shop)).toMatch(/--now|billing sync/)
   })
 
+  test('a refund of the last five months is reported once the year is set to end', async () => {
+    const shop = await subscribed(from, 'year')
+    await shop.pass(195 * day)
+    refund(shop, 417)
+    expect(await shop.problems()).toEqual([])
+    await shop.cancelOld()
+    expect(await shop.problems()).toEqual([kind])
+    expect(await adviceOf(shop)).toMatch(/^A kept payment covers/)
+    await shop.pass(20 * day)
+    expect(await adviceOf(shop)).toMatch(/--now|billing sync/)
+  })
+
+  test('an early refund of the same size stays quiet, also when the year is canceled later', async () => {
+    const shop = await subscribed(from, 'year')
+    refund(shop, 417)
+    await shop.deliver()
+    await shop.pass(195 * day)
+    await shop.cancelOld()
+    expect(await shop.problems()).toEqual([])
+  })
+
   test('a refunded earlier year never gets the advice to cancel now', async () => {
     const shop = await subscribed(from, 'year')
     await shop.passEnd()
@@ -66,6 +87,19 @@ describe.each(everyProvider)('on %s', (from) => {
     expect(await shop.problems()).toEqual([])
     expect(await shop.seats()).toBe(1)
   })
+})
+
+test.each([
+  [480, 1],
+  [100, 0],
+])('a move on day 190, after a refund of %i, is charged %i times', async (amount, charges) => {
+  const shop = await open({ from: 'stripe', to: 'stripe' })
+  await shop.start({ interval: 'year', days: 190 })
+  await shop.cancelOld()
+  refund(shop, amount)
+  await shop.deliver()
+  await shop.checkout({ price: '1004' })
+  expect([shop.next.charges(), await shop.problems()]).toEqual([charges, []])
 })
 
 test('a cancellation at the end of the refunded year does not close the problem', async () => {
@@ -194,6 +228,13 @@ describe('a year of which most was refunded', () => {
     return shop
   }
 
+  async function changeProduct(shop, unitAmount, options = {}) {
+    shop.old.api.createPrice({ lookupKey: 'other', unitAmount, interval: 'year' })
+    const other = { ids: { old: 'other' }, group: 'plan', entitlements: { seats: 9 } }
+    await shop.deploy({ billing: { products: { ...shop.app.options.billing.products, other } } })
+    await shop.billing.change({ subject, product: 'other', key: 'change', ...options })
+  }
+
   test('stays quiet if seats were given up, and some are bought again', async () => {
     const shop = await year(20)
     await shop.billing.change({ subject, quantity: 5, prorate: 'none', key: 'reduce' })
@@ -205,20 +246,58 @@ describe('a year of which most was refunded', () => {
 
   test('stays quiet after a change to a cheaper product', async () => {
     const shop = await year(1)
-    shop.old.api.createPrice({ lookupKey: 'basic', unitAmount: 300, interval: 'year' })
-    const basic = { ids: { old: 'basic' }, group: 'plan', entitlements: { seats: 1 } }
-    await shop.deploy({ billing: { products: { ...shop.app.options.billing.products, basic } } })
-    await shop.billing.change({ subject, product: 'basic', prorate: 'none', key: 'down' })
+    await changeProduct(shop, 300, { prorate: 'none' })
     refund(shop, 696)
+    expect(await shop.problems()).toEqual([])
+    await shop.pass(115 * day)
+    await shop.cancelOld()
+    expect(await shop.problems()).toEqual([])
+  })
+
+  test.each(['none', undefined])(
+    'is reported if a cheaper product is canceled with its unused time, with prorate %s',
+    async (prorate) => {
+      const shop = await year(1)
+      await changeProduct(shop, 900, { prorate })
+      await shop.pass(5 * day)
+      await shop.cancelOld()
+      refund(shop, 980)
+      // A prorated downgrade has left a balance, which the refunded payment no longer backs.
+      expect(await shop.problems()).toEqual(prorate ? [kind] : ['balance_unbacked', kind])
+    },
+  )
+
+  test.each([800, 1000])('is not covered by a kept upgrade, after %i', async (amount) => {
+    const shop = await year(1)
+    await changeProduct(shop, 5000)
+    await shop.cancelOld()
+    refund(shop, amount)
+    expect(await shop.problems()).toEqual([kind])
+    expect(await adviceOf(shop)).not.toMatch(/\bnow\b|sync/)
+  })
+
+  test.each(['stripe', 'paddle', 'polar'])('is not covered by added seats on %s', async (from) => {
+    const shop = await year(1, from)
+    await shop.billing.change({ subject, quantity: 3, key: 'add' })
+    await shop.cancelOld()
+    refund(shop, 980)
+    expect(await shop.problems()).toEqual([kind])
+    expect(await adviceOf(shop)).toMatch(/only some of the seats/)
+  })
+
+  test('is quiet again once only the added seats are left', async () => {
+    const shop = await year(1)
+    await shop.billing.change({ subject, quantity: 3, key: 'add' })
+    await shop.cancelOld()
+    refund(shop)
+    expect(await shop.problems()).toEqual([kind])
+    shop.old.api.changeSubscription(shop.first.subscription, { quantity: 2, proration: 'none' })
     expect(await shop.problems()).toEqual([])
   })
 
   test('is reported if its upgrade was refunded too', async () => {
     const shop = await year(1)
-    shop.old.api.createPrice({ lookupKey: 'gold', unitAmount: 5000, interval: 'year' })
-    const gold = { ids: { old: 'gold' }, group: 'plan', entitlements: { seats: 9 } }
-    await shop.deploy({ billing: { products: { ...shop.app.options.billing.products, gold } } })
-    await shop.billing.change({ subject, product: 'gold', key: 'up' })
+    await changeProduct(shop, 5000)
     await shop.cancelOld()
     await refundLastChange(shop, 'old', 100)
     refund(shop, 980)

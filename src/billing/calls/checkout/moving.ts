@@ -81,7 +81,7 @@ function paidEndMs(
   // Its payment precedes billing, or was made at the source from which it was imported.
   if (sales.length === 0) return isPaidUp ? endMs : 0
   if (memo?.returnsUnusedTime === true) return 0
-  // A goodwill refund leaves the days, but one of most of the period does not.
+  // A goodwill refund leaves the days, but one of most of the period, or of its unused time, does not.
   const undisputed = sales.map((sale) => {
     const { period, returned, returnedShare } = sale
     const isMostlyKept = period ? returned * 2 <= period.amount : returnedShare <= 0.5
@@ -103,5 +103,6 @@ function paidEndMs(
   const paidMs = paidUntilMs(
     units.filter((each) => each.product === product && !isVoided(each.until)),
   )
-  return Math.min(paidMs, endMs)
+  const { cutShortAtMs = Infinity } = sales.findLast(({ period }) => period) ?? {}
+  return Math.min(paidMs, endMs, cutShortAtMs)
 }

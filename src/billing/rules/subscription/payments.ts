@@ -40,6 +40,8 @@ export interface SubscriptionSale {
   readonly returned: number
   /** The part of its period's money that went back, from 0 to 1. Of several lines, the least counts. Without a period, that of its total. */
   readonly returnedShare: number
+  /** Set if its refunds have returned the unused time: the end of the part that is still paid. See `cutShortAtMs`. */
+  readonly cutShortAtMs: number | undefined
   readonly isKept: boolean
   readonly isDisputed: boolean
   /** Undefined for a trial, and for a change within a period. */
@@ -59,9 +61,12 @@ export interface PaidSubscription {
   readonly sales: readonly SubscriptionSale[]
 }
 
-type Row = Omit<PaidSubscription, 'sales'> & {
-  readonly sales: readonly Pick<SubscriptionSale, 'order' | 'openedMs'>[]
+type SaleRow = Pick<SubscriptionSale, 'order' | 'openedMs'> & {
+  /** When its latest refund was made. */
+  readonly refundedMs: number | null
 }
+
+type Row = Omit<PaidSubscription, 'sales'> & { readonly sales: readonly SaleRow[] }
 
 /** Each subject's subscriptions, oldest first. */
 export async function readPaidSubscriptions(
@@ -80,9 +85,11 @@ export async function readPaidSubscriptions(
   const orders = await readOrders(s, q, saleIds)
   for (const { asked, ...row } of rows) {
     const sales: SubscriptionSale[] = []
-    for (const sale of row.sales) {
+    for (const { refundedMs, ...sale } of row.sales) {
       const record = recordOf(orders.get(sale.order))
-      if (record !== undefined) sales.push({ ...sale, ...paymentOf(catalogue, record, sales) })
+      if (record === undefined) continue
+      const payment = paymentOf(catalogue, record, sales)
+      sales.push({ ...sale, ...payment, cutShortAtMs: cutShortAtMs(payment, refundedMs) })
     }
     bySubject.get(asked)?.push({ ...row, sales })
   }
@@ -93,9 +100,14 @@ export async function readPaidSubscriptions(
 function subscriptionsSql(s: string): string {
   const openedMs = (order: string): string =>
     `extract(epoch from ${order}.opened_at)::float8 * 1000`
+  // Lemon Squeezy does not say when a refund was made, so the time of its decision stands in.
+  const refundedMs = `(select max(coalesce((r.data ->> 'createdMs')::float8, extract(epoch from d.decided_at)::float8 * 1000))
+    from (select * from ${s}fulfillment_effects where order_id = p.order_id and effect_type = 'refund' offset 0) r
+    cross join lateral (select decided_at from ${s}ledger_decisions where decision_id = r.decision_id offset 0) d)`
   return `select k.asked, o.order_id as "order", o.subject, ${presentStateSql(s, 'o.state', 'l.memo')} as state, l.memo,
       concat(o.source_id, ' ', l.memo ->> 'isUnreadable') as source, ${openedMs('o')} as "openedMs",
-      (select coalesce(json_agg(json_build_object('order', p.order_id, 'openedMs', ${openedMs('p')}) order by f.data ->> 'paidAt', f.decision_id), '[]')
+      (select coalesce(json_agg(json_build_object('order', p.order_id, 'openedMs', ${openedMs('p')}, 'refundedMs', ${refundedMs})
+          order by f.data ->> 'paidAt', f.decision_id), '[]')
         from (select * from ${s}orders where subject = any (m.subjects) and workflow like 'billing-%-sale' offset 0) p
         cross join lateral (select * from ${s}fulfillment_effects where order_id = p.order_id and effect_type = 'sale' offset 0) f
         where split_part(p.order_id, ':', 1) || ':subscription:' || (f.data ->> 'subscription') = o.order_id) as sales
@@ -109,7 +121,7 @@ function paymentOf(
   catalogue: Catalogue,
   record: SaleRecord,
   earlier: readonly SubscriptionSale[],
-): Omit<SubscriptionSale, 'order' | 'openedMs'> {
+): Omit<SubscriptionSale, 'order' | 'openedMs' | 'cutShortAtMs'> {
   const { sale, total, items, disputes } = record
   const { state, returned, revokedLines } = standingOfSale(catalogue, record)
   // With `partialRefund: 'revoke'`, even a small refund makes a sale or a line count as refunded.
@@ -135,6 +147,21 @@ function paymentOf(
     period,
     bill,
   }
+}
+
+/**
+ * Tells a refund of the unused time from a goodwill refund, by what is left of the payment: it pays for the days
+ * before the refund, and for at most a twelfth of the period more, because sellers round to whole months.
+ * A refund of 5/12 of a year on day 200 cuts it short at day 213. The same refund on day 2 does not.
+ */
+function cutShortAtMs(
+  { period, returnedShare }: Pick<SubscriptionSale, 'period' | 'returnedShare'>,
+  refundedMs: number | null,
+): number | undefined {
+  if (period === undefined || refundedMs === null || returnedShare === 0) return undefined
+  const lengthMs = period.endMs - period.startMs
+  const keptUntilMs = period.endMs - returnedShare * lengthMs
+  return keptUntilMs <= refundedMs + lengthMs / 12 ? keptUntilMs : undefined
 }
 
 /** A change buys a period only if it starts one, as a new interval does. Of several periods, the last to end counts. */
