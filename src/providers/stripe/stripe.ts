@@ -54,6 +54,8 @@ export interface StripeOptions extends SourceOptions {
    * A secret or restricted key. Checkout sales, refunds, captures, billing, mirrors, `confirm` and
    * reconciliation need it. If it is unset or empty, the API is not used, and an app that is tied to a `stripe`
    * package before version 17 can still receive webhooks. An organization key also needs `account`.
+   *
+   * An authorization's deadline is not in its event, so without a key no problem warns you before it expires.
    */
   readonly apiKey?: string | undefined
   /**

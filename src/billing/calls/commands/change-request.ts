@@ -69,7 +69,10 @@ export interface PlanChange<Product extends string = string> extends Subscriptio
    * By default the cancellation stays, so that a seat sync does not bill people who have left.
    */
   readonly resume?: boolean | undefined
-  /** Ends a trial now. If the card fails, the trial continues. */
+  /**
+   * Ends a trial now. On Stripe, the trial continues if the card fails. Polar charges in the
+   * background, so there the trial ends and the result is `done` even if the card then fails.
+   */
   readonly endTrial?: boolean | undefined
   /**
    * The provider's id of a coupon to add to the existing discounts.
