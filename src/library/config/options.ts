@@ -243,6 +243,9 @@ export interface FindingOptions {
   /**
    * `{ to, afterHours }` sends an operation to the destination `to` when a finding has been overdue for each
    * of these hours. Without `afterHours`, they are `[0, 24]`.
+   *
+   * The operation has the key `finding:ID:STEP`, and the fields `finding`, `kind`, `class`, `severity`, `owner`,
+   * `order`, `due_at`, `first_seen_at` and `step`.
    */
   readonly escalate?: EscalateOption | undefined
 }
