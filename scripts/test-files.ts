@@ -35,7 +35,9 @@ export function testFiles(): TestFile[] {
 }
 
 /** The project of vitest.config.ts that runs the file. */
-export function projectOf({ needs, tags }: TestFile): string {
+export function projectOf({ path, needs, tags }: TestFile): string {
+  if (tags.includes('crash') && tags.includes('isolated'))
+    throw new Error(`${path} cannot be isolated, because the crash tests share their workers.`)
   if (needs === 'shared') return 'shared'
   if (tags.includes('patroni')) return 'patroni'
   if (tags.includes('infrastructure')) return 'infrastructure'
