@@ -59,8 +59,13 @@ export function overlapsOf(all: readonly PaidSubscription[]): Overlap[] {
 function paymentsOf(of: PaidSubscription): Payment[] {
   const buying = of.sales.filter(({ bill }) => bill.lines.some(({ share }) => (share ?? 1) > 0))
   const ends = keptUnits(buying).map(({ until }) => Date.parse(until))
-  return buying.flatMap(({ order, openedMs, isKept, returned, period }) => {
+  return buying.flatMap(({ order, openedMs, isKept, returned, period, bill }) => {
     if (!isKept || !period || period.amount <= 0 || !ends.includes(period.endMs)) return []
+    // In the first minutes of an imported period, a proration covers all of it, but also credits it.
+    const isCredited = bill.lines.some(
+      (line) => (line.share ?? 1) < 0 && Date.parse(line.period?.end ?? '') === period.endMs,
+    )
+    if (isCredited && bill.reason === 'change') return []
     const refundedMs = ((period.endMs - period.startMs) * returned) / period.amount
     return { ...period, order, openedMs, of, refundedMs }
   })

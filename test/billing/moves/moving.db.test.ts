@@ -237,6 +237,14 @@ describe('an import', () => {
     expect([await shop.seats(), await shop.problems()]).toEqual([1, []])
   })
 
+  test('to Paddle is not paid twice by a proration of its whole period', async () => {
+    const shop = await started('stripe', 'paddle', { interval: 'year' })
+    await shop.import({ start: new Date().toISOString() })
+    await shop.cancelOld()
+    await shop.billing.change({ subject, quantity: 3, key: 'add' })
+    expect([await shop.problems(), shop.next.charges()]).toEqual([[], 1])
+  })
+
   test('with a trial allows an upgrade', async () => {
     const shop = await canceled('paddle', 'stripe')
     await shop.import({ asTrial: true })
