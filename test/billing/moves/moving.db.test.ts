@@ -205,6 +205,21 @@ describe('a change at the provider during the free days', () => {
     expect([await shop.problems(), (await planOf(shop)).product]).toEqual([problems, 'other'])
   })
 
+  test.each([
+    ['the provider', 2000, ['quantity_differs']],
+    ['the provider', 500, []],
+    ['billing.change', 500, []],
+  ])('by %s to a tiered price from %i opens %j', async (by, unitAmount, problems) => {
+    const { shop, subscription } = await moved('stripe')
+    const tiers = [{ upTo: 5, unitAmount }, { unitAmount: 100 }]
+    const price = shop.next.api.createPrice({ lookupKey: 'other', tiers, interval: 'month' }).id
+    const other = { ids: { next: 'other' }, group: 'plan', entitlements: ['other'] }
+    await shop.deploy({ billing: { products: { ...shop.app.options.billing.products, other } } })
+    if (by === 'the provider') shop.next.api.changeSubscription(subscription, { price })
+    else await shop.billing.change({ subject, product: 'other', key: 'down' })
+    expect([await shop.problems(), (await planOf(shop)).product]).toEqual([problems, 'other'])
+  })
+
   test('is not reported in the trial of an import', async () => {
     const shop = await canceled('paddle', 'stripe')
     const { subscription } = await shop.import({ asTrial: true })

@@ -51,9 +51,13 @@ async function isUpgrade(
   if (to.quantity > plan.quantity || addOns.some(([name, units]) => units > heldOf(name)))
     return true
   if (wanted === plan.product) return false
-  const present = await seller.call((api) =>
-    actionsOf(seller).price(api, plan.price, false, current.currency),
-  )
-  const costOf = (of: CurrentPrice | null): number => of?.amount ?? of?.costOf?.(1) ?? NaN
-  return !(isSameInterval(price.interval, plan.interval) && costOf(price) < costOf(present))
+  if (!isSameInterval(price.interval, plan.interval)) return true
+  // Stripe's tiers come only with the price's name.
+  const costOf = async (id: string): Promise<number> => {
+    const found = await seller.call((api) =>
+      actionsOf(seller).price(api, id, true, current.currency),
+    )
+    return found?.amount ?? found?.costOf?.(1) ?? NaN
+  }
+  return !((await costOf(price.id)) < (await costOf(plan.price)))
 }

@@ -2,11 +2,13 @@
 import type Stripe from 'stripe'
 import type { SubscriptionEvents } from '../../../billing/rules/adapter.ts'
 import type { Buyer, Subscription, SubscriptionStatus } from '../../../billing/rules/facts.ts'
+import { paidDaysKey } from '../../../billing/rules/subscription/trials.ts'
 import { names } from '../../../engine/workflow/route/resolution.ts'
 import type { AnyEvent } from '../../../engine/workflow/workflow.ts'
 import { idIn, recordIn, recordsIn, timeOf, type Json } from '../records/json-fields.ts'
 import { subscriptionMetadataOf, subscriptionOf } from '../stripe-names.ts'
 import { retrieveSubscription, withDetails } from '../subscription/look.ts'
+import { unlessRefused } from '../subscription/pages.ts'
 import { itemOf, termsOf, type LookedSubscription } from '../subscription/period.ts'
 import {
   pausedCollection,
@@ -16,6 +18,8 @@ import {
 import { fetchSubscriber, sessionBuyer } from './buyer.ts'
 import { fetchFailure } from './failures.ts'
 import { metadataIn, objectOf, unexpected, wholeNumber } from './fields.ts'
+import { isMetered } from './line-amounts.ts'
+import { priceTerms } from './price-terms.ts'
 import { pricesOf } from './renewals.ts'
 import { fetchScheduled } from './schedules.ts'
 
@@ -82,6 +86,7 @@ export const subscriptionEvents: SubscriptionEvents<Stripe> = {
       buyer: await fetchSubscriber(api, found, search, { invoice: fetched.latest }),
       is_paid_up: isPaidUp,
       scheduled_change: await fetchScheduled(api, found),
+      unit_costs: await fetchUnitCosts(api, found),
     }
   },
   read(current, event) {
@@ -95,8 +100,13 @@ export const subscriptionEvents: SubscriptionEvents<Stripe> = {
       wholeNumber(item.quantity ?? (isUsage || isSingle ? 1 : undefined), 'quantity')
     if (found.status === 'past_due' && (terms.unpaidSince ?? terms.periodStart) === undefined)
       throw unexpected('current_period_start')
+    const costs = (found['unit_costs'] ?? {}) as Record<string, number>
     return {
       ...terms,
+      items: terms.items.map((each) => {
+        const unitAmount = costs[each.price ?? '']
+        return unitAmount === undefined ? each : { ...each, unitAmount }
+      }),
       isSummary: found.buyer === undefined,
       id: found.id,
       prices: pricesOf(found),
@@ -119,6 +129,16 @@ export const subscriptionEvents: SubscriptionEvents<Stripe> = {
       pause: pausedCollection(found) ?? undefined,
     }
   },
+}
+
+/** What the first unit of each tiered price costs. Only the free days of a move need that, and an item lacks its tiers. */
+async function fetchUnitCosts(api: Stripe, found: Stripe.Subscription): Promise<Json | undefined> {
+  if (found.status !== 'trialing' || !(paidDaysKey in metadataIn({ ...found }))) return undefined
+  const costs: Record<string, number | undefined> = {}
+  for (const { price } of found.items.data)
+    if (price.unit_amount === null && !isMetered({ ...price }))
+      costs[price.id] = (await unlessRefused(priceTerms(api, price, undefined, true)))?.costOf?.(1)
+  return costs
 }
 
 /** A session's own event has what the list of sessions may not have shown yet. */
