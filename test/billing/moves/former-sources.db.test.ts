@@ -215,6 +215,29 @@ test('of two Lemon Squeezy stores with one key, a removed one is reported at onc
   expect(await shop.problems()).toEqual([kind])
 })
 
+test('the upgrade page’s step ends what a Stripe key left behind before keys were recorded', async () => {
+  const shop = await started({ from: 'stripe', source: { account: undefined } }, { adds: false })
+  await shop.rows(`update ${shop.schema}.source_accounts set key_digest = null`)
+  await shop.deploy({ sources: { old: 'next' } })
+  await shop.checkout({ subject: 'bea', price: '1004' })
+  await shop.pass(day)
+  await shop.passEnd(10)
+  expect([await shop.problems(), await shop.seats()]).toEqual([['fetch_overdue'], 1])
+
+  const page = readFileSync('docs/operations/upgrades/0.12.0.md', 'utf8')
+  const [step] = /^update hookledger\.source_accounts[^;]+/m.exec(page)
+  // A date that is too late covers Bea's subscription too, but Stripe still finds that.
+  const filled = step.replace('SOURCE', 'old').replace('DATE', shop.first.end)
+  await shop.rows(filled.replace('hookledger.', `${shop.schema}.`))
+  await shop.pass(day)
+  expect(await shop.problems()).toEqual([kind])
+  expect((await findProblem(shop, kind)).evidence).toMatchObject({ subscriptions: 1 })
+  await repair(shop)
+  await shop.pass(day)
+  expect([await shop.problems(), await shop.causes(), await shop.seats()]).toEqual([[], [], 0])
+  expect((await shop.billing.access('bea')).entitlements).toEqual({ seats: 1 })
+})
+
 test('a key of another account that is not confirmed stays a question, also after an earlier move', async () => {
   const shop = await started({ from: 'stripe', source: { account: undefined } }, { adds: false })
   await shop.deploy({ sources: { old: 'next' } })
