@@ -46,6 +46,8 @@ export interface Line extends Item {
   readonly share: number | null
   /** Whether it bills a trial. Default: whether it is recurring and the sale's reason is `trial`. */
   readonly trial?: boolean | undefined
+  /** True if it is free, and the key may not read whether it bills a trial. It counts as paid, and opens `unknown_trial` if it has credits. */
+  readonly mayBeTrial?: true | undefined
   /** Signed and before discounts. Copy it from the provider: the checks compare it with `share`. */
   readonly amount?: number | undefined
   /** True if `share` rightly has the other sign than `amount`, as when added seats reach a cheaper tier. */

@@ -18,6 +18,7 @@ export type FindingKind =
   | GenericKind
   | keyof typeof refundKinds
   | 'unknown_proration'
+  | 'unknown_trial'
   | 'hook_withheld'
   | 'refunded_but_running'
   | 'late_cancellation'
@@ -68,6 +69,13 @@ export const billingFindingKinds: KindTable<FindingKind> = {
     meaning: "A plan change's share of the period is unknown, so it granted no credits.",
     cause: 'A plan change granted no credits, because its prorated share is unknown.',
     advice: `Give credits with billing.grantCredits if any are due, and ${thenDismiss}`,
+  },
+  unknown_trial: {
+    ...contradiction('medium'),
+    meaning:
+      'An invoice with a free price was processed after that price had left its subscription, and the key may not list [trial offers](../providers/stripe.md#billing). It granted the paid credits.',
+    cause: 'A free invoice granted the paid credits, but may have been a trial offer.',
+    advice: `Allow the Stripe key to read trial offers. If the price belongs to one, take back what exceeds the trial's credits with hookledger credits take-back SUBJECT CREDIT AMOUNT --apply --key KEY --reason TEXT. Then dismiss this.`,
   },
   hook_withheld: {
     ...contradiction('high'),

@@ -47,6 +47,28 @@ row('refunded_but_running', 'leave a year as a gift', {
   money: { ada: { seats: 1 } },
 })
 
+row('unknown_trial', 'take back what exceeds the trial’s credits', {
+  app: { from: 'stripe' },
+  async cause(shop) {
+    const { api } = shop.old
+    const error = { type: 'invalid_request_error', message: 'The key lacks the permission.' }
+    const match = { path: '/v1/product_catalog/trial_offers' }
+    api.fault({ match, respond: { status: 403, body: { error } } })
+    const { product, id: regular } = api.all('price').find((each) => each.lookup_key === '1002')
+    const price = api.createPrice({ product, unitAmount: 0, interval: 'month' }).id
+    const { pro } = shop.app.options.billing.products
+    await shop.deploy({ billing: { products: { pro: { ...pro, ids: { old: ['1002', price] } } } } })
+    const buyer = { customer: api.createCustomer().id, metadata: shop.billing.tag(subject) }
+    const { id } = api.createSubscription({ ...buyer, price, offerDays: 30 })
+    api.changeSubscription(id, { price: regular, proration: 'none' })
+  },
+  async follow(problem) {
+    await problem.run(/^credits take-back/, { fill: { ...fill, CREDIT: 'tokens', AMOUNT: '900' } })
+    await problem.dismiss()
+  },
+  money: { ada: { seats: 1, tokens: 100 } },
+})
+
 /** The paid month ends within the eight days of the row. */
 const removed = {
   app: { from: 'lemonSqueezy' },

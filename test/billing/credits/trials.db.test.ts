@@ -168,13 +168,45 @@ describe("one of Stripe's trial offers", () => {
     expect(await store.findings()).toEqual([])
   })
 
-  it('holds no invoice if the key may not list offers', async () => {
-    const { store, subscribe } = await withOffer(undefined)
-    const error = { type: 'invalid_request_error', message: 'The key lacks the permission.' }
-    const match = { path: '/v1/product_catalog/trial_offers' }
-    store.stripe.fault({ match, respond: { status: 403, body: { error } } })
-    endOffer(store, subscribe())
-    expect(await balance(store)).toBe(3000)
+  describe('with a key that may not list offers', () => {
+    async function restricted(offerDays, catalogue) {
+      const opened = await withOffer(offerDays, catalogue)
+      const error = { type: 'invalid_request_error', message: 'The key lacks the permission.' }
+      const match = { path: '/v1/product_catalog/trial_offers' }
+      opened.store.stripe.fault({ match, respond: { status: 403, body: { error } } })
+      return opened
+    }
+
+    it('grants the paid credits after it has ended, and reports that', async () => {
+      const { store, subscribe } = await restricted(45)
+      endOffer(store, subscribe())
+      expect(await balance(store)).toBe(3000)
+      await store.reconcile()
+      expect(await store.findings()).toEqual(['unknown_trial'])
+    })
+
+    it('is not reported if its product has no credits', async () => {
+      const gold = { ...products.gold, credits: undefined }
+      const { store, subscribe } = await restricted(45, { ...products, gold })
+      endOffer(store, subscribe())
+      expect([await balance(store), await store.findings()]).toEqual([1000, []])
+    })
+
+    it('is not confused with a running free plan', async () => {
+      const { store, subscribe } = await restricted(undefined)
+      subscribe()
+      expect([await balance(store), await store.findings()]).toEqual([3000, []])
+    })
+
+    it('is not confused with a full coupon', async () => {
+      const { store } = await restricted(undefined)
+      const coupon = 'FREE'
+      store.stripe.createCoupon({ id: coupon, percentOff: 100 })
+      const { id, latest_invoice: invoice } = store.subscribe('solo', { discounts: [{ coupon }] })
+      store.stripe.cancelSubscription(id)
+      expect(store.stripe.all('invoice').find((each) => each.id === invoice).total).toBe(0)
+      expect([await balance(store), await store.findings()]).toEqual([1000, []])
+    })
   })
 
   it('is a trial on an invoice that has no other line, after it has ended', async () => {

@@ -387,11 +387,13 @@ function flagsOf(catalogue: Catalogue, source: string, { sale, items }: SaleReco
   const lines = sale.lines.filter((line) => !(sale.imported && line.recurring))
   const ungranted = lines.filter((line) => !items.some((item) => item.line === line.id))
   const unknown = unknownIds(catalogue, source, ungranted)
-  const unshared = lines.filter(
-    (line) =>
-      line.share === null &&
-      Object.keys(productOf(catalogue, source, line)?.credits ?? {}).length > 0,
+  const withCredits = lines.filter(
+    (line) => Object.keys(productOf(catalogue, source, line)?.credits ?? {}).length > 0,
   )
+  const unshared = withCredits.filter(({ share }) => share === null)
+  const prices = withCredits
+    .flatMap((line) => (line.mayBeTrial ? (line.price ?? line.id) : []))
+    .join(', ')
   const figures = {
     sale: sale.id,
     lines: unshared.map(({ id }) => id).join(', '),
@@ -400,5 +402,6 @@ function flagsOf(catalogue: Catalogue, source: string, { sale, items }: SaleReco
   return [
     ...(unknown.length > 0 ? [unknownPrice({ sale: sale.id }, unknown)] : []),
     ...(unshared.length > 0 ? [{ kind: 'unknown_proration', figures }] : []),
+    ...(prices === '' ? [] : [{ kind: 'unknown_trial', figures: { sale: sale.id, prices } }]),
   ]
 }

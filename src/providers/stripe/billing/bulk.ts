@@ -55,10 +55,11 @@ export async function readInBulk(
         returns[kind].set(value, [...(returns[kind].get(value) ?? []), short])
     }
   const sessionOf = (subscription: string): Buyer => sessions.get(subscription) ?? { metadata: {} }
-  const offers = new Map<string, string | undefined>()
+  const offers = new Map<string, Awaited<ReturnType<OfferFinder>>>()
   const findOnce: OfferFinder = async (api, price) => {
-    if (!offers.has(price)) offers.set(price, await findOffer(api, price))
-    return offers.get(price)
+    const offer = offers.get(price) ?? (await findOffer(api, price))
+    offers.set(price, offer)
+    return offer
   }
   return {
     buyer: (api, { id, object }, search) =>

@@ -70,12 +70,14 @@ export function readInvoiceLine(
   const isPrebilled =
     (periods ?? 0) > 1.5 && Number(common.amount) > Number(common.unitAmount) * quantity
   const share = isProration === undefined ? null : isProration || isPrebilled ? periods : 1
+  const trial = isTrialLine(line, invoice, subscription)
   return {
     ...common,
     // The quantity of a metered price is past usage, not something bought.
     ...(isMetered(price) ? { quantity: 0, isUsage: true } : { quantity }),
     recurring: true,
-    trial: isTrialLine(line, invoice, subscription),
+    trial,
+    ...(!trial && line['offers_refused'] === true && { mayBeTrial: true }),
     period: { start: timeIn(period, 'start'), end: timeIn(period, 'end') },
     share: share !== null && isCreditLine(line) ? -share : share,
   }
@@ -101,9 +103,6 @@ function prorates(line: Json, { billing_reason: reason }: Json): boolean | undef
 /**
  * A free line that bills a trial offer, or starts within the subscription's trial. A coupon does not make
  * a trial. Beside a paid item, an offer leaves the subscription `active` and without trial dates.
- *
- * Stripe no longer shows an offer that has ended, so a line that is first processed after that grants the paid
- * credits.
  */
 function isTrialLine(line: Json, invoice: Json, subscription: Json): boolean {
   const start = Number(recordIn(line, 'period')?.['start'])

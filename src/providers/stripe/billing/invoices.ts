@@ -40,7 +40,7 @@ export interface FetchedInvoice extends Returns {
   /** Empty if the invoice has none. */
   readonly subscription: Json
   readonly buyer: Buyer
-  /** Each with its whole price, and with `trial_offer` if it bills an offer that has ended. */
+  /** Each with its whole price, and with what `withEndedOffers` has added. */
   readonly lines: readonly Json[]
   /** In the shape of invoice payments. */
   readonly payments: readonly Json[]

@@ -8,24 +8,32 @@ import { unlessRefused } from '../subscription/pages.ts'
 import { isCreditLine, priceIdOf } from '../subscription/prices.ts'
 import { isMetered } from './line-amounts.ts'
 
-const firstVersion = '2026-09-30'
+const firstVersion = '2026-09-30.endive'
 
-/** Returns the id of an offer whose trial has this price. */
-export type OfferFinder = (api: Stripe, price: string) => Promise<string | undefined>
+/** Returns the fields that a line with this price gains. They are stored, so they must not change. */
+export type OfferFinder = (
+  api: Stripe,
+  price: string,
+) => Promise<{ readonly trial_offer?: string; readonly offers_refused?: true }>
 
 /**
- * The list includes archived offers, and older SDKs have no method for it. A refusal counts as no offer, because a shop
- * with a free plan and a restricted key must not need this permission.
+ * The list includes archived offers, and older SDKs have no method for it. A missing permission holds no invoice, because
+ * a shop with a free plan and a restricted key must not need it.
  */
 export const findOffer: OfferFinder = async (api, price) => {
-  if (api.getApiField('version') < firstVersion) return undefined
+  const options = api.getApiField('version') < firstVersion ? { apiVersion: firstVersion } : {}
   const query = new URLSearchParams({ 'prices[0]': price, limit: '1' })
-  const request = api.rawRequest('GET', `/v1/product_catalog/trial_offers?${query}`)
-  const offers = await unlessRefused<Stripe.ApiList<{ id: string }>>(request)
-  return offers?.data[0]?.id
+  const path = `/v1/product_catalog/trial_offers?${query}`
+  const request = api.rawRequest('GET', path, undefined, options)
+  // An account that lacks the list has no offers.
+  const listed = unlessRefused<Stripe.ApiList<{ id: string }>>(request, [400, 404])
+  const found = listed
+    .then((offers) => offers?.data[0]?.id)
+    .then((id) => (id ? { trial_offer: id } : {}))
+  return (await unlessRefused(found, [403])) ?? { offers_refused: true }
 }
 
-/** Adds `trial_offer` to each line whose free price is an offer's, and is no longer on a running item. */
+/** Asks for the offer of each line whose free price is no longer on a running item. */
 export async function withEndedOffers(
   api: Stripe,
   lines: readonly Json[],
@@ -38,8 +46,8 @@ export async function withEndedOffers(
     const price = recordIn(line, 'price') ?? {}
     const isFree = price['unit_amount'] === 0 && price['type'] === 'recurring' && !isMetered(price)
     const isLeft = !running.some((item) => priceIdOf(item) === price['id'])
-    const offer = isFree && isLeft && !isCreditLine(line) && (await find(api, String(price['id'])))
-    marked.push(offer ? { ...line, trial_offer: offer } : line)
+    const isInDoubt = isFree && isLeft && !isCreditLine(line)
+    marked.push(isInDoubt ? { ...line, ...(await find(api, String(price['id']))) } : line)
   }
   return marked
 }

@@ -36,3 +36,13 @@ test('stripe 17 sells, renews and refunds', async () => {
   // Billing reads the events of either version, so the endpoint's newer one is no finding.
   expect(await store.column('select evidence::text from findings')).toEqual([])
 })
+
+test('stripe 17 recognizes a trial offer that has ended', async () => {
+  const credits = { tokens: { amount: 1000, trial: 50 } }
+  const solo = { ids: { stripe: ['solo', 'price_offer'] }, credits }
+  const store = await open({ billing: { products: { solo } } })
+  store.stripe.createPrice({ id: 'price_offer', unitAmount: 0, interval: 'month' })
+  const { id } = store.subscribe('solo', { price: 'price_offer', offerDays: 45 })
+  store.stripe.changeSubscription(id, { price: 'price_solo', proration: 'none' })
+  expect([await store.settled(), await store.findings()]).toEqual([{ tokens: 50 }, []])
+})
