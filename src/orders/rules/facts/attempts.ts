@@ -1,7 +1,7 @@
 /**
- * Works out where an order's payments stand before they are captured. Pure.
+ * Works out where an order's payments stand before they are paid. Pure.
  *
- * Each report about such a payment is stored as an `attempt` fact. There are three kinds:
+ * Each report about such a payment is stored as an `attempt` fact. There are three kinds of payment:
  *
  * - An *authorization* reserves money on a card until the seller captures or releases it. Its attempt has the
  *   status `processing` and an `authorized` amount.
@@ -9,17 +9,16 @@
  * - An *approval* is a PayPal buyer's consent to pay. It reserves nothing.
  *
  * On Stripe, a payment keeps one id throughout. On PayPal, each step gets a new id, and a `replacement` fact
- * links it to the old one. For example, the PayPal order O1 is replaced by the authorization A1 of 100, which is
- * then captured in two parts, C1 and C2. A capture is `processing` too until it is paid. The main functions return:
+ * links it to the old one. For example, the PayPal order O1 is replaced by the authorization A1 of 100. That is
+ * captured in two parts, C1 of 30 and C2 of 70, each of which is `processing` until it is paid:
  *
- * | Stage                  | `underWay`   | `authorizations` | `reservations`   | `replacedBy(A1)` |
- * |                        | (is running) | (can be taken)   | (is not paid)    | (has ended A1)   |
- * | ---------------------- | ------------ | ---------------- | ---------------- | ---------------- |
- * | A1 is authorized       | A1           | A1: 100          | A1: 100          | none             |
- * | C1 of 30 is processing | A1, C1       | A1: 70           | A1: 100          | none             |
- * | C1 is paid             | A1           | A1: 70           | A1: 70           | none             |
- * | C2 of 70 is processing | C2           | none             | A1: 70           | C1 or C2         |
- * | C2 is paid             | none         | none             | none             | C1 or C2         |
+ * | Stage            | Can still be captured (`authorizations`) | Is reserved and not paid (`reservations`) |
+ * | ---------------- | ---------------------------------------- | ----------------------------------------- |
+ * | A1 is authorized | 100                                      | 100                                       |
+ * | C1 is processing | 70                                       | 100                                       |
+ * | C1 is paid       | 70                                       | 70                                        |
+ * | C2 is processing | none                                     | 70                                        |
+ * | C2 is paid       | none                                     | none                                      |
  *
  * PayPal can also *renew* A1. The new authorization A2 then replaces O1 too, and stands for the same money.
  */
@@ -37,6 +36,9 @@ export interface Authorization extends PaymentKey {
   readonly currency: string
 }
 
+/** A capture of a part of an authorization, under an id of its own, like C1. */
+type PartialCapture = Omit<Authorization, 'currency'>
+
 /** The buyer has agreed to pay, and the seller must capture. It reserves nothing. */
 export interface Approval extends PaymentKey {
   readonly approvedMs: number
@@ -45,7 +47,7 @@ export interface Approval extends PaymentKey {
   readonly currency: string
 }
 
-/** A payment that has ended this one by replacing it, such as its capture. A partial capture ends nothing. */
+/** A payment that has ended this one by replacing it, such as its capture. C1 alone does not end A1. */
 export function replacedBy(facts: OrderFacts, key: PaymentKey): PaymentKey | undefined {
   return endingReplacements(facts, key)[0]
 }
@@ -73,7 +75,7 @@ export function authorizations(facts: OrderFacts): Authorization[] {
 
 /** The sum of an authorization's partial captures, whether they have its id or their own. */
 export function capturedInTotal(facts: OrderFacts, key: PaymentKey): bigint {
-  return capturedPart(facts, key) + sum(partialCapturesOf(facts, key).map(({ amount }) => amount))
+  return capturedPart(facts, key) + sumOfCaptures(partialCapturesOf(facts, key))
 }
 
 /**
@@ -91,21 +93,22 @@ export function isRenewed(facts: OrderFacts, key: PaymentKey): boolean {
 
 /** All authorizations that stand for the same money as this one, oldest first: A1 and A2, for either of them. */
 function renewalsOf(facts: OrderFacts, key: PaymentKey): PaymentKey[] {
-  const siblings = facts
-    // From A1, go back to what it has replaced: O1. A lineage starts with the payment itself.
-    .lineage(key)
-    .slice(1)
-    // Go forward to the attempts of everything that has replaced O1.
+  // A1 and A2 are related only through O1, which both have replaced.
+  const [, ...replacedPayments] = facts.lineage(key)
+  const attemptsOfSiblings = replacedPayments
     .flatMap((replaced) => facts.all('replacement', replaced))
     .flatMap(({ data }) => facts.all('attempt', { ...key, payment: data.by }))
-    // Keep those that are authorizations, and are not recorded as paid.
+  const unpaidAuthorizations = attemptsOfSiblings
     .flatMap(({ data }) => (data.authorized && !facts.payment(data) ? data : []))
-    .sort((a, b) => (a.createdMs ?? a.madeMs ?? 0) - (b.createdMs ?? b.madeMs ?? 0))
+    .sort((a, b) => createdMsOf(a) - createdMsOf(b))
 
-  // If the given payment is not among them, it has no renewals and stands alone.
-  return siblings.some((each) => isSame(each, key))
-    ? byPayment(siblings).map(([first]) => first)
-    : [key]
+  // Any other payment, such as a capture, has no renewals and stands alone.
+  const isAmongThem = unpaidAuthorizations.some((each) => isSame(each, key))
+  return isAmongThem ? byPayment(unpaidAuthorizations).map(([first]) => first) : [key]
+}
+
+function createdMsOf({ createdMs, madeMs }: Attempt): number {
+  return createdMs ?? madeMs ?? 0
 }
 
 /** The stored links from this payment or its renewals to their replacements, including partial captures. */
@@ -115,11 +118,15 @@ function replacementFacts(facts: OrderFacts, key: PaymentKey): FactData['replace
   )
 }
 
-/** The partial captures with ids of their own that have not failed. */
-function partialCapturesOf(facts: OrderFacts, key: PaymentKey): Omit<Authorization, 'currency'>[] {
+/** The authorization's partial captures that have not failed. Their `replacement` facts have the amount in `part`. */
+function partialCapturesOf(facts: OrderFacts, key: PaymentKey): PartialCapture[] {
   return replacementFacts(facts, key)
     .flatMap(({ source, by, part }) => (part ? { source, payment: by, amount: BigInt(part) } : []))
     .filter((each) => facts.all('attempt', each).every(({ data }) => data.status !== 'failed'))
+}
+
+function sumOfCaptures(captures: readonly PartialCapture[]): bigint {
+  return sum(captures.map(({ amount }) => amount))
 }
 
 /** Whether the payment, or a renewal of it, was canceled. */
@@ -138,25 +145,25 @@ function isCanceled(facts: OrderFacts, key: PaymentKey): boolean {
 export function reservations(facts: OrderFacts): Authorization[] {
   const processing = underWay(facts)
   const isProcessing = (key: PaymentKey): boolean => processing.some((each) => isSame(each, key))
-  const paidCapturesOf = (key: PaymentKey): Omit<Authorization, 'currency'>[] =>
+  const paidCapturesOf = (key: PaymentKey): PartialCapture[] =>
     partialCapturesOf(facts, key).filter((each) => facts.payment(each))
 
-  // An authorization reserves money in two situations:
-  // - No capture has ended it, so `captures` is empty. That includes a partial capture, like C1 alone.
-  // - Captures have ended it, but some are unpaid, and all of those are processing, like C2.
-  // Otherwise, as when all of them are paid, it reserves nothing.
-  const stillReserves = (key: PaymentKey): boolean => {
-    const captures = endingReplacements(facts, key)
-    const unpaid = captures.filter(
-      (each) => !paidCapturesOf(key).some((part) => isSame(part, each)),
+  const stillReserves = (authorization: PaymentKey): boolean => {
+    const endingCaptures = endingReplacements(facts, authorization)
+    const isOpen = endingCaptures.length === 0
+    if (isOpen) return true
+
+    // After its end, it reserves money only while its unpaid captures are processing, like C2.
+    const unpaidCaptures = endingCaptures.filter(
+      (each) => !paidCapturesOf(authorization).some((paid) => isSame(paid, each)),
     )
-    return captures.length === 0 || (unpaid.length > 0 && unpaid.every(isProcessing))
+    return unpaidCaptures.length > 0 && unpaidCaptures.every(isProcessing)
   }
 
-  // The partial captures that are paid are no longer reserved.
-  return authorizationsAmong(attemptsThatCanSucceed(facts).filter(stillReserves)).map((each) => ({
+  const reserving = authorizationsAmong(attemptsThatCanSucceed(facts).filter(stillReserves))
+  return reserving.map((each) => ({
     ...each,
-    amount: largestOrZero([each.amount - sum(paidCapturesOf(each).map(({ amount }) => amount))]),
+    amount: largestOrZero([each.amount - sumOfCaptures(paidCapturesOf(each))]),
   }))
 }
 
@@ -198,16 +205,19 @@ export function paymentStatus(facts: OrderFacts, key: PaymentKey): OrderPaymentS
   return reports.some(({ status }) => status === 'failed') ? 'failed' : 'open'
 }
 
-/** All payments that have replaced this one, or none while a rest can be captured, as the 70 after C1. */
+/**
+ * The payments that have ended this one by replacing it. After C1 there are none, because A1 still offers 70.
+ * After C2, they are C1 and C2.
+ */
 function endingReplacements(facts: OrderFacts, key: PaymentKey): PaymentKey[] {
   const replacements = replacementFacts(facts, key)
-  // A replacement with `part` is a partial capture of that amount.
-  const isOnlyPartlyCaptured =
-    replacements.every(({ part }) => part) &&
+  const hasOnlyPartialCaptures = replacements.every(({ part }) => part)
+  const hasUncapturedRest = (): boolean =>
     facts
       .all('attempt', key)
       .some(({ data }) => BigInt(data.authorized ?? 0) > capturedInTotal(facts, key))
-  return isOnlyPartlyCaptured ? [] : replacements.map(({ source, by }) => ({ source, payment: by }))
+  if (hasOnlyPartialCaptures && hasUncapturedRest()) return []
+  return replacements.map(({ source, by }) => ({ source, payment: by }))
 }
 
 /**
@@ -215,6 +225,7 @@ function endingReplacements(facts: OrderFacts, key: PaymentKey): PaymentKey[] {
  * another card for the same payment. A capture, cancellation or renewal ends every attempt of the payment.
  */
 function attemptsThatCanSucceed(facts: OrderFacts): Attempt[] {
+  const isPaid = (report: Attempt): boolean => facts.payment(report) !== undefined
   const hasFailed = (report: Attempt): boolean =>
     facts
       .all('attempt', report)
@@ -224,10 +235,7 @@ function attemptsThatCanSucceed(facts: OrderFacts): Attempt[] {
     .map(({ data }) => data)
     .filter(
       (each) =>
-        !facts.payment(each) &&
-        !hasFailed(each) &&
-        !isCanceled(facts, each) &&
-        !isRenewed(facts, each),
+        !isPaid(each) && !hasFailed(each) && !isCanceled(facts, each) && !isRenewed(facts, each),
     )
 }
 

@@ -1,6 +1,7 @@
 /**
  * The types of an order's facts. A *fact* is something that a decision has learned about the order, such as a
- * payment or a refund. Each is stored in the ledger as an effect, and the order's state is derived from them.
+ * payment or a refund. Each is stored in the ledger as an effect, and the order's state is derived from them. For
+ * example, an order that is paid, delivered and refunded gets a `captured`, a `fulfillment` and a `refund` fact.
  *
  * - The *row* is the app's own record of the order, which has its total.
  * - `fulfill` and `changed` are the app's hooks, which deliver an order and follow its state.

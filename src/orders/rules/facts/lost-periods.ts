@@ -39,7 +39,8 @@ export function isFromLostPeriod(facts: OrderFacts, key: PaymentKey): boolean {
 /** When the payment was made, if that is in a lost period, and when it may have succeeded in one. */
 function doubtedTimesOf(sighting: Sighting): number[] {
   const { madeMs, doubtedTimes: timesOfSuccess = [] } = sighting
-  return [...(sighting.isFromLostPeriod && madeMs !== undefined ? [madeMs] : []), ...timesOfSuccess]
+  const wasMadeInLostPeriod = sighting.isFromLostPeriod && madeMs !== undefined
+  return [...(wasMadeInLostPeriod ? [madeMs] : []), ...timesOfSuccess]
 }
 
 /**
@@ -58,7 +59,9 @@ export function recordNotLost(facts: OrderFacts, times: readonly number[]): void
   // A fully refunded order stays held. It has no finding, so no operator has checked it. If its refund failed
   // later, it would otherwise be fulfilled unchecked.
   const isRefunded = facts.captures.length > 0 && facts.captures.every(({ kept }) => kept === 0n)
+  if (isRefunded) return
+
   // A hold with a null reason ends the previous one.
-  if (!isRefunded && timesOfHold?.every((ms) => !doubtedTimes(facts).includes(ms)))
-    facts.append('hold', { reason: null, rowHash })
+  const isHoldCleared = timesOfHold?.every((ms) => !doubtedTimes(facts).includes(ms))
+  if (isHoldCleared) facts.append('hold', { reason: null, rowHash })
 }

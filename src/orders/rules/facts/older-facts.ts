@@ -40,17 +40,20 @@ const upgrades: {
   ) => Partial<FactData[Type]> | false
 } = {
   // 0.5.0 stored no amount or currency in a refund's data. The amount is in the effect's own column, or, if the
-  // refund never succeeded, in its `pendingRefund` fact. A failed (`reversed`) refund of any release passes here
-  // too, to get `isEarly`.
-  refund: ({ amount, currency }, stored) =>
-    (amount === undefined || currency === undefined || stored.effect.reversed) && {
+  // refund never succeeded, in its `pendingRefund` fact.
+  refund: ({ amount, currency }, stored) => {
+    const lacksMoney = amount === undefined || currency === undefined
+    // A failed refund of any release needs `isEarly`.
+    const hasFailed = stored.effect.reversed
+    if (!lacksMoney && !hasFailed) return false
+    return {
       amount: amount ?? String(stored.effect.amount ?? pendingAmount(stored) ?? 0),
       currency: currency ?? stored.currency,
-      // The refund was recorded before the fulfillment.
-      ...(stored.all.indexOf(stored.effect) <
-        stored.all.findIndex(({ type }) => type === 'fulfillment') && { isEarly: true }),
-    },
+      ...(isBeforeFulfillment(stored) && { isEarly: true }),
+    }
+  },
 
+  // 0.5.0 stored no currency.
   pendingRefund: (data, { currency }) => data.currency === undefined && { currency },
 
   // 0.5.0 recorded no sums, so a lost dispute took the whole payment. `hasFinalSums` keeps it so, because an
@@ -70,8 +73,13 @@ const upgrades: {
   // today's rules, which exclude just the one payment that it is about.
   hold: ({ isForOlderWorkers = false }) => isForOlderWorkers && { reason: null },
 
-  // 0.6.0 did not record `captured`. Nor could its requests name one that they retry, so any of them may be a retry.
+  // A request of 0.6.0 could not name one that it retries, so any of them may be a retry. Only those lack `captured`.
   request: ({ captured }) => captured === undefined && { mayBeRetry: true },
+}
+
+/** Whether the order is fulfilled, and this fact was recorded before that. */
+function isBeforeFulfillment({ effect, all }: Stored): boolean {
+  return all.indexOf(effect) < all.findIndex(({ type }) => type === 'fulfillment')
 }
 
 /**
@@ -90,27 +98,31 @@ function numericTotal(total: string | null | undefined): string | null {
  * `paid_twice` for that, and sometimes not. An upgrade must neither open nor close one. So this returns the
  * earlier refunds if the old release opened the finding, and none if it did not.
  */
-function refundsIfReportedAsPaidTwice({ effect, all, payments }: Stored): string[] {
-  const earlierFacts = all.slice(0, all.indexOf(effect))
+function refundsIfReportedAsPaidTwice(stored: Stored): string[] {
+  const earlierFacts = stored.all.slice(0, stored.all.indexOf(stored.effect))
 
-  // The finding itself is not among the facts, so it is inferred from two signs:
-  //
-  // 1. This payment gave the order its first problem. Each decision writes a `change` fact, whose `problems` is
-  //    set if the order has a finding. A decision's `change` is sorted before its `latePayment`, so the last two
-  //    changes show the order before and after this payment.
-  const [changeBefore, changeAfter] = earlierFacts.filter(({ type }) => type === 'change').slice(-2)
+  // The finding itself is not among the facts, so it is inferred from two signs.
+  const openedPaidTwice = hasBroughtProblem(earlierFacts) && repeatsAnAmount(stored)
+  if (!openedPaidTwice) return []
+  return earlierFacts.flatMap(({ type, reference }) => (type === 'refund' ? reference : []))
+}
 
-  // 2. The order has another payment of the same amount as this one.
-  const repeatsAnAmount = (each: LedgerPayment): boolean =>
-    each.id === effect.data['payment'] &&
-    payments.some((other) => other !== each && other.amount === each.amount)
-  const openedPaidTwice =
-    !changeBefore?.data['problems'] &&
-    changeAfter?.data['problems'] &&
-    payments.some(repeatsAnAmount)
-  return openedPaidTwice
-    ? earlierFacts.flatMap(({ type, reference }) => (type === 'refund' ? reference : []))
-    : []
+/**
+ * Whether the order had no finding before the payment, and had one after it. A decision's `change` fact is sorted
+ * before its `latePayment`, so the last two changes among `earlierFacts` show those two moments.
+ */
+function hasBroughtProblem(earlierFacts: readonly Effect[]): boolean {
+  const [before, after] = earlierFacts.filter(({ type }) => type === 'change').slice(-2)
+  return !before?.data['problems'] && Boolean(after?.data['problems'])
+}
+
+/** Whether the order has another payment of the same amount as this fact's. */
+function repeatsAnAmount({ effect, payments }: Stored): boolean {
+  return payments.some(
+    (own) =>
+      own.id === effect.data['payment'] &&
+      payments.some((other) => other !== own && other.amount === own.amount),
+  )
 }
 
 /** The amount that was recorded for this refund while it was pending. */

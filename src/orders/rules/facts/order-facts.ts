@@ -76,7 +76,10 @@ export class OrderFacts {
     return this.#sameSources.length > 0
   }
 
-  /** Whether two sources have reported one payment id, and no decision has recorded if they share an account. */
+  /**
+   * Whether two sources have reported the same payment id, and no decision has recorded yet whether they read one
+   * account. Only that tells if it is one payment or two.
+   */
   get hasUnjudgedRepeats(): boolean {
     return this.lastChange?.sameSources === undefined && repeatsOf(this.#recorded).length > 0
   }
@@ -170,8 +173,10 @@ export class OrderFacts {
 
   /** The payment, and then those that it replaces. On PayPal, a capture replaces an authorization with another id. */
   lineage(key: PaymentKey): PaymentKey[] {
-    const replaced = this.all('replacement').map(({ data }) => data)
-    return [key, ...replaced.filter(({ source, by }) => isSame({ source, payment: by }, key))]
+    const replacedByThis = this.all('replacement')
+      .map(({ data }) => data)
+      .filter(({ source, by }) => isSame({ source, payment: by }, key))
+    return [key, ...replacedByThis]
   }
 
   /** Where and when the payment was made, by each report of it and of the payments that it replaces. */
@@ -183,7 +188,7 @@ export class OrderFacts {
     return found
   }
 
-  /** The merchant's account that has the payment. Undefined for the source's own account. */
+  /** The connected account that has the payment. Undefined for the source's own account. */
   accountOf(key: PaymentKey): string | undefined {
     return this.sightings(key).find(({ account }) => account !== undefined)?.account
   }
@@ -231,15 +236,15 @@ export class OrderFacts {
     const requests = requestsOf(this)
     return this.payments.map(({ sourceId: source, id: payment, amount, currency }) => {
       const key = { source, payment }
-      // By refund id, the amount of each refund that was ever reported as pending.
-      const pending = new Map(
+      // The amounts by refund id, including those of the refunds that have ended since.
+      const everPending = new Map(
         this.all('pendingRefund', key).map(({ data }) => [data.refund, data.amount]),
       )
       const amounts = amountsOf({
         amount,
         refunds: this.all('refund', key).map(amountOfRefund),
-        pendingRefunds: [...pending].flatMap(([id, part]) =>
-          this.hasEnded(key, id) ? [] : BigInt(part),
+        pendingRefunds: [...everPending].flatMap(([id, refundAmount]) =>
+          this.hasEnded(key, id) ? [] : BigInt(refundAmount),
         ),
         disputes: this.disputes(key).map((each) => ({
           status: each.status,

@@ -23,6 +23,7 @@ export function recordAttempt(
   const { status, attempt = payment.id, authorized, approved, capturable, canceled } = payment
   if (status === undefined || status === 'paid') return
   const { account, isFetched } = origin
+  // The time of an authorization's creation tells which of its renewals is the newest.
   const created = authorized && payment.createdAt && { createdMs: payment.createdAt.getTime() }
 
   // An attempt gets a time only once the buyer has agreed to pay. An open payment page has none.
@@ -48,8 +49,9 @@ export function recordAttempt(
   if (!isFetched || status === 'processing') return
   for (const { data } of facts.all('attempt', key)) {
     // A fresh authorization is spared, because a slow fetch may have read the payment just before it.
-    const isFresh = data.authorized && (timeOf(origin) ?? 0) - (data.madeMs ?? 0) < slowFetchMs
-    if (data.status === 'processing' && !isFresh)
+    const ageMs = (timeOf(origin) ?? 0) - (data.madeMs ?? 0)
+    const isFreshAuthorization = data.authorized && ageMs < slowFetchMs
+    if (data.status === 'processing' && !isFreshAuthorization)
       addAttempt(facts, { ...key, attempt: data.attempt, status: 'failed' })
   }
 }

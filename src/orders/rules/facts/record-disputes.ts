@@ -11,6 +11,9 @@ import { refundId, type OrderFacts } from './order-facts.ts'
 import type { ProviderDispute, ProviderPayment } from '../options/payments.ts'
 import type { Origin } from './report-origin.ts'
 
+/** When the dispute changed at the provider, and when the report of that arrived. */
+type ReportTimes = Pick<FactData['dispute'], 'atMs' | 'receivedMs'>
+
 /** Adds a fact for each dispute whose status or sums have changed. */
 export function recordDisputes(
   facts: OrderFacts,
@@ -28,49 +31,60 @@ export function recordDisputes(
     const known = facts.disputes(key).find((each) => each.dispute === dispute)
     if (known !== undefined && status === 'open') continue
 
-    // 2. Of two verdicts, the later one counts. Providers give whole seconds, and a fetch gives no time. So
-    //    within one second, and for a fetch, the order of arrival decides.
-    const isOlderVerdict =
-      known !== undefined &&
-      known.status !== 'open' &&
-      (isFetched || Math.abs(atMs - known.atMs) < 1000
-        ? receivedMs < known.receivedMs
-        : atMs < known.atMs)
+    const isOutdated =
+      known !== undefined && isOlderThanVerdict(known, { atMs, receivedMs }, isFetched)
+    let state = { ...key, dispute, status, atMs, receivedMs, ...sumsOf(reported) }
 
-    // 3. A report with the recorded status can only add or correct sums. One with another status replaces the
-    //    recorded one, unless it is older.
-    let data = { ...key, dispute, status, atMs, receivedMs, ...sumsOf(reported) }
     if (known?.status === status) {
-      // A fact of release 0.5.0 is never corrected, because an upgrade must not change how much an order has.
+      // 2. A report with the recorded status can only add or correct sums. A fact of release 0.5.0 is never
+      //    corrected (`hasFinalSums`), because an upgrade must not change how much an order has.
       if (known.hasFinalSums) continue
-      const [older, newer] = isOlderVerdict ? [data, known] : [known, data]
-      // Later spreads win: the newer report counts, and the older one fills its gaps. If the older says
-      // `amount` 30 and the newer only `refunded` 5, the result has both.
-      data = { ...data, ...older, ...withoutNulls(newer) }
-      if (sumNames.every((each) => data[each] === known[each])) continue
-    } else if (isOlderVerdict) continue
+      const [older, newer] = isOutdated ? [state, known] : [known, state]
+      // The newer report counts, and the older one fills its gaps. If the older says `amount` 30 and the newer
+      // only `refunded` 5, the result has both.
+      state = { ...state, ...older, ...withoutNulls(newer) }
+      const hasSameSums = sumNames.every((each) => state[each] === known[each])
+      if (hasSameSums) continue
+    } else if (isOutdated) {
+      // 3. A report with another status replaces the recorded one only if it is newer.
+      continue
+    }
 
     // 4. Record the change under the next number.
     const due = status === 'open' && reported.dueAt && { dueMs: reported.dueAt.getTime() }
     const number = facts.all('dispute').length + 1
-    facts.add('dispute', `${dispute}:${number}`, { ...data, ...due, number })
+    facts.add('dispute', `${dispute}:${number}`, { ...state, ...due, number })
   }
 }
 
+/** Whether the recorded dispute has a verdict, and the report is from before it. */
+function isOlderThanVerdict(
+  known: FactData['dispute'],
+  report: ReportTimes,
+  isFetched: boolean,
+): boolean {
+  if (known.status === 'open') return false
+  // Providers give whole seconds, and a fetch gives no time. If the times cannot tell, the order of arrival decides.
+  const isDecidedByArrival = isFetched || Math.abs(report.atMs - known.atMs) < 1000
+  return isDecidedByArrival ? report.receivedMs < known.receivedMs : report.atMs < known.atMs
+}
+
 /**
- * Gives the order its money back after a won dispute. For example, the provider takes a disputed 30 as a refund
- * (a reversal), and credits 30 again when the seller wins. That refund is then marked as failed.
+ * Gives the order its money back after a won dispute. For example, the provider takes a disputed 30 as a refund,
+ * which is called a *reversal*, and credits 30 again when the seller wins. That refund is then marked as failed,
+ * so that it no longer counts.
  */
 export function restoreReversals(facts: OrderFacts, key: PaymentKey): void {
   const won = facts.disputes(key).filter(({ status }) => status === 'won')
-  // Earlier decisions have used a part of the credit for other reversals.
-  const alreadyRestored = facts.all('reversal', key).flatMap(({ data }) =>
+  // A reversal that is marked as failed (`reversed`) was given back by an earlier decision, from the same credit.
+  const alreadyRestored = facts.all('reversal', key).flatMap(({ data: reversal }) =>
     facts
       .all('refund', key)
-      .filter(({ reference, reversed }) => reversed && refundId(key, reference) === data.refund)
-      .map((each) => BigInt(each.data.amount)),
+      .filter(({ reference, reversed }) => reversed && refundId(key, reference) === reversal.refund)
+      .map(({ data }) => BigInt(data.amount)),
   )
-  let unusedCredit = sum(won.map(({ restored }) => BigInt(restored ?? 0))) - sum(alreadyRestored)
+  const credit = sum(won.map(({ restored }) => BigInt(restored ?? 0)))
+  let unusedCredit = credit - sum(alreadyRestored)
 
   for (const { reference, amount, currency } of facts.reversals(key)) {
     if (amount > unusedCredit) continue

@@ -25,11 +25,10 @@ export function recordLimits(
 
   // 1. Record the expiry, if it is later than any known one.
   const expiresMs = expiresAt?.getTime()
-  if (
+  const isLatestExpiry =
     expiresMs !== undefined &&
     facts.all('expiry', key).every(({ data }) => data.expiresMs < expiresMs)
-  )
-    facts.append('expiry', { ...key, expiresMs })
+  if (isLatestExpiry) facts.append('expiry', { ...key, expiresMs })
 
   // 2. Record the part that cannot be refunded, such as a voucher's, if it has changed.
   const unrefundableAmount = unrefundable?.amount ?? 0n
@@ -82,13 +81,14 @@ export function recordIfRelease(
   // If none is expected, or it has been found already, there is nothing to record.
   if (expected === undefined || identified !== undefined) return isRelease(facts, key, id)
 
-  const isRealRefund =
-    // Only a refund that Hookledger has made has an operation id.
-    operationId !== undefined ||
-    // The release has exactly the expected amount, comes with its capture, and is not recorded as a refund.
-    String(amount.amount) !== expected.amount ||
-    (createdAt?.getTime() ?? reportedMs ?? Infinity) > expected.atMs + releaseWindowMs ||
-    facts.hasRefund(key, id)
-  if (!isRealRefund) facts.append('release', { ...expected, refund: id })
-  return !isRealRefund
+  // Only a refund that Hookledger has made has an operation id.
+  if (operationId !== undefined) return false
+
+  const hasExpectedAmount = String(amount.amount) === expected.amount
+  const refundMs = createdAt?.getTime() ?? reportedMs ?? Infinity
+  const isLongAfterCapture = refundMs > expected.atMs + releaseWindowMs
+  if (!hasExpectedAmount || isLongAfterCapture || facts.hasRefund(key, id)) return false
+
+  facts.append('release', { ...expected, refund: id })
+  return true
 }

@@ -1,12 +1,9 @@
 /**
- * Turns a provider's report about one payment into facts of its order. It runs at the start of each decision,
- * and `recordPayment` has the steps.
- * It does no I/O, and only adds to the order's `facts` in memory.
+ * Turns a provider's report about one payment into facts of its order, at the start of each decision. It does no
+ * I/O, and only adds to the order's `facts` in memory.
  *
  * A report is either a webhook, which may be late and show only one refund, or a fetch, which shows the payment
  * as it is now. Reports repeat and arrive in any order, so each step adds only what the facts lack.
- *
- * A *lost period* is the time between a backup and the failure after which the database was restored from it.
  */
 import type { PaymentClaim } from '../../../engine/workflow/decision.ts'
 import type { PaymentKey, Sighting } from './fact-data.ts'
@@ -53,13 +50,12 @@ export function recordPayment(
   for (const replacedId of replaces.filter((each) => each !== id)) {
     const replaced = { source, payment: replacedId }
     const knownLinks = facts.all('replacement', replaced).filter(({ data }) => data.by === id)
-    const addsLink =
-      knownLinks.length === 0
-        ? // A new link is added, except for a known payment of a fulfilled order. Release 0.5.0 stored no links,
-          // so a repeated report would otherwise change the orders that it has fulfilled.
-          !wasCaptured || facts.fulfillment === undefined
-        : // A known link is added again if the capture was partial so far, and is now reported as final.
-          !part && knownLinks.every(({ data }) => data.part)
+    // Release 0.5.0 stored no links, and a repeated report must not change an order that it has fulfilled.
+    const mayAddFirstLink = (): boolean => !wasCaptured || facts.fulfillment === undefined
+    // A capture that was recorded as partial gets a second link when it is reported as final.
+    const hasBecomeFinal = (): boolean => !part && knownLinks.every(({ data }) => data.part)
+
+    const addsLink = knownLinks.length === 0 ? mayAddFirstLink() : hasBecomeFinal()
     if (addsLink) facts.append('replacement', { ...replaced, by: id, ...part })
   }
 
@@ -72,7 +68,8 @@ export function recordPayment(
 }
 
 /**
- * Marks a slow payment that may have succeeded in a lost period, so that its order is not fulfilled twice.
+ * Marks a slow payment that may have succeeded in a *lost period*, so that its order is not fulfilled twice.
+ * Such a period is the time between a backup and the failure after which the database was restored from it.
  *
  * For example, a bank debit begins on Monday and succeeds on Thursday, and a restore loses Thursday's
  * fulfillment. The provider still dates the payment to Monday. So this finds the earliest time at which it can
@@ -87,16 +84,14 @@ function doubtedTimesOfSuccess(
   const underWay = facts.all('attempt', key).filter(({ data }) => data.status === 'processing')
   if (underWay.length === 0 || facts.fulfillment !== undefined) return {}
 
-  // It cannot have succeeded before it was made, before its webhook's time, before its last attempt, or before
-  // the order's last request to capture a payment.
-  const earliestMs = Math.max(
-    madeMs,
-    isFetched ? 0 : (event.occurredAt?.getTime() ?? 0),
-    ...underWay.map(({ data }) => data.madeMs ?? 0),
-    ...facts
-      .all('request')
-      .map(({ data }) => (data.kind === 'capture' ? (data.receivedMs ?? 0) : 0)),
-  )
+  // The success is taken to come after all of these times. Zero stands for one that is unknown.
+  const webhookMs = isFetched ? 0 : (event.occurredAt?.getTime() ?? 0)
+  const attemptTimes = underWay.map(({ data }) => data.madeMs ?? 0)
+  const captureRequestTimes = facts
+    .all('request')
+    .map(({ data }) => (data.kind === 'capture' ? (data.receivedMs ?? 0) : 0))
+  const earliestMs = Math.max(madeMs, webhookMs, ...attemptTimes, ...captureRequestTimes)
+
   const doubtedTimes = endsOfLostPeriodsAfter(lostPeriods, earliestMs)
   return doubtedTimes.length > 0 ? { doubtedTimes } : {}
 }

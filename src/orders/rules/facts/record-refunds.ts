@@ -16,6 +16,9 @@ import type { ProviderPayment } from '../options/payments.ts'
 import { beganMs, hasCause, refundsOf, reportsOf } from './refunds.ts'
 import { timeOf, type Origin } from './report-origin.ts'
 
+/** Anyone with access to the provider can write metadata, so an operation id must at least look like a UUID. */
+const uuidLike = /^[\da-f-]{36}$/
+
 /** Records each reported refund by its status. */
 export function recordRefunds(
   facts: OrderFacts,
@@ -24,18 +27,17 @@ export function recordRefunds(
   origin: Origin,
 ): void {
   const atMs = timeOf(origin)
+  const isRecorded = (type: 'refundOperation' | 'reversal', id: string): boolean =>
+    facts.all(type, key).some(({ data }) => data.refund === id)
+
   for (const refund of payment.refunds ?? []) {
     // 1. Skip the uncaptured rest of an authorization, which some providers report as a refund.
     if (recordIfRelease(facts, key, refund, atMs)) continue
     const { id, amount, status, reversal, operationId } = refund
 
-    // 2. If Hookledger has made the refund, its metadata has the id of that outbox operation. Anyone with access
-    //    to the provider can write metadata, so the id must at least have the length and characters of a UUID.
-    const hasOperationId = operationId !== undefined && /^[\da-f-]{36}$/.test(operationId)
-    if (
-      hasOperationId &&
-      !facts.all('refundOperation', key).some((each) => each.data.refund === id)
-    )
+    // 2. If Hookledger has made the refund, its metadata has the id of that outbox operation. Link the two.
+    const hasOperationId = operationId !== undefined && uuidLike.test(operationId)
+    if (hasOperationId && !isRecorded('refundOperation', id))
       facts.append('refundOperation', { ...key, refund: id, operationId })
 
     const createdMs = refund.createdAt?.getTime() ?? null
@@ -43,13 +45,12 @@ export function recordRefunds(
     const reference = refundReference(facts, key, id)
 
     // 3. Note a *reversal*, which is a refund that the provider has made by itself because of a dispute.
-    if (reversal && !facts.all('reversal', key).some((each) => each.data.refund === id))
-      facts.append('reversal', { ...key, refund: id })
+    if (reversal && !isRecorded('reversal', id)) facts.append('reversal', { ...key, refund: id })
 
-    // 4. Record a failure. `failRefund` returns false if it is already recorded. The buyer is still owed the money,
-    //    unless the seller has canceled the refund, or it was a reversal.
+    // 4. Record a failure. `failRefund` returns false if it is already recorded.
     const isNewFailure = status === 'failed' && facts.failRefund(reference, data)
-    if (isNewFailure && !refund.canceled && !reversal)
+    const isBuyerStillOwed = !refund.canceled && !reversal
+    if (isNewFailure && isBuyerStillOwed)
       facts.append('failedRefund', {
         ...key,
         refund: id,
@@ -57,13 +58,10 @@ export function recordRefunds(
         ...circumstancesOfFailure(facts, payment, origin),
       })
 
-    // 5. Record a cancellation. A repeated report also adds it to a failure that an older release has recorded,
-    //    which would otherwise count as money that is owed.
-    if (
-      status === 'failed' &&
-      refund.canceled &&
-      (isNewFailure || endedWithoutCause(facts, key, id))
-    )
+    // 5. Record a cancellation. An older release stored one as a plain failure, which would count as money that
+    //    is owed. So a repeated report adds the cancellation to such a failure too.
+    const isCanceled = status === 'failed' && refund.canceled
+    if (isCanceled && (isNewFailure || endedWithoutCause(facts, key, id)))
       facts.append('canceledRefund', { ...key, refund: id })
 
     // 6. Record a success, with its time.
@@ -91,7 +89,8 @@ function endedWithoutCause(facts: OrderFacts, key: PaymentKey, id: string): bool
 }
 
 /**
- * If a refund of 15 fails, only a refund that begins afterwards can make up for it. Two things rule out the others:
+ * The details of a failure that later show which refunds can make up for it. If a refund of 15 fails, only one that
+ * begins afterwards can. Two members rule out the others:
  *
  * - `known` has the ids of the refunds that have been reported so far.
  * - `atMs` is the time of the failure. It rules out a refund that began earlier, but whose report is still to come.
@@ -108,15 +107,16 @@ function circumstancesOfFailure(
     id,
     ms: createdAt?.getTime() ?? timeOf(origin) ?? 0,
   }))
-  const all = [...recorded, ...reported]
-  const newestMs = Math.max(0, ...all.map(({ ms }) => ms).filter(Number.isFinite))
+  const knownRefunds = [...recorded, ...reported]
+  const newestMs = Math.max(0, ...knownRefunds.map(({ ms }) => ms).filter(Number.isFinite))
 
   // A webhook has the time of the failure, but a fetch does not. Suppose that a fetch of the whole payment lists
   // refunds from 10:00 and 10:30. A refund that is not in that list must have begun after 10:30, so 10:30 will do.
+  // Only a report of the whole payment has its status.
   const listsAllRefunds = origin.isFetched && paymentStatus !== undefined
   return {
     atMs: listsAllRefunds ? newestMs : (timeOf(origin) ?? newestMs),
-    known: [...new Set(all.map(({ id }) => id))],
+    known: [...new Set(knownRefunds.map(({ id }) => id))],
     ...(facts.fulfillment === undefined && { isEarly: true }),
   }
 }
@@ -130,10 +130,8 @@ function addRefund(facts: OrderFacts, reference: string, data: FactData['earlyRe
   const earlierAmounts = facts
     .all('refund', data)
     .map((each) => (each.reversed ? 0n : (each.amount ?? 0n)))
-  const amount = money(
-    least(BigInt(data.amount), captured.amount - sum(earlierAmounts)),
-    data.currency,
-  )
+  const notYetRefunded = captured.amount - sum(earlierAmounts)
+  const amount = money(least(BigInt(data.amount), notYetRefunded), data.currency)
 
   // The ledger adds up the refunds that name a payment. If an older release recorded this payment twice, under
   // two sources, that sum could count a refund twice, so the refund names no payment.
@@ -148,9 +146,10 @@ function addRefund(facts: OrderFacts, reference: string, data: FactData['earlyRe
  * has that id too. It then gets a suffix, repeatedly if that is taken as well.
  */
 function refundReference(facts: OrderFacts, key: PaymentKey, id: string): string {
-  const isTaken = (about?: PaymentKey): boolean =>
-    [...facts.all('refund', about), ...facts.all('earlyRefund', about)].some(
-      ({ reference }) => reference === id,
-    )
-  return isTaken() && !isTaken(key) ? refundReference(facts, key, id + refundSuffix(key)) : id
+  const hasThisId = ({ reference }: { readonly reference: string }): boolean => reference === id
+  const isUsedInOrder = [...facts.all('refund'), ...facts.all('earlyRefund')].some(hasThisId)
+  const isUsedByThisPayment = (): boolean =>
+    [...facts.all('refund', key), ...facts.all('earlyRefund', key)].some(hasThisId)
+  const isTaken = isUsedInOrder && !isUsedByThisPayment()
+  return isTaken ? refundReference(facts, key, id + refundSuffix(key)) : id
 }

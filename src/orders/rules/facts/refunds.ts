@@ -21,8 +21,7 @@ export function refundsOf(facts: OrderFacts, payment: PaymentKey): OrderRefund[]
       id,
       amount: Object.freeze({ amount: BigInt(amount), currency }),
       status,
-      // The key of the request that has this refund as its receipt. Null for one made elsewhere, as in a
-      // dashboard.
+      // The key of the request that has made this refund. Null for one made elsewhere, as in a dashboard.
       key: requests.find(({ receipt }) => receipt === id)?.key ?? null,
     })
 

@@ -24,7 +24,8 @@ export interface Origin {
  * the report of an operator's repair, whose time is zero.
  */
 export function timeOf({ event, isFetched }: Origin): number | undefined {
-  return ((isFetched ? null : event.occurredAt) ?? event.receivedAt).getTime() || undefined
+  const providerTime = isFetched ? null : event.occurredAt
+  return (providerTime ?? event.receivedAt).getTime() || undefined
 }
 
 /** Where and when the payment was made (a *sighting*), and whether that time is in a lost period. */

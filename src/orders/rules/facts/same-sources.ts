@@ -18,6 +18,9 @@ interface Recorded {
 /** Stands for the payment id of a `sale` fact, which has none. Two sources can report the same sale too. */
 export const saleKey = ''
 
+/** No source has this id, so a fact with it matches no payment. */
+const noSource = 0
+
 /**
  * For each payment id that several sources have reported, those sources. They may need a group.
  *
@@ -32,10 +35,9 @@ export function repeatsOf(
     ...payments.map(({ sourceId, id }) => ({ source: sourceId, payment: id })),
   ]
   for (const { type, data } of effects) {
-    // Of the facts without a payment, only a `sale` is compared.
     const { source, payment = saleKey } = data as Partial<PaymentKey>
-    if (source !== undefined && (type === 'sale' || payment !== saleKey))
-      keys.push({ source, payment })
+    const isAboutSaleOrPayment = type === 'sale' || payment !== saleKey
+    if (source !== undefined && isAboutSaleOrPayment) keys.push({ source, payment })
   }
 
   return [...groupBy(keys, ({ payment }) => payment).values()]
@@ -72,14 +74,12 @@ export function merged(
   const groupSourceOf = (source: number): number => firstSource(groups, source)
 
   // 1. Find the copies: the payments that repeat an earlier one of the same group.
-  const copies = payments.filter(
-    (each) =>
-      each !==
-      payments.find(
-        ({ id, sourceId }) =>
-          id === each.id && groupSourceOf(sourceId) === groupSourceOf(each.sourceId),
-      ),
-  )
+  const firstInGroup = (payment: LedgerPayment): LedgerPayment | undefined =>
+    payments.find(
+      ({ id, sourceId }) =>
+        id === payment.id && groupSourceOf(sourceId) === groupSourceOf(payment.sourceId),
+    )
+  const copies = payments.filter((each) => each !== firstInGroup(each))
 
   const byKey = new Map<string, Effect>()
   for (const effect of effects) {
@@ -89,12 +89,11 @@ export function merged(
     const isInGroup = groups.flat().includes(key.source)
 
     // 2. Move the fact to the group's source. A copy once looked like a second payment, and may have been
-    //    recorded as late or excluded. That must not apply to the original, so it gets the source 0, which
-    //    matches no payment.
+    //    recorded as late or excluded. That must not apply to the original, so such a fact is moved to no source.
     const isAboutCopy =
       (type === 'latePayment' || type === 'exclusion') &&
       copies.some(({ id, sourceId }) => id === key.payment && sourceId === key.source)
-    if (isInGroup) data['source'] = isAboutCopy ? 0 : groupSourceOf(key.source)
+    if (isInGroup) data['source'] = isAboutCopy ? noSource : groupSourceOf(key.source)
     // The plan of a refund, capture or cancellation has its sources in a list of payments.
     if (type === 'requestPlan')
       data['targets'] = (data['targets'] as PaymentKey[]).map((each) => ({
