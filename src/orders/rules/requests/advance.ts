@@ -25,6 +25,8 @@ import { recognizeRefund } from './recognize.ts'
 /**
  * Adds the facts for each step that a request can take now.
  *
+ * The third argument has what the worker has read besides the facts. `row` is the app's own record of the order.
+ *
  * @param receivedMs when the decided event arrived, which becomes the time of the new requests
  * @param autoCapture whether Hookledger captures authorizations without being asked
  */
@@ -56,22 +58,22 @@ export function advanceRequests(
   // 3. End the requests whose result is known.
   const reportedPayment = { source: sourceId, payment: payment?.id ?? '' }
   for (const request of requestsOf(facts)) {
-    const isReported = request.plan?.targets.some((target) => isSame(target, reportedPayment))
+    const isAboutItsPayment = request.plan?.targets.some((each) => isSame(each, reportedPayment))
     endRequest(facts, request, {
       operations: operationsOf(request.key),
-      reported: (isReported === true && payment?.refunds) || [],
+      reported: isAboutItsPayment ? (payment?.refunds ?? []) : [],
       // The periodic check names the request whose payment it has fetched, and says if that fetch failed.
       isRecheck: command?.follows === request.key,
       hasFetchFailed: command?.isUnread === true,
     })
   }
 
-  // 4. Plan the others. A request that finds no payment waits if one may still come: from an event that is next
-  //    in the queue, from one that is stuck, or from the automatic capture that this decision is about to request.
+  // 4. Plan the others. A request that finds no payment waits if one may still come.
+  const isBehindStuckEvent = (key: string): boolean => history.behindEvents.includes(key)
+  const isAboutToCaptureFirstMoney = (): boolean =>
+    autoCapture && keepsNothing(facts) && wantedRequest(facts, row)?.kind === 'capture'
   const mayGetPayment = (key: string): boolean =>
-    hasNextEvent ||
-    history.behindEvents.includes(key) ||
-    (autoCapture && keepsNothing(facts) && wantedRequest(facts, row)?.kind === 'capture')
+    hasNextEvent || isBehindStuckEvent(key) || isAboutToCaptureFirstMoney()
   // A refund or dispute that has overtaken its payment is decided next, and changes how much is left.
   if (!isRefundWaiting) planRequests(facts, row, mayGetPayment)
 

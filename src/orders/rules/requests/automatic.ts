@@ -47,48 +47,32 @@ export function wantedRequest(
   // 1. Do nothing if the row is missing, invalid or was paid outside Hookledger, or while a capture is under way.
   if (row === undefined || flawOf(row) !== null || isExternal(facts, row)) return null
   const requests = requestsOf(facts)
-  if (requests.some((each) => isPending(each) && each.kind === 'capture')) return null
-
-  const due = balanceOf(facts, row)
-  // An authorization that has had a cancellation, by the app or automatically, is neither captured nor released again.
-  const hasNoCancellation = (each: Authorization): boolean =>
-    requestsFor(requests, 'cancel', each).length === 0
+  const isCapturing = requests.some((each) => isPending(each) && each.kind === 'capture')
+  if (isCapturing) return null
 
   // 2. If the order needs no more money, release its authorizations.
-  if (row.state === 'closed' || (facts.fulfillment !== undefined && due === 0n)) {
-    const targets = authorizations(facts).filter(hasNoCancellation)
+  const due = balanceOf(facts, row)
+  const needsNoMoney = row.state === 'closed' || (facts.fulfillment !== undefined && due === 0n)
+  if (needsNoMoney) {
+    const targets = authorizations(facts).filter((each) => !hasCancellation(requests, each))
     return targets.length === 0 ? null : { kind: 'cancel', targets }
   }
 
-  // 3. Wait while a request of the app has no payment chosen yet (no `plan`), because it may take the same
-  //    authorization. The exception is a refund of an order without money, which is itself waiting for this capture.
-  const blocksCapture = ({ kind }: Request): boolean => kind !== 'refund' || !keepsNothing(facts)
-  if (requests.some((each) => isPending(each) && !each.plan && blocksCapture(each))) return null
-
-  // An approval cannot be released at the provider. It counts as withdrawn if a cancellation was requested after it.
-  const isWithdrawn = (each: Authorization): boolean =>
-    isApproval(facts, each) &&
-    requests.some(
-      ({ kind, receivedMs = 0 }) =>
-        kind === 'cancel' && receivedMs >= (facts.madeMs(each) ?? Infinity),
-    )
+  // 3. Let the app's own requests choose their payments first.
+  if (requests.some((each) => blocksCapture(facts, each))) return null
 
   // 4. Capture only if money is due, and that amount is certain. An order that the app has already shipped on
   //    its authorization still awaits the money.
   const awaitsMoney = row.state === 'open' || isShipped(facts, row)
   if (!awaitsMoney || due === 0n || isDueUncertain(facts, row)) return null
 
-  // Without `isRetry`, a payment is tried again only if each earlier capture was dropped because the row changed.
-  const mayCaptureAgain = (tried: readonly Request[]): boolean =>
-    tried.length < mostCaptures && (isRetry || tried.every(({ reason }) => reason === rowChanged))
-
   // 5. Find what can be captured, and prefer one payment that covers all that is due.
   const offers = capturable(facts, row).filter(
     (each) =>
       each.currency === row.currency &&
-      hasNoCancellation(each) &&
-      !isWithdrawn(each) &&
-      mayCaptureAgain(requestsFor(requests, 'capture', each)),
+      !hasCancellation(requests, each) &&
+      !isWithdrawnApproval(facts, requests, each) &&
+      mayTryCapture(requestsFor(requests, 'capture', each), isRetry),
   )
   const sufficient = offers.findLast((each) => covers(facts, each, due))
   if (sufficient !== undefined)
@@ -97,9 +81,38 @@ export function wantedRequest(
   // 6. Otherwise capture the oldest authorization, if all of them together are enough. Later decisions capture
   //    the others. An approval is left out, because a decline would leave the order partly paid.
   const parts = offers.filter((each) => each.amount > 0n && !isApproval(facts, each))
-  return sum(parts.map(({ amount }) => amount)) < due
-    ? null
-    : { kind: 'capture', targets: parts.slice(0, 1) }
+  const offeredInTotal = sum(parts.map(({ amount }) => amount))
+  return offeredInTotal < due ? null : { kind: 'capture', targets: parts.slice(0, 1) }
+}
+
+/** An authorization that has had a cancellation, by the app or automatically, is not captured or released again. */
+function hasCancellation(requests: readonly Request[], authorization: Authorization): boolean {
+  return requestsFor(requests, 'cancel', authorization).length > 0
+}
+
+/** A request that has no payment chosen yet (no `plan`) goes first, because it may take the same authorization. */
+function blocksCapture(facts: OrderFacts, request: Request): boolean {
+  if (!isPending(request) || request.plan) return false
+  // A refund of an order without money is itself waiting for this capture.
+  const isWaitingForCapture = request.kind === 'refund' && keepsNothing(facts)
+  return !isWaitingForCapture
+}
+
+/** An approval cannot be released at the provider. It counts as withdrawn if a cancellation was requested after it. */
+function isWithdrawnApproval(
+  facts: OrderFacts,
+  requests: readonly Request[],
+  offer: Authorization,
+): boolean {
+  if (!isApproval(facts, offer)) return false
+  const approvedMs = facts.madeMs(offer) ?? Infinity
+  return requests.some(({ kind, receivedMs = 0 }) => kind === 'cancel' && receivedMs >= approvedMs)
+}
+
+/** Without `isRetry`, a payment is tried again only if each earlier capture was dropped because the row changed. */
+function mayTryCapture(earlierCaptures: readonly Request[], isRetry: boolean): boolean {
+  if (earlierCaptures.length >= mostCaptures) return false
+  return isRetry || earlierCaptures.every(({ reason }) => reason === rowChanged)
 }
 
 /** Whether the order has no captured payment, or all of its money has gone back. */
@@ -120,8 +133,9 @@ export function isApprovedAgain(
   const key = { source: sourceId, payment: payment.id }
   const refusal = requestsFor(requestsOf(facts), 'capture', key).at(-1)?.reason
   const isNewerApproval = (event.occurredAt?.getTime() ?? 0) > (facts.madeMs(key) ?? Infinity)
+  if (refusal == null) return false
   // The phrase also matches PayPal's own code, ORDER_NOT_APPROVED.
-  return refusal != null && (isNewerApproval || refusal.toLowerCase().includes(phrases.notApproved))
+  return isNewerApproval || refusal.toLowerCase().includes(phrases.notApproved)
 }
 
 /** Records the request that `wantedRequest` chooses, and its plan, from which the outbox calls the provider. */

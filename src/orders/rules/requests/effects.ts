@@ -67,8 +67,8 @@ async function storeOwnRequest(
   setup: OrdersSetup,
   { tx, order, data }: Added<'request'>,
 ): Promise<void> {
-  if (data.origin === 'auto' || data.origin === 'repair')
-    await insertRequest(setup.schema, tx, order, { ...data, key: data.name })
+  const isMadeByDecision = data.origin === 'auto' || data.origin === 'repair'
+  if (isMadeByDecision) await insertRequest(setup.schema, tx, order, { ...data, key: data.name })
 }
 
 /** Adds an outbox operation for each payment (*target*) of the plan, and stores their ids with the request. */
@@ -116,10 +116,10 @@ async function addOperationFor(
     key,
   })
   const firstKey = firstKeyOf(requestsOf(OrderFacts.of(ledger)), key)
-  const operationId =
-    kind === 'refund' && firstKey !== key
-      ? retryOperationId(storedSource.installation, { order, firstKey }, ownId)
-      : ownId
+  const isRetriedRefund = kind === 'refund' && firstKey !== key
+  const operationId = isRetriedRefund
+    ? retryOperationId(storedSource.installation, { order, firstKey }, ownId)
+    : ownId
 
   // 3. Build the body. The payment may be from a source that has since been replaced in the configuration. If
   //    several sources could be its successor, the body names the former one, and the dispatcher chooses.

@@ -1,14 +1,15 @@
 /**
- * Decides when a *request* (a refund, capture or cancellation that Hookledger was asked to make) is over.
- * It does no I/O, and only adds to the order's `facts` in memory.
+ * Decides when a *request* is over, which is a refund, capture or cancellation that Hookledger was asked to make.
+ * Every decision of an order checks that. It does no I/O, and only adds to the order's `facts` in memory.
  *
- * A request's *plan* has its *targets*, which are the payments to act on. For each, an outbox *operation* calls
- * the provider. The response alone ends nothing. It only gives a *receipt*, such as the id `re_1` of a refund.
+ * For example, the app asks for a refund of 15:
  *
- * - The request is `done` once the order's facts show the result, such as that `re_1` has succeeded.
- * - It has `failed` if they show another result, or if the provider refused the call.
+ * 1. The request's *plan* chooses the payment `pi_1`, which is its *target*.
+ * 2. An *operation* of the outbox calls the provider. The response names the refund `re_1`, which is the *receipt*.
+ * 3. The provider reports that `re_1` has succeeded. Only now is the request `done`.
  *
- * A refusal counts only at the *recheck*, which fetches the payment after the call, and so would show a result.
+ * A request has `failed` if the provider reports another result, or refuses the call. A refusal counts only at the
+ * *recheck*, which fetches the payment after the call, and so would show if the call had an effect after all.
  *
  * `endRequest` calls `refundEnd`, `captureEnd` or `cancelEnd`. Each returns the end, or null to keep waiting.
  */
@@ -56,9 +57,10 @@ const done: End = { status: 'done', reason: null }
 export function endRequest(facts: OrderFacts, stored: Request, progress: Progress): void {
   const { key, kind, plan, status } = stored
   const [target] = plan?.targets ?? []
-  // Only a refund is checked again after its end, because it can still fail, or turn up late.
   // A request without a target has no plan yet.
-  if (target === undefined || (status !== 'pending' && kind !== 'refund')) return
+  if (target === undefined) return
+  // Only a refund is checked again after its end, because it can still fail, or turn up late.
+  if (status !== 'pending' && kind !== 'refund') return
 
   // 1. Record the receipt, if it is new.
   const receipt = stored.receipt ?? receiptOf(facts, stored, progress)
@@ -67,15 +69,23 @@ export function endRequest(facts: OrderFacts, stored: Request, progress: Progres
 
   // 2. Work out the end, and stop if there is none, or it is already recorded.
   const request = { ...stored, receipt }
-  const end =
-    kind === 'cancel'
-      ? cancelEnd(facts, request, progress)
-      : (kind === 'refund' ? refundEnd : captureEnd)(facts, request, target, progress)
+  const end = endOf(facts, request, target, progress)
   if (end === null || end.status === status) return
 
   // 3. Record it, and discard the dead operations, so that no operator retries the call of an ended request.
   const discards = progress.operations.flatMap(({ id, state }) => (state === 'dead' ? id : []))
   facts.append('requestEnd', { name: key, ...end, discards })
+}
+
+function endOf(
+  facts: OrderFacts,
+  request: Request,
+  target: Target,
+  progress: Progress,
+): End | null {
+  if (request.kind === 'cancel') return cancelEnd(facts, request, progress)
+  if (request.kind === 'refund') return refundEnd(facts, request, target, progress)
+  return captureEnd(facts, request, target, progress)
 }
 
 /** The provider's id of the refund or captured payment that the request has made. */
@@ -91,76 +101,80 @@ function receiptOf(
   if (operation.state === 'sent' && operation.receipt) return operation.receipt
   if (request.kind === 'capture') return undefined
 
-  // Without it, a refund is recognized by the operation's id in its metadata. If no response will bring an id
-  // any more, an unexplained refund of the planned amount is taken instead.
+  // Without it, a refund is recognized by the operation's id in its metadata.
   const withOperationId = reported.find(({ operationId }) => operationId === operation.id)
+  if (withOperationId !== undefined) return withOperationId.id
+
+  // If no response will bring an id any more, an unexplained refund of the planned amount is taken instead.
   const willGetNoId = operation.state === 'sent' || (operation.state === 'discarded' && isRecheck)
-  return (withOperationId ?? (willGetNoId ? unclaimedEqualRefund(facts, request) : undefined))?.id
+  return willGetNoId ? unclaimedEqualRefund(facts, request)?.id : undefined
 }
 
-/** A refund ends with the status of the provider's refund, if that is the one that was asked for. */
+/** A refund request ends with the status of the provider's refund, or with a refusal of the call. */
 function refundEnd(
   facts: OrderFacts,
-  { receipt, amount: askedAmount, payment: askedPayment, status, retries, plan }: Request,
+  request: Request,
   target: Target,
   progress: Progress,
 ): End | null {
+  // A request for everything has reached its goal once all of the payment is refunded or being refunded,
+  // whichever refunds did that.
   const capture = facts.captures.find((each) => isSame(each, target))
-  // The request was for everything (no amount), and nothing is left to refund: the payment has no money any more,
-  // or all of it is in pending refunds. The request has then reached its goal, whichever refunds did that.
-  const isFullyRefunded =
-    askedAmount === null && capture !== undefined && capture.kept === capture.pending
+  const isForEverything = request.amount === null
+  const isGoalReached = isForEverything && capture !== undefined && capture.kept === capture.pending
 
-  if (receipt !== undefined) {
-    // 1. Find the refund with the receipt's id. If it has failed, so has the request, even after `done`. Nothing
-    //    changes if it is not reported yet, or if the request is already done.
-    const refund = refundsOf(facts, target).find(({ id }) => id === receipt)
-    if (refund?.status === 'failed')
-      return failed(`the provider accepted refund ${receipt}, and it failed`)
-    if (refund === undefined || status === 'done') return null
+  if (request.receipt !== undefined) return endByReceipt(facts, request, target, isGoalReached)
 
-    // 2. Fail if it has another amount or payment than was asked for. That happens if a database restore loses a
-    //    request, and the app then uses its key for another one. Suppose that the key `A` refunded `pi_1` before
-    //    the restore, and now asks for `pi_2`. The request finds the earlier refund, so its target becomes `pi_1`.
-    const planned = { amount: BigInt(target.amount), currency: target.currency }
-    if (refund.amount.amount !== planned.amount && !isFullyRefunded)
-      return failed(
-        `refund ${receipt} with this key is for ${formatMoney(refund.amount)}, not ${formatMoney(planned)}`,
-      )
-    // A retry is exempt, because it may have taken over its first request's refund, on whichever payment.
-    const isOtherPayment = typeof askedPayment === 'string' && askedPayment !== target.payment
-    if (isOtherPayment && retries === undefined)
-      return failed(
-        `refund ${receipt} with this key is for payment ${target.payment}, not ${askedPayment}`,
-      )
-
-    // 3. Wait until it has succeeded. The request is then done, unless the plan has `withheld` a part.
-    if (refund.status !== 'succeeded') return null
-    if (plan?.withheld === undefined) return done
-
-    // 4. The provider cannot refund that part, such as a voucher's. The request is `done` with the other members
-    //    of a failure, so that a finding reports the part as owed.
-    const rest = formatMoney({ ...planned, amount: BigInt(plan.withheld) })
-    return {
-      ...failed(`the provider cannot refund the other ${rest}: return it in another way`),
-      status: 'done',
-    }
-  }
-
-  // 5. There is no receipt, so only a refusal of the call (the first and only one) ends the request.
-  const refusal = refusalOf(progress, 0)
+  const refusal = refusalOf(progress)
   if (refusal === null) return null
-  return isFullyRefunded
+  return isGoalReached
     ? { status: 'done', reason: 'nothing was refunded: the money had already gone back' }
     : failed(refusal)
 }
 
-/**
- * A capture is done once the order has a payment of the planned amount.
- *
- * The second argument of `failed` marks a failure as *expected*, so that it opens no finding. That applies only
- * to an automatic request (`auto`), which the app did not ask for.
- */
+/** The end of a refund request for which the provider has named a refund. */
+function endByReceipt(
+  facts: OrderFacts,
+  { receipt, payment: askedPayment, status, retries, plan }: Request,
+  target: Target,
+  isGoalReached: boolean,
+): End | null {
+  // 1. If that refund has failed, so has the request, even after `done`.
+  const refund = refundsOf(facts, target).find(({ id }) => id === receipt)
+  if (refund?.status === 'failed')
+    return failed(`the provider accepted refund ${receipt}, and it failed`)
+  if (refund === undefined || status === 'done') return null
+
+  // 2. Fail if the refund has another amount or payment than was asked for. That happens if a database restore
+  //    loses a request, and the app uses its key for a different one, which then finds the earlier refund.
+  const planned = { amount: BigInt(target.amount), currency: target.currency }
+  const isOtherAmount = refund.amount.amount !== planned.amount
+  if (isOtherAmount && !isGoalReached)
+    return failed(
+      `refund ${receipt} with this key is for ${formatMoney(refund.amount)}, not ${formatMoney(planned)}`,
+    )
+  // A retry is exempt, because it may have taken over its first request's refund, on whichever payment.
+  const isOtherPayment = typeof askedPayment === 'string' && askedPayment !== target.payment
+  const isRetry = retries !== undefined
+  if (isOtherPayment && !isRetry)
+    return failed(
+      `refund ${receipt} with this key is for payment ${target.payment}, not ${askedPayment}`,
+    )
+
+  // 3. The request is done once the refund has succeeded.
+  if (refund.status !== 'succeeded') return null
+  if (plan?.withheld === undefined) return done
+
+  // 4. The plan has `withheld` a part that the provider cannot refund, such as a voucher's. The request is done,
+  //    but gets the reason and `needsRetry` of a failure, so that a finding reports that part as owed.
+  const rest = formatMoney({ ...planned, amount: BigInt(plan.withheld) })
+  return {
+    ...failed(`the provider cannot refund the other ${rest}: return it in another way`),
+    status: 'done',
+  }
+}
+
+/** A capture is done once the order has a new payment of the planned amount from the authorization, `target`. */
 function captureEnd(
   facts: OrderFacts,
   request: Request,
@@ -168,73 +182,75 @@ function captureEnd(
   progress: Progress,
 ): End | null {
   const state = progress.operations[0]?.state
-  const isAuto = request.origin === 'auto'
-  const refusal = refusalOf(progress, 0)
+  const refusal = refusalOf(progress)
+  // A failure of a capture that the app did not ask for can be *expected*, which means that it opens no finding.
+  const isAutomatic = request.origin === 'auto'
 
-  // 1. Look for the payment that was captured from the authorization `A1`. Its expected id depends on the case:
-  //
-  //    | The order has                                   | Expected payment |
-  //    | ----------------------------------------------- | ---------------- |
-  //    | The call's receipt `C1`                         | `C1`             |
-  //    | No receipt, but `C1` has replaced `A1` (PayPal) | `C1`             |
-  //    | Neither, as on Stripe, which keeps the id       | `A1`             |
-  //
-  //    If that is missing, any capture of `A1` is taken, such as one from the provider's dashboard. Payments from
-  //    before the plan (`known`) are skipped.
-  const expectedPayment = request.receipt
-    ? { source: target.source, payment: request.receipt }
-    : (replacedBy(facts, target) ?? target)
+  // 1. Look for the captured payment. If it is missing, any other capture of the authorization is taken, such as
+  //    one from the provider's dashboard.
+  const paymentsBeforePlan = request.plan?.known
+  const resultKey = keyOfCapture(facts, request, target)
   const captured =
-    captureOf(facts, expectedPayment, request.plan?.known) ??
-    captureOf(facts, target, request.plan?.known)
+    captureOf(facts, resultKey, paymentsBeforePlan) ?? captureOf(facts, target, paymentsBeforePlan)
 
   // 2. If it has the planned amount, the request is done once its operation has left the queue. If 30 were
   //    captured earlier under the same id and the plan is for 70, the payment must show 100.
   const capturedEarlier = captured && isSame(captured, target) ? BigInt(target.captured ?? 0) : 0n
-  if (captured?.amount === plannedAmount(request) + capturedEarlier)
-    return state === 'pending' ? null : done
+  const hasPlannedAmount = captured?.amount === plannedAmount(request) + capturedEarlier
+  if (hasPlannedAmount) return state === 'pending' ? null : done
 
   // 3. Anything else is judged only once the call has succeeded or been refused.
-  if (refusal === null && state !== 'sent') return null
+  const isCallOver = refusal !== null || state === 'sent'
+  if (!isCallOver) return null
 
   // 4. Another amount shows that something else has captured too, such as the provider's dashboard.
   if (captured !== undefined)
-    return failed(`${formatMoney(captured)} was captured, some or all of it elsewhere`, isAuto)
+    return failed(`${formatMoney(captured)} was captured, some or all of it elsewhere`, isAutomatic)
 
-  // 5. Nothing is captured. A failure is expected if the capture was dropped before it was sent, because the app
-  //    changed or canceled the order, or if PayPal has declined it, which the app's own page tells the buyer.
-  const isExpectedFailure =
-    isAuto && (refusal === rowChanged || refusal === canceledFirst || isApproval(facts, target))
-  if (refusal !== null) return failed(refusal, isExpectedFailure)
-  return isReleased(facts, expectedPayment)
-    ? failed('the provider accepted the capture, and it failed', isExpectedFailure)
+  // 5. Nothing is captured. That is expected if the app changed or canceled the order before the call, or if
+  //    PayPal has declined the buyer's approval, which the app's own page tells the buyer.
+  const wasDroppedUnsent = refusal === rowChanged || refusal === canceledFirst
+  const isExpected = isAutomatic && (wasDroppedUnsent || isApproval(facts, target))
+  if (refusal !== null) return failed(refusal, isExpected)
+  return isReleased(facts, resultKey)
+    ? failed('the provider accepted the capture, and it failed', isExpected)
     : null
+}
+
+/**
+ * The id under which the capture of this authorization appears. Without a receipt, that is the payment that has
+ * replaced the authorization, as on PayPal, or else the authorization's own id, as on Stripe.
+ */
+function keyOfCapture(facts: OrderFacts, { receipt }: Request, authorization: Target): PaymentKey {
+  if (receipt) return { source: authorization.source, payment: receipt }
+  return replacedBy(facts, authorization) ?? authorization
 }
 
 /** A cancellation ends once each of its authorizations has an outcome. It is done only if all were released. */
 function cancelEnd(facts: OrderFacts, request: Request, progress: Progress): End | null {
   const { plan, origin } = request
+  const paymentsBeforePlan = plan?.known
   const ends = (plan?.targets ?? []).map((target, index) => {
     const state = progress.operations[index]?.state
     const refusal = refusalOf(progress, index)
+    const isCallOver = refusal !== null || state === 'sent'
 
-    // 1. A capture has overtaken the cancellation, if it is not among the payments from before the plan (`known`).
-    //    It may have succeeded, or so far only have replaced the authorization. That is a failure, as soon as the
-    //    call is accepted or refused.
+    // 1. The cancellation fails if a capture has overtaken it. That capture may be paid already, or so far only
+    //    have replaced the authorization.
     const replacement = replacedBy(facts, target)
-    const hasNewCapture = captureOf(facts, target, plan?.known) !== undefined
+    const hasNewCapture = captureOf(facts, target, paymentsBeforePlan) !== undefined
     const hasNewReplacement =
-      replacement !== undefined && !plan?.known?.includes(replacement.payment)
+      replacement !== undefined && !paymentsBeforePlan?.includes(replacement.payment)
     if (hasNewCapture || hasNewReplacement)
-      return refusal === null && state !== 'sent'
-        ? null
-        : failed(`payment ${target.payment} was captured first`, origin === 'auto')
+      return isCallOver
+        ? failed(`payment ${target.payment} was captured first`, origin === 'auto')
+        : null
 
-    // 2. The authorization is released. An old replacement shows that too: if 30 of 100 were captured before the
-    //    plan, that capture replaces the authorization only once the other 70 are gone.
+    // 2. It is done if the authorization is released. An old replacement shows that too: if 30 of 100 were
+    //    captured before the plan, that capture replaces the authorization only once the other 70 are released.
     if (replacement || isReleased(facts, target)) return state === 'pending' ? null : done
 
-    // 3. It is still open, so only a refusal ends it.
+    // 3. The authorization is still open, so only a refusal ends the cancellation.
     return refusal === null ? null : failed(refusal)
   })
 
@@ -242,15 +258,17 @@ function cancelEnd(facts: OrderFacts, request: Request, progress: Progress): End
   const late = capturedDespiteCancel(facts, request).find((each) => wasAuthorized(facts, each))
   if (late !== undefined) ends.push(failed(`payment ${late.payment} was captured first`))
 
-  // Wait for every outcome. The first failure, if there is one, then stands for the request.
-  return ends.includes(null) ? null : (ends.find((each) => each?.status === 'failed') ?? done)
+  const isStillWaiting = ends.includes(null)
+  if (isStillWaiting) return null
+  const firstFailure = ends.find((each) => each?.status === 'failed')
+  return firstFailure ?? done
 }
 
-/** Why the call for the target at `index` had no effect. Null if it may have had one, and before the recheck. */
-function refusalOf(
-  { operations, isRecheck, hasFetchFailed }: Progress,
-  index: number,
-): string | null {
+/**
+ * Why the call had no effect. Null if it may have had one, and before the recheck. Only a cancellation can have
+ * several calls, of which `index` chooses one.
+ */
+function refusalOf({ operations, isRecheck, hasFetchFailed }: Progress, index = 0): string | null {
   const operation = operations[index]
   if (operation === undefined || !isRecheck) return null
   // The error's prefix only says that the call had no effect, so it is cut off.

@@ -12,6 +12,7 @@
  * A failed request is repeated under a new key, with `retries` naming the old one. The first request and its
  * retries are its *tries*.
  */
+import { largestOrZero } from '../facts/amounts.ts'
 
 export type RequestKind = 'refund' | 'capture' | 'cancel'
 
@@ -92,9 +93,8 @@ export interface RequestFacts {
     /** An automatic request has failed in an ordinary way, as by a decline. That opens no finding. */
     readonly isExpected?: true
     /**
-     * Unless the failure `isExpected`, money is owed until a retry succeeds.
-     * Every failure since 0.7.0 has this, and so does a `done` refund
-     * whose plan has `withheld`.
+     * Unless the failure `isExpected`, money is owed until a retry succeeds. Every failure since 0.7.0 has this,
+     * and so does a `done` refund whose plan has `withheld`.
      */
     readonly needsRetry?: true
   }
@@ -187,16 +187,15 @@ export function firstKeyOf(requests: readonly Request[], key: string): string {
   return triesOf(requests, { key })[0]?.key ?? key
 }
 
-/**
- * The money that these requests have moved, or are moving. That leaves out the failed ones, and those that ended
- * with a reason such as "nothing was refunded". One with `needsRetry` has a reason too, but has moved a part.
- */
+/** The money that these requests have moved, or are moving. */
 export function movedAmount(tries: readonly Request[]): bigint {
-  return tries
-    .filter(
-      ({ status, reason, needsRetry }) => status !== 'failed' && (reason === null || needsRetry),
-    )
-    .reduce((total, each) => total + plannedAmount(each), 0n)
+  return tries.filter(movesMoney).reduce((total, each) => total + plannedAmount(each), 0n)
+}
+
+function movesMoney({ status, reason, needsRetry }: Request): boolean {
+  if (status === 'failed') return false
+  // A `done` request with a reason has moved nothing, unless `needsRetry` says that only a part is missing.
+  return reason === null || needsRetry
 }
 
 /**
@@ -210,8 +209,7 @@ export function leftToRetry(requests: readonly Request[], key: string): bigint |
     each.status === 'failed' ? (askedAmount(each) ?? []) : [],
   )
   if (moved === 0n || failedAmounts.length === 0 || tries[0]?.kind !== 'refund') return null
-  // The largest amount that a failed try asked for, less what has been returned, and at least zero.
-  return failedAmounts.reduce((most, each) => (each - moved > most ? each - moved : most), 0n)
+  return largestOrZero(failedAmounts.map((asked) => asked - moved))
 }
 
 /** Whether a refund or cancellation waits to be planned. Until then, any of the order's money may leave. */

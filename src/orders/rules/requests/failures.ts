@@ -37,39 +37,51 @@ export function openFailures(
 ): Request[] {
   const requests = requestsOf(facts)
 
-  // 1. Find how far each dismissal reaches. Requests are numbered as they end (`endNumber`), so a dismissal after
-  //    three have ended covers those `through` number 3. An older release stored the failed request's key
-  //    instead, which is turned into its number here. Zero covers nothing.
-  const dismissedThrough = history.dismissed.map(
-    ({ through, key }) =>
-      through ?? requests.find((each) => each.key === key && !each.needsRetry)?.endNumber ?? 0,
-  )
+  const lastDismissed = lastDismissedEnd(requests, history)
+  const isAfterDismissals = (failure: Request): boolean => failure.endNumber > lastDismissed
 
-  // 2. Collect the requests that can be a legacy retry. Only those of 0.6.0 have `mayBeRetry`, so this is usually
-  //    empty. One counts if it has succeeded, or if it has failed too and is now owed in the first one's place.
-  const unusedLegacyRetries = new Set(
-    requests
-      .filter((each) => each.mayBeRetry && each.kind !== 'cancel')
-      .filter(({ status, plan, isExpected }) =>
-        status === 'failed' ? !isExpected : status === 'done' && plan,
-      )
-      .map(({ key }) => key),
-  )
+  // Each legacy retry makes up for only one failure. `delete` uses it up, and returns false if it is gone.
+  const unusedLegacyRetries = new Set(requests.filter(canBeLegacyRetry).map(({ key }) => key))
+  const takeLegacyRetry = (failure: Request): boolean =>
+    similarRequests(requests, failure, history).some(({ key }) => unusedLegacyRetries.delete(key))
 
-  // 3. Keep the failures that are not dismissed, not covered by a retry, and not made up for in another way.
-  return requests.filter(
-    (each) =>
-      hasFailed(each) &&
-      each.endNumber > Math.max(0, ...dismissedThrough) &&
-      stillOwed(requests, each) !== 0n &&
-      !isAimReached(facts, row, each) &&
-      // Today's failures all have `needsRetry`, and pass. One of 0.6.0 is dropped if it finds a legacy retry.
-      // `delete` returns true if the set had the key, and so uses each retry up.
-      (each.needsRetry ||
-        !similarRequests(requests, each, history).some(({ key }) =>
-          unusedLegacyRetries.delete(key),
-        )),
+  return requests.filter((each) => {
+    if (!hasFailed(each) || !isAfterDismissals(each)) return false
+    const isMadeUpFor =
+      stillOwed(requests, each) === 0n ||
+      isAimReached(facts, row, each) ||
+      (isLegacyFailure(each) && takeLegacyRetry(each))
+    return !isMadeUpFor
+  })
+}
+
+/**
+ * How far the dismissals reach. Requests are numbered as they end (`endNumber`), so a dismissal after three have
+ * ended covers those `through` number 3. Zero covers nothing.
+ */
+function lastDismissedEnd(requests: readonly Request[], { dismissed }: RequestHistory): number {
+  // A dismissal by an older release has the failed request's key instead of a number.
+  const endOfLegacyFailure = (key: string | undefined): number | undefined =>
+    requests.find((each) => each.key === key && isLegacyFailure(each))?.endNumber
+  return Math.max(
+    0,
+    ...dismissed.map(({ through, key }) => through ?? endOfLegacyFailure(key) ?? 0),
   )
+}
+
+/** Whether release 0.6.0 has recorded this failure. Every later release sets `needsRetry`. */
+function isLegacyFailure({ needsRetry }: Request): boolean {
+  return !needsRetry
+}
+
+/**
+ * Whether this request can make up for a failure of 0.6.0. It must be from that release too (`mayBeRetry`). It
+ * counts if it has succeeded, or if it has also failed, and is now owed in the first one's place.
+ */
+function canBeLegacyRetry({ mayBeRetry, kind, status, plan, isExpected }: Request): boolean {
+  if (!mayBeRetry || kind === 'cancel') return false
+  if (status === 'failed') return !isExpected
+  return status === 'done' && plan !== undefined
 }
 
 /**
@@ -91,19 +103,22 @@ export function similarRequests(
   failure: Request,
   { decisions }: RequestHistory,
 ): Request[] {
-  // `decisions` has the id of the decision that recorded each fact, under keys such as `request no.2`.
-  // Ids grow with time, and a fact without one is being added now, so `Infinity` makes it the newest.
-  const failingDecision = decisions[`requestEnd ${numbered(failure.endNumber)}`] ?? Infinity
-  return requests.filter(
-    (each, index) =>
-      (decisions[`request ${numbered(index + 1)}`] ?? Infinity) > failingDecision &&
-      each.kind === failure.kind &&
-      each.retries === undefined &&
-      // If the failed amount is unknown, only another request for everything is similar.
-      (askedAmount(failure) === null
-        ? each.amount === null
-        : askedAmount(each) === askedAmount(failure)),
-  )
+  // Decision ids grow with time. A fact that has none is being added now, and so is the newest.
+  const decisionOf = (type: 'request' | 'requestEnd', number: number): number =>
+    decisions[`${type} ${numbered(number)}`] ?? Infinity
+  const failingDecision = decisionOf('requestEnd', failure.endNumber)
+
+  // If the failed amount is unknown, only another request for everything has the same.
+  const hasSameAmount = (each: Request): boolean =>
+    askedAmount(failure) === null
+      ? each.amount === null
+      : askedAmount(each) === askedAmount(failure)
+
+  return requests.filter((each, index) => {
+    const isAfterFailure = decisionOf('request', index + 1) > failingDecision
+    const isDeclaredRetry = each.retries !== undefined
+    return isAfterFailure && each.kind === failure.kind && !isDeclaredRetry && hasSameAmount(each)
+  })
 }
 
 /** Whether the request's aim was reached in another way. */
@@ -124,7 +139,7 @@ function isAimReached(facts: OrderFacts, row: AppRow | undefined, request: Reque
       isBackWithBuyer,
     )
   // A refund that failed before its payment was chosen concerns the one that it named, or else all.
-  const payments: readonly PaymentKey[] =
-    plan?.targets ?? facts.captures.filter((each) => (payment ?? each.payment) === each.payment)
+  const matchesRequest = (each: PaymentKey): boolean => (payment ?? each.payment) === each.payment
+  const payments: readonly PaymentKey[] = plan?.targets ?? facts.captures.filter(matchesRequest)
   return payments.length > 0 && payments.every(isBackWithBuyer)
 }

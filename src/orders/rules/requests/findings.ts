@@ -34,9 +34,11 @@ export function recordIfOverdue(facts: OrderFacts, { follows, waits, days = 0 }:
   )
   if (request === undefined) return
   const isKnown = facts.all('requestOverdue').some(({ data }) => data.name === request.key)
-  // The first limit is 1 day, and the second 14.
-  if (!isKnown && days >= overdueDays[isUnderWay(facts, request) ? 1 : 0])
-    facts.append('requestOverdue', { name: request.key })
+  if (isKnown) return
+
+  const [usualDays, daysIfUnderWay] = overdueDays
+  const allowedDays = isUnderWay(facts, request) ? daysIfUnderWay : usualDays
+  if (days >= allowedDays) facts.append('requestOverdue', { name: request.key })
 }
 
 /** Whether the provider reports progress. `receipt` is its id of the request's refund or capture. */
@@ -49,10 +51,15 @@ function isUnderWay(facts: OrderFacts, { kind, plan, receipt }: Request): boolea
     : paymentStatus(facts, { ...target, payment: receipt ?? target.payment }) === 'processing'
 }
 
+/** What a decision does about one kind of finding. */
+interface Change {
+  readonly closes: boolean
+  readonly opens: Flag | undefined
+}
+
 /**
  * Returns the findings to open (`flags`), and the kinds to close (`settles`). A finding opens only in a
- * decision that adds a fact which can cause it (`facts.added`), so that a dismissed one does not return with
- * every event.
+ * decision that adds a fact which can cause it, so that a dismissed one does not return with every event.
  */
 export function requestFindings(
   facts: OrderFacts,
@@ -60,49 +67,78 @@ export function requestFindings(
   history: RequestHistory = noHistory,
 ): { flags: Flag[]; settles: string[] } {
   const requests = requestsOf(facts)
-  const [flags, settles]: [Flag[], string[]] = [[], []]
+  const settles: string[] = []
 
-  // 1. Close `refund_excess` if nothing is in excess. A dispute that is lost after a refund opens this kind too
-  //    (`doubleReturns`), so that is checked as well. An order with neither has no such finding to close.
+  // A lost dispute can cause an excess too, so this kind is checked even without a request.
+  const excess = excessChange(facts, requests)
+  if (excess.closes) settles.push('refund_excess')
+  if (requests.length === 0) return { flags: [], settles }
+
+  const failure = failureChange(facts, requests, row, history)
+  if (failure.closes) settles.push('request_failed')
+
+  const overdue = overdueChange(facts, requests)
+  if (overdue.closes) settles.push('request_overdue')
+
+  return { flags: [failure, overdue, excess].flatMap(({ opens }) => opens ?? []), settles }
+}
+
+/** Whether the present decision has added a fact of one of these types. */
+function hasAdded(facts: OrderFacts, ...types: string[]): boolean {
+  return facts.added.some(({ type }) => types.includes(type))
+}
+
+/** `refund_excess` opens when a request's refund causes an excess, and closes once nothing is in excess. */
+function excessChange(facts: OrderFacts, requests: readonly Request[]): Change {
   const refundRequests = requests.filter(({ kind, receipt }) => kind === 'refund' && receipt)
   const excesses = refundRequests.flatMap((each) => excessOf(facts, each) ?? [])
-  const mayHaveFinding = refundRequests.length > 0 || facts.all('dispute').length > 0
-  if (mayHaveFinding && excesses.length === 0 && doubleReturns(facts).length === 0)
-    settles.push('refund_excess')
-  if (requests.length === 0) return { flags, settles }
-
-  // 2. Close `request_failed` if the order has had a failure, and nothing is owed any more. `needsRetry` means that
-  //    money was owed at a request's end: it has failed, or its refund could return only a part.
-  const ends = facts.all('requestEnd')
-  const failures = openFailures(facts, row, history)
-  if (failures.length === 0 && ends.some(({ data }) => data.status === 'failed' || data.needsRetry))
-    settles.push('request_failed')
-
-  // 3. Open it if something is owed, and this decision has ended a request or a refund. 0.6.0 did not set
-  //    `needsRetry`, so its failures open nothing by themselves.
-  const failure = failures.findLast(({ needsRetry }) => needsRetry)
-  if (failure && facts.added.some(({ type }) => type === 'requestEnd' || type === 'refund')) {
-    // The finding names a later request of the same amount, because the app may have meant it as a retry.
-    const similar = failures
-      .flatMap((each) => similarRequests(requests, each, history))
-      .findLast(({ status }) => status !== 'failed')
-    // If an operator dismisses the finding, `through` says how many of the order's ended requests that covers.
-    const details = { through: ends.length, ...(similar && { similar: similar.key }) }
-    flags.push({ kind: 'request_failed', figures: { ...figuresOf(failure, failures), ...details } })
-  }
-
-  // 4. Close `request_overdue` once every overdue request has ended, and open it when one becomes overdue.
-  const overdueKeys = facts.all('requestOverdue').map(({ data }) => data.name)
-  const overdue = requests.filter((each) => isPending(each) && overdueKeys.includes(each.key))
-  if (overdueKeys.length > 0 && overdue.length === 0) settles.push('request_overdue')
-  const newest = overdue.at(-1)
-  if (newest && facts.added.some(({ type }) => type === 'requestOverdue'))
-    flags.push({ kind: 'request_overdue', figures: figuresOf(newest, overdue) })
-
-  // 5. Open `refund_excess` if this decision brings a request's refund, and that one causes an excess.
   const figures = excesses.findLast(({ isNew }) => isNew)?.figures
-  if (figures !== undefined) flags.push({ kind: 'refund_excess', figures })
-  return { flags, settles }
+
+  // `doubleReturns` finds the other cause of this finding, which is a dispute that is lost after a refund.
+  const mayHaveFinding = refundRequests.length > 0 || facts.all('dispute').length > 0
+  return {
+    closes: mayHaveFinding && excesses.length === 0 && doubleReturns(facts).length === 0,
+    opens: figures && { kind: 'refund_excess', figures },
+  }
+}
+
+/** `request_failed` opens when a request or a refund ends while money is owed, and closes once nothing is owed. */
+function failureChange(
+  facts: OrderFacts,
+  requests: readonly Request[],
+  row: AppRow | undefined,
+  history: RequestHistory,
+): Change {
+  // `needsRetry` means that money was owed at a request's end: it has failed, or could refund only a part.
+  const ends = facts.all('requestEnd')
+  const hasEverFailed = (): boolean =>
+    ends.some(({ data }) => data.status === 'failed' || data.needsRetry)
+  const failures = openFailures(facts, row, history)
+  const closes = failures.length === 0 && hasEverFailed()
+
+  // Release 0.6.0 did not set `needsRetry`, so its failures open nothing by themselves.
+  const newest = failures.findLast(({ needsRetry }) => needsRetry)
+  if (!newest || !hasAdded(facts, 'requestEnd', 'refund')) return { closes, opens: undefined }
+
+  // The finding names a later request of the same amount, because the app may have meant it as a retry.
+  const similar = failures
+    .flatMap((each) => similarRequests(requests, each, history))
+    .findLast(({ status }) => status !== 'failed')
+  // If an operator dismisses the finding, `through` says how many of the order's ended requests that covers.
+  const details = { through: ends.length, ...(similar && { similar: similar.key }) }
+  const figures = { ...figuresOf(newest, failures), ...details }
+  return { closes, opens: { kind: 'request_failed', figures } }
+}
+
+/** `request_overdue` opens when a request becomes overdue, and closes once every overdue request has ended. */
+function overdueChange(facts: OrderFacts, requests: readonly Request[]): Change {
+  const everOverdueKeys = facts.all('requestOverdue').map(({ data }) => data.name)
+  const overdue = requests.filter((each) => isPending(each) && everOverdueKeys.includes(each.key))
+  const closes = everOverdueKeys.length > 0 && overdue.length === 0
+
+  const newest = overdue.at(-1)
+  if (!newest || !hasAdded(facts, 'requestOverdue')) return { closes, opens: undefined }
+  return { closes, opens: { kind: 'request_overdue', figures: figuresOf(newest, overdue) } }
 }
 
 /**
@@ -122,7 +158,9 @@ function excessOf(
   const { payment, currency } = capture
   const refunds = refundsOf(facts, capture).filter(({ status }) => status !== 'failed')
   const excess = sum(refunds.map((each) => each.amount.amount)) - capture.amount
-  if (excess <= 0n || !refunds.some(({ id }) => id === receipt)) return null
+  if (excess <= 0n) return null
+  const includesOwnRefund = refunds.some(({ id }) => id === receipt)
+  if (!includesOwnRefund) return null
 
   // The refund is new to the request in two cases. Either the order knew nothing of it before this decision, not
   // even as pending. Or it was reported earlier, and this decision has added the receipt that links the two.

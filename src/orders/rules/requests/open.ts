@@ -28,7 +28,8 @@ export interface OpenRequest extends Asked {
 }
 
 /**
- * SQL that turns the row `r` of `order_requests` into an {@link OpenRequest}, as JSON. `s` is the schema.
+ * SQL that turns the row `r` of `order_requests` into an {@link OpenRequest}, as JSON. `s` is the schema. In it, `n`
+ * is one of the request's operation ids, and `o` is that operation's row in the outbox, if it has one.
  * `offset 0` makes the planner look each operation up by its key.
  */
 export function requestJsonSql(s: string): string {
@@ -48,7 +49,10 @@ export function requestJsonSql(s: string): string {
           then o.receipt ->> 'id' end)
       from unnest(r.operations) with ordinality as n(id, place)
       left join lateral (
-        select * from ${s}outbox_operations where operation_id = n.id offset 0) o on true
+        select *
+        from ${s}outbox_operations
+        where operation_id = n.id
+        offset 0) o on true
       order by n.place))`
 }
 
@@ -112,7 +116,9 @@ export async function addUnseenRequests(
   const rows = await tx.query<Asked & { order_id: string }>({
     text: `select order_id, key, kind, amount::text as amount, payment, origin, retries, purpose, row_total as "rowTotal"
       from ${s}order_requests
-      where order_id = any ($1::text[]) and due_at is not null and operations = '{}'
+      where order_id = any ($1::text[])
+        and due_at is not null
+        and operations = '{}'
       order by sequence`,
     values: [[...orders.keys()]],
   })

@@ -76,11 +76,10 @@ export function refundIdsOf(
   return {
     // The last group is the same in both forms of id.
     isOwn: (id, key, payment) =>
-      destinations.some((to) =>
-        id.endsWith(
-          requestOperationId(installationId, to, { order, key, payment }).slice(-ownDigits),
-        ),
-      ),
+      destinations.some((destination) => {
+        const ownId = requestOperationId(installationId, destination, { order, key, payment })
+        return id.endsWith(ownId.slice(-ownDigits))
+      }),
     // Passing the id as `ownId` makes the last group equal, so this compares only the first part.
     isRetry: (id, firstKey) => id === retryOperationId(installationId, { order, firstKey }, id),
   }

@@ -7,7 +7,7 @@
  * newest has too little left. A refund without an amount returns all of the newest. A refund of 60 fails,
  * because a request is never split between payments.
  *
- * Start at `planRequests`, which calls `planRefund`, `planCapture` or `planCancel`.
+ * Every decision of an order runs `planRequests`, which calls `planRefund`, `planCapture` or `planCancel`.
  */
 import { formatMoney } from '../../../base/core/money.ts'
 import {
@@ -63,11 +63,8 @@ export function planRequests(
 ): void {
   for (const asked of requestsOf(facts).filter((each) => isPending(each) && !each.plan)) {
     if (mustWait(facts, asked)) continue
-    const verdict = { refund: planRefund, capture: planCapture, cancel: planCancel }[asked.kind](
-      facts,
-      asked,
-      { row, mayGetPayment: mayGetPayment(asked.key) },
-    )
+    const planByKind = { refund: planRefund, capture: planCapture, cancel: planCancel }[asked.kind]
+    const verdict = planByKind(facts, asked, { row, mayGetPayment: mayGetPayment(asked.key) })
     if (verdict === 'wait') continue
     if ('targets' in verdict)
       addPlan(facts, asked, verdict.targets, verdict.withheld ? { withheld: verdict.withheld } : {})
@@ -112,22 +109,24 @@ export function addPlan(
 /** A refund that may be this request's own: no request has it yet, it has the planned amount, and it is new. */
 export function unclaimedEqualRefund(facts: OrderFacts, request: Request): OrderRefund | undefined {
   const [target] = request.plan?.targets ?? []
-  return (target === undefined ? [] : refundsOf(facts, target)).find(
-    ({ id, key, amount }) =>
-      key === null &&
-      amount.amount === plannedAmount(request) &&
-      !request.plan?.known?.includes(id),
+  if (target === undefined) return undefined
+  const existedAtPlan = (id: string): boolean => request.plan?.known?.includes(id) === true
+  return refundsOf(facts, target).find(
+    ({ id, key: requestKey, amount }) =>
+      requestKey === null && amount.amount === plannedAmount(request) && !existedAtPlan(id),
   )
 }
 
 /** The authorizations and approvals that may pay this order, without those that are being canceled. */
 export function capturable(facts: OrderFacts, row: AppRow | undefined): Authorization[] {
-  const requests = requestsOf(facts).filter(isPending)
-  return [
-    ...approvals(facts).flatMap(({ amount, ...each }) => (amount ? { ...each, amount } : [])),
-    ...authorizations(facts),
-  ].filter(
-    (each) => requestsFor(requests, 'cancel', each).length === 0 && !whyExcluded(facts, row, each),
+  const pendingRequests = requestsOf(facts).filter(isPending)
+  const isBeingCanceled = (each: PaymentKey): boolean =>
+    requestsFor(pendingRequests, 'cancel', each).length > 0
+  const approvalsWithAmount = approvals(facts).flatMap(({ amount, ...each }) =>
+    amount ? { ...each, amount } : [],
+  )
+  return [...approvalsWithAmount, ...authorizations(facts)].filter(
+    (each) => !isBeingCanceled(each) && !whyExcluded(facts, row, each),
   )
 }
 
@@ -143,72 +142,89 @@ export function isApproval(facts: OrderFacts, key: PaymentKey): boolean {
 
 /** Whether the request must wait for another one that is under way. */
 function mustWait(facts: OrderFacts, { kind }: Asked): boolean {
+  // A capture changes what there is to refund, capture or cancel.
+  const isCapture = (other: Request): boolean => other.kind === 'capture'
+
+  // A webhook has reported a refund of 15, but the call that made it has not returned its id yet. Until it does,
+  // the 15 are subtracted twice from what is left: as a refund, and as a request.
+  const isCountedTwice = (other: Request): boolean =>
+    other.kind === 'refund' && !other.receipt && unclaimedEqualRefund(facts, other) !== undefined
+
   return requestsOf(facts)
-    .filter((each) => isPending(each) && each.plan)
-    .some(
-      (each) =>
-        // A capture changes what there is to refund, capture or cancel.
-        each.kind === 'capture' ||
-        // A refund of 15 was reported by webhook, but the call that made it has not returned its id yet. Until
-        // it does, the 15 are subtracted twice from what is left: as a refund, and as a request.
-        (kind === 'refund' &&
-          each.kind === 'refund' &&
-          !each.receipt &&
-          unclaimedEqualRefund(facts, each)),
-    )
+    .filter((other) => isPending(other) && other.plan)
+    .some((other) => isCapture(other) || (kind === 'refund' && isCountedTwice(other)))
 }
 
-/**
- * Chooses the newest payment that has enough left. A null `amount` means all that is left, which must be at
- * least 1 minor unit. A null `payment` means any, and `retries` is the key of the failed request that this one repeats.
- */
-function planRefund(
-  facts: OrderFacts,
-  { amount, payment, retries }: Asked,
-  { row, mayGetPayment }: Situation,
-): Verdict {
+/** Whether the request may use this payment: it names this one, or none. */
+function allowsPayment(asked: Asked, { payment }: PaymentKey): boolean {
+  return (asked.payment ?? payment) === payment
+}
+
+/** Chooses the newest payment that has enough left. */
+function planRefund(facts: OrderFacts, asked: Asked, { row, mayGetPayment }: Situation): Verdict {
+  const { amount, retries } = asked
+  const isForEverything = amount === null
+
   // The app's row says that the order was paid in another way, or before Hookledger took over.
   if (facts.payments.length === 0 && isExternal(facts, row))
     return failed('the order was settled without Hookledger, so its payment is not recorded')
 
+  // A refund of everything needs at least 1 minor unit.
+  const neededAmount = BigInt(amount ?? 1)
+
   // 1. A retry may not exceed what is still owed. If a refund of 15 failed and another retry returned 5, that is 10.
   const owed = retries === undefined ? null : leftToRetry(requestsOf(facts), retries)
-  if (owed !== null && BigInt(amount ?? 1) > owed) {
+  if (owed !== null && neededAmount > owed) {
     const rest = formatMoney({ amount: owed, currency: facts.payments[0]?.currency ?? 'XXX' })
     return failed(`other retries have made up the failed request, except for ${rest}`)
   }
 
   // 2. Plan the refund if a payment has enough left.
-  const matchesRequest = (each: PaymentKey): boolean => (payment ?? each.payment) === each.payment
-  const candidates = facts.captures.filter(matchesRequest)
-  const chosen = newestFirst(facts, candidates).find(({ left }) => left >= BigInt(amount ?? 1))
-  if (chosen !== undefined) {
-    // A refund of everything leaves out what the provider cannot return, such as a part paid by voucher.
-    const withheld = amount === null ? unrefundableOf(facts, chosen) : 0n
-
-    // A retry without an amount takes no more than is owed, and no more than its failed request had planned. If
-    // that was 34 and the payment has 49 left by now, because a refund of 15 has failed too, the retry takes 34.
-    const failedRequest = requestsOf(facts).find(({ key, plan }) => key === retries && plan)
-    const cappedForRetry = (left: bigint): bigint =>
-      least(least(left, owed ?? left), (failedRequest && plannedAmount(failedRequest)) || left)
-
-    return withheld > 0n && withheld < chosen.left
-      ? {
-          targets: [{ ...chosen, amount: cappedForRetry(chosen.left - withheld) }],
-          withheld: String(withheld),
-        }
-      : { targets: [{ ...chosen, amount: BigInt(amount ?? cappedForRetry(chosen.left)) }] }
-  }
+  const isAllowed = (each: PaymentKey): boolean => allowsPayment(asked, each)
+  const candidates = facts.captures.filter(isAllowed)
+  const chosen = newestFirst(facts, candidates).find(({ left }) => left >= neededAmount)
+  if (chosen !== undefined)
+    return isForEverything
+      ? refundOfEverything(facts, asked, chosen, owed)
+      : { targets: [{ ...chosen, amount: neededAmount }] }
 
   // 3. Otherwise wait if such a payment may still come: from a partial capture, an undecided event or a bank debit.
-  if (partlyCaptured(facts).some(matchesRequest)) return 'wait'
-  if (mayGetPayment && (amount === null || candidates.length === 0)) return 'wait'
-  if (amount === null && debits(facts).some(matchesRequest)) return 'wait'
+  if (partlyCaptured(facts).some(isAllowed)) return 'wait'
+  if (mayGetPayment && (isForEverything || candidates.length === 0)) return 'wait'
+  if (isForEverything && debits(facts).some(isAllowed)) return 'wait'
 
-  // 4. Otherwise end the request, with the reason.
+  return endWithoutRefund(asked, candidates)
+}
+
+/** The plan for a request without an amount. `owed` is null unless earlier retries have returned a part. */
+function refundOfEverything(
+  facts: OrderFacts,
+  { retries }: Asked,
+  capture: Capture,
+  owed: bigint | null,
+): Verdict {
+  // The provider cannot return some parts of a payment, such as one that a voucher has paid. If nothing else is
+  // left, the plan asks for that part anyway.
+  const unrefundable = unrefundableOf(facts, capture)
+  const withholdsPart = unrefundable > 0n && unrefundable < capture.left
+  const refundable = withholdsPart ? capture.left - unrefundable : capture.left
+
+  // A retry takes no more than is owed, and no more than its failed request had planned. If that was 34 and the
+  // payment has 49 left by now, because a refund of 15 has failed too, the retry takes 34.
+  const failedRequest = requestsOf(facts).find(({ key, plan }) => key === retries && plan)
+  const plannedEarlier = failedRequest && plannedAmount(failedRequest)
+  const amount = least(least(refundable, owed ?? refundable), plannedEarlier || refundable)
+
+  const targets = [{ ...capture, amount }]
+  return withholdsPart ? { targets, withheld: String(unrefundable) } : { targets }
+}
+
+/** Ends a refund for which none of the `candidates` has enough left. */
+function endWithoutRefund({ amount, payment }: Asked, candidates: readonly Capture[]): End {
   if (payment !== null && candidates.length === 0)
     return failed(`the order has no captured payment ${payment}`)
   const why = candidates.map(whatIsLeft).join(', and ') || 'the order has no captured payment'
+
   if (amount === null) {
     // A refund of everything is done if nothing is left. During a dispute it fails instead, because a shop that
     // wins would keep money that the app meant to return.
@@ -218,7 +234,8 @@ function planRefund(
     const reason = `nothing was refunded: ${why}`
     return isBlockedByDispute ? failed(reason) : { status: 'done', reason }
   }
-  const [{ currency } = { currency: '' }] = candidates
+
+  const currency = candidates[0]?.currency
   const asked = currency ? formatMoney({ amount: BigInt(amount), currency }) : 'it'
   return failed(`${asked} cannot be refunded: ${why}`)
 }
@@ -238,7 +255,9 @@ function planCapture(facts: OrderFacts, asked: Asked, { row, mayGetPayment }: Si
   const flaw = row === undefined ? 'orders.rows has no row with this id' : flawOf(row)
   if (flaw !== null) return failed(flaw)
   const ownPayments = [...facts.captures, ...facts.all('attempt').map(({ data }) => data)]
-  if (asked.payment !== null && ownPayments.every(({ payment }) => payment !== asked.payment))
+  const namesUnknownPayment =
+    asked.payment !== null && ownPayments.every(({ payment }) => payment !== asked.payment)
+  if (namesUnknownPayment)
     return mayGetPayment ? 'wait' : failed(`the order has no payment ${asked.payment}`)
 
   // 2. If nothing is due, the request is done. It first waits for a partial capture, which may change what is due.
@@ -249,21 +268,21 @@ function planCapture(facts: OrderFacts, asked: Asked, { row, mayGetPayment }: Si
   // 3. Plan the capture if a payment covers the amount.
   const currency = row?.currency ?? ''
   const candidates = capturable(facts, row).filter(
-    (each) => each.currency === currency && (asked.payment ?? each.payment) === each.payment,
+    (each) => each.currency === currency && allowsPayment(asked, each),
   )
   const chosen = candidates.findLast((each) => covers(facts, each, amount))
   if (chosen !== undefined) return { targets: [{ ...chosen, amount }] }
 
   // 4. Otherwise wait if one may still come, or fail with the reason.
   if (mayGetPayment && candidates.length === 0) return 'wait'
-  const descriptions = candidates.map(
-    (each) =>
-      `payment ${each.payment} ${isApproval(facts, each) ? 'is approved for exactly' : 'reserves'} ${formatMoney(each)}`,
-  )
-  const none = `the order has no open authorization${asked.payment === null ? '' : ` ${asked.payment}`} in ${currency}`
-  return failed(
-    `${formatMoney({ amount, currency })} cannot be captured: ${descriptions.join(', and ') || none}`,
-  )
+  const descriptions = candidates.map((each) => {
+    const offers = isApproval(facts, each) ? 'is approved for exactly' : 'reserves'
+    return `payment ${each.payment} ${offers} ${formatMoney(each)}`
+  })
+  const named = asked.payment === null ? '' : ` ${asked.payment}`
+  const why =
+    descriptions.join(', and ') || `the order has no open authorization${named} in ${currency}`
+  return failed(`${formatMoney({ amount, currency })} cannot be captured: ${why}`)
 }
 
 /** Chooses every open authorization that no other request is releasing. */
@@ -292,13 +311,15 @@ export function capturedDespiteCancel(facts: OrderFacts, { captured }: Request):
   const appRequests = requestsOf(facts).filter(
     ({ origin, status }) => origin !== 'auto' && status !== 'failed',
   )
-  return facts
+  const hasMoney = (key: PaymentKey): boolean =>
+    facts.captures.some((each) => isSame(each, key) && each.kept > 0n)
+  const wasRequestedByApp = (key: PaymentKey): boolean =>
+    facts.lineage(key).some((each) => requestsFor(appRequests, 'capture', each).length > 0)
+
+  const capturedSince = facts
     .all('captured')
     .flatMap(({ reference, data }) => (earlierReferences.includes(reference) ? [] : data))
-    .filter((key) => facts.captures.some((each) => isSame(each, key) && each.kept > 0n))
-    .filter((key) =>
-      facts.lineage(key).every((each) => requestsFor(appRequests, 'capture', each).length === 0),
-    )
+  return capturedSince.filter(hasMoney).filter((key) => !wasRequestedByApp(key))
 }
 
 /** The open authorizations with a captured part, which becomes a payment only when the authorization ends. */

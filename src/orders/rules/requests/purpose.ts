@@ -34,9 +34,8 @@ export function recordPurpose(facts: OrderFacts, asked: Asked): Asked['purpose']
 
   // 2. Find what was paid off when the request was stored. That includes the payments that came after the
   //    fulfillment. One that this decision has only just added was not known then, and is left out.
-  const latePaymentCount =
-    facts.all('latePayment').length -
-    facts.added.filter(({ type }) => type === 'latePayment').length
+  const justAdded = facts.added.filter(({ type }) => type === 'latePayment')
+  const latePaymentCount = facts.all('latePayment').length - justAdded.length
   const counted = countedCaptures(facts, undefined).filter(
     ({ currency }) => currency === fulfillment.currency,
   )
@@ -52,8 +51,8 @@ export function recordPurpose(facts: OrderFacts, asked: Asked): Asked['purpose']
   // But if the total has fallen only to 40, then 40 stay paid off, and the other 6 are a compensation. That does
   // not apply if the app calls all 15 a return, because it may still lower the total further.
   const isDeclaredReturn = purpose === 'return' && amount != null
-  const atLeast = hasFallen && !isDeclaredReturn ? total : 0n
-  const stillPaidOff = largestOrZero([afterRefund, atLeast])
+  const lowerLimit = hasFallen && !isDeclaredReturn ? total : 0n
+  const stillPaidOff = largestOrZero([afterRefund, lowerLimit])
   facts.append('lowered', { amount: String(stillPaidOff), after: latePaymentCount })
   return 'return'
 }

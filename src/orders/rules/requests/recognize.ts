@@ -1,22 +1,16 @@
 /**
- * Finds the refund that a request has already made, so that it is not made again.
- * It does no I/O, and only adds to the order's `facts` in memory.
+ * Finds the refund that a request has already made, so that the buyer is not refunded twice. Every decision of an
+ * order does that, in `recognizeRefund`. It does no I/O, and only adds to the order's `facts` in memory.
  *
- * For example, the app refunds 15 under the key `A`, a database restore loses that request, and the app repeats
- * it. The provider's refund carries an *operation id*, which is derived from the key. So the request is linked
- * to that refund, and nothing is sent.
+ * Each refund that Hookledger makes carries an *operation id* at the provider, which is derived from the request's
+ * key. A failed request `A` can be retried under a new key `B`, and the two are then called *tries*. That id
+ * identifies the refund in three cases:
  *
- * A failed request can be retried under a new key, and together they are its *tries*. If `B` retries `A`, there
- * are three cases:
+ * 1. *Its own refund.* `A` has made it, a database restore loses `A`, and the app repeats `A`.
+ * 2. *An earlier try's refund.* `A` seemed to fail, but its refund exists. `B` takes that one.
+ * 3. *A lost retry's refund.* `B` has made it, a restore loses both requests, and the app repeats only `A`.
  *
- * 1. A request finds its own refund, as above.
- * 2. An earlier try has made the refund, as when `A` seemed to fail, but its refund exists. `B` takes that one.
- * 3. `B` made the refund, a restore lost both requests, and the app repeats only `A`. `A` takes that one.
- *
- * The call to the provider, which is an *operation* of the outbox, also checks for such a refund just before it is
- * made. If it finds one, it makes no call, and stores the refund's id as its `receipt`, and the rest as `found`.
- *
- * Start at `recognizeRefund`.
+ * The outbox makes the same check just before it calls the provider, with the other exports of this file.
  */
 import { refundsOf } from '../facts/refunds.ts'
 import { isSame, type Capture, type OrderFacts } from '../facts/order-facts.ts'
@@ -28,35 +22,33 @@ import type { Operation } from './open.ts'
 import type { RefundIds } from './operations.ts'
 import { addPlan } from './plan.ts'
 
-/** For cases 1 and 2: the request itself, and its earlier tries whose refund would make it unnecessary. */
+/** The request itself, and its earlier tries whose refund would make it unnecessary (cases 1 and 2). */
 export function equivalentTries(facts: OrderFacts, request: Request): Request[] {
   const tries = triesOf(requestsOf(facts), request)
   const position = tries.findIndex(({ key }) => key === request.key)
 
-  // An earlier try counts in three situations:
-  // - It seemed to fail.
-  // - This request names it in `retries`. It had failed then, but is `done` if its refund has turned up since.
-  // - It is another retry for the whole amount, as when `B` and `C` both retry `A`. The buyer needs only one of
-  //   them. A try with a `reason` has fallen short, and so is not for the whole amount.
-  // So another retry that has returned only 5 of 15 does not count, because 10 are still owed.
+  // If `B` and `C` both retry all 15 of `A`, the buyer needs only one of them. If `B` has returned only 5, then
+  // `C` is still needed. A try that ended with a `reason` has returned less than it asked for.
   const wholeAmount = askedAmount(tries[0] ?? request)
-  const isForWholeAmount = (each: Request): boolean =>
-    each.reason === null &&
-    (each.amount === null || (wholeAmount !== null && BigInt(each.amount) >= wholeAmount))
-  const isEquivalent = (each: Request): boolean =>
-    each.status === 'failed' || each.key === request.retries || isForWholeAmount(each)
-  return [request, ...tries.slice(0, position).filter(isEquivalent)]
+  const asksForWholeAmount = ({ amount }: Request): boolean =>
+    amount === null || (wholeAmount !== null && BigInt(amount) >= wholeAmount)
+  const coversWholeAmount = (each: Request): boolean =>
+    each.reason === null && asksForWholeAmount(each)
+
+  // The try that this request names had failed then, but is `done` if its refund has turned up since.
+  const seemedToFail = (each: Request): boolean =>
+    each.status === 'failed' || each.key === request.retries
+
+  const earlierTries = tries.slice(0, position)
+  return [request, ...earlierTries.filter((each) => seemedToFail(each) || coversWholeAmount(each))]
 }
 
-/** For case 2: whether an earlier try's refund has done that try's job, so it has not failed and has its amount. */
+/** Whether an earlier try's refund has done that try's job: it has not failed, and has the try's amount (case 2). */
 export function fulfills({ status, amount }: ProviderRefund, earlier: Request): boolean {
   return status !== 'failed' && amount.amount === (askedAmount(earlier) ?? amount.amount)
 }
 
-/**
- * For case 3: whether the refund's operation id is that of some retry of this request, but of none that the
- * order knows.
- */
+/** Whether a retry of this request has made the refund, although the order knows no such retry (case 3). */
 export function isOfLostRetry(
   facts: OrderFacts,
   request: Request,
@@ -65,16 +57,18 @@ export function isOfLostRetry(
 ): boolean {
   const { payment, id, status, operationId } = refund
   const tries = triesOf(requestsOf(facts), request)
-  return (
-    operationId !== undefined &&
-    status !== 'failed' &&
-    ids.isRetry(operationId, tries[0]?.key ?? request.key) &&
-    tries.every(({ key, receipt }) => receipt !== id && !ids.isOwn(operationId, key, payment))
-  )
+  if (operationId === undefined || status === 'failed') return false
+
+  const firstKey = tries[0]?.key ?? request.key
+  const hasMadeRefund = ({ key, receipt }: Request): boolean =>
+    receipt === id || ids.isOwn(operationId, key, payment)
+  return ids.isRetry(operationId, firstKey) && !tries.some(hasMadeRefund)
 }
 
 /**
- * Links the request to its existing refund, if it has one. `endRequest` later checks that the amounts agree.
+ * Links the request to its existing refund, if it has one. That takes two facts: a *plan* with the payment and the
+ * amount that the request expects, and a *receipt* with the refund's id. `endRequest` later fails the request if
+ * the amounts differ, as when the app has used the key `A` for 15 before a restore, and for 20 afterwards.
  *
  * @param operation the request's call to the provider in the outbox, if it has one
  */
@@ -84,64 +78,76 @@ export function recognizeRefund(
   operation: Operation | undefined,
   { ids }: RequestHistory,
 ): void {
-  if (request.kind !== 'refund' || request.receipt !== undefined || request.status === 'done')
-    return
-  // An operation that may still call the provider looks for the refund itself, just before the call.
-  if (['pending', 'sending', 'uncertain'].includes(operation?.state ?? '')) return
+  const lacksRefund =
+    request.kind === 'refund' && request.receipt === undefined && request.status !== 'done'
+  if (!lacksRefund) return
+  // Such an operation looks for the refund itself, just before the call.
+  const mayStillCall = ['pending', 'sending', 'uncertain'].includes(operation?.state ?? '')
+  if (mayStillCall) return
 
   const refunds = refundsWithOperation(facts, operation)
 
-  // Linking takes two facts. A plan says which payment and amount the request expects, and `isFound` keeps it from
-  // sending anything. The receipt is the refund's id. `endRequest` then fails a request whose refund has another
-  // amount than its plan, as when the app has used the key `A` for 15 before a restore, and for 20 afterwards.
-  const planAsFound = ({ capture }: RefundWithOperation, amount: bigint): void =>
-    addPlan(facts, request, [{ ...capture, amount }], { isFound: true })
+  // `isFound` keeps the plan from sending anything.
+  const planAsFound = ({ capture }: RefundWithOperation, expectedAmount: bigint): void =>
+    addPlan(facts, request, [{ ...capture, amount: expectedAmount }], { isFound: true })
   const addReceipt = ({ id }: RefundWithOperation): void =>
     facts.append('requestReceipt', { name: request.key, id })
 
-  // Cases 1 and 2: look for a refund with the operation id of this request, and then of each earlier try.
-  for (const candidate of equivalentTries(facts, request)) {
-    const isOwn = candidate === request
+  // Cases 1 and 2: look for the request's own refund, and then for that of each earlier try.
+  for (const oneTry of equivalentTries(facts, request)) {
+    const isEarlierTry = oneTry !== request
+    const isMadeByTry = ({ operationId, payment }: RefundWithOperation): boolean =>
+      ids.isOwn(operationId, oneTry.key, payment)
     const refund = refunds.find(
-      (each) =>
-        ids.isOwn(each.operationId, candidate.key, each.payment) &&
-        (isOwn || fulfills(each, candidate)),
+      (each) => isMadeByTry(each) && (!isEarlierTry || fulfills(each, oneTry)),
     )
     if (refund === undefined) continue
 
-    const { capture, status, amount } = refund
-    const refunded = status === 'failed' ? 0n : amount.amount
-
-    if (!isOwn) {
-      // Case 2 expects the refund's own amount, because `fulfills` has already checked that.
-      planAsFound(refund, refunded)
-    } else if (!request.plan?.targets.some((target) => isSame(target, capture))) {
-      // Case 1 keeps a plan for this payment. Without one, it expects what the request has asked for. If that is
-      // everything, and this refund returned 15 of 49, it expects 15 + 34, and so fails. A failed refund counts as
-      // zero, because its money is still in `kept`.
-      const everything = refunded + capture.kept - capture.pending
-      planAsFound(refund, BigInt(request.amount ?? everything))
-    }
+    if (isEarlierTry) planAsFound(refund, returnedBy(refund))
+    else if (!isPlannedFor(request, refund.capture))
+      planAsFound(refund, BigInt(request.amount ?? refundableBefore(refund)))
     return addReceipt(refund)
   }
 
   // Case 3. A failed request must not take the refund, because its pending retry would then find none, and send
   // another.
   if (request.status !== 'pending') return
-  // The refund fits if the operation's own check has found it, or if it has the requested amount. If the request
-  // was for everything, nothing may be left to refund.
-  const hasAskedAmount = ({ id, amount, capture }: RefundWithOperation): boolean =>
-    id === operation?.receipt ||
-    (request.amount === null
-      ? capture.kept === capture.pending
-      : BigInt(request.amount) === amount.amount)
   const lost = refunds.find(
-    (each) => isOfLostRetry(facts, request, ids, each) && hasAskedAmount(each),
+    (each) => isOfLostRetry(facts, request, ids, each) && fitsRequest(each, request, operation),
   )
   if (lost === undefined) return
-  // As in case 2, the amount is already checked.
   planAsFound(lost, lost.amount.amount)
   addReceipt(lost)
+}
+
+function isPlannedFor({ plan }: Request, capture: Capture): boolean {
+  return plan?.targets.some((target) => isSame(target, capture)) === true
+}
+
+function returnedBy({ status, amount }: RefundWithOperation): bigint {
+  return status === 'failed' ? 0n : amount.amount
+}
+
+/**
+ * What a request for everything would return, had this refund not been made. If the refund has returned 15 of 49,
+ * that is 15 + 34. The request then expects 49, and fails, because 34 are still owed.
+ */
+function refundableBefore(refund: RefundWithOperation): bigint {
+  const { kept, pending } = refund.capture
+  return returnedBy(refund) + kept - pending
+}
+
+/** Whether a lost retry's refund has the amount that the request asks for. */
+function fitsRequest(
+  { id, amount, capture }: RefundWithOperation,
+  request: Request,
+  operation: Operation | undefined,
+): boolean {
+  // The outbox's own check has chosen this refund.
+  if (id === operation?.receipt) return true
+  // A request for everything is met only if nothing is left to refund.
+  if (request.amount === null) return capture.kept === capture.pending
+  return BigInt(request.amount) === amount.amount
 }
 
 interface RefundWithOperation extends OrderRefund {
@@ -151,7 +157,8 @@ interface RefundWithOperation extends OrderRefund {
 }
 
 /**
- * The order's refunds whose operation id is known: from their metadata, or from the operation's check before its call.
+ * The order's refunds whose operation id is known. It comes from a refund's metadata, or from the outbox's check,
+ * which stores the refund's id as the operation's `receipt`, and its payment and operation id as `found`.
  */
 function refundsWithOperation(
   facts: OrderFacts,

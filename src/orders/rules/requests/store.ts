@@ -45,13 +45,17 @@ export async function storeRequest(
   // 3. Lock the row, or else the ledger's order, so that no worker can fulfill it without seeing this request.
   const hasRow = (await rows.lock(tx, [id], 'wait')).has(id)
   const [order] = await tx.query<{ workflow: string }>({
-    text: `select workflow from ${s}orders where order_id = $1 ${hasRow ? '' : 'for no key update'}`,
+    text: `select workflow
+      from ${s}orders
+      where order_id = $1
+      ${hasRow ? '' : 'for no key update'}`,
     values: [id],
   })
 
   // 4. Refuse an unknown order. If the ledger has the id, it must belong to the workflow `orders`, and then needs
   //    no row: a payment can be refunded after its row was deleted. If the ledger lacks the id, it needs a row.
-  if (order === undefined ? !hasRow : order.workflow !== ordersWorkflowName)
+  const isKnownOrder = order === undefined ? hasRow : order.workflow === ordersWorkflowName
+  if (!isKnownOrder)
     throw new HookledgerError(
       'HKL_ORDER_UNKNOWN',
       `orders.${kind}: orders.rows has no order ${JSON.stringify(id)}, and no payment for it is recorded`,
@@ -174,7 +178,8 @@ function checked(
     if (keyText(key, 'key').startsWith(ownKeyPrefix))
       throw new Error(`keys that start with "${ownKeyPrefix}" are reserved`)
     const units = typeof amount === 'bigint' ? Number(amount) : amount
-    if (units !== undefined && !(Number.isSafeInteger(units) && units > 0))
+    const isValidAmount = units === undefined || (Number.isSafeInteger(units) && units > 0)
+    if (!isValidAmount)
       throw new Error(
         'amount must be a whole number of minor units above zero, such as 1250 for 12.50 EUR',
       )
@@ -187,7 +192,8 @@ function checked(
       ...(retries !== undefined && { retries: keyText(retries, 'key in retries') }),
     }
   })
-  if ([...sources.values()].some(({ payments }) => payments[kind] !== undefined)) return asked
+  const isSupported = [...sources.values()].some(({ payments }) => payments[kind] !== undefined)
+  if (isSupported) return asked
   throw new HookledgerError(
     'HKL_ORDER_REQUEST_UNSUPPORTED',
     `orders.${kind}: no source can ${kind}: set a source's API key, or its payments.${kind}`,
