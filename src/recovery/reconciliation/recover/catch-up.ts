@@ -73,7 +73,8 @@ export class CatchUp {
 
     // A configured source has one stored row for each of its accounts, and `identify` finds the row's source.
     const stored = await db.query<Parameters<SourceLookup['identify']>[0] & { id: number }>({
-      text: `select source_id as id, provider, provider_account as account, environment from ${db.schema}sources`,
+      text: `select source_id as id, provider, provider_account as account, environment
+        from ${db.schema}sources`,
     })
     for (const source of sources) {
       const ownSources = stored.filter((row) => sourceLookup.identify(row).identity.name === source)
@@ -81,20 +82,22 @@ export class CatchUp {
       for (const workflow of workflows.filter((each) => each.sources.includes(source)))
         this.#positions.push(await this.#rewind({ source, sourceIds, workflow }))
     }
-    await this.#replay(/* refundsAndDisputes */ true)
+    await this.#replay('refunds and disputes')
   }
 
   /** Replays all other events, and records that. Call it once the lists are read, so that every refund is known. */
   async afterLists(): Promise<void> {
     const { db } = this.#deps
-    await this.#replay(/* refundsAndDisputes */ false)
+    await this.#replay('all others')
 
     // $1 to $3: the position's key. $4: the start of this run.
     for (const { source, workflow } of this.#positions)
       await db.query({
         text: `update ${db.schema}catch_ups
           set replayed_at = greatest(replayed_at, $4::timestamptz)
-          where source = $1 and workflow = $2 and version = $3`,
+          where source = $1
+            and workflow = $2
+            and version = $3`,
         values: [source, workflow.name, workflow.version, this.#now],
       })
   }
@@ -111,10 +114,13 @@ export class CatchUp {
     return { ...at, replayedAt: this.#now, otherConfigurationRan: false, ...row }
   }
 
-  /** Queues the missed events again: either the refunds and disputes, or all others. */
-  async #replay(refundsAndDisputes: boolean): Promise<void> {
+  /** Queues one group of the missed events again. */
+  async #replay(group: 'refunds and disputes' | 'all others'): Promise<void> {
     const { db, registry } = this.#deps
     const s = db.schema
+    const isInGroup = (type: string): boolean =>
+      refundOrDisputeTypes.test(type) === (group === 'refunds and disputes')
+
     for (const { workflow, sourceIds, replayedAt, otherConfigurationRan } of this.#positions) {
       if (!otherConfigurationRan) continue
       const internalTypes = [...workflow.handlers].flatMap(([type, each]) =>
@@ -123,149 +129,195 @@ export class CatchUp {
       // `followUps` are the types from which a built-in workflow derives events of its own.
       const types = [...workflow.handlers.keys(), ...(registry.followUps?.types ?? [])]
 
-      // The condition for an ignored event `i`. $1: the event types to replay. $2: the time of the last replay.
-      // $3: the ids of the source's accounts. $4: the event types that Hookledger makes itself.
-      const isMissed = `i.event_type = any ($1::text[])
-        and i.ignored_at >= $2::timestamptz
-        and exists (
-          select from ${s}inbox_events e
-          where e.event_key = i.event_key and e.source_id = any ($3::integer[]))
-        and (
-          -- An internal event is replayed however often it was ignored, because no list of the provider can
-          -- bring it back. One that was ignored because it found no order is treated like any other.
-          (i.event_type = any ($4::text[]) and i.reason not like '${phrases.unclaimed}%')
-          -- Any other event is replayed only if it was first ignored after the last replay. Two configurations
-          -- that run side by side would otherwise replay and ignore it forever.
-          or not exists (
-            select from ${s}ledger_decisions d
-            where d.event_key = i.event_key
-              and not d.final
-              and d.kind = 'ignored'
-              and d.decided_at < $2::timestamptz))`
-
       const rows = await db.query<{ key: string }>({
-        text: `with ${requeueIgnoredSql(s, isMissed)} select event_key::text as key from requeued`,
-        values: [
-          types.filter((type) => refundOrDisputeTypes.test(type) === refundsAndDisputes),
-          replayedAt,
-          sourceIds,
-          internalTypes,
-        ],
+        text: `with ${requeueIgnoredSql(s, isMissedSql(s))} select event_key::text as key from requeued`,
+        values: [types.filter(isInGroup), replayedAt, sourceIds, internalTypes],
       })
       this.#recovered.requeued(rows.map(({ key }) => BigInt(key)))
     }
   }
 }
 
+/** SQL that is true if the ignored event `i` must be replayed. */
+function isMissedSql(s: string): string {
+  const typesToReplay = '$1::text[]'
+  const lastReplay = '$2::timestamptz'
+  const sourceIds = '$3::integer[]'
+  // An internal event is one that Hookledger makes itself.
+  const internalTypes = '$4::text[]'
+
+  const isOfThisSource = `exists (
+    select from ${s}inbox_events e
+    where e.event_key = i.event_key
+      and e.source_id = any (${sourceIds}))`
+  const isInternal = `i.event_type = any (${internalTypes})`
+  const isNotForLackOfOrder = `i.reason not like '${phrases.unclaimed}%'`
+  const wasIgnoredBeforeLastReplay = `exists (
+    select from ${s}ledger_decisions d
+    where d.event_key = i.event_key
+      and not d.final
+      and d.kind = 'ignored'
+      and d.decided_at < ${lastReplay})`
+
+  return `i.event_type = any (${typesToReplay})
+    and i.ignored_at >= ${lastReplay}
+    and ${isOfThisSource}
+    and (
+      -- An internal event is replayed however often it was ignored, because no list of the provider can
+      -- bring it back. One that was ignored because it found no order is treated like any other.
+      (${isInternal} and ${isNotForLackOfOrder})
+      -- Any other event is replayed only if it was first ignored after the last replay. Two configurations
+      -- that run side by side would otherwise replay and ignore it forever.
+      or not ${wasIgnoredBeforeLastReplay})`
+}
+
+/** The parameters of `rewindCheckpointsSql` and its parts. */
+const param = {
+  source: '$1',
+  workflow: '$2',
+  version: '$3',
+  /** The event types that this version of the workflow handles. */
+  eventTypes: '$4::text[]',
+  /** The ids of the source's accounts. */
+  sourceIds: '$5::integer[]',
+  runStart: '$6::timestamptz',
+}
+
+/** The key of the checkpoint `c` in a position's copy of the checkpoints. */
+const checkpointKey = `c.source_id || ' ' || c.kind`
+
 /**
  * One statement that finds a workflow's position, rewinds the checkpoints to it, and stores the new position.
  *
- * On Wednesday of the example above, it finds these times:
+ * On Wednesday of the example above, it changes these times:
  *
  * | Row        | Column        | Meaning                                    | Before  | Afterwards          |
  * | ---------- | ------------- | ------------------------------------------ | ------- | ------------------- |
  * | Checkpoint | `through`     | The provider's list has been read so far.  | Tuesday | Monday              |
  * | Position   | `listed_at`   | The workflow's last run started then.      | Monday  | Wednesday           |
  * | Position   | `replayed_at` | Ignored events have been replayed so far.  | Monday  | Monday until step 3 |
- *
- * A checkpoint's other columns describe a scan that is under way. The parameters are:
- *
- * - $1: the source's name
- * - $2, $3 and $4: the workflow's name, version and event types
- * - $5: the ids of the source's accounts
- * - $6: the start of this run
  */
 function rewindCheckpointsSql(s: string): string {
-  // The key of a checkpoint in the position's copy.
-  const checkpointKey = `c.source_id || ' ' || c.kind`
   return `with
     -- 1. Find the stored position. A rollback often ends with a corrected release, so the position may be from
     -- any version that handled all of these event types.
-    stored_position as (
-      select version, listed_at, replayed_at, checkpoints
-      from ${s}catch_ups
-      where workflow = $2
-        and event_types @> $4::text[]
-        -- The position of another source counts, unless this very run has just stored it.
-        and (source = $1 or listed_at < $6::timestamptz)
-      order by
-        -- Prefer this source, so that only a new or renamed one starts where the others are.
-        source = $1 desc,
-        -- Prefer this very version, if it ran in the last 30 days. A rollback may remove only an option,
-        -- such as the one that makes orders from sales. That version has a newer position, but has skipped events.
-        version = $3 and listed_at > now() - interval '30 days' desc,
-        listed_at desc
-      limit 1),
+    stored_position as (${storedPositionSql(s)}),
 
     -- 2. Without one, start when such a version was first deployed.
     start_position as materialized (
       select * from stored_position
-      union all (
-        select version, first_registered_at, first_registered_at, '{}'
-        from ${s}workflow_versions
-        where workflow = $2
-          and event_types @> $4::text[]
-          and not exists (select from stored_position)
-        -- The second column is first_registered_at.
-        order by 2
-        limit 1)),
+      union all (${firstDeploySql(s)})),
 
     -- 3. Find the configurations that have run since then without the workflow.
     other_configurations as materialized (${otherConfigurationsSql(s)}),
 
     -- 4. If there is one, rewind the checkpoints that have moved past the position, and drop their scans.
-    rewound as (
-      update ${s}reconciliation_checkpoints c
-      set version = c.version + 1,
-        -- The earliest of its present time, the last run of the workflow, and the copy in the position. The copy is
-        -- earlier if the list was behind at that run, and it is missing for a list that was added since.
-        through = least(through, listed_at, (checkpoints ->> (${checkpointKey}))::timestamptz),
-        window_from = null, window_to = null, slice_from = null, slice_to = null, cursor = null
-      from start_position
-      where c.source_id = any ($5::integer[])
-        and greatest(through, window_to) > listed_at
-        and exists (select from other_configurations)
-      returning source_id, kind, through),
+    rewound as (${rewindSql(s)}),
 
     -- 5. Store the new position. Its replayed_at moves only in afterLists.
-    saved as (
-      insert into ${s}catch_ups as u (source, workflow, version, event_types, listed_at, replayed_at, checkpoints)
-      select $1, $2, $3, $4::text[], $6::timestamptz,
-        coalesce((select replayed_at from start_position), $6::timestamptz),
-        coalesce(jsonb_object_agg(${checkpointKey}, coalesce(r.through, c.through)), '{}')
-      from ${s}reconciliation_checkpoints c
-      left join rewound r using (source_id, kind)
-      where c.source_id = any ($5::integer[])
-      on conflict (source, workflow, version) do update
-      set listed_at = greatest(u.listed_at, excluded.listed_at),
-        replayed_at = excluded.replayed_at,
-        checkpoints = excluded.checkpoints)
+    saved as (${savePositionSql(s)})
 
     select to_json(replayed_at) #>> '{}' as "replayedAt",
       exists (select from other_configurations) as "otherConfigurationRan"
     from start_position`
 }
 
+/** Part 1: the stored position that fits this source and version best. */
+function storedPositionSql(s: string): string {
+  return `
+    select version, listed_at, replayed_at, checkpoints
+    from ${s}catch_ups
+    where workflow = ${param.workflow}
+      and event_types @> ${param.eventTypes}
+      -- The position of another source counts, unless this very run has just stored it.
+      and (source = ${param.source} or listed_at < ${param.runStart})
+    order by
+      -- Prefer this source, so that only a new or renamed one starts where the others are.
+      source = ${param.source} desc,
+      -- Prefer this very version, if it ran in the last 30 days. A rollback may remove only an option,
+      -- such as the one that makes orders from sales. That version has a newer position, but has skipped events.
+      version = ${param.version} and listed_at > now() - interval '30 days' desc,
+      listed_at desc
+    limit 1`
+}
+
+/** Part 2: a position with the time of the first deploy as both of its times, and no copy of any checkpoint. */
+function firstDeploySql(s: string): string {
+  return `
+    select version, first_registered_at, first_registered_at, '{}'
+    from ${s}workflow_versions
+    where workflow = ${param.workflow}
+      and event_types @> ${param.eventTypes}
+      and not exists (select from stored_position)
+    -- The second column is first_registered_at.
+    order by 2
+    limit 1`
+}
+
 /**
- * Part 3 of that statement, with its parameters and its `start_position`.
+ * Part 3: one row for each configuration that has run without this workflow since the position's last replay.
  *
  * The table `workflow_versions` also has a row for each whole configuration. In such a row, `event_types` lists the
  * configuration's workflows instead, as NAME@VERSION. Monday's has `app-orders@2`, for example, and Tuesday's lacks it.
  */
 function otherConfigurationsSql(s: string): string {
+  const isConfiguration = `v.workflow = '${configurationName}'`
+  const lastRanAt = 'greatest(v.seen_at, v.last_registered_at)'
+  const itsWorkflows = 'v.event_types'
+
+  const handlesTheseTypes = `w.event_types @> ${param.eventTypes}`
+  const isPositionOld = `start_position.replayed_at < now() - interval '30 days'`
+  const versionsOfThisWorkflow = `array(
+    select workflow || '@' || w.version
+    from ${s}workflow_versions w
+    where workflow = ${param.workflow}
+      and (
+        -- This version counts, and so does that of the position.
+        w.version in (${param.version}, start_position.version)
+        -- After 30 days, so does any version that handles these event types. Releases up to 0.7.0 store no
+        -- position, so a long time on one of them would otherwise look like a rollback.
+        or (${handlesTheseTypes} and ${isPositionOld})))`
+
   return `select from ${s}workflow_versions v, start_position
-    where v.workflow = '${configurationName}'
+    where ${isConfiguration}
       -- It has run since the last replay. Six minutes allow for seen_at, which is updated every five.
-      and greatest(v.seen_at, v.last_registered_at) > start_position.replayed_at - interval '6 minutes'
+      and ${lastRanAt} > start_position.replayed_at - interval '6 minutes'
       -- None of its workflows counts as this one.
-      and not v.event_types && array(
-        select workflow || '@' || w.version
-        from ${s}workflow_versions w
-        where workflow = $2
-          and (
-            -- This version counts, and so does that of the position.
-            w.version in ($3, start_position.version)
-            -- After 30 days, so does any version that handles these event types. Releases up to 0.7.0 store no
-            -- position, so a long time on one of them would otherwise look like a rollback.
-            or (w.event_types @> $4::text[] and start_position.replayed_at < now() - interval '30 days')))`
+      and not ${itsWorkflows} && ${versionsOfThisWorkflow}`
+}
+
+/** Part 4: moves the checkpoints back. The columns that become null describe a scan that is under way. */
+function rewindSql(s: string): string {
+  const copyInPosition = `(checkpoints ->> (${checkpointKey}))::timestamptz`
+  const hasMovedPastPosition = 'greatest(through, window_to) > listed_at'
+  return `
+    update ${s}reconciliation_checkpoints c
+    set version = c.version + 1,
+      -- The earliest of its present time, the last run of the workflow, and the copy in the position. The copy is
+      -- earlier if the list was behind at that run, and it is missing for a list that was added since.
+      through = least(through, listed_at, ${copyInPosition}),
+      window_from = null, window_to = null, slice_from = null, slice_to = null, cursor = null
+    from start_position
+    where c.source_id = any (${param.sourceIds})
+      and ${hasMovedPastPosition}
+      and exists (select from other_configurations)
+    returning source_id, kind, through`
+}
+
+/** Part 5: stores the position, with a copy of the checkpoints as they are after part 4. */
+function savePositionSql(s: string): string {
+  const replayedAt = `coalesce((select replayed_at from start_position), ${param.runStart})`
+  const copyOfCheckpoints = `coalesce(jsonb_object_agg(${checkpointKey}, coalesce(r.through, c.through)), '{}')`
+  return `
+    insert into ${s}catch_ups as u (source, workflow, version, event_types, listed_at, replayed_at, checkpoints)
+    select ${param.source}, ${param.workflow}, ${param.version}, ${param.eventTypes}, ${param.runStart},
+      ${replayedAt},
+      ${copyOfCheckpoints}
+    from ${s}reconciliation_checkpoints c
+    left join rewound r using (source_id, kind)
+    where c.source_id = any (${param.sourceIds})
+    on conflict (source, workflow, version) do update
+    set listed_at = greatest(u.listed_at, excluded.listed_at),
+      replayed_at = excluded.replayed_at,
+      checkpoints = excluded.checkpoints`
 }

@@ -1,8 +1,9 @@
 /**
- * Recovers lost webhooks from a provider's list of events, such as Stripe's. For each page of that list, it
- * finds the events that the inbox lacks, and inserts them with the finding `event_missing`.
+ * Recovers lost webhooks from a provider's list of events, such as Stripe's. A reconciliation run calls it for each
+ * page of that list. It finds the events that the inbox lacks, and inserts them with the finding `event_missing`.
  *
- * Each is inserted under the provider's own id, so a webhook that still arrives later is a duplicate.
+ * For example, Stripe lists `evt_1` and `evt_2`, and the inbox has only the first. So `evt_2` is inserted, under
+ * Stripe's own id. If its webhook still arrives later, that is a duplicate.
  */
 import type { SourceRun } from '../schedule/source-run.ts'
 import { knownEvents } from '../../../engine/inbox/inject.ts'
@@ -25,7 +26,7 @@ export interface PageTarget {
   notLost(missing: readonly MadeEvent[]): Promise<readonly MadeEvent[]>
 }
 
-/** Returns the function that the scan calls with each page. Its five steps are at the end, after its helpers. */
+/** Returns the function that the scan calls with each page. */
 export function eventPages(
   deps: RunDeps,
   run: SourceRun,
@@ -46,6 +47,9 @@ export function eventPages(
     registry.followUps?.types.has(event.eventType) === true &&
     registry.followUps.of({ name: source.name, account: list.account }, event) !== undefined
 
+  const isWanted = (event: MadeEvent): boolean =>
+    settings.events === 'all' || isHandled(event) || hasFollowUp(event)
+
   // A listed event can be in an older API version than handlers expect, so the adapter converts it.
   const convert = (event: MadeEvent): Promise<MadeEvent> | MadeEvent =>
     api.upgradeEvent !== undefined && isHandled(event)
@@ -60,14 +64,14 @@ export function eventPages(
   const scope = handlerScope(deps, run, hasFollowUp)
   const webhooksSince = ownSince(db, list.sourceId)
 
-  // The events that are meant for this app, if several apps share the provider's account. A record is another
-  // app's if no webhook for its URL has ever arrived here (`Infinity`). Each event also gets `fromMs`, the time
-  // since which both its URL and its handler have been this app's. Step 2 ignores the changes before that.
+  // Several apps can share the provider's account, each with its own webhook URL. This returns this app's events.
   const ownEventsOf = async (records: readonly ProviderRecord[]): Promise<OwnEvent[]> => {
     const events: OwnEvent[] = []
     for (const record of records) {
       const firstWebhookMs = await webhooksSince(record)
-      if (firstWebhookMs === Infinity) continue
+      const isForAnotherApp = firstWebhookMs === Infinity
+      if (isForAnotherApp) continue
+      // The app is responsible for an event's changes from when it had both the URL and the handler.
       for (const event of api.eventsOf(record))
         events.push({
           ...event,
@@ -79,9 +83,7 @@ export function eventPages(
 
   return async (records) => {
     // 1. Find the listed events that this app wants, and that the inbox lacks.
-    const listed = (await ownEventsOf(records)).filter(
-      (event) => settings.events === 'all' || isHandled(event) || hasFollowUp(event),
-    )
+    const listed = (await ownEventsOf(records)).filter(isWanted)
     listed.forEach(requireStorable)
     const known = await knownEvents(db, db.schema, list.sourceId, listed)
     const missing = listed.filter(({ eventId }) => !known.has(eventId))
@@ -94,11 +96,11 @@ export function eventPages(
     const { queued, ignored } = await scope.divide(undelivered)
     const [toQueue, toIgnore] = [await convertAll(queued), await convertAll(ignored)]
 
-    // 4. Decide which events get a finding. One whose id ends in `withoutHandler` gets none: step 3 has queued
-    //    it only for a workflow, because it is from a time without its handler.
-    const withoutFinding = new Set(await target.notLost(toQueue))
+    // 4. Decide which events get a finding. Step 3 marks an event that it queues only for a workflow.
+    const notLost = new Set(await target.notLost(toQueue))
+    const isOnlyForWorkflow = ({ eventId }: MadeEvent): boolean => eventId.endsWith(withoutHandler)
     const getsFinding = (event: MadeEvent): boolean =>
-      isHandled(event) && !withoutFinding.has(event) && !event.eventId.endsWith(withoutHandler)
+      isHandled(event) && !notLost.has(event) && !isOnlyForWorkflow(event)
 
     // 5. Prepare the write, which the scan runs in the transaction that records its progress.
     const page = target.recovered.page(list, {

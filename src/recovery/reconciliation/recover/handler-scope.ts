@@ -20,7 +20,7 @@ import { injectEvents } from '../../../engine/inbox/inject.ts'
 import type { Executor } from '../../../base/postgres/executor.ts'
 import { withoutHandler } from '../../../engine/workflow/events/event.ts'
 import type { MadeEvent } from '../../../engine/workflow/provider-reads/records.ts'
-import { isBuiltIn } from '../../../engine/workflow/workflow.ts'
+import { isBuiltIn, type Workflow } from '../../../engine/workflow/workflow.ts'
 import type { RunDeps } from '../run-deps.ts'
 import type { SourceRun } from '../schedule/source-run.ts'
 import { handlerTimes, presenceAt } from './handler-times.ts'
@@ -48,28 +48,37 @@ export function handlerScope(
   const { registry } = deps
   const { isForHandlers, changesOf } = source.source.records
   const historyOf = handlerTimes(deps, source)
+  const listsCopies = Boolean(changesOf)
+  const isOperatorsRange = options.how === 'range'
 
   // A source with `isForHandlers`, such as PayPal, has another list for the built-in workflows. So only the
   // app's own workflows need its events.
+  const readsThisList = (workflow: Workflow): boolean => !(isForHandlers && isBuiltIn(workflow))
   const isNeededByWorkflow = (event: MadeEvent): boolean =>
     hasFollowUp(event) ||
-    (registry.candidates(source.name, event.eventType)?.workflows ?? []).some(
-      ({ workflow }) => !(isForHandlers && isBuiltIn(workflow)),
+    (registry.candidates(source.name, event.eventType)?.workflows ?? []).some(({ workflow }) =>
+      readsThisList(workflow),
     )
 
+  // The time of a copy of an object is that of its last change.
+  const timeOf = (event: MadeEvent): Date => {
+    const changeTimes = changesOf?.(event).map(({ at }) => +at) ?? []
+    return new Date(Math.max(+(event.occurredAt ?? new Date()), ...changeTimes))
+  }
+
   return {
-    neededFromMs: async (event) =>
-      changesOf && !isNeededByWorkflow(event) ? (await historyOf(event.eventType)).beganMs : 0,
+    async neededFromMs(event) {
+      const isCopyOnlyForHandler = listsCopies && !isNeededByWorkflow(event)
+      return isCopyOnlyForHandler ? (await historyOf(event.eventType)).beganMs : 0
+    },
     async divide(missing) {
       const queued: MadeEvent[] = []
       const ignored: MadeEvent[] = []
       for (const event of missing) {
-        // The event's time. For a copy of an object (`changesOf`), that is its last change.
-        const changeTimes = changesOf?.(event).map(({ at }) => +at) ?? []
-        const at = new Date(Math.max(+(event.occurredAt ?? new Date()), ...changeTimes))
-
-        const presence =
-          options.how !== 'range' ? presenceAt(await historyOf(event.eventType), at) : 'present'
+        const at = timeOf(event)
+        const presence = isOperatorsRange
+          ? 'present'
+          : presenceAt(await historyOf(event.eventType), at)
         if (presence === 'present') queued.push(event)
         // The worker skips the handler of an event whose id has this suffix.
         else if (isNeededByWorkflow(event))

@@ -45,14 +45,18 @@ export function handlerTimes(
       ? `coalesce(began_at, ${startSql(db.schema)})`
       : 'began_at'
 
-    // `own` is the source and the event type. `absences` is a set of time ranges, of which only a present
-    // absence has no end (`upper_inf`). `asks_from` is null once an operator has confirmed the removal.
+    // `absences` is a set of time ranges, of which only a present absence has no end (`upper_inf`).
+    const removedAt = '(select lower(a) from unnest(absences) a where upper_inf(a))'
+    // `asks_from` is null once an operator has confirmed the removal.
+    const confirmedUntil = 'coalesce(asks_from, now())'
+
+    // `own` has the parameters, which are the source's name, provider and account, and the event type.
     const [row] = await db.query<{ time: string }>({
       text: `select json_build_object(
           'beganMs', ${ms(began)},
           'upgradedMs', ${ms('upgraded_at')},
-          'answeredMs', ${ms('coalesce(asks_from, now())')},
-          'removedMs', ${ms('(select lower(a) from unnest(absences) a where upper_inf(a))')},
+          'answeredMs', ${ms(confirmedUntil)},
+          'removedMs', ${ms(removedAt)},
           'absences', array(
             select json_build_array(${ms('lower(a)')}, ${ms('upper(a)')})
             from unnest(absences) a
@@ -85,6 +89,8 @@ export function presenceAt(
   at: Date,
 ): 'present' | 'absent' | 'elsewhere' {
   if (+at < beganMs) return 'elsewhere'
-  if (!absences.some(([from, to]) => from <= +at && +at < to)) return 'present'
-  return +at < answeredMs ? 'elsewhere' : 'absent'
+  const wasRemoved = absences.some(([from, to]) => from <= +at && +at < to)
+  if (!wasRemoved) return 'present'
+  const isRemovalConfirmed = +at < answeredMs
+  return isRemovalConfirmed ? 'elsewhere' : 'absent'
 }

@@ -34,14 +34,14 @@ export async function lostChanges(
   if (changesOf === undefined || unknownCopies.length === 0) return unknownCopies
 
   // Changes count from the start of an operator's time range, or else from when both the app and this list began.
-  const startOf = ({ fromMs }: OwnEvent): number =>
+  const countsFromMs = ({ fromMs }: OwnEvent): number =>
     options.how === 'range' ? Number(options.from ?? 0) : Math.max(fromMs, Number(notBefore ?? 0))
 
   // Keeps the copies that have a change which no stored event shows.
   const withUnseenChange = async (events: readonly OwnEvent[]): Promise<OwnEvent[]> => {
     const changes = events.flatMap((event) =>
       changesOf(event).flatMap((each) =>
-        +each.at >= startOf(event) ? { ...each, object: objectOf(event) } : [],
+        +each.at >= countsFromMs(event) ? { ...each, object: objectOf(event) } : [],
       ),
     )
     if (changes.length === 0) return []

@@ -8,6 +8,7 @@
  * For example, a listed payment has a refund that its order lacks. The preview of the payment's event changes
  * nothing, but that of the refund's does. So only the refund's is inserted, with a finding about its lost webhook.
  */
+import type { MadeEvent } from '../../../engine/workflow/provider-reads/records.ts'
 import { wouldChange } from '../compare/judge-facts.ts'
 import { judgeRecords, type CompareDeps, type JudgedOne } from '../compare/judge-records.ts'
 import { mirrorDiffers } from '../compare/mirror-differs.ts'
@@ -80,24 +81,20 @@ export function objectPages(
 
     // 4. Prepare the write. An event gets a finding only if its webhook was really lost.
     const arrivedIds = await idsWithArrivedWebhook(deps, neededPreviews)
+    const wasLost = (event: MadeEvent): boolean =>
+      !storableFollowUps.includes(event) && !arrivedIds.has(event.eventId)
     return recovered.page(list, {
       events: [...events, ...storableFollowUps],
       findingFor: (event) =>
-        storableFollowUps.includes(event) || arrivedIds.has(event.eventId)
-          ? null
-          : (staleMirrors.get(event.eventId) ?? eventMissing(source, list, event)),
+        wasLost(event)
+          ? (staleMirrors.get(event.eventId) ?? eventMissing(source, list, event))
+          : null,
       count: (injected) => ({ records: records.length, injected, known: unchangedCount }),
     })
   }
 }
 
-/**
- * The ids of those needed events whose webhook did arrive, but has not changed the ledger. There are two cases:
- *
- * - The order has a webhook of the same type that failed or was rejected.
- * - The event would have to wait (`deferred`), and a webhook about the same kind of object has waited too. The
- *   types may differ: a listed refund becomes `refund.updated`, while its webhook was `refund.created`.
- */
+/** The ids of those needed events whose webhook did arrive, but has failed, was rejected or had to wait. */
 async function idsWithArrivedWebhook(
   { db }: CompareDeps,
   neededPreviews: readonly PreviewOutcome[],
@@ -106,14 +103,16 @@ async function idsWithArrivedWebhook(
   const s = db.schema
 
   // $1: the ids of the events' orders. `offset 0` makes the planner look each row up by its key.
-  const rows = await db.query<{ order_id: string; event_type: string; has_waited: boolean }>({
+  const rows = await db.query<UnappliedWebhook>({
     text: `select unapplied.order_id, stored.event_type, unapplied.has_waited
       from (
           -- Failed permanently.
-          select event_key, order_id, false as has_waited from ${s}inbox_dead
+          select event_key, order_id, false as has_waited
+          from ${s}inbox_dead
           union all
           -- Failed, and will be retried.
-          select event_key, order_id, false from ${s}inbox_delayed
+          select event_key, order_id, false
+          from ${s}inbox_delayed
           union all
           -- Rejected (contradicted), or had to wait. If that decision has recorded its payment, it does not count:
           -- the needed event is then about a second payment, whose webhook was really lost.
@@ -123,25 +122,45 @@ async function idsWithArrivedWebhook(
             and not exists (select from ${s}ledger_payments p where p.decision_id = d.decision_id offset 0)
         ) unapplied,
         lateral (
-          select event_type, via from ${s}inbox_events where event_key = unapplied.event_key offset 0
+          select event_type, via
+          from ${s}inbox_events
+          where event_key = unapplied.event_key
+          offset 0
         ) stored
       where unapplied.order_id = any ($1::text[])
         and stored.via = 'webhook'`,
     values: [neededPreviews.flatMap(({ orderId }) => orderId ?? [])],
   })
 
-  // Turns `refund.created` into `refund`.
-  const kindOfObject = (type: string): string => type.replace(/\.[^.]*$/, '')
-  const arrived = neededPreviews.filter(({ orderId, made, outcome }) =>
-    rows.some(
-      ({ order_id, event_type: type, has_waited }) =>
-        order_id === orderId &&
-        (has_waited
-          ? outcome?.kind === 'deferred' && kindOfObject(type) === kindOfObject(made.eventType)
-          : type === made.eventType),
-    ),
-  )
+  const arrived = neededPreviews.filter((preview) => rows.some((row) => isWebhookOf(preview, row)))
   return new Set(arrived.map(({ made }) => made.eventId))
+}
+
+/** A webhook that has arrived, but has not changed the ledger. */
+interface UnappliedWebhook {
+  readonly order_id: string
+  readonly event_type: string
+  /** True if it had to wait for another event, and false if it has failed or was rejected. */
+  readonly has_waited: boolean
+}
+
+/** Whether this webhook reported the same change as the previewed event (`made`). */
+function isWebhookOf(
+  { orderId, made, outcome }: PreviewOutcome,
+  webhook: UnappliedWebhook,
+): boolean {
+  if (webhook.order_id !== orderId) return false
+  if (!webhook.has_waited) return webhook.event_type === made.eventType
+
+  // The types of two waiting events may differ: a listed refund becomes `refund.updated`, while its webhook was
+  // `refund.created`.
+  const wouldWaitToo = outcome?.kind === 'deferred'
+  return wouldWaitToo && kindOfObject(webhook.event_type) === kindOfObject(made.eventType)
+}
+
+/** Turns `refund.created` into `refund`. */
+function kindOfObject(eventType: string): string {
+  return eventType.replace(/\.[^.]*$/, '')
 }
 
 /** Whether the previewed event (`made`) must be inserted. The first rule that applies decides. */
@@ -160,7 +179,8 @@ function isNeeded(preview: PreviewOutcome, { mended: correctedIds }: JudgedOne):
   // It would wait for another event. That is worth storing only for an order that is this app's.
   if (outcome?.kind === 'deferred') return orderExists
   // It is a corrected version of a dead event, and would not die itself. Its decision resolves the dead one.
-  return correctedIds.has(preview.made.eventId) && outcome !== null && outcome.kind !== 'dead'
+  const wouldSurvive = outcome !== null && outcome.kind !== 'dead'
+  return correctedIds.has(preview.made.eventId) && wouldSurvive
 }
 
 /**
@@ -174,5 +194,7 @@ function needsFetch(preview: PreviewOutcome, showsObject: boolean): boolean {
   // The object's state is unknown, or differs from the order's.
   if (!showsObject || wouldChange(preview)) return true
   // An event that waits for its order or customer must be in the inbox, so that linking the customer can wake it.
-  return outcome?.kind === 'deferred' && (orderExists || (outcome.wait?.customers ?? []).length > 0)
+  if (outcome?.kind !== 'deferred') return false
+  const waitsForCustomer = (outcome.wait?.customers ?? []).length > 0
+  return orderExists || waitsForCustomer
 }

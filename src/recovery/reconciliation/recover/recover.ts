@@ -115,8 +115,8 @@ export function startRecovery(
     async afterLists() {
       for (const feature of features) if (steps.mayList) await feature.afterLists?.()
       // Payments are replayed only once the workers have seen every refund. Otherwise the next run replays them.
-      if (steps.mayList && !isPartial && !recovered.isBehind)
-        await retryTransient(() => catchUp.afterLists())
+      const hasSeenEveryRefund = steps.mayList && !isPartial && !recovered.isBehind
+      if (hasSeenEveryRefund) await retryTransient(() => catchUp.afterLists())
     },
     async refreshSuspects(orderIds) {
       if (!steps.mayList) return

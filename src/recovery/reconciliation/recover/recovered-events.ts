@@ -1,6 +1,8 @@
 /**
- * Inserts the events that one reconciliation run recovers, and waits until workers have decided them. The run
- * compares the ledger with the provider afterwards, and would otherwise report differences that are about to vanish.
+ * Inserts the events that one reconciliation run recovers, and waits until workers have decided them.
+ *
+ * For example, a run finds that a refund's webhook was lost, and inserts its event. The run compares the ledger with
+ * the provider afterwards. Without the wait, it would report that refund as a difference, just before it vanishes.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterRollback } from '../../../engine/inbox/requeue-ignored.ts'
@@ -61,6 +63,8 @@ export class RecoveredEvents {
   #undecided: KeyRange | null = null
   /** The error of one undecided event, if all of them are waiting for a retry. */
   backoffError: string | null = null
+  /** Whether the last wait ended before the workers had tried every event. */
+  isBehind: boolean = false
 
   constructor(deps: RecoveredDeps, run: SourceRun) {
     this.#deps = deps
@@ -76,9 +80,6 @@ export class RecoveredEvents {
     const leftMs = (this.#run.options.listUntil ?? Infinity) - performance.now()
     return Math.min(this.#deps.settings.settleMs, leftMs)
   }
-
-  /** Whether the last wait ended before the workers had tried every event. */
-  isBehind: boolean = false
 
   /**
    * Inserts the events, and returns those that were new. They are tracked before the commit, because a COMMIT that
@@ -157,15 +158,22 @@ export class RecoveredEvents {
       const range: KeyRange = this.#undecided
       await decide?.()
       const leftMs = deadline - performance.now()
-      const found = await readUndecided(db, range, leftMs)
-      this.backoffError = found.error
-      this.isBehind = found.open && !found.backing_off
+      const {
+        open: isAnyUndecided,
+        backing_off: areAllBackingOff,
+        error,
+      } = await readUndecided(db, range, leftMs)
+      this.backoffError = error
+      this.isBehind = isAnyUndecided && !areAllBackingOff
 
-      // The accounts of a run share this object. If another one has widened the range meanwhile, the wait goes on.
-      const isWidened = this.#undecided !== range
-      if (!found.open && !isWidened) this.#undecided = null
-      if (found.open && (found.backing_off || performance.now() >= deadline)) return
-      if (found.open) await sleep(pauseMs, undefined, { signal: this.#run.signal })
+      if (isAnyUndecided) {
+        if (areAllBackingOff || performance.now() >= deadline) return
+        await sleep(pauseMs, undefined, { signal: this.#run.signal })
+      } else {
+        // The accounts of a run share this object. If another one has widened the range meanwhile, the wait goes on.
+        const isWidened = this.#undecided !== range
+        if (!isWidened) this.#undecided = null
+      }
       pauseMs = Math.min(maxPauseMs, pauseMs * 2)
     }
   }
@@ -176,16 +184,17 @@ export class RecoveredEvents {
    */
   async waitWithFollowUps(): Promise<void> {
     const { db } = this.#deps
-    const [range, until] = [this.#undecided, performance.now() + this.maxWaitMs]
+    const range = this.#undecided
+    const deadline = performance.now() + this.maxWaitMs
     await this.waitUntilDecided()
     if (range === null) return
 
-    // Those have later keys, so the range is extended to the newest event.
+    // The internal events have later keys, so the range is extended to the newest event.
     const [row] = await db.query<{ last: string }>({
       text: `select max(event_key)::text as last from ${db.schema}inbox_events`,
     })
     this.#undecided = { ...range, last: BigInt(row?.last ?? range.last), hasInternal: true }
-    await this.waitUntilDecided(until - performance.now())
+    await this.waitUntilDecided(deadline - performance.now())
   }
 }
 
@@ -218,6 +227,16 @@ interface Undecided {
 async function readUndecided(db: Database, range: KeyRange, leftMs: number): Promise<Undecided> {
   const { schema } = db
   const between = 'where event_key between $1::bigint and $2::bigint'
+  const endOfWait = `now() + $3::float8 * interval '1 millisecond'`
+  const isFetchPausing = `exists (
+    select from ${schema}fetches f
+    where f.order_id = g.order_id and f.source_id = g.source_id
+      and f.kind = g.kind and f.object_id = g.object_id
+      and f.told
+      and f.leased_until is null
+      and f.due_at > now()
+    offset 0)`
+
   const [row] = await db.query<Undecided>({
     text: `select count(*) > 0 as open,
         bool_and(backing_off) is true as backing_off,
@@ -236,7 +255,7 @@ async function readUndecided(db: Database, range: KeyRange, leftMs: number): Pro
               -- It has been due for 3 seconds, so no worker seems to run.
               or due_at < now() - interval '3 seconds'
               -- It is due only after this wait.
-              or due_at > now() + $3::float8 * interval '1 millisecond',
+              or due_at > ${endOfWait},
             last_error
           from ${schema}inbox_delayed ${between}
           union all
@@ -248,13 +267,12 @@ async function readUndecided(db: Database, range: KeyRange, leftMs: number): Pro
           select event_key, waits_for, false, null
           from ${schema}inbox_gathers g ${between}
             and waiting
-            and not exists (
-              select from ${schema}fetches f
-              where f.order_id = g.order_id and f.source_id = g.source_id
-                and f.kind = g.kind and f.object_id = g.object_id
-                and f.told and f.leased_until is null and f.due_at > now() offset 0)) u
+            and not ${isFetchPausing}) u
         cross join lateral (
-          select i.via from ${schema}inbox_events i where i.event_key = u.event_key offset 0) e
+          select i.via
+          from ${schema}inbox_events i
+          where i.event_key = u.event_key
+          offset 0) e
         -- New webhooks have keys in the same range, and do not count. An event counts if a run has recovered it,
         where e.via = 'reconciliation'
           -- if a catch-up has replayed it,

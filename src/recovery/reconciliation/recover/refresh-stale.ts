@@ -1,5 +1,6 @@
 /**
- * Brings subscriptions and similar objects up to date whose changes no list of the provider would show.
+ * Has subscriptions and similar objects fetched again, because no list of the provider would show their changes.
+ * A reconciliation run does that after it has read the lists.
  *
  * Lists are filtered by creation time. So if the webhook for the cancellation of a year-old subscription is
  * lost, no list has it. But the subscription has a *mirror*: an order whose workflow fetches the object for each
@@ -72,7 +73,6 @@ export async function refreshStale(
   recovered: RecoveredEvents,
 ): Promise<void> {
   const { db, settings, workflows } = deps
-  const s = db.schema
 
   // An order in a final state needs no fetch. `gone` means that the provider no longer had the object.
   // That is not final if the object may reappear.
@@ -81,32 +81,8 @@ export async function refreshStale(
     .filter(({ state }) => state !== 'gone' || !mayReappear(run))
   const accounts = new Map([...ids].map(([account, id]) => [id, account]))
 
-  // $1: the sources' ids. $2: how many milliseconds make an object stale. $3 and $4: workflows and their final
-  // states, as parallel arrays. `offset 0` makes the planner look each row up by its key.
   const read = {
-    text: `select ${staleColumns}, l.answered::text,
-        -- An object is skipped if its order is final or missing, or if an event already waits for its fetch.
-        exists (
-          select 1 from unnest($3::text[], $4::text[]) as e(workflow, state)
-          where e.workflow = o.workflow and e.state = o.state)
-        or o.order_id is null
-        or exists (
-          select 1 from ${s}inbox_gathers g
-          where g.order_id = l.order_id and g.source_id = l.source_id
-            and g.kind = l.kind and g.object_id = l.object_id
-            and g.waiting offset 0) as "isSkipped"
-      from (
-        -- The stalest objects. Rows of the kind event belong to single events, and are no mirrors.
-        select * from ${s}looked_at l
-        where l.kind <> 'event'
-          and l.source_id = any ($1::integer[])
-          and greatest(l.answered_at, l.checked_at) < now() - $2::bigint * interval '1 millisecond'
-        order by greatest(l.answered_at, l.checked_at)
-        limit ${maxPerRun}) l
-      left join lateral (
-        select o.order_id, o.workflow, o.state
-        from ${s}orders o
-        where o.order_id = l.order_id offset 0) o on true`,
+    text: stalestObjectsSql(db.schema),
     values: [
       [...accounts.keys()],
       settings.relookMs,
@@ -120,8 +96,47 @@ export async function refreshStale(
 }
 
 /**
- * Queues a fetch of each suspect, unless it was already suspected in the last day. The mark `suspected_at` makes the fetch read the
- * subscription's invoices too.
+ * Selects the objects that have gone longest without a fetch. `offset 0` makes the planner look each row up by its key.
+ *
+ * - $1: the sources' ids
+ * - $2: how many milliseconds make an object stale
+ * - $3 and $4: the workflows and their final states, as parallel arrays
+ */
+function stalestObjectsSql(s: string): string {
+  const isOrderFinal = `exists (
+    select 1
+    from unnest($3::text[], $4::text[]) as e(workflow, state)
+    where e.workflow = o.workflow and e.state = o.state)`
+  const isFetchAwaited = `exists (
+    select 1
+    from ${s}inbox_gathers g
+    where g.order_id = l.order_id and g.source_id = l.source_id
+      and g.kind = l.kind and g.object_id = l.object_id
+      and g.waiting
+    offset 0)`
+  const lastFetchedOrQueued = 'greatest(l.answered_at, l.checked_at)'
+
+  return `select ${staleColumns}, l.answered::text,
+      -- An object is skipped if its order is final or missing, or if an event already waits for its fetch.
+      ${isOrderFinal} or o.order_id is null or ${isFetchAwaited} as "isSkipped"
+    from (
+      -- The stalest objects. Rows of the kind event belong to single events, and are no mirrors.
+      select * from ${s}looked_at l
+      where l.kind <> 'event'
+        and l.source_id = any ($1::integer[])
+        and ${lastFetchedOrQueued} < now() - $2::bigint * interval '1 millisecond'
+      order by ${lastFetchedOrQueued}
+      limit ${maxPerRun}) l
+    left join lateral (
+      select o.order_id, o.workflow, o.state
+      from ${s}orders o
+      where o.order_id = l.order_id
+      offset 0) o on true`
+}
+
+/**
+ * Queues a fetch of each suspect, unless it was already suspected in the last day. The mark `suspected_at` makes
+ * the fetch read the subscription's invoices too.
  */
 export async function refreshSuspects(
   deps: RefreshDeps,
@@ -151,15 +166,15 @@ export async function verifiedSuspects(
   db: Database,
   orderIds: readonly string[],
 ): Promise<Set<string>> {
-  // $1: the suspects' order ids. A fetch is decided once its response is newer than the suspicion, and applied.
+  const isFetchDecided = 'l.answered_at > l.suspected_at and l.applied = l.answered'
+  // $1: the suspects' order ids.
   const rows = await db.query<{ order_id: string }>({
     text: `select l.order_id
       from unnest($1::text[]) k(id)
       cross join lateral (
         select * from ${db.schema}looked_at where order_id = k.id collate "C" offset 0) l
       where l.suspected_at > now() - interval '1 day'
-        and (l.answered_at > l.suspected_at and l.applied = l.answered
-          or l.suspected_at < now() - interval '1 hour')`,
+        and (${isFetchDecided} or l.suspected_at < now() - interval '1 hour')`,
     values: [orderIds],
   })
   return new Set(rows.map((row) => row.order_id))
@@ -213,7 +228,8 @@ function finalStates({
   states,
   transitions,
 }: Workflow): { workflow: string; state: string }[] {
-  if ([...transitions.values()].every((next) => next.length === 0)) return []
+  const hasNoTransitions = [...transitions.values()].every((next) => next.length === 0)
+  if (hasNoTransitions) return []
   return [...states.keys()]
     .filter((state) => (transitions.get(state) ?? []).length === 0)
     .map((state) => ({ workflow: name, state }))
@@ -295,15 +311,18 @@ export function skipMalformed(error: unknown): null {
 }
 
 /**
- * Makes the failing fetches of these sources ($1) due now, for a run that an operator has started. A fetch is
- * failing if it has a finding (`told`), or has had errors for five minutes. A delay that it asked for itself is
- * no error.
+ * Makes the failing fetches of these sources ($1) due now, for a run that an operator has started. A delay that a
+ * fetch has asked for itself is no error.
  */
 export async function retryFailedFetches(
   { db }: RefreshDeps,
   sourceIds: readonly number[],
 ): Promise<void> {
   const key = 'order_id, source_id, kind, object_id'
+  const hasFinding = 'told'
+  const hasLastingErrors = `attempts > 0
+    and asked_at < now() - interval '5 minutes'
+    and last_error <> '${phrases.retryRequested}'`
   const text = `update ${db.schema}fetches
     set due_at = now()
     where (${key}) in (
@@ -312,8 +331,7 @@ export async function retryFailedFetches(
       where source_id = any ($1::integer[])
         and leased_until is null
         and due_at > now()
-        and (told
-          or attempts > 0 and asked_at < now() - interval '5 minutes' and last_error <> '${phrases.retryRequested}')
+        and (${hasFinding} or ${hasLastingErrors})
       for update skip locked)`
   await withKeyedPlans(db, (tx) => tx.query({ text, values: [sourceIds] }))
 }

@@ -20,7 +20,7 @@ import { retryTransient } from '../retry-transient.ts'
 import type { RunDeps } from '../run-deps.ts'
 import type { PreparePage, RecordList } from '../scan/page.ts'
 import type { SourceRun } from '../schedule/source-run.ts'
-import { handlerTimes, presenceAt } from './handler-times.ts'
+import { handlerTimes, presenceAt, type HandlerTime } from './handler-times.ts'
 import { ownSince } from './own-records.ts'
 
 const kind = 'sale_unhandled'
@@ -48,12 +48,13 @@ export function reportingUnhandledSales(
     // The webhook of a recent change may be on its way. The next run lists the record again.
     if (sale === undefined || sale.changedAt >= settledBefore) return undefined
 
-    // Condition 1.
+    // 1. Find the handler that should have run.
     const type = await typeOf(sale)
     if (type === undefined) return undefined
 
-    // Condition 2 always holds for a list of sales, so it is checked only for a list of events.
-    if (list.holds === 'events' && !(await isBeforeWebhooks(record, sale.at))) return undefined
+    // 2. A list of events recovers the sale by itself, unless the sale precedes the first webhook.
+    const isRecoverable = list.holds === 'events' && !(await isBeforeWebhooks(record, sale.at))
+    if (isRecoverable) return undefined
 
     const figures = { source: source.name, sale: sale.id, type, at: sale.at.toISOString() }
     const links = { source: sourceKey(source, list.account), sourceId: list.sourceId }
@@ -85,10 +86,8 @@ export function reportingUnhandledSales(
  * Returns a function that gives the event type whose handler should have run for a sale, or undefined if none
  * should have. `types` are the events that every such sale causes, such as `order_created`.
  *
- * Which of them can be expected depends on today's configuration:
- *
- * - If a handler (`plain`) or a workflow reads any of them, those that have a handler.
- * - If nothing reads them, those whose handler was removed, because that may have been a mistake.
+ * Usually that is the first of those types whose handler the app had at the time of the sale. If today's
+ * configuration reads none of them, a removed handler counts instead, because its removal may have been a mistake.
  */
 function expectedEventType(
   deps: RunDeps,
@@ -97,33 +96,33 @@ function expectedEventType(
 ): (sale: PaidSale) => Promise<string | undefined> {
   const historyOf = handlerTimes(deps, source)
   const readersOf = (type: string) => deps.registry.candidates(source.name, type)
+  const hasHandler = (type: string): boolean => Boolean(readersOf(type)?.plain)
+  const hasWorkflow = (type: string): boolean => Boolean(readersOf(type)?.workflows.length)
+
+  // Sales count from the start of both the handlers' history and this list, unless an operator has chosen the range.
+  const countsFromMs = ({ upgradedMs: historyStartMs }: HandlerTime): number =>
+    options.how === 'range' ? 0 : Math.max(historyStartMs, Number(list.notBefore ?? 0))
+
   return async ({ types, at }) => {
-    const isReadToday = types.some(
-      (type) => readersOf(type)?.plain || readersOf(type)?.workflows.length,
-    )
+    const isReadToday = types.some((type) => hasHandler(type) || hasWorkflow(type))
     for (const type of types) {
-      // 1. If any type is read today, skip those without a handler. Otherwise skip those that never had one.
-      if (isReadToday && !readersOf(type)?.plain) continue
+      if (isReadToday && !hasHandler(type)) continue
       const history = await historyOf(type)
-      if (!isReadToday && history.removedMs === 0) continue
+      const isRemoved = history.removedMs !== 0
+      if (!isReadToday && !isRemoved) continue
 
-      // 2. Find whether the app had the handler at the time of the sale. The history has only the absences that
-      //    have ended, so a handler that is still removed gets one more, from its removal on.
-      const absenceUntilNow = isReadToday ? [] : [[history.removedMs, Infinity] as const]
-      const presence = presenceAt(
-        { ...history, absences: [...history.absences, ...absenceUntilNow] },
-        at,
-      )
-
-      // 3. Expect the type, unless other code has served the sale (`elsewhere`): the handler did not exist yet, or
-      //    an operator has confirmed its removal. Unless an operator has chosen the run's time range, sales are
-      //    skipped if they precede the handlers' history (`upgradedMs`), or the start of this list (`notBefore`).
-      const fromMs =
-        options.how === 'range' ? 0 : Math.max(history.upgradedMs, Number(list.notBefore ?? 0))
-      if (+at >= fromMs && presence !== 'elsewhere') return type
+      // Other code has served the sale if the handler did not exist yet, or an operator has confirmed its removal.
+      const presence = presenceAt(isReadToday ? history : withPresentAbsence(history), at)
+      const isServedElsewhere = presence === 'elsewhere'
+      if (+at >= countsFromMs(history) && !isServedElsewhere) return type
     }
     return undefined
   }
+}
+
+/** A history lists only the absences that have ended. This adds the one of a handler that is still removed. */
+function withPresentAbsence(history: HandlerTime): HandlerTime {
+  return { ...history, absences: [...history.absences, [history.removedMs, Infinity]] }
 }
 
 /**
@@ -154,7 +153,6 @@ function beforeFirstWebhook(
         limit 1`,
       values: [sourceId],
     })
-
     const [first] = firstOfAnyUrl
 
     // If the webhooks were never set up, every sale counts.
@@ -174,15 +172,19 @@ async function withoutEvent(
   const s = db.schema
   const sales = candidates.map((each) => ({ id: findings.idOf(each), ...each.draft.figures }))
 
-  // $1: the source's id. $2: the sales, each with the id that its finding would have. A sale from before the
-  // installation, or older than event ids are kept (`identity_days`), is left out: a missing event proves nothing.
+  // A missing event proves nothing for a sale from before the installation, or one that is older than the inbox
+  // keeps event ids (`identity_days`).
+  const inboxStart = `(
+    select greatest(date_trunc('second', created_at), now() - make_interval(days => identity_days))
+    from ${s}installation, ${s}retention)`
+  const isReported = `exists (select from ${s}findings where finding_id = x.id offset 0)`
+
+  // $1: the source's id. $2: the sales, each with the id that its finding would have.
   const rows = await db.query<{ id: string; type: string; ms: number }>({
     text: `select id::text, type, extract(epoch from at)::float8 * 1000 as ms
       from json_to_recordset($2::text::json) x(id uuid, sale text, type text, at timestamptz)
-      where at >= (
-          select greatest(date_trunc('second', created_at), now() - make_interval(days => identity_days))
-          from ${s}installation, ${s}retention)
-        and not exists (select from ${s}findings where finding_id = x.id offset 0)
+      where at >= ${inboxStart}
+        and not ${isReported}
         and not ${s}has_sale_event($1, type, sale, at)`,
     values: [sourceId, JSON.stringify(sales)],
   })
@@ -203,6 +205,7 @@ async function withoutEvent(
 /** Closes the findings whose event has arrived, and those that an operator has dismissed. Returns their number. */
 export async function closeUnhandledSales(db: Database): Promise<number> {
   const s = db.schema
+  const hasEventArrived = `${s}has_sale_event(source_id, evidence ->> 'type', evidence ->> 'sale', null)`
   const closed = await db.query({
     text: `update ${s}findings
       set state = 'closed',
@@ -210,8 +213,7 @@ export async function closeUnhandledSales(db: Database): Promise<number> {
         closed_because = case state when 'dismissed' then 'it was dismissed' else 'its event has arrived' end
       where kind = '${kind}'
         and (state = 'dismissed'
-          or state in ('open', 'repairing')
-            and ${s}has_sale_event(source_id, evidence ->> 'type', evidence ->> 'sale', null))
+          or state in ('open', 'repairing') and ${hasEventArrived})
       returning 1`,
   })
   return closed.length
