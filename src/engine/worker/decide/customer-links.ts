@@ -24,7 +24,8 @@ import { withLookups, type ReadOthers } from './lookups.ts'
 function namedCustomer({ event, body, candidate, inputs }: Claim): Customer | null {
   const { customer, mirror } = candidate.handler
   // A `mirror` is decided from a fetched object, so it cannot name the customer before that fetch.
-  if (customer === undefined || (mirror !== undefined && inputs?.mirror === undefined)) return null
+  const awaitsFetch = mirror !== undefined && inputs?.mirror === undefined
+  if (customer === undefined || awaitsFetch) return null
   try {
     const id = customer({ event: body, current: inputs?.mirror?.current })
     if (id === null || id === undefined) return null

@@ -2,17 +2,13 @@
  * The step "decide" of a worker's transaction. It takes a *batch* of events that the worker has locked, finds
  * each event's order, locks those orders, and applies the workflows in memory. Start at `decideBatch`.
  *
- * - A *name* is a provider's id that leads to an order. A refund mentions only `pi_1`, and finds its order
- *   because the payment's event has *bound* that name to it.
- * - An event of the kind `claim` has found its order and its workflow.
- * - A *plain* handler is a function of the app for one type of event. It has no order.
- * - To *open* an order is to insert its row. An `unopened` event stays queued, because it would have to do that.
+ * For example, a refund's event mentions only `pi_1`. Such a provider's id is a *name*, and the payment's event has
+ * *bound* it to order 7. So the refund is *routed* to order 7, which is then locked, and gets the refund.
  *
- * A batch takes one of three paths. The first two save round trips, and a batch that runs again takes the third.
+ * Routing gives each event a `kind`. Two of them matter here:
  *
- * - *Direct*: one event with only a plain handler is decided without any query (step 1).
- * - *Optimistic*: any other single event locks its probable order while its names are read (step 3).
- * - Otherwise the names are read first, and the orders are locked afterwards (step 6).
+ * - A `claim` has found its order and its workflow.
+ * - A `plain` event needs no order, because it only has a *plain handler*, which is a function of the app.
  *
  * The orders stay locked until the commit, and the app's checkout may be waiting for one. Until then:
  *
@@ -69,68 +65,55 @@ export async function decideBatch(
   ctx: DecideBatchContext,
   tx: Executor,
   batch: ClaimedBatch,
-  { openNew: mayInsert, checkPayers, broken: failedLookups }: BatchMode,
+  mode: BatchMode,
 ): Promise<DecidedBatch> {
   await reach('W1')
 
-  // 1. One event with only a plain handler needs no query, so it takes a direct path.
-  const isFirstTry = mayInsert && !checkPayers && failedLookups === undefined
-  const direct = isFirstTry ? decideLoneHandler(ctx, batch) : undefined
+  // 1. One event with only a plain handler is decided directly, without any query.
+  const direct = isFirstTry(mode) ? decideLoneHandler(ctx, batch) : undefined
   if (direct !== undefined) {
     await reach('W2')
     return direct
   }
 
-  // 2. The engine's queries need planner settings that force index lookups, which the app's SQL must not inherit.
-  //    A transaction that expected the direct path began without them, so `enginePlanner` sets them now. `later`
-  //    saves a round trip: the statement goes out with the next one, and its error is passed on as it is.
+  // A transaction that expected that case began without the planner settings for the engine's queries, so they are
+  // sent now. With `later`, they share a round trip with the next statement, which then throws any error of theirs.
   if (batch.enginePlanner) await tx.execute({ ...batch.enginePlanner, later: (error) => error })
 
   const { db, registry, limits } = ctx
-  // `batch.open` has the events that still need a decision (it is unrelated to opening an order). `claimedOf`
-  // gives an event's row in the queue, and the id for its decision.
-  const claimedByEvent = new Map(batch.open.map((each) => [each.event, each]))
+  const undecided = batch.open
+  const claimedByEvent = new Map(undecided.map((each) => [each.event, each]))
   const claimedOf: ClaimedOf = (event) => claimedByEvent.get(event) as ClaimedEvent
   const events = [...claimedByEvent.keys()]
 
-  // 3. Find each event's order, which takes a query for its names. On the optimistic path, `startGuess` runs
-  //    meanwhile. Steps 4 and 5 narrow the result, `resolved`, down to `toDecide`, which the rest uses.
+  // 2. Route the events, which takes a query for their names. To save a round trip, a batch of one event is
+  //    *optimistic*: it guesses the order, and locks it during that query.
   const isLone = batch.rows.length === 1 && !events.some((event) => hasGather(event, registry))
-  const isOptimistic = isLone && isFirstTry
+  const isOptimistic = isLone && isFirstTry(mode)
 
-  // A worker runs several batches at once. So that an order's events keep their sequence, each batch waits for its
-  // `turn` before it locks orders. Others do that in step 6, but a guess locks sooner, and so must wait here.
+  // A worker runs several batches at once, and each waits for its turn before it locks an order. That keeps an
+  // order's events in sequence. A guess locks early, so it must wait already here.
   if (isOptimistic) await ctx.turn?.follow()
 
-  const loader = new OrderLoader(ctx, tx, mayInsert, batch.budget)
+  const loader = new OrderLoader(ctx, tx, mode.openNew, batch.budget)
+  const hasUnknownEvent = events.some((event) => !hasReader(event, registry))
   const [{ resolved, names, bound }] = await routeEvents(ctx, tx, [events], {
-    // Whether events may be ignored is asked only if one is unknown, because that takes a query.
-    mayIgnore: events.some((event) => !hasReader(event, registry)) && (await ctx.mayIgnore(tx)),
+    mayIgnore: hasUnknownEvent && (await ctx.mayIgnore(tx)),
     whileReadingNames: isOptimistic ? (unrouted) => loader.startGuess(unrouted) : undefined,
   })
 
-  // 4. Apply three exceptions.
-  // A renewal's payment finds its order only through its invoice. If it has overtaken that in a backlog, it
-  // moves to the back of the queue, which is cheaper than recording that it waits.
+  // 3. Apply three exceptions. A renewal's payment that has overtaken its invoice moves to the back of the queue.
   const movedKeys = await moveEarlyRenewals(db.schema, tx, batch.selection, resolved)
   // A sale that the owner has delivered by hand does not run its handler.
   const withoutHandDelivered = await withoutAnswered(ctx.ledger, db.schema, tx, resolved)
+  const staying = withoutHandDelivered.filter(({ event }) => !movedKeys.has(event.key))
   // A plain handler with `gather` needs a fetch from the provider first.
-  const routed = await routeToGatheringHandlers(
-    registry,
-    db.schema,
-    tx,
-    withoutHandDelivered.filter(({ event }) => !movedKeys.has(event.key)),
-  )
+  const routed = await routeToGatheringHandlers(registry, db.schema, tx, staying)
 
-  // 5. After a rollback, set aside the events that may have caused it. At the first try, this changes nothing.
-  const insertingNames = mayInsert ? [] : routed.flatMap((each) => ifInsertsName(each, bound))
-  const insertingKeys = new Set(insertingNames.map(({ key }) => key))
-  const toDecide = routed
-    .filter(({ event }) => !insertingKeys.has(event.key))
-    .map((each) => withLookupError(each, failedLookups?.get(each.event.key)))
+  // 4. After a rollback, set aside the events that may have caused it.
+  const { toDecide, insertingNames } = withoutCausesOfRollback(routed, bound, mode)
 
-  // 6. Lock the orders, and *fold* them: apply each order's events one after another.
+  // 5. Lock the orders, and *fold* them: apply each order's events one after another.
   const loaded = await loader.load(toDecide.filter((each) => each.kind === 'claim'))
   // A companion is a plain handler that runs in addition to the event's workflow.
   const companions = await dueCompanions(db.schema, tx, toDecide)
@@ -140,32 +123,33 @@ export async function decideBatch(
     names,
     decisionId: (event) => claimedOf(event).decisionId,
   }
-  // Only a batch that runs again reads whether a payment belongs to another order. `null` skips that query.
-  const readPayers = checkPayers ? undefined : null
+  // By default, the fold reads whether a payment already belongs to another order. `null` skips that query.
+  const readPayers = mode.checkPayers ? undefined : null
   const [folded] = await foldClaims(ctx, tx, [foldInput], readPayers)
 
-  // 7. Sort the events into those with an outcome to record, those to retry, and those that wait for a fetch.
+  // 6. Sort the events into those with an outcome to record, those to retry, and those that wait for a fetch.
   const { outcomes, retried, fetching } = sortResults(toDecide, loaded, folded, claimedOf, limits)
   const settled = await withWaits(ctx, tx, outcomes, bound, claimedOf)
   await reach('W2')
 
+  // 7. Give each decision the plain handler that must run with it, if any.
+  const withHandlers = settled
+    .map((each) => withOrderIfDead(each, toDecide))
+    .map((each) => withGatheringHandler(each, loaded.claims))
+    .map((each) => withCompanion(each, companions.get(each.outcome.event)))
+
   // An `unread` event goes to a later batch, because its body or its fetched data did not fit into memory.
-  const remaining = batch.open.filter(({ row }) => !loaded.unread.includes(row.key))
+  const remaining = undecided.filter(({ row }) => !loaded.unread.includes(row.key))
   const unread = [...loaded.unread, ...batch.unread]
   return {
     claimed: { ...batch, open: remaining, unread, enginePlanner: undefined },
-    // Each decision gets the plain handler that must run with it, if any.
-    settled: settled.map((each) =>
-      withCompanion(
-        withGatheringHandler(withOrderIfDead(each, toDecide), loaded.claims),
-        companions.get(each.outcome.event),
-      ),
-    ),
+    settled: withHandlers,
     retried,
     fetching,
     plain: toDecide
       .filter((each) => each.kind === 'plain')
       .map((plain) => ({ claimed: claimedOf(plain.event), plain })),
+    // These stay queued, because they would insert a name or an order, which this batch may not do.
     unopened: [...insertingNames, ...loaded.unopened],
     moved: movedKeys,
     // The orders before and after the decisions.
@@ -175,6 +159,27 @@ export async function decideBatch(
     fetches: loaded.fetches,
     isOptimistic,
   }
+}
+
+function isFirstTry({ openNew, checkPayers, broken }: BatchMode): boolean {
+  return openNew && !checkPayers && broken === undefined
+}
+
+/**
+ * Removes the events that would insert a name, if the batch may not, and turns those whose lookup has failed into
+ * failures. At the first try, this changes nothing.
+ */
+function withoutCausesOfRollback(
+  routed: readonly Resolved[],
+  bound: BoundNames,
+  { openNew: mayInsert, broken: failedLookups }: BatchMode,
+): { readonly toDecide: readonly Resolved[]; readonly insertingNames: readonly UnopenedEvent[] } {
+  const insertingNames = mayInsert ? [] : routed.flatMap((each) => ifInsertsName(each, bound))
+  const insertingKeys = new Set(insertingNames.map(({ key }) => key))
+  const toDecide = routed
+    .filter(({ event }) => !insertingKeys.has(event.key))
+    .map((each) => withLookupError(each, failedLookups?.get(each.event.key)))
+  return { toDecide, insertingNames }
 }
 
 /** Whether the configuration has a handler or workflow for the event. */

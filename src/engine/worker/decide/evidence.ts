@@ -95,12 +95,7 @@ export async function readEvidence(
     const row = target && rowsByTarget.get(targetKey(target))
 
     // Once a response does not fit into the batch's memory, this claim and all later ones go to another batch.
-    // Either the query has left its body out (`is_withheld`), or the budget refuses it.
-    const needsParsing = row?.body != null && !parsedById.has(row.evidence_id)
-    const reserveMemory = (): boolean =>
-      row?.is_withheld !== true &&
-      (!needsParsing || budget?.takeResponse(row.body as Uint8Array) !== false)
-    if (unread.length > 0 || !reserveMemory()) {
+    if (unread.length > 0 || !reserveMemory(row, parsedById, budget)) {
       unread.push(claim.event.key)
       continue
     }
@@ -114,7 +109,8 @@ export async function readEvidence(
     // Without a usable response, the claim stays as it is, and deciding it asks for a fetch.
     const fetch = { ...target, ...requestNumbers(row, claim.event.key) }
     fetches.set(claim.event.key, fetch)
-    const response = row?.number == null ? undefined : (row as ResponseRow)
+    const hasResponse = row?.number != null
+    const response = hasResponse ? (row as ResponseRow) : undefined
     if (response === undefined || !isUsable(fetch, response, claim)) {
       keptClaims.push(claim)
       continue
@@ -134,27 +130,36 @@ export async function readEvidence(
   return { claims: keptClaims, failures, fetches, unread }
 }
 
+/** Takes the memory for a target's response from the budget. Returns false if the response does not fit. */
+function reserveMemory(
+  row: LockedTargetRow | undefined,
+  parsedById: ReadonlyMap<string, ParsedResponse>,
+  budget: BodyBudget | undefined,
+): boolean {
+  if (row?.is_withheld === true) return false
+  // A missing body needs no memory, and neither does one that another claim has parsed already.
+  if (row?.body == null || parsedById.has(row.evidence_id)) return true
+  return budget?.takeResponse(row.body) !== false
+}
+
 /** Whether a claim may be decided from its target's newest response. */
 function isUsable(
   { asked, answered: newestNumber, applied: appliedNumber }: FetchState,
   response: ResponseRow,
   claim: Claim,
 ): boolean {
-  // The event has not asked yet, the response is older than the one it asked for, or retention has removed the body.
-  if (
-    asked === null ||
-    newestNumber < asked.wanted ||
-    (response.is_found && response.body === null)
-  )
-    return false
+  // The event has not asked for a fetch yet.
+  if (asked === null) return false
+  const isOlderThanEvent = newestNumber < asked.wanted
+  const isRemovedByRetention = response.is_found && response.body === null
+  if (isOlderThanEvent || isRemovedByRetention) return false
   if (response.is_fresh) return true
 
-  // A stale response is normally fetched again. A mirror accepts it if a decision has already used it, or if
-  // several fetches in a row have become stale.
-  return (
-    claim.candidate.handler.mirror !== undefined &&
-    (newestNumber <= appliedNumber || asked.tries >= maxRefetches)
-  )
+  // A stale response is fetched again. Only a mirror accepts one, and only in these two cases.
+  const isMirror = claim.candidate.handler.mirror !== undefined
+  const wasUsedByDecision = newestNumber <= appliedNumber
+  const hasRefetchedTooOften = asked.tries >= maxRefetches
+  return isMirror && (wasUsedByDecision || hasRefetchedTooOften)
 }
 
 /** The response's value, or the reason why it is unreadable. */
@@ -233,13 +238,15 @@ function requestNumbers(
  * - $5: for each target, the keys of its events, as the text of an array such as `{7,9}`
  * - $6: how many milliseconds a response stays fresh
  *
- * A response may commit while this statement waits for a lock. The locked row then shows it, and so does
- * `newest_answers`, which is volatile and therefore takes a new snapshot. `inbox_gathers` needs no new one, because
- * only the batch that holds an event changes what the event has asked for.
+ * A response may commit while this statement waits for a lock, and a plain join would not see it. So it is read by
+ * the function `newest_answers`, which is volatile and therefore takes a new snapshot. A plain read is enough for
+ * `inbox_gathers`, because only the batch that holds an event changes what the event has asked for.
  */
 function lockTargetsSql(schema: string): string {
-  // True once the bodies of the earlier targets add up to the limit of bytes for one batch.
-  const isWithheld = `sum(octet_length(response.body)) over up_to_here - octet_length(response.body) >= ${readResponseBytes}`
+  // The limit of bytes for one batch applies in the order in which the targets were given (`place`).
+  const bytesOfEarlierBodies =
+    'sum(octet_length(response.body)) over up_to_here - octet_length(response.body)'
+  const isWithheld = `${bytesOfEarlierBodies} >= ${readResponseBytes}`
   return `with locked as materialized (
       select target.order_id, target.source_id, target.kind, target.object_id,
         target.sent, target.answered, target.applied, target.evidence_id as newest_id,

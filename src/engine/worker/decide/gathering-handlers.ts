@@ -45,8 +45,9 @@ export async function routeToGatheringHandlers(
     const fetchingHandler = workflow.handlers.get(event.eventType)
     if (plain?.handler.gather === undefined || fetchingHandler === undefined) return each
 
-    // A `claim` has found its order in a workflow, and a `waiting` event is still looking for one.
-    const fetchesFor = { ...plain, isShared: kind === 'claim' || kind === 'waiting' }
+    // Another workflow wants the event too if it has found its order (`claim`), or is `waiting` for one.
+    const isShared = kind === 'claim' || kind === 'waiting'
+    const fetchesFor = { ...plain, isShared }
     // Every fetch belongs to an order, so this one gets a placeholder.
     const orderId = `handler:${event.key}`
     return {
@@ -61,24 +62,22 @@ export async function routeToGatheringHandlers(
   })
 }
 
-/**
- * Steps 2 and 3: attaches the handler and its data to the skip after the fetch. Other decisions stay as they
- * are.
- */
+/** Steps 2 and 3: once the fetch has finished, attaches the handler and its data to the event's decision. */
 export function withGatheringHandler(settled: Settled, claims: readonly Claim[]): Settled {
-  const { event, kind, evidence, unopened } = settled.outcome
+  const { event, kind, evidence: details, unopened } = settled.outcome
   // The fetching workflow's only decision is to skip the event without opening an order.
-  const claim =
-    kind === 'skipped' && unopened ? claims.find((each) => each.event === event) : undefined
+  const isSkip = kind === 'skipped' && unopened
+  const claim = isSkip ? claims.find((each) => each.event === event) : undefined
   if (claim?.fetchesFor === undefined) return settled
 
-  // The next stage runs the handler that it finds in `companion`, and passes it `evidence`, the fetched data.
-  const companion = { ...claim.fetchesFor, evidence: claim.inputs?.gather?.evidence }
+  // The next stage runs the handler that it finds in `companion`.
+  const fetchedData = claim.inputs?.gather?.evidence
+  const companion = { ...claim.fetchesFor, evidence: fetchedData }
   const outcome = {
     ...settled.outcome,
     reason: `handled ${event.eventType}`,
     // This mark in the decision's details keeps the handler from running again.
-    evidence: { ...evidence, handler: true },
+    evidence: { ...details, handler: true },
   }
   if (!companion.isShared)
     return { ...settled, companion, outcome: { ...outcome, kind: 'handled' } }

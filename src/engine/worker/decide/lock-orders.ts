@@ -4,21 +4,15 @@
  *
  * 1. Admit: drop the events that must wait for an earlier event of their order, in another batch.
  * 2. Lock the orders, and drop the events whose order another transaction has locked.
- * 3. Read the responses that were fetched from providers for these events.
+ * 3. Read the responses that were fetched from providers for these events. A fetch is either one event's *own*,
+ *    or *shared* by all events about an object, such as a subscription.
  * 4. Read the linked customers, and run the *lookups*, which are built-in workflows' own queries.
  *
- * A dropped event stays queued. `#loadWithoutGuess` runs these four steps, so read it first.
+ * A dropped event stays queued. `#loadWithoutGuess` runs these four steps.
  *
- * The rest saves a round trip for a batch of one event, by a *guess*. A payment's metadata may say order 7, while
- * only a query can show whether that payment already belongs to another order. `startGuess` loads order 7 during
- * that query, and `load` checks afterwards that it was right. How far a guess goes depends on the event's fetch:
- *
- * | The event has                        | `startGuess` runs | If the guess was right | If it was wrong         |
- * | ------------------------------------ | ----------------- | ---------------------- | ----------------------- |
- * | No fetch                             | Steps 1, 2 and 4  | Nothing is left to do. | The batch runs again.   |
- * | A fetch of its own (`hasOwnFetch`)   | Steps 1, 2 and 3  | `load` adds step 4.    | `load` runs steps 1-4.  |
- *
- * Any other event gets no guess (see `startGuess`), and `load` simply runs steps 1 to 4.
+ * A batch of one event saves a round trip by a *guess*. A payment's metadata may say order 7, while only a query can
+ * show whether that payment already belongs to another order. `startGuess` loads order 7 during that query, and
+ * `load` checks afterwards that it was right.
  */
 import { reach } from '../../../base/core/failpoints.ts'
 import type { Limits } from '../../../base/core/limits.ts'
@@ -75,37 +69,24 @@ export class OrderLoader {
     this.#mayInsertOrders = mayInsertOrders
   }
 
-  /**
-   * Starts to load the order that the event gives by itself, without any query. That is nearly always its real
-   * order. For an event that cannot be guessed, this does nothing.
-   */
+  /** Starts to load the event's probable order, if it has one. */
   startGuess(resolved: readonly Resolved[]): void {
-    // Route the event as if the query had found nothing. A `claim` means that it has an order even so.
-    const [guess] = routeByNames(resolved, new Map()).resolved
-    if (guess?.kind !== 'claim' || !guess.event.accountAllowed) return
-
-    // A shared fetch may be locked only after the order, so the two cannot be sent together.
-    if (usesFetch(guess) && !hasOwnFetch(guess)) return
-
-    // If the app creates the order (`opens` is not `event`), locking it can take a second statement.
-    const { opens, builtIn } = guess.candidate.workflow
-    if (opens !== 'event') return
-
-    // An event that was not a `claim` before has only a fallback: "the order that has this payment, or else order 7".
-    // That is too often wrong, except in the `orders` workflow, where order 7 comes from the app's own tag.
-    const isOnlyFallback = resolved[0] !== guess
-    if (isOnlyFallback && builtIn?.feature !== 'orders') return
+    const guess = guessOf(resolved)
+    if (guess === undefined) return
 
     const loading = this.#admit([guess]).then(async (claims) => {
+      // An event with a fetch of its own gets steps 2 and 3 now, and step 4 once the guess is confirmed.
       if (hasOwnFetch(guess)) return this.#lockAndReadResponses(claims)
-      // Steps 2 and 4: without a fetch, `#readInputs` only runs the lookups. One connection sends both in this
+
+      // An event without a fetch needs no step 3, and gets steps 2 and 4 now. One connection sends both in this
       // order, so the order is still locked before a lookup locks the app's row.
       const [locked, inputs] = await Promise.all([
         this.#lockOrders(claims),
         this.#readInputs(claims),
       ])
       // If the order could not be locked, the inputs that were read beside it are discarded.
-      return { ...locked, ...inputs, ...(locked.ready.length === 0 && { claims: [] }) }
+      const wasDropped = locked.ready.length === 0
+      return { ...locked, ...inputs, ...(wasDropped && { claims: [] }) }
     })
     // `load` handles a failure. Until then it must not count as an unhandled rejection.
     loading.catch(() => {})
@@ -122,27 +103,29 @@ export class OrderLoader {
 
     const { guess, loading } = this.#guessed
     const forGuess = await loading.catch((error: unknown) => {
-      // A lookup may try a value under a savepoint, to see whether an id fits the type of the app's column. The
-      // error for a bad value (`poison`) then also fails the other queries of its round trip. So the batch runs
-      // again, and sends them separately.
-      throw classify(error) === 'poison' ? new BatchOutdated() : error
+      // A lookup may try whether an id fits the type of the app's column. If it does not, that error also fails the
+      // other queries of its round trip. So the batch runs again, and sends them separately.
+      const isBadValue = classify(error) === 'poison'
+      throw isBadValue ? new BatchOutdated() : error
     })
+    const hasRunLookups = !hasOwnFetch(guess)
 
-    // The guess was right: same order, same handler (`candidate`). The real claim takes over the guess's inputs.
+    // The guess was right if it has the same order and handler (`candidate`). The real claim takes over its inputs.
     const [claim] = claims
-    if (claim?.orderId === guess.orderId && claim.candidate === guess.candidate) {
+    const isRight = claim?.orderId === guess.orderId && claim.candidate === guess.candidate
+    if (isRight) {
       const confirmed = {
         ...forGuess,
         claims: forGuess.claims.map(({ inputs }) => ({ ...claim, inputs })),
       }
-      return hasOwnFetch(guess) ? this.#addLookups(confirmed) : confirmed
+      return hasRunLookups ? confirmed : this.#addLookups(confirmed)
     }
 
-    // The guess was wrong, and its lookups may have locked the wrong row in the app's table.
-    if (!hasOwnFetch(guess)) throw new BatchOutdated()
+    // The lookups of a wrong guess may have locked the wrong row in the app's table.
+    if (hasRunLookups) throw new BatchOutdated()
 
-    // The guess was wrong, but no lookup has run, so the real order is loaded too. This is common for the second
-    // event of a sale. The guessed order stays in `before`, so that the write can delete it if it was just inserted.
+    // Otherwise the real order is simply loaded too, which is common for the second event of a sale. The guessed
+    // order stays in `before`, so that the write can delete it if it was just inserted.
     this.#budget.releaseResponses()
     const forRealOrder = await this.#loadWithoutGuess(claims)
     return { ...forRealOrder, before: new Map([...forRealOrder.before, ...forGuess.before]) }
@@ -151,9 +134,8 @@ export class OrderLoader {
   /** Steps 1 to 4. */
   async #loadWithoutGuess(claims: readonly Claim[]): Promise<Loaded> {
     const admitted = await this.#admit(claims)
-    // Steps 2 and 3 can share a round trip if every event has a fetch of its own.
-    if (admitted.length > 0 && admitted.every(hasOwnFetch))
-      return this.#addLookups(await this.#lockAndReadResponses(admitted))
+    const canShareRoundTrip = admitted.length > 0 && admitted.every(hasOwnFetch)
+    if (canShareRoundTrip) return this.#addLookups(await this.#lockAndReadResponses(admitted))
 
     const locked = await this.#lockOrders(admitted)
     return { ...locked, ...(await this.#readInputs(locked.ready)) }
@@ -199,10 +181,8 @@ export class OrderLoader {
 
   /** Step 2: locks the orders, and keeps the claims whose order is now locked. */
   async #lockOrders(claims: readonly Claim[]): Promise<LockedClaims> {
-    // After a lock timeout, a batch may not insert orders. It returns their events as `unopened`, and they run apart.
-    // Otherwise a missing order is inserted, so that it has a row to lock. If only the app may create it, that row is
-    // deleted again before the commit. Meanwhile it makes the app's own insert wait, so that the app then sees
-    // this batch's events.
+    // A missing order is inserted, so that it has a row to lock. If only the app may create it, that row is deleted
+    // again before the commit. Meanwhile it makes the app's own insert wait, so that the app then sees these events.
     const { ledgers: orders, held: lockedByOthers } = await lockClaimed(
       this.#ctx.ledger,
       this.#tx,
@@ -212,10 +192,11 @@ export class OrderLoader {
 
     const unopened: UnopenedEvent[] = []
     const ready = claims.filter(({ orderId, candidate, event }) => {
+      if (lockedByOthers.has(orderId)) return false
       // An order in an unknown state was written by a newer deploy, whose workers decide its events.
-      if (lockedByOthers.has(orderId) || hasUnknownState(candidate.workflow, orders.get(orderId)))
-        return false
+      if (hasUnknownState(candidate.workflow, orders.get(orderId))) return false
       if (this.#mayInsertOrders || orders.has(orderId)) return true
+      // After a lock timeout, a batch may not insert orders, so this event is left for later.
       unopened.push({ key: event.key, group: orderId })
       return false
     })
@@ -231,6 +212,28 @@ export class OrderLoader {
     if (responses.fetches.size > 0) await reach('G6')
     return this.#addLookups(responses)
   }
+}
+
+/** The claim that a batch's only event gives by itself, without any query. Undefined if it is not worth a guess. */
+function guessOf(resolved: readonly Resolved[]): Claim | undefined {
+  // Route the event as if the query for its names had found nothing.
+  const [guess] = routeByNames(resolved, new Map()).resolved
+  if (guess?.kind !== 'claim' || !guess.event.accountAllowed) return undefined
+
+  // A shared fetch may be locked only after the order, so the two cannot be sent together.
+  const hasSharedFetch = usesFetch(guess) && !hasOwnFetch(guess)
+  if (hasSharedFetch) return undefined
+
+  // If only the app may create the order, locking it can take a second statement.
+  const { opens, builtIn } = guess.candidate.workflow
+  const mayEventCreateOrder = opens === 'event'
+  if (!mayEventCreateOrder) return undefined
+
+  // If routing has changed the event, it had only a fallback: "the order that has this payment, or else order 7".
+  // That is too often wrong, except in the `orders` workflow, where order 7 comes from the app's own tag.
+  const isOnlyFallback = resolved[0] !== guess
+  if (isOnlyFallback && builtIn?.feature !== 'orders') return undefined
+  return guess
 }
 
 /**

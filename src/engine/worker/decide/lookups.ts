@@ -29,15 +29,24 @@ export async function withLookups(
 ): Promise<readonly Claim[]> {
   const resultByClaim = new Map<Claim, unknown>()
 
-  for (const lookup of new Set(claims.map(({ candidate }) => candidate.handler.lookup))) {
+  const distinctLookups = new Set(claims.map(({ candidate }) => candidate.handler.lookup))
+  for (const lookup of distinctLookups) {
     if (lookup === undefined) continue
     const lookedUp = claims.filter(
       (claim) => claim.candidate.handler.lookup === lookup && canLookUp(claim),
     )
     if (lookedUp.length === 0) continue
 
-    // Few lookups call `readyEvents`. The first call reads them for all claims, and later calls reuse that.
+    // A lookup may ask for an order's other queued events, such as a refund that is right behind its payment. Few
+    // do, so the first call reads them for all claims, and later calls reuse that.
     let readingOthers: Promise<readonly Claim[]> | undefined
+    const readyEventsOf = async (orderId: string, read: ReadOthers) => {
+      readingOthers ??= read(lookedUp)
+      return (await readingOthers)
+        .filter((other) => other.orderId === orderId && other.candidate.handler.lookup === lookup)
+        .map((other) => other.body)
+    }
+
     const results = await lookup(
       sqlOf(schema, tx),
       lookedUp.map(({ body, event, orderId, inputs, candidate }) => ({
@@ -49,15 +58,7 @@ export async function withLookups(
         fetched: inputs?.mirror === undefined ? inputs?.gather?.evidence : inputs.mirror.current,
         // What the app's hook reported when this event last ran and was rolled back, such as a hold.
         notes: purpose === 'batch' ? notesOf(candidate.workflow, event.key) : [],
-        // Returns the other queued events of this order, such as a refund that is right behind its payment.
-        readyEvents:
-          readOthers &&
-          (async () =>
-            (await (readingOthers ??= readOthers(lookedUp)))
-              .filter(
-                (other) => other.orderId === orderId && other.candidate.handler.lookup === lookup,
-              )
-              .map((other) => other.body)),
+        readyEvents: readOthers && (() => readyEventsOf(orderId, readOthers)),
       })),
       purpose,
     ).catch((error: unknown) => {
@@ -82,6 +83,8 @@ export async function withLookups(
  * `shortcut`, which tries to decide the event from the lookup alone, to save the fetch.
  */
 function canLookUp(claim: Claim): boolean {
-  if (!usesFetch(claim) || (claim.inputs?.mirror ?? claim.inputs?.gather) !== undefined) return true
+  if (!usesFetch(claim)) return true
+  const hasResponse = (claim.inputs?.mirror ?? claim.inputs?.gather) !== undefined
+  if (hasResponse) return true
   return claim.candidate.handler.shortcut?.applies(claim.body) === true
 }

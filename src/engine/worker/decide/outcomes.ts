@@ -32,6 +32,14 @@ import type { DecideContext } from './route-and-fold.ts'
 /** Finds the claimed row and the decision's id for an event of the batch. */
 export type ClaimedOf = (event: InboxEvent) => ClaimedEvent
 
+/** The kinds of routed event that get no outcome in step 1 of `sortResults`. */
+const kindsDecidedElsewhere: readonly Resolved['kind'][] = [
+  'failed', // Step 3 retries it.
+  'claim', // The fold has decided it.
+  'plain', // The app's handler will run.
+  'left', // A newer deploy will decide it.
+]
+
 /**
  * Puts each event into its group. An event that is in none stays queued, or has yet to run the app's handler.
  *
@@ -50,23 +58,24 @@ export function sortResults(
   const fetching: Fetching[] = []
   const retried: Retried[] = []
 
-  // 1. Record the events that found no order, such as the ignored ones. The kinds that this skips are handled
-  //    below (`failed`), by the fold (`claim`), by the app's handler (`plain`) or by a newer deploy (`left`).
+  // 1. Record the events that found no order, such as the ignored ones.
   for (const each of resolved) {
-    if (['failed', 'claim', 'plain', 'left'].includes(each.kind)) continue
+    if (kindsDecidedElsewhere.includes(each.kind)) continue
     outcomes.push(orderlessOutcome(each as Orderless, claimedOf(each.event).decisionId))
   }
 
-  // 2. Sort the events that ask for a fetch. Fetched data can become stale before it is used, and is then
-  //    fetched again. After too many tries, that is a failure, and the event is retried later. A `mirror`, which
-  //    follows an object such as a subscription, has no limit here, because it accepts the stale data by then.
+  // 2. Sort the events that ask for a fetch.
   for (const claim of folded.asks) {
     const { row } = claimedOf(claim.event)
     const fetch = loaded.fetches.get(row.key)
     // A claim without a fetch's state cannot be recorded as fetching, so it stays ready.
     if (fetch === undefined) continue
+
+    // Fetched data can become stale before it is used, and is then fetched again, a limited number of times. A
+    // *mirror*, which follows an object such as a subscription, needs no limit, because it accepts stale data by then.
     const isMirror = claim.candidate.handler.mirror !== undefined
-    if (isMirror || (fetch.asked?.tries ?? 0) < maxRefetches) fetching.push({ row, claim, fetch })
+    const hasTriesLeft = (fetch.asked?.tries ?? 0) < maxRefetches
+    if (isMirror || hasTriesLeft) fetching.push({ row, claim, fetch })
     else {
       const error = `the fetched data became stale ${maxRefetches + 1} times: order ${claim.orderId} changes faster than the provider responds`
       const delays = { firstMs: limits.firstRetryMs, maxMs: limits.maxRetryMs }
@@ -97,7 +106,8 @@ export function withOrderIfDead(settled: Settled, resolved: readonly Resolved[])
   // Two kinds of event have only a placeholder for an order, under which they fetch: one for an app's handler
   // with `gather` (`fetchesFor`), and the internal one with which `orders` fetches a sale.
   const { workflow, handler } = claim.candidate
-  if (claim.fetchesFor || (handler.isInternal && handler.gather)) return settled
+  const hasPlaceholderOrder = claim.fetchesFor || (handler.isInternal && handler.gather)
+  if (hasPlaceholderOrder) return settled
   return { ...settled, undone: { orderId: claim.orderId, workflow: workflow.name, payment: null } }
 }
 
@@ -117,9 +127,8 @@ export async function withWaits(
   boundBefore: BoundNames,
   claimedOf: ClaimedOf,
 ): Promise<Settled[]> {
-  // Collect the names that will be bound after this commit. Besides `boundBefore`, those are the ones that this
-  // batch binds (`learned`), and the ones that a new query finds, because another batch has bound them meanwhile.
-  // That query covers only the outcomes that have an order.
+  // A name is bound after this commit if it was bound before, if this batch binds it (`learned`), or if another
+  // batch has bound it meanwhile. The last takes a new query, which covers only the outcomes that have an order.
   const withOrder = outcomes.filter(({ orderId }) => orderId !== null)
   const boundByBatch = withOrder.flatMap((each) => inSource(each.event, each.learned)).map(nameKey)
   const boundMeanwhile = await ledger.lookupNames(tx, withOrder.flatMap(awaitedNames))
@@ -132,20 +141,21 @@ export async function withWaits(
     const { event, wait } = outcome
     const awaited = awaitedNames(outcome)
 
-    // 1. The event has no order, because it found none or created none (`unopened`), but the name that it waits
-    //    for has just been bound. Drop its outcome: it stays queued, and its next run finds the order.
-    if ((outcome.orderId === null || outcome.unopened) && awaited.some(isNewlyBound)) return []
+    // 1. The event has found or created no order, but the name that it waits for has just been bound. Its outcome
+    //    is dropped, so it stays queued, and its next run finds the order.
+    const hasNoOrder = outcome.orderId === null || outcome.unopened
+    if (hasNoOrder && awaited.some(isNewlyBound)) return []
 
     // 2. It waits for the names that are still unbound, and for any change of its order, if it has asked for
     //    that. An order's id is stored like a name, with the source 0.
     const waits = awaited.filter((name) => !isBound(name))
     if (wait?.orderId != null) waits.push({ sourceId: 0, kind: 'order', value: wait.orderId })
 
-    // 3. Billing, whose workflows have a `projection`, has one more case. An invoice has its order, but waits for
-    //    its subscription's name to learn who the buyer is. If that is bound by now, the outcome is recorded as
-    //    `isOutdated`, and the same commit wakes the event again.
-    const projection = registry.workflows.get(outcome.workflow ?? '')?.builtIn?.projection
-    const isOutdated = projection !== undefined && awaited.some(isBound)
+    // 3. In billing, an invoice can have its order, but wait for its subscription's name to learn who the buyer is.
+    //    If that is bound by now, the outcome is recorded as `isOutdated`, and the same commit wakes the event again.
+    const workflow = registry.workflows.get(outcome.workflow ?? '')
+    const isOfBilling = workflow?.builtIn?.projection !== undefined
+    const isOutdated = isOfBilling && awaited.some(isBound)
     return { row: claimedOf(event).row, outcome: linkedOutcome(outcome), waits, isOutdated }
   })
 }

@@ -54,15 +54,15 @@ export async function otherReadyEvents(
   const mentionsByKey = new Map(oldest.map(({ key }) => [key, cached?.get(key) ?? []]))
   const isRelated = (key: string): boolean =>
     mentionsByKey.get(key)?.some((mention) => ownMentions.has(mention)) === true
-  const keysToRead = [...mentionsByKey.keys()].filter(
-    (key) => cached?.has(key) !== true || isRelated(key),
-  )
+  const isCached = (key: string): boolean => cached?.has(key) === true
+  const keysToRead = [...mentionsByKey.keys()].filter((key) => !isCached(key) || isRelated(key))
   for await (const event of readEvents(ctx, tx, keysToRead)) {
     mentionsByKey.set(String(event.key), mentionsIn(ctx, event))
     if (isRelated(String(event.key))) toRoute.push(event)
   }
   cachedMentions.set(ctx.reading, mentionsByKey)
-  if (toRoute.length === claims.length) return []
+  const hasRelatedEvents = toRoute.length > claims.length
+  if (!hasRelatedEvents) return []
 
   // 3. Route the related ones. The claims' own events come first, because a refund may find its order only
   //    through the payment among them.

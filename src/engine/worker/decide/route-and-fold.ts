@@ -149,7 +149,9 @@ function recordedPayments({ outcomes }: FoldedBatch): PaymentKey[] {
  * name. A newer deploy has then written it, and its events are left to a worker of that deploy.
  */
 export function hasUnknownState(workflow: Workflow, order: OrderLedger | undefined): boolean {
-  if (order === undefined || order.workflow !== workflow.name || workflow.states.has(order.state))
-    return false
-  return ![...workflow.states.values()].some((state) => state.renamedFrom === order.state)
+  if (order === undefined || order.workflow !== workflow.name) return false
+  const isKnown =
+    workflow.states.has(order.state) ||
+    [...workflow.states.values()].some((state) => state.renamedFrom === order.state)
+  return !isKnown
 }
