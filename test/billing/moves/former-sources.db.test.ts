@@ -122,6 +122,17 @@ describe.each(['paddle', 'polar', 'lemonSqueezy'])('a new key on %s', (from) => 
     expect(await accessEnd(shop)).toBe(shop.first.end)
   })
 
+  test('is no question if it is rotated right after a confirmed change', async () => {
+    const shop = await onOneSource()
+    await shop.deploy({ sources: { old: 'next' } })
+    await shop.pass(hour)
+    await (await findProblem(shop, 'account_changed')).dismiss()
+    await shop.pass(hour)
+    await shop.deploy({ source: { apiKey: 'rotated' } })
+    await shop.pass(day)
+    expect(await shop.problems()).toEqual([kind])
+  })
+
   test('is no problem if it is the same account’s, or is taken back', async () => {
     const shop = await onOneSource()
     await shop.deploy({ source: { apiKey: 'rotated' } })

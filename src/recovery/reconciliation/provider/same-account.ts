@@ -125,11 +125,12 @@ async function earlierOnStripe(db: Database, source: ApiSource): Promise<RecordR
 
 /**
  * Billing's oldest running subscription that was not left at an earlier account. These providers never delete one. It
- * cannot end after a swap of the key, so it is the oldest even if the new account has sold since.
+ * cannot end after a swap of the key, so it is the oldest even if the new account has sold since. One from before a
+ * confirmed change counts only once it has been read again, because it may be the former account's.
  */
 function oldestSubscription(db: Database, source: ApiSource): Promise<RecordReference[]> {
   const s = db.schema
-  const { account, environment } = source
+  const { name, account, environment } = source
   const { provider, billing } = source.source
   return db.query({
     text: `select $4::text as kind, l.object_id as id, n.provider_account as account
@@ -137,9 +138,11 @@ function oldestSubscription(db: Database, source: ApiSource): Promise<RecordRefe
       cross join lateral (select * from ${s}orders where order_id = l.order_id and source_id = l.source_id offset 0) o
       where (n.provider, n.provider_account, n.environment) = ($1, $2, $3) and l.kind = 'subscription'
         and o.workflow like 'billing-%-subscription' and o.state in ('trialing', 'active', 'past_due', 'paused', 'unpaid')
+        and not exists (select from ${s}source_accounts a
+          where (a.provider, a.name) = ($1, $5) and a.key_accepted_at >= greatest(o.opened_at, l.answered_at))
         and not exists (select from ${s}ledger_decisions d
           where d.decision_id = l.applied_by and d.evidence -> 'memo' ? 'isUnreadable' offset 0)
       order by o.opened_at limit 1`,
-    values: [provider, account, environment, billing?.records.subscription ?? 'subscription'],
+    values: [provider, account, environment, billing?.records.subscription ?? 'subscription', name],
   })
 }
