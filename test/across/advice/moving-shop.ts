@@ -131,9 +131,10 @@ export class MovingShop extends Shop {
 
   /** Ada pays at the old source, and the shop adds the new one `days` later. */
   async start({ interval = 'month', quantity, days = 10, adds = true } = {}) {
+    const start = new Date().toISOString()
     this.first = await this.checkout({ source: 'old', price: prices[`pro ${interval}`], quantity })
     const { plan } = await this.billing.account(subject)
-    Object.assign(this.first, { order: plan.order, price: plan.price, end: plan.periodEnd })
+    Object.assign(this.first, { order: plan.order, price: plan.price, start, end: plan.periodEnd })
     await this.pass(days * day)
     if (adds) await this.deploy({ sources: { old: 'old', next: 'next' } })
   }
@@ -147,10 +148,10 @@ export class MovingShop extends Shop {
     return sold
   }
 
-  /** The new provider takes the subscription over with its renewal date, and the owner links its customer. */
+  /** The new provider takes the subscription over with its period, and the owner links its customer. */
   async import(terms = {}) {
-    const { price, end } = this.first
-    const [start, metadata] = [new Date().toISOString(), this.billing.tag(subject)]
+    const { price, start, end } = this.first
+    const metadata = this.billing.tag(subject)
     const moved = this.next.importSubscription({ price, start, end, metadata, ...terms })
     await this.deliver()
     await this.cli(`subject link ${moved.customer} ${subject} --source next --reason moved`)

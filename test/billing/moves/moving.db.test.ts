@@ -252,9 +252,10 @@ describe('an import', () => {
     expect([await shop.seats(), await shop.problems()]).toEqual([1, []])
   })
 
-  test('to Paddle is not paid twice by a proration of its whole period', async () => {
-    const shop = await started('stripe', 'paddle', { interval: 'year' })
-    await shop.import({ start: new Date().toISOString() })
+  // Polar keeps the start of the old period. Paddle does not say whether it does.
+  test.each(['paddle', 'polar'])('to %s is not paid twice by a change at once', async (to) => {
+    const shop = await started('stripe', to, { interval: 'year' })
+    await shop.import(to === 'paddle' ? { start: new Date().toISOString() } : {})
     await shop.cancelOld()
     await shop.billing.change({ subject, quantity: 3, key: 'add' })
     expect([await shop.problems(), shop.next.charges()]).toEqual([[], 1])
