@@ -2,7 +2,11 @@
 import type { ActReason } from '../../base/core/recorded-text.ts'
 import { isSettledEventSql, settledUntil } from '../../base/core/settled.ts'
 import type { Database, Executor } from '../../base/postgres/executor.ts'
-import { orderScope, type HandDelivery } from '../../engine/ledger/hand-deliveries.ts'
+import {
+  isSettledSaleSql,
+  orderScope,
+  type HandDelivery,
+} from '../../engine/ledger/hand-deliveries.ts'
 import { insertActions } from '../../engine/ledger/operator-actions.ts'
 import type { CrashContext } from '../../engine/worker/upkeep/crashed-batches.ts'
 import { readHeads } from '../../engine/worker/upkeep/event-heads.ts'
@@ -15,7 +19,7 @@ import { ordersWorkflowName } from '../../orders/rules/options/options.ts'
 import { moveToReady } from '../../recovery/repair/replay/replay.ts'
 import type { TakingsConfig } from '../payments/coverage.ts'
 import { ordersOf } from './ledger.ts'
-import { eventsNaming, reportsPayment } from './trace.ts'
+import { eventsNaming, reportsPayment, type NamingEvent } from './trace.ts'
 
 export type EventContext = CrashContext & { readonly registry: Registry }
 
@@ -38,6 +42,8 @@ export interface SaleEvent {
   readonly hasFailed: boolean
   readonly isSettled: boolean
   readonly settledBy: SettledBy | null
+  /** The refund with which it was once settled, unless its buyer has got the sale after all. */
+  readonly refund: SettledBy | null
   /** A handler of the app has still to run for it. */
   readonly hasHandler: boolean
   /** `orders` or billing reads events of its type too. */
@@ -51,13 +57,23 @@ type Stored = Omit<SaleEvent, 'source' | 'hasHandler' | 'isShared'> & {
   readonly hasHandlerRun: boolean
 }
 
+/** SQL for whether the buyer gets a sale after all. `answer` is SQL for a {@link SettledBy}, and only a refund gives a result. */
+export function isPaidAgainSql(s: string, answer: string): string {
+  return `(select state = 'paid' and not ${isSettledSaleSql(s, 'o.order_id')} from ${s}orders o
+    where order_id = substring(${answer} from '^refund:(.*)'))`
+}
+
 /** An event that crashes its workers is left out, because nothing may run it unasked. */
 function unfinishedSql(s: string): string {
   const ofSale = `case when workflow = '${ordersWorkflowName}' or workflow like 'billing-%-sale' then order_id end`
+  const answer = `a.details ->> 'answer'`
+  const latest = (condition: string): string =>
+    `(select ${answer} from ${s}findings f join ${s}operator_acts a on a.target = 'finding:' || f.finding_id
+      where t.is_settled and f.event_key = x.event_key and f.kind = 'dead_event' and a.act = 'findings dismiss' and ${condition}
+      order by a.act_id desc limit 1)`
   return `select x.event_key::text as key, x.order_id as "order", x.has_failed as "hasFailed", e.event_id as id, e.event_type as type,
       e.via not in ('webhook', 'app') as "isMade", n.provider, n.provider_account as account, n.environment, t.is_settled as "isSettled",
-      (select a.details ->> 'answer' from ${s}findings f join ${s}operator_acts a on a.target = 'finding:' || f.finding_id
-        where t.is_settled and f.event_key = x.event_key and f.kind = 'dead_event' and a.act = 'findings dismiss' order by a.act_id desc limit 1) as "settledBy",
+      ${latest('true')} as "settledBy", ${latest(`not ${isPaidAgainSql(s, answer)}`)} as refund,
       exists (select from ${s}ledger_decisions d where d.event_key = x.event_key and not d.final and d.evidence -> 'handler' is not null) as "hasHandlerRun"
     from (select event_key, ${ofSale} as order_id, true as has_failed from ${s}inbox_dead where rearmed_by = 'redelivery'
       union all select event_key, ${ofSale}, true from ${s}inbox_delayed
@@ -100,6 +116,7 @@ export async function eventsOfSales(
     const orders = await ordersOf(db.schema, db, [delivery])
     const objects = [...delivery.objects, ...orders.flatMap(({ names }) => names)]
     const events = await eventsNaming(config, db, { ...delivery, objects })
+    if (scope === orderScope) events.push(...(await ofFailingPayments(config, db, events)))
     keys.push(
       ...events.flatMap(({ key, isOwn, isUnfinished }) => (isOwn && isUnfinished ? key : [])),
     )
@@ -111,6 +128,19 @@ export async function eventsOfSales(
     orderIds.push(...ids, ...orders.map(({ id }) => id))
   }
   return (await readEvents(ctx, keys, orderIds)).filter(({ type }) => reportsPayment(type))
+}
+
+/** An order does not know a payment whose event fails, and that payment's checkout may lack the order's tag. */
+async function ofFailingPayments(
+  config: TakingsConfig,
+  db: Database,
+  events: readonly NamingEvent[],
+): Promise<NamingEvent[]> {
+  const found: NamingEvent[] = []
+  for (const { provider: scope, ids, isUnfinished } of events)
+    if (isUnfinished && ids[0] !== undefined)
+      found.push(...(await eventsNaming(config, db, { scope, sale: ids[0], objects: [] })))
+  return found
 }
 
 /**

@@ -170,6 +170,8 @@ async function answerOnlyHandlers(
   for (const [id, events] of found) {
     if (await (isUndo ? undoHandlers : answerHandlers)(parts, events, by)) result.sales.push(id)
     result.notes.push(...failureNotes((await find(parts, id)).events))
+    if (isUndo && events.some(({ refund }) => refund !== null))
+      result.notes.push(`The handler does not run for ${id}, because it was settled as refunded.`)
   }
   if (isUndo) result.notes.push(...(await coverNotes(parts, ids)))
   return result

@@ -85,14 +85,25 @@ export async function answerEvent(
   return answerHandlers(parts, withHandler(events, 'this event'), by)
 }
 
-/** Runs the handlers that an answer has stopped, and returns whether there was one. A dismissal is no such answer. */
+/**
+ * Takes back the answers for these handlers, and returns whether there was one. A dismissal is no such answer.
+ * A handler that was also settled with a refund returns to that settlement, and the others run.
+ */
 export async function undoHandlers(
   parts: HookledgerParts,
   events: readonly SaleEvent[],
   by: ActReason,
 ): Promise<boolean> {
-  const db = parts.database()
-  const stopped = events.filter(({ settledBy }) => settledBy !== null && settledBy !== 'sale')
-  await processNow(parts, await db.transaction((tx) => requeueEvents(db, tx, stopped, by)))
+  const ctx = await eventContext(parts)
+  const stopped = events.filter(
+    ({ settledBy, refund }) => ![null, 'sale', refund].includes(settledBy),
+  )
+  const keys = await ctx.db.transaction(async (tx) => {
+    for (const each of stopped)
+      if (each.refund) await stopHandlers(ctx, tx, [{ ...each, isSettled: false }], by, each.refund)
+    const due = stopped.filter(({ refund }) => refund === null)
+    return requeueEvents(ctx.db, tx, due, by)
+  })
+  await processNow(parts, keys)
   return stopped.length > 0
 }

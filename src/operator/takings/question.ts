@@ -5,7 +5,11 @@ import { orderScope, type HandDelivery } from '../../engine/ledger/hand-deliveri
 import type { Database } from '../../base/postgres/executor.ts'
 import type { HookledgerParts } from '../../wiring.ts'
 import { ordersOf } from '../../monitoring/manual-deliveries/ledger.ts'
-import { eventsOfSales, type SaleEvent } from '../../monitoring/manual-deliveries/sale-events.ts'
+import {
+  eventsOfSales,
+  needsAnswer,
+  type SaleEvent,
+} from '../../monitoring/manual-deliveries/sale-events.ts'
 import { eventsNaming, fetchIds } from '../../monitoring/manual-deliveries/trace.ts'
 import { flag, text, type View } from '../shared/columns.ts'
 import { findDelivery } from './find-delivery.ts'
@@ -42,7 +46,7 @@ export async function askAbout(parts: HookledgerParts, id: string): Promise<Deli
   } = await findDelivery(parts.config, parts.database(), id)
   const events = await eventsOfSales(parts.config, readContext(parts), deliveries)
   const feature = await featureOf(parts, deliveries, events)
-  const due = events.filter(({ hasHandler, isSettled }) => hasHandler && !isSettled)
+  const due = events.filter((each) => each.hasHandler && needsAnswer(each, 'handler'))
   const billed = feature === 'billing' ? await readAnsweredSale(parts, deliveries, true) : undefined
   return {
     feature,

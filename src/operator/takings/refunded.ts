@@ -23,7 +23,9 @@ export async function settleRefunded(
   by: ActReason,
 ): Promise<void> {
   if (orders.length === 0)
-    throw invalid('this problem is not about an unserved sale, so settle it without --refunded')
+    throw invalid(
+      'this problem is not about an unserved sale: if its sale has a problem of its own, use --refunded on that, which also covers its handlers, and otherwise settle this one without --refunded',
+    )
   const steps: (() => Promise<unknown>)[] = []
   for (const order of orders) {
     const { deliveries } = await findDelivery(parts.config, parts.database(), order)

@@ -2,7 +2,7 @@
 import { orderScope, type HandDelivery } from '../../engine/ledger/hand-deliveries.ts'
 import type { HookledgerParts } from '../../wiring.ts'
 import { ordersOf } from '../../monitoring/manual-deliveries/ledger.ts'
-import type { SaleEvent } from '../../monitoring/manual-deliveries/sale-events.ts'
+import { needsAnswer, type SaleEvent } from '../../monitoring/manual-deliveries/sale-events.ts'
 import { eventsNaming, reportsPayment } from '../../monitoring/manual-deliveries/trace.ts'
 import { isBuiltIn } from '../../engine/workflow/workflow.ts'
 
@@ -35,9 +35,10 @@ export async function handlerNotes(
   })
   const notes = unfinished.map(({ key, type }) => {
     const id = dead.find((each) => each.key === key)?.id
-    if (ownOf(key)?.isSettled)
+    const event = ownOf(key)
+    if (event && !needsAnswer(event, 'handler'))
       return `The handler for ${type} does not run for ${delivery.sale}, because its event is settled.`
-    if (id === undefined && ownOf(key)?.hasHandler)
+    if (event?.hasHandler && (id === undefined || event.isSettled))
       return `${runs(type)}, which has not run for ${delivery.sale} yet. If you have done its work too, stop it with hookledger payments delivered ${delivery.sale} --handler.`
     return id === undefined
       ? `${runs(type)}, which is still retried for ${delivery.sale}. If it serves the buyer, let the event die before you correct the handler, and settle it with ${settle('ID')}.`

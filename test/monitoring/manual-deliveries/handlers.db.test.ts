@@ -77,6 +77,16 @@ it('takes back the answers for a handler and for its sale separately', async () 
   await expectLasting(shop, { ada: { served: 1, tokens: 500 }, handler: { served: 1 } })
 })
 
+it('finds the handler of a failing row’s checkout, although only its payment has the tag', async () => {
+  const shop = await open({ kind: 'rows', serve: broken, handler: broken, options: withHandler })
+  for (const buyer of ['ada', 'bob']) await shop.buy(buyer)
+  await shop.deliver()
+  for (const each of ['ada', 'handler']) await shop.serveByHand(each)
+  await shop.rows(`update shop.carts set state = 'paid' where id = 'ada'`)
+  await shop.cli('payments delivered ada --myself --handler')
+  await expectLasting(shop, { ada: { served: 1 }, bob: { served: 1 }, handler: { served: 2 } })
+})
+
 it('accepts the number of an order, unless that is the id of another row', async () => {
   const rows = `select *, case id when 'ada' then 'A-7' when 'bob' then 'eve' end as number from shop.carts`
   const shop = await open({

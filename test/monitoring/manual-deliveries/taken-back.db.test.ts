@@ -111,6 +111,53 @@ it('does not run the handler of a settled sale whose refund stands', async () =>
   await expectEnd(shop, { stripe: { refunded: 1000 } })
 })
 
+it.each(['rows', 'sales', 'billing'])(
+  'keeps the handler of a refunded sale of %s settled when a wrong answer is taken back',
+  async (kind) => {
+    const app = { handler: broken, options: withHandler }
+    const { shop, paymentIntent, answer } = await failing(kind, app)
+    const refund = await refundAndSettle(shop, paymentIntent)
+    await fix(shop)
+    for (const flags of ['--handler --undo', '--handler']) await answer(flags)
+    expect((await answer('--handler --undo')).stderr).toContain('settled as refunded')
+    await expectEnd(shop, { stripe: { refunded: refund.amount } })
+  },
+)
+
+it('runs such a handler once the refund has failed', async () => {
+  const { shop, answer } = await settledInVain('sales')
+  await answer('--handler')
+  await fix(shop)
+  await answer('--handler --undo')
+  expect(await shop.money()).toEqual({ ada: once, handler: once })
+})
+
+it.each(['sales', 'billing'])(
+  'asks about the handler of a settled sale of %s that the owner serves after all',
+  async (kind) => {
+    const { shop, id, answer } = await settledInVain(kind)
+    expect(await (await shop.api()).get('/takings/question', { sale: id })).toMatchObject({
+      handlers: ['checkout.session.completed'],
+    })
+    for (const each of ['ada', 'handler']) await shop.serveByHand(each)
+    expect((await answer()).stderr).toMatch(/does not stop the handler.* --handler\./)
+    await answer('--handler')
+    await shop.pass(11 * minute)
+    await fix(shop)
+    expect(await shop.money()).toEqual({ ada: once, handler: once })
+  },
+)
+
+it('points from the problem of a handler to that of its refunded sale', async () => {
+  const app = { handler: broken, options: withHandler }
+  const { shop, paymentIntent } = await failing('sales', app)
+  shop.stripe.refund({ paymentIntent })
+  await shop.deliver()
+  const { id } = (await shop.findings('dead_event')).find((each) => each.order_id === null)
+  const line = `problems dismiss ${id} --refunded --reason refunded`
+  expect((await shop.cli(line, { mayFail: true })).stderr).toContain('also covers its handlers')
+})
+
 it('does not reopen the handler of a settled order that the owner has served', async () => {
   const { shop, answer } = await settledInVain('sales')
   for (const each of ['ada', 'handler']) await shop.serveByHand(each)
