@@ -1,5 +1,33 @@
 -- Generated from sql/ by "npm run migration". Edit the definitions there.
 
+-- Whether another subscription of the account's subject has paid for the moment at which a trial starts. Such a trial
+-- only delays a charge, as after a move to another provider. It reads the sales, because an imported one has no lots.
+-- `names` has the trial's product and group, and their ids as `source:id`. Those find a product that was renamed.
+create or replace function /* schema */is_paid_elsewhere(account bigint, sale_id text, subscription text, names text[], moment timestamptz)
+returns boolean language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  owner constant text := (select a.subject from /* schema */credit_accounts a where a.account_id = account);
+begin
+  return exists (
+    select from /* schema */orders o
+    cross join lateral (
+      select e.data from /* schema */fulfillment_effects e where e.order_id = o.order_id and e.effect_type = 'sale' offset 0) sale
+    cross join lateral jsonb_array_elements(sale.data -> 'lines') line
+    -- A sale that the owner gives by hand has no items.
+    left join lateral (
+      select e.data from /* schema */fulfillment_effects e
+      where e.order_id = o.order_id and e.effect_type = 'item' and e.data -> 'line' = line -> 'id' offset 0) item on true
+    where o.subject = any (array(select owner union all select m.from_subject from /* schema */subject_merges m where m.into_subject = owner))
+      and o.workflow like 'billing-%-sale' and o.state in ('paid', 'disputed')
+      -- Two providers can give the same id.
+      and (split_part(o.order_id, ':', 1), sale.data ->> 'subscription') <> (split_part(sale_id, ':', 1), subscription)
+      and (line ->> 'quantity')::numeric > 0 and coalesce((line ->> 'share')::numeric, 1) >= 0
+      and not coalesce((line ->> 'trial')::boolean, sale.data ->> 'reason' = 'trial')
+      -- The clocks of two providers can differ a little.
+      and (line #>> '{period,start}')::timestamptz - interval '1 minute' <= moment and moment < (line #>> '{period,end}')::timestamptz
+      and (item.data ->> 'product' = any (names) or line -> 'ids' ?| array(select substring(name from ':(.+)') from unnest(names) name)));
+end $$;
+
 -- What negative lines take, by lot id. In the example, the downgrade takes 2,400 of the 2,700 credits that the month
 -- has kept. Had the month never been paid, it would take the 600 of its own positive line instead.
 create or replace function /* schema */reduced_credit_lots(account bigint) returns jsonb

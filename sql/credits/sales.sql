@@ -13,14 +13,15 @@ begin
     cross join lateral (
       select e.data from /* schema */fulfillment_effects e where e.order_id = o.order_id and e.effect_type = 'sale' offset 0) sale
     cross join lateral jsonb_array_elements(sale.data -> 'lines') line
-    cross join lateral (
+    -- A sale that the owner gives by hand has no items.
+    left join lateral (
       select e.data from /* schema */fulfillment_effects e
-      where e.order_id = o.order_id and e.effect_type = 'item' and e.data -> 'line' = line -> 'id' offset 0) item
+      where e.order_id = o.order_id and e.effect_type = 'item' and e.data -> 'line' = line -> 'id' offset 0) item on true
     where o.subject = any (array(select owner union all select m.from_subject from /* schema */subject_merges m where m.into_subject = owner))
       and o.workflow like 'billing-%-sale' and o.state in ('paid', 'disputed')
       -- Two providers can give the same id.
       and (split_part(o.order_id, ':', 1), sale.data ->> 'subscription') <> (split_part(sale_id, ':', 1), subscription)
-      and (item.data ->> 'quantity')::numeric > 0
+      and (line ->> 'quantity')::numeric > 0 and coalesce((line ->> 'share')::numeric, 1) >= 0
       and not coalesce((line ->> 'trial')::boolean, sale.data ->> 'reason' = 'trial')
       -- The clocks of two providers can differ a little.
       and (line #>> '{period,start}')::timestamptz - interval '1 minute' <= moment and moment < (line #>> '{period,end}')::timestamptz

@@ -53,6 +53,17 @@ describe('a checkout at another source', () => {
     },
   )
 
+  test('grants no trial credits in time whose credits the owner gives by hand', async () => {
+    const paid = vi.fn().mockRejectedValue(new Error('broken'))
+    const shop = await open({ from: 'paddle', billing: { inTransaction: { paid } } })
+    await shop.start()
+    await shop.cli(`payments delivered ${shop.first.sale} --myself`)
+    paid.mockResolvedValue(undefined)
+    await shop.cancelOld()
+    await shop.checkout()
+    expect([(await planOf(shop)).state, await tokensOf(shop)]).toEqual(['trialing', 0])
+  })
+
   test('makes the new subscription the one for the portal and for actions', async () => {
     const shop = await canceled('paddle', 'stripe')
     const { subscription } = await shop.checkout()
