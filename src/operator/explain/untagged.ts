@@ -3,7 +3,7 @@ import { formatMoney } from '../../base/core/money.ts'
 import type { Database } from '../../base/postgres/executor.ts'
 import { sqlstateOf } from '../../base/postgres/sqlstate.ts'
 import type { ResolvedConfig } from '../../library/config/options.ts'
-import { tagKey } from '../../orders/rules/options/options.ts'
+import { ordersWorkflowName, tagKey } from '../../orders/rules/options/options.ts'
 import { readReport } from '../../orders/rules/route/read-report.ts'
 import { hasRows, queryTexts } from '../shared/row-values.ts'
 import { takingsStory } from '../takings/lines.ts'
@@ -63,12 +63,26 @@ async function paymentIn(
   return { id: payment.id, paid: formatMoney(payment.amount) }
 }
 
+/** A checkout's event lacks the tag that its payment has. An event that fails for an order shows that the tag is there. */
+function failsForOrder(db: Database, id: string): Promise<boolean> {
+  const s = db.schema
+  const sql = `select from ${s}events_of_sale(array[$1::text], '{}') e where $1 = any (e.ids) and e.event_key in (
+    select event_key from (select event_key, workflow, order_id from ${s}inbox_dead
+      union all select event_key, workflow, order_id from ${s}inbox_delayed) x
+    where workflow = '${ordersWorkflowName}' and order_id is not null)`
+  return hasRows(db, sql, [id]).catch((error: unknown) => {
+    // Only a worker's login may search the bodies.
+    if (sqlstateOf(error) === '42501') return false
+    throw error
+  })
+}
+
 async function isExplained(db: Database, id: string): Promise<boolean> {
   const s = db.schema
   const sql = `select from ${s}sources n where
     exists (select from ${s}ledger_payments p where (p.source_id, p.payment_id) = (n.source_id, $1))
     or exists (select from ${s}hand_deliveries h where (h.scope, h.object_id) = (n.provider, $1))`
-  if (await hasRows(db, sql, [id])) return true
+  if ((await hasRows(db, sql, [id])) || (await failsForOrder(db, id))) return true
   const { lines } = await takingsStory(db, id, false)
   return lines.some(
     ({ kind, outcome }) =>

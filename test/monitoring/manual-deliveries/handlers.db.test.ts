@@ -159,3 +159,12 @@ it.each([
     expect(await shop.money()).toEqual(money)
   },
 )
+
+it('does not call the failing payment of a row untagged because its checkout is', async () => {
+  const shop = await open({ kind: 'rows', serve: broken })
+  const { paymentIntent } = await shop.buy('ada')
+  await shop.deliver()
+  const { stdout } = await shop.cli(`explain ${paymentIntent}`)
+  expect(stdout).toMatch(/^fulfill fails/)
+  expect(stdout).not.toContain('the payment has no')
+})
