@@ -1,5 +1,6 @@
 /** What the owner must know about a sale of billing, before and after they answer that they have served its buyer. */
 import { phrases } from '../../base/core/stored-phrases.ts'
+import { isPseudonym } from '../../base/core/recorded-text.ts'
 import { deadlines } from '../../base/core/deadlines.ts'
 import { injectEvents } from '../../engine/inbox/inject.ts'
 import type { HandDelivery } from '../../engine/ledger/hand-deliveries.ts'
@@ -200,6 +201,8 @@ export async function readTakenBack(
 ): Promise<TakenBack[] | undefined> {
   const advances = advancesOf(viewEffects(order.effects, []))
   if (advances.length === 0) return undefined
+  // An erasure replaces the keys by which the entries are found.
+  if (isPseudonym(order.subject)) return []
   const due = advances.flatMap(({ reference, credits }) =>
     Object.entries(credits).map(([credit, amount]) => ({
       credit,

@@ -336,3 +336,14 @@ it.each(['--myself', '--rest --given tokens=0'])(
     expect(told).toEqual(['team', 'team'])
   },
 )
+
+it('claims no remainder once the buyer is erased', async () => {
+  const subject = 'user:ada-lovelace'
+  const shop = await openBilling(open, { serve: broken })
+  const { id } = await shop.buy(subject, 'pack')
+  await shop.deliver()
+  await give(shop, 200, 'ticket', subject)
+  await rest(shop, id, 200)
+  await shop.cli(`erase ${subject} --apply --confirm ${subject} --reason asked`)
+  expect((await shop.cli(`explain ${id}`)).stdout).toContain('Billing has given the rest.\n')
+})
