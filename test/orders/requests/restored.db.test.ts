@@ -29,11 +29,29 @@ describe.each(['stripe', 'paypal'])('after a restore, on %s', (name) => {
     expect(await shop.summary()).toBe('paid fulfilled')
   })
 
-  it('fulfills an authorization of the backup that the app captures now', async () => {
+  it('holds that debit also after a request to capture has failed', async () => {
+    const { account, shop, payment } = await openRestored(name, 'processing')
+    account.settle(payment)
+    await shop.ask('capture', {}).then(shop.send)
+    await shop.hookledger.orders.confirm({ id: 1, source: 'pay', payment, timeoutMs: 20_000 })
+    expect(await shop.summary()).toBe('held payment_held request_failed')
+  })
+
+  it('fulfills an authorization of the backup that the app captures after the recovery', async () => {
     const { shop } = await openRestored(name, 'authorized')
     await shop.ask('capture', {}).then(shop.send).then(shop.deliverAll)
     expect(await shop.summary()).toBe('paid fulfilled')
   })
+})
+
+// On PayPal, a capture has its own date.
+it('holds Stripe’s capture of the lost period that the app asks for again before the recovery', async () => {
+  const { account, shop, payment } = await openRestored('stripe', 'authorized')
+  await shop.parts.fence().declare(ago(0), { reason: 'a disk snapshot', actor: 'ada' })
+  account.capture(payment)
+  await shop.ask('capture', {}).then(shop.send)
+  await shop.hookledger.orders.confirm({ id: 1, source: 'pay', payment, timeoutMs: 20_000 })
+  expect(await shop.summary()).toBe('held database_went_back payment_held')
 })
 
 async function settleDebit(minutesAgo) {

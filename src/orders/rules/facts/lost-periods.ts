@@ -15,8 +15,8 @@
 import type { PaymentKey, Sighting } from './fact-data.ts'
 import type { OrderFacts } from './order-facts.ts'
 
-/** From and to, in milliseconds. */
-export type LostPeriod = readonly [number, number]
+/** Times are milliseconds. `isRecovering` holds until reconciliation has fetched the providers' events of the period. */
+export type LostPeriod = readonly [from: number, to: number, isRecovering?: boolean]
 
 /** The order's doubted times that are not cleared yet. */
 export function doubtedTimes(facts: OrderFacts): number[] {

@@ -14,6 +14,7 @@ import { recordDisputes, restoreReversals } from './record-disputes.ts'
 import { recordLimits } from './record-limits.ts'
 import { recordRefunds } from './record-refunds.ts'
 import type { ProviderPayment } from '../options/payments.ts'
+import { requestsFor, requestsOf } from '../requests/facts.ts'
 import { sightingOf, timeOf, type Origin } from './report-origin.ts'
 
 /** Returns the payment if this report is the first to show it as captured, so that the ledger records its money. */
@@ -87,9 +88,12 @@ function doubtedTimesOfSuccess(
   // The success is taken to come after all of these times. Zero stands for one that is unknown.
   const webhookMs = isFetched ? 0 : (event.occurredAt?.getTime() ?? 0)
   const attemptTimes = underWay.map(({ data }) => data.madeMs ?? 0)
-  const captureRequestTimes = facts
-    .all('request')
-    .map(({ data }) => (data.kind === 'capture' ? (data.receivedMs ?? 0) : 0))
+  // A request to capture this payment shows that it was not captured before. That holds only once the lost events are
+  // recovered, because until then the app may ask again for a capture that the restore has lost.
+  const isRecovered = lostPeriods.every(([, , isRecovering]) => isRecovering !== true)
+  const captureRequestTimes = requestsFor(requestsOf(facts), 'capture', key)
+    .filter(({ status }) => isRecovered && status !== 'failed')
+    .map(({ receivedMs = 0 }) => receivedMs)
   const earliestMs = Math.max(madeMs, webhookMs, ...attemptTimes, ...captureRequestTimes)
 
   const doubtedTimes = endsOfLostPeriodsAfter(lostPeriods, earliestMs)

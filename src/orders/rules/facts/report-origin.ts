@@ -6,6 +6,7 @@
  */
 import type { EventMeta } from '../../../engine/workflow/events/event.ts'
 import type { Sighting } from './fact-data.ts'
+import type { LostPeriod } from './lost-periods.ts'
 
 /** Where a payment's report came from. */
 export interface Origin {
@@ -15,8 +16,7 @@ export interface Origin {
   readonly isFetched: boolean
   /** The connected account that has the payment. Undefined for the source's own account. */
   readonly account?: string | undefined
-  /** The start and end of each lost period, in milliseconds. */
-  readonly lostPeriods?: readonly (readonly [number, number])[]
+  readonly lostPeriods?: readonly LostPeriod[]
 }
 
 /**

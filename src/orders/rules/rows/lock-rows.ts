@@ -12,6 +12,7 @@ import { isBrokenQuery, type AppRow } from './app-rows.ts'
 import type { OrdersSetup } from '../options/setup.ts'
 import type { OrderDismissal } from '../decide/dismissals.ts'
 import type { SameSources } from '../facts/fact-data.ts'
+import type { LostPeriod } from '../facts/lost-periods.ts'
 import { surroundingsReader, type Surroundings } from './surroundings.ts'
 
 /** What a decision knows besides its order and its event. */
@@ -35,8 +36,8 @@ export interface RowContext {
   readonly isFollowed: boolean
   /** False in a repair or a preview. */
   readonly isBatch: boolean
-  /** The periods whose commits the database has lost, from and to, in milliseconds. */
-  readonly lostPeriods: readonly (readonly [number, number])[]
+  /** The periods whose commits the database has lost. */
+  readonly lostPeriods: readonly LostPeriod[]
   /** An operator has dismissed a finding whose advice is to serve the buyer by hand. */
   readonly wasDismissed: boolean
   /** The held payments for which an operator chose `keep`, which can mean that they have served the buyer. */

@@ -9,6 +9,7 @@ import type {
 import type { AnyEvent } from '../../../engine/workflow/workflow.ts'
 import type { OrderDismissal } from '../decide/dismissals.ts'
 import type { SameSources } from '../facts/fact-data.ts'
+import type { LostPeriod } from '../facts/lost-periods.ts'
 import type { OrdersSetup } from '../options/setup.ts'
 import { readHistories, type RequestHistory } from '../requests/history.ts'
 import { requestJsonSql, type OpenRequest } from '../requests/open.ts'
@@ -28,7 +29,7 @@ interface Common {
   readonly awaited: readonly number[]
   /** The orders with a dismissed finding from before their sale had an order. */
   readonly dismissedAsSale: readonly string[]
-  readonly lostPeriods: readonly (readonly [number, number])[]
+  readonly lostPeriods: readonly LostPeriod[]
   /** False only if every list of {@link Rare} is empty. */
   readonly hasRare: boolean
 }
@@ -136,7 +137,8 @@ function commonSql(s: string): string {
         or (select max(marked_at) from ${s}hand_deliveries) is not null
         or exists (select from ${s}sources a where exists (select from ${s}sources b
           where (b.provider, b.environment) = (a.provider, a.environment) and b.source_id <> a.source_id offset 0)),
-      'lostPeriods', array(select json_build_array(coalesce(extract(epoch from known_until) - 1, 0) * 1000, extract(epoch from noticed_at) * 1000)
+      'lostPeriods', array(select json_build_array(coalesce(extract(epoch from known_until) - 1, 0) * 1000, extract(epoch from noticed_at) * 1000,
+          exists (select from ${s}findings where kind = 'database_went_back' and state in ('open', 'repairing') and not evidence ? 'provider_events'))
         from ${s}incarnations where lost is not null
           and (lost or exists (select from ${s}findings where kind = 'database_went_back' and state in ('open', 'repairing'))))`
 }
