@@ -2769,6 +2769,7 @@ interface Responses {
       stages: {
         stage: 'inbox' | 'waiting' | 'gathering' | 'outbox' | 'findings' | 'reconciliation'
         unfinished: number
+        cases?: number
         oldest_age_ms: number | null
         dead: number
         overdue: number

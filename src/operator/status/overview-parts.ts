@@ -12,6 +12,8 @@ import { requiredTime, type Count, type IsoTime } from '../shared/row-values.ts'
 export const stageView = z.strictObject({
   stage: z.enum(['inbox', 'waiting', 'gathering', 'outbox', 'findings', 'reconciliation']),
   unfinished: count,
+  /** For findings, how many separate cases those are. Two dead events of one sale are one. */
+  cases: count.optional(),
   /** The age of the oldest unfinished item or, for reconciliation, of the oldest checkpoint. */
   oldest_age_ms: count.nullable(),
   dead: count,
@@ -41,7 +43,11 @@ export function stagesOf(
     },
     { ...stage('waiting', inbox.deferred, deferredAt), overdue: inbox.overdue },
     stage('gathering', inbox.gathers, fetches.since),
-    { ...stage('findings', open, earliest(findingCounts.map(({ since }) => since))), overdue },
+    {
+      ...stage('findings', open, earliest(findingCounts.map(({ since }) => since))),
+      cases: total(findingCounts, ({ cases }) => cases),
+      overdue,
+    },
   ]
 }
 

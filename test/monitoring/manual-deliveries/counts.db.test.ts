@@ -12,11 +12,12 @@ it.each(['rows', 'sales'])('counts each failing sale of %s once', async (kind) =
   const shop = await open({ kind, serve: broken })
   for (const buyer of ['ada', 'bob']) await shop.buy(buyer)
   await shop.pass(11 * minute)
-  const { summary, causes } = await (await shop.api()).get('/overview')
+  const { summary, causes, stages } = await (await shop.api()).get('/overview')
   expect([summary.headline, causes]).toMatchObject([
     '2 problems of one kind need your attention.',
     [{ title: 'fulfill fails for 2 sales', cases: 2 }],
   ])
+  expect(stages).toContainEqual(expect.objectContaining({ stage: 'findings', cases: 2 }))
   expect((await shop.cli('status')).stdout).toContain(summary.headline)
   expect(await shop.cli('problems list')).toMatchObject({
     stdout: expect.stringMatching(/^2 problems/),

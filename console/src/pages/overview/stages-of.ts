@@ -57,8 +57,8 @@ export function stagesOf({
   })
 }
 
-function ageOf({ stage, unfinished, dead, oldest_age_ms: age }: Given): string {
-  if (stage === 'findings' && unfinished > 0) return `${groupedText(unfinished)} open`
+function ageOf({ stage, unfinished, cases, dead, oldest_age_ms: age }: Given): string {
+  if (stage === 'findings' && unfinished > 0) return `${groupedText(cases ?? unfinished)} open`
   if (age !== null) return durationText(age)
   if (unfinished > 0) return 'on time'
   return dead > 0 ? 'idle' : 'clear'

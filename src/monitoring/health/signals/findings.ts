@@ -28,6 +28,7 @@ export interface FindingSignals {
   /** By class, kind and the destination that the evidence names. */
   readonly findingCounts: readonly (Counted & {
     readonly destination: string | null
+    readonly cases: number
     readonly overdueCases: number
     readonly lastOverdueAt: number | null
     /** The restores and failovers that are known to have lost commits. */
@@ -64,7 +65,7 @@ const namedMoney = (s: string): string => `case
 
 export const findingSignals: SignalSql<FindingSignals> = {
   findingCounts: (s) =>
-    list(`select class, evidence ->> 'destination' as destination, ${counted},
+    list(`select class, evidence ->> 'destination' as destination, ${counted}, count(*) filter (where is_first or kind <> 'dead_event') as cases,
         count(*) filter (where is_first and ${isOverdue}) as "overdueCases",
         ${ms(`max(due_at) filter (where is_first and ${isOverdue})`)} as "lastOverdueAt", count(*) filter (where ${hasLostCommits}) as "lostCommits"
       from (select *, row_number() over (partition by kind, ${caseSql('finding_id')} order by due_at) = 1 as is_first from ${open(s)}) f
