@@ -3,7 +3,8 @@
  * its own way. Pure.
  *
  * - A refund is a *return* if the order's total falls with it, as when one of two items is sent back.
- * - It is a *compensation* if the total stays, as for a scratched item. The buyer does not owe that money again.
+ * - It is a *compensation* if the app requests it and the total stays, as for a scratched item. The buyer
+ *   does not owe that money again.
  * - A *late payment* is one that arrives after the fulfillment, as for an added item.
  *
  * For example, an order of 49 is paid and fulfilled. The app refunds 15 as a compensation, and the owner refunds
@@ -82,11 +83,8 @@ export function keptOrCompensated(facts: OrderFacts, counted: readonly Capture[]
 }
 
 /**
- * The amount that is compared with the total to find an overpayment.
- *
- * The kept money alone would hide one. Suppose that a buyer pays a total of 49, gets 15 back as a compensation,
- * and then pays 10 by mistake. The seller keeps only 44, yet the 10 are too much. So the 15 are *added back*,
- * which gives 59.
+ * The amount that is compared with the total to find an overpayment: the kept money, less the open refunds, plus
+ * the refunds that `addedBackAt` explains.
  *
  * Only refunds from before a late payment are added back. A refund after the last one lowers the result, because
  * that is how an owner returns an overpayment.
@@ -96,53 +94,84 @@ export function keptPlusEarlierRefunds(
   counted: readonly Capture[],
   rowTotal: bigint,
 ): bigint {
-  // Each late payment overwrites these two, so the result uses the values of the last one.
-  let addedBack = 0n
-  let pendingEarlierRefunds = 0n
-
-  const latePayments = facts.inOrder('latePayment')
-  for (const [index, late] of latePayments.entries()) {
-    // A late payment that has been refunded in full does not count.
-    const capture = counted.find((each) => isSame(each, late) && each.kept > 0n)
-    if (capture === undefined) continue
-    const before = moneyBefore(facts, counted, late, latePayments.slice(index))
-    pendingEarlierRefunds = before.pendingRefunds
-
-    // In an exchange, the total has changed, and this payment completes it exactly. Had the total become 44, the
-    // kept 34 and the new 10 would pay it. The 15 were then a return, so nothing is added back.
-    const previous = index === 0 ? facts.fulfillment : latePayments[index - 1]
-    const hasTotalChanged = late.total !== previous?.total
-    const isExchange = hasTotalChanged && late.total === String(before.kept + capture.amount)
-
-    // A compensation is money that was paid off, but is no longer kept: 49 - 34 = 15.
-    const paidOffButGone = paidOffTotal(facts, counted, rowTotal, index) - before.kept
-
-    // At a second late payment, the mistaken 10 are among the kept money, so that gives only 49 - 44 = 5. The 15
-    // are therefore carried over, unless goods were returned between the two payments.
-    const hasReturnSincePrevious = facts.all('lowered').some(({ data }) => data.after === index)
-    const carriedOver = hasReturnSincePrevious ? 0n : addedBack
-
-    const compensation = largestOrZero([paidOffButGone, carriedOver])
-    addedBack = isExchange ? 0n : least(before.refunded, compensation)
-  }
+  const latePayments = keptLatePayments(facts, counted, rowTotal)
+  const addedBack = latePayments.reduce((previous, late) => addedBackAt(late, previous), 0n)
 
   // Money counts as `kept` until its refund has succeeded, so the open refunds are subtracted. Those include a
   // return that is only requested, because a buyer can pay for an exchange before its refund is sent. One refund
   // can be both pending and requested, so only the larger sum counts.
+  const pendingEarlierRefunds = latePayments.at(-1)?.before.pendingRefunds ?? 0n
   const requestedReturns = movedAmount(
     requestsOf(facts).filter((each) => each.purpose === 'return' && isPending(each)),
   )
   const openRefunds = largestOrZero([pendingEarlierRefunds, requestedReturns])
+
   return sum(counted.map(({ kept }) => kept)) - openRefunds + addedBack
+}
+
+/**
+ * How much of the refunds before this late payment is *added back* to the kept money, which alone would hide an
+ * overpayment. `previous` is the result for the late payment before it, and this result replaces that.
+ *
+ * For example, a buyer pays a total of 100, gets 30 back while the total stays, and then pays 20 by mistake. The
+ * seller keeps only 90, yet the 20 are too much. So the 30 are added back, which gives 120.
+ */
+function addedBackAt(late: LatePayment, previous: bigint): bigint {
+  // Had the total become 90, the kept 70 and the new 20 would pay it exactly. The 30 were then a return.
+  if (late.isExchange) return 0n
+
+  // The buyer does not owe again what was paid off and then refunded, whoever made that refund: 100 - 70 = 30.
+  const paidOffButNotKept = late.paidOffBefore - late.before.kept
+
+  // At a second late payment, the mistaken 20 are among the kept money, so that difference is only 100 - 90 = 10.
+  // The previous 30 are therefore carried over, unless goods were returned between the two payments.
+  const carriedOver = late.followsReturn ? 0n : previous
+
+  // Never add back more than was refunded.
+  return least(late.before.refunded, largestOrZero([paidOffButNotKept, carriedOver]))
+}
+
+/** The situation in which a late payment arrived. */
+interface LatePayment {
+  readonly before: MoneyBefore
+  /** `paidOffTotal` just before this payment. */
+  readonly paidOffBefore: bigint
+  /** The total has changed since the previous late payment or the fulfillment, and this completes it exactly. */
+  readonly isExchange: boolean
+  /** Goods were returned since the previous late payment or the fulfillment. */
+  readonly followsReturn: boolean
+}
+
+/** The late payments of which the seller still keeps something, oldest first. */
+function keptLatePayments(
+  facts: OrderFacts,
+  counted: readonly Capture[],
+  rowTotal: bigint,
+): LatePayment[] {
+  const latePayments = facts.inOrder('latePayment')
+  return latePayments.flatMap((late, index) => {
+    const capture = counted.find((each) => isSame(each, late) && each.kept > 0n)
+    if (capture === undefined) return []
+
+    const before = moneyBefore(facts, counted, late, latePayments.slice(index))
+    const previous = index === 0 ? facts.fulfillment : latePayments[index - 1]
+    const hasTotalChanged = late.total !== previous?.total
+    return {
+      before,
+      paidOffBefore: paidOffTotal(facts, counted, rowTotal, index),
+      isExchange: hasTotalChanged && late.total === String(before.kept + capture.amount),
+      followsReturn: facts.all('lowered').some(({ data }) => data.after === index),
+    }
+  })
 }
 
 /** The order's money just before a late payment. */
 interface MoneyBefore {
-  /** The refunds that had begun by then, and have not failed: 15 in the example. */
+  /** The refunds that had begun by then, and have not failed. */
   readonly refunded: bigint
   /** The part of `refunded` that has not succeeded yet. */
   readonly pendingRefunds: bigint
-  /** The earlier payments, less `refunded`: 49 - 15 = 34. */
+  /** The earlier payments, less `refunded`. */
   readonly kept: bigint
 }
 
