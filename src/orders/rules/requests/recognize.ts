@@ -24,23 +24,40 @@ import { addPlan } from './plan.ts'
 
 /** The request itself, and its earlier tries whose refund would make it unnecessary (cases 1 and 2). */
 export function equivalentTries(facts: OrderFacts, request: Request): Request[] {
+  return [request, ...earlierEquivalentTries(facts, request)]
+}
+
+/**
+ * The earlier tries whose refund would make this request unnecessary, oldest first. Suppose that `A` asked for 15
+ * and failed, `B` retried it, and the request `C` retries it again:
+ *
+ * | Earlier try               | If its refund exists       | Why                                          |
+ * | ------------------------- | -------------------------- | -------------------------------------------- |
+ * | `A`, or a `B` that failed | `C` takes that refund      | `C` was requested because it seemed missing. |
+ * | `B` for all 15            | `C` takes that refund      | The buyer needs the 15 only once.            |
+ * | `B` for only 5            | `C` makes a refund as well | The buyer is still owed 10.                  |
+ */
+function earlierEquivalentTries(facts: OrderFacts, request: Request): Request[] {
   const tries = triesOf(requestsOf(facts), request)
   const position = tries.findIndex(({ key }) => key === request.key)
-
-  // If `B` and `C` both retry all 15 of `A`, the buyer needs only one of them. If `B` has returned only 5, then
-  // `C` is still needed. A try that ended with a `reason` has returned less than it asked for.
   const wholeAmount = askedAmount(tries[0] ?? request)
-  const asksForWholeAmount = ({ amount }: Request): boolean =>
-    amount === null || (wholeAmount !== null && BigInt(amount) >= wholeAmount)
-  const coversWholeAmount = (each: Request): boolean =>
-    each.reason === null && asksForWholeAmount(each)
+  return tries
+    .slice(0, position)
+    .filter((earlier) => seemedToFail(earlier, request) || coversWholeAmount(earlier, wholeAmount))
+}
 
-  // The try that this request names had failed then, but is `done` if its refund has turned up since.
-  const seemedToFail = (each: Request): boolean =>
-    each.status === 'failed' || each.key === request.retries
+/** Whether the earlier try has failed, or had when the request was made. */
+function seemedToFail(earlier: Request, request: Request): boolean {
+  // The try that a request names in `retries` had failed then, but is `done` if its refund has turned up since.
+  return earlier.status === 'failed' || earlier.key === request.retries
+}
 
-  const earlierTries = tries.slice(0, position)
-  return [request, ...earlierTries.filter((each) => seemedToFail(each) || coversWholeAmount(each))]
+/** Whether the try returns all that the first try asked for. `wholeAmount` is null if that is unknown. */
+function coversWholeAmount({ amount, reason }: Request, wholeAmount: bigint | null): boolean {
+  // A try that ended with a `reason` has returned less than it asked for.
+  if (reason !== null) return false
+  const isForEverything = amount === null
+  return isForEverything || (wholeAmount !== null && BigInt(amount) >= wholeAmount)
 }
 
 /** Whether an earlier try's refund has done that try's job: it has not failed, and has the try's amount (case 2). */
@@ -92,25 +109,29 @@ export function recognizeRefund(
     addPlan(facts, request, [{ ...capture, amount: expectedAmount }], { isFound: true })
   const addReceipt = ({ id }: RefundWithOperation): void =>
     facts.append('requestReceipt', { name: request.key, id })
+  const refundsMadeBy = ({ key }: Request): RefundWithOperation[] =>
+    refunds.filter(({ operationId, payment }) => ids.isOwn(operationId, key, payment))
 
-  // Cases 1 and 2: look for the request's own refund, and then for that of each earlier try.
-  for (const oneTry of equivalentTries(facts, request)) {
-    const isEarlierTry = oneTry !== request
-    const isMadeByTry = ({ operationId, payment }: RefundWithOperation): boolean =>
-      ids.isOwn(operationId, oneTry.key, payment)
-    const refund = refunds.find(
-      (each) => isMadeByTry(each) && (!isEarlierTry || fulfills(each, oneTry)),
-    )
+  // Case 1. Its own refund is the request's result, even if it has failed or has another amount. So the plan must
+  // expect what the request asks for, or `endRequest` would see no difference. A plan for this payment already does.
+  const [own] = refundsMadeBy(request)
+  if (own !== undefined) {
+    if (!isPlannedFor(request, own.capture))
+      planAsFound(own, BigInt(request.amount ?? refundableBefore(own)))
+    return addReceipt(own)
+  }
+
+  // Case 2. An earlier try's refund counts only if it has done that try's job. Its amount is then right, so the
+  // plan expects that amount, whatever this request asks for.
+  for (const earlier of earlierEquivalentTries(facts, request)) {
+    const refund = refundsMadeBy(earlier).find((each) => fulfills(each, earlier))
     if (refund === undefined) continue
-
-    if (isEarlierTry) planAsFound(refund, returnedBy(refund))
-    else if (!isPlannedFor(request, refund.capture))
-      planAsFound(refund, BigInt(request.amount ?? refundableBefore(refund)))
+    planAsFound(refund, returnedBy(refund))
     return addReceipt(refund)
   }
 
-  // Case 3. A failed request must not take the refund, because its pending retry would then find none, and send
-  // another.
+  // Case 3. A lost retry's refund counts only if it has the amount that this request asks for. A failed request
+  // must not take it, because its pending retry would then find none, and send another.
   if (request.status !== 'pending') return
   const lost = refunds.find(
     (each) => isOfLostRetry(facts, request, ids, each) && fitsRequest(each, request, operation),
