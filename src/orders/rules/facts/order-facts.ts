@@ -9,7 +9,7 @@ import { fingerprint } from '../../../base/core/fingerprint.ts'
 import type { AnyEffectClaim } from '../../../engine/workflow/decision.ts'
 import { viewEffects } from '../../../engine/workflow/fold/fold-context.ts'
 import type { Effect, LedgerPayment, OrderLedger } from '../../../engine/workflow/order.ts'
-import { requestsOf, unrecordedRefunds, hasUnplannedReturn } from '../requests/facts.ts'
+import { requestsOf, unrecordedRefunds, hasUnplannedRefundOrCancel } from '../requests/facts.ts'
 import type { OrderStatus } from '../options/options.ts'
 import { amountsOf, largestOrZero, type Amounts } from './amounts.ts'
 import {
@@ -254,7 +254,7 @@ export class OrderFacts {
         })),
         // The refunds that Hookledger was asked to make, and that the provider has not reported yet.
         requested: unrecordedRefunds(requests, key, (id) => this.hasRefund(key, id)),
-        hasUnplannedReturn: hasUnplannedReturn(requests),
+        hasUnplannedReturn: hasUnplannedRefundOrCancel(requests),
         // The refunds that operators' repairs sent in older releases.
         repairedUpTo: largestOrZero(
           this.all('refundRequest', key).map(({ data }) => BigInt(data.upTo)),

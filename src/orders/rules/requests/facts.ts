@@ -213,7 +213,7 @@ export function leftToRetry(requests: readonly Request[], key: string): bigint |
 }
 
 /** Whether a refund or cancellation waits to be planned. Until then, any of the order's money may leave. */
-export function hasUnplannedReturn(requests: readonly Request[]): boolean {
+export function hasUnplannedRefundOrCancel(requests: readonly Request[]): boolean {
   return requests.some(
     (each) => isPending(each) && each.plan === undefined && each.kind !== 'capture',
   )

@@ -4,8 +4,8 @@
  * It does no I/O, and only adds to the order's `facts` in memory.
  *
  * For example, an order has payments of 49 and, later, 10. A refund of 15 takes the payment of 49, because the
- * newest has too little left. A refund without an amount returns all of the newest. A refund of 60 fails,
- * because a request is never split between payments.
+ * newest has too little left. A refund without an amount returns all of the newest. A refund of 55 fails
+ * although 59 are left, because a request is never split between payments.
  *
  * Every decision of an order runs `planRequests`, which calls `planRefund`, `planCapture` or `planCancel`.
  */
