@@ -86,8 +86,8 @@ export function reportingUnhandledSales(
  * Returns a function that gives the event type whose handler should have run for a sale, or undefined if none
  * should have. `types` are the events that every such sale causes, such as `order_created`.
  *
- * Usually that is the first of those types whose handler the app had at the time of the sale. If today's
- * configuration reads none of them, a removed handler counts instead, because its removal may have been a mistake.
+ * Usually only today's handlers count (`ofPresentHandler`). If today's configuration reads none of the types, a
+ * removed handler counts instead, because its removal may have been a mistake (`ofRemovedHandler`).
  */
 function expectedEventType(
   deps: RunDeps,
@@ -103,20 +103,33 @@ function expectedEventType(
   const countsFromMs = ({ upgradedMs: historyStartMs }: HandlerTime): number =>
     options.how === 'range' ? 0 : Math.max(historyStartMs, Number(list.notBefore ?? 0))
 
-  return async ({ types, at }) => {
-    const isReadToday = types.some((type) => hasHandler(type) || hasWorkflow(type))
-    for (const type of types) {
-      if (isReadToday && !hasHandler(type)) continue
-      const history = await historyOf(type)
-      const isRemoved = history.removedMs !== 0
-      if (!isReadToday && !isRemoved) continue
+  // Other code has served the sale if the handler did not exist yet, or an operator has confirmed its removal.
+  const shouldHaveRun = (history: HandlerTime, at: Date): boolean =>
+    +at >= countsFromMs(history) && presenceAt(history, at) !== 'elsewhere'
 
-      // Other code has served the sale if the handler did not exist yet, or an operator has confirmed its removal.
-      const presence = presenceAt(isReadToday ? history : withPresentAbsence(history), at)
-      const isServedElsewhere = presence === 'elsewhere'
-      if (+at >= countsFromMs(history) && !isServedElsewhere) return type
+  // The first type whose handler the app has today, and should have run.
+  const ofPresentHandler = async ({ types, at }: PaidSale): Promise<string | undefined> => {
+    for (const type of types) {
+      if (!hasHandler(type)) continue
+      const history = await historyOf(type)
+      if (shouldHaveRun(history, at)) return type
     }
     return undefined
+  }
+
+  // The first type whose handler is removed today, but should have run.
+  const ofRemovedHandler = async ({ types, at }: PaidSale): Promise<string | undefined> => {
+    for (const type of types) {
+      const history = await historyOf(type)
+      const isRemoved = history.removedMs !== 0
+      if (isRemoved && shouldHaveRun(withPresentAbsence(history), at)) return type
+    }
+    return undefined
+  }
+
+  return (sale) => {
+    const isReadToday = sale.types.some((type) => hasHandler(type) || hasWorkflow(type))
+    return isReadToday ? ofPresentHandler(sale) : ofRemovedHandler(sale)
   }
 }
 
@@ -140,7 +153,8 @@ function beforeFirstWebhook(
   const webhooksSince = ownSince(db, sourceId)
   let firstOfAnyUrl: readonly { ms: number }[] | undefined
   return async (record, at) => {
-    // `Infinity` means that no webhook for this URL has ever arrived here.
+    // `Infinity` means that no webhook for the record's URL (its recipient) has ever arrived here. A record that
+    // names no recipient gets zero, and so never counts.
     const firstForUrlMs = await webhooksSince(record)
     if (+at >= firstForUrlMs) return false
 
@@ -155,7 +169,7 @@ function beforeFirstWebhook(
     })
     const [first] = firstOfAnyUrl
 
-    // If the webhooks were never set up, every sale counts.
+    // If the webhooks were never set up, every sale with a recipient counts.
     if (first === undefined) return true
     const hasOwnUrl = firstForUrlMs !== Infinity
     return hasOwnUrl && +at < Number(first.ms)
