@@ -1,67 +1,34 @@
 /**
  * Has subscriptions and similar objects fetched again, because no list of the provider would show their changes.
- * A reconciliation run does that after it has read the lists.
  *
  * Lists are filtered by creation time. So if the webhook for the cancellation of a year-old subscription is
  * lost, no list has it. But the subscription has a *mirror*: an order whose workflow fetches the object for each
  * event about it. Inserting any such event therefore updates the order.
  *
- * - `refreshStale` does that for the 100 objects that have gone longest without a fetch.
+ * - `refreshStale` does that for the 100 objects that have gone longest without a fetch, after a run's lists.
  * - `refreshSuspects` does it for *suspects*, which are subscriptions whose money a check doubts.
- * - Both call `queueFetches`, which builds each event (`refreshEvent`) and inserts it.
+ *   `verifiedSuspects` then tells the check which of them it may judge.
+ * - `retryFailedFetches` inserts no event. It ends the backoff of failing fetches, when an operator starts a run.
+ *
+ * This file chooses the objects, and queue-fetches.ts builds and inserts their events.
  *
  * The table `looked_at` has a row for each mirrored object. `answered_at` is when it was last fetched. The
  * fetches are numbered: `answered` is the number of the newest response, and `applied` that of the newest one
  * which a decision has used.
  */
 import { phrases } from '../../../base/core/stored-phrases.ts'
+import type { Database } from '../../../base/postgres/executor.ts'
 import { withKeyedPlans } from '../../../base/postgres/transactions.ts'
-import type { InjectedEvent } from '../../../engine/inbox/inject.ts'
-import type { Database, Executor } from '../../../base/postgres/executor.ts'
-import { keyedPlans } from '../../../base/postgres/keyed-plans.ts'
-import type { EventContent } from '../../../engine/workflow/events/event.ts'
-import type { Name } from '../../../engine/workflow/order.ts'
-import {
-  MalformedRecord,
-  type MadeEvent,
-  type ProviderRecord,
-  type Records,
-} from '../../../engine/workflow/provider-reads/records.ts'
 import type { Workflow } from '../../../engine/workflow/workflow.ts'
-import type { RecoveredEvents } from './recovered-events.ts'
-import { requireStorable } from './storable-event.ts'
 import type { SourceRun } from '../schedule/source-run.ts'
-import type { CompareDeps } from '../compare/judge-records.ts'
+import { mayReappear, queueFetches, staleColumns } from './queue-fetches.ts'
+import type { RefreshDeps, Stale } from './queue-fetches.ts'
+import type { RecoveredEvents } from './recovered-events.ts'
 
-export interface RefreshDeps extends CompareDeps {
-  readonly workflows: readonly Workflow[]
-  /** Parses a stored response with the inbox's limits. */
-  readonly parse: (bytes: Uint8Array) => EventContent
-}
+export { queueFetches, skipMalformed, staleColumns } from './queue-fetches.ts'
+export type { RefreshDeps, Stale } from './queue-fetches.ts'
 
 const maxPerRun = 100
-
-/** The column of `looked_at` that records when a fetch was queued: as a routine, or for a suspect. */
-type Mark = 'checked_at' | 'suspected_at'
-
-/** SQL for the columns of a {@link Stale}, from a row `l` of `looked_at`. */
-export const staleColumns = `l.order_id as "orderId", l.source_id as "sourceId", l.evidence_id as "evidenceId",
-  json_build_object('kind', l.kind, 'value', l.object_id) as object`
-
-/** An object whose fetch is due. */
-export interface Stale {
-  readonly orderId: string
-  readonly sourceId: number
-  readonly account: string
-  /** Its kind and id, such as `subscription` and `sub_1`. */
-  readonly object: Name
-  /** The id of its last stored response. */
-  readonly evidenceId: string | null
-  /** True if it needs no fetch, and only moves to the end of the line. */
-  readonly isSkipped: boolean
-  /** The number of its newest response when it was read. */
-  readonly answered?: string | undefined
-}
 
 type StaleRow = Omit<Stale, 'account'>
 
@@ -134,6 +101,19 @@ function stalestObjectsSql(s: string): string {
       offset 0) o on true`
 }
 
+/** The states that have no transition. A workflow that declares no transitions at all has no final states. */
+function finalStates({
+  name,
+  states,
+  transitions,
+}: Workflow): { workflow: string; state: string }[] {
+  const hasNoTransitions = [...transitions.values()].every((next) => next.length === 0)
+  if (hasNoTransitions) return []
+  return [...states.keys()]
+    .filter((state) => (transitions.get(state) ?? []).length === 0)
+    .map((state) => ({ workflow: name, state }))
+}
+
 /**
  * Queues a fetch of each suspect, unless it was already suspected in the last day. The mark `suspected_at` makes
  * the fetch read the subscription's invoices too.
@@ -161,7 +141,10 @@ export async function refreshSuspects(
   await queueFetches(deps, run, suspects, recovered, 'suspected_at')
 }
 
-/** The suspects that a check may now judge: their fetch has been decided, or was queued over an hour ago. */
+/**
+ * The suspects that a check may now judge. Their fetch was queued within the last day, and either has been decided
+ * or was queued over an hour ago. After a day, `refreshSuspects` queues a new one, and the check waits for that.
+ */
 export async function verifiedSuspects(
   db: Database,
   orderIds: readonly string[],
@@ -181,138 +164,8 @@ export async function verifiedSuspects(
 }
 
 /**
- * Inserts an event for each object that is not skipped, and marks all of them as queued, in one transaction. An
- * event's id is derived from the object's last response, so concurrent runs insert the same event only once.
- */
-export async function queueFetches(
-  deps: RefreshDeps,
-  run: SourceRun,
-  stale: readonly Stale[],
-  recovered: RecoveredEvents,
-  mark: Mark,
-): Promise<void> {
-  if (stale.length === 0) return
-  const events: InjectedEvent[] = []
-  for (const each of stale) {
-    const event = each.isSkipped ? null : await refreshEvent(deps, run, each)
-    if (event !== null && !(await wasFetchedMeanwhile(deps, each)))
-      events.push({ sourceId: each.sourceId, event })
-  }
-
-  const { db, lockTimeoutMs } = deps
-  const inserted = await db.transaction(
-    async (tx) => {
-      await markQueued(tx, db.schema, stale, mark)
-      return recovered.insert(tx, events)
-    },
-    { setup: `set local lock_timeout = ${lockTimeoutMs}; ${keyedPlans}` },
-  )
-  recovered.announce(inserted)
-}
-
-/** Whether a concurrent run has had the object fetched. The event would then have a new id, and fetch it again. */
-async function wasFetchedMeanwhile({ db }: RefreshDeps, stale: Stale): Promise<boolean> {
-  const { orderId, sourceId, object, answered } = stale
-  if (answered === undefined) return false
-  const rows = await db.query({
-    text: `select from ${db.schema}looked_at
-      where order_id = $1 and source_id = $2 and kind = $3 and object_id = $4 and answered > $5::bigint`,
-    values: [orderId, sourceId, object.kind, object.value, answered],
-  })
-  return rows.length > 0
-}
-
-/** The states that have no transition. A workflow that declares no transitions at all has no final states. */
-function finalStates({
-  name,
-  states,
-  transitions,
-}: Workflow): { workflow: string; state: string }[] {
-  const hasNoTransitions = [...transitions.values()].every((next) => next.length === 0)
-  if (hasNoTransitions) return []
-  return [...states.keys()]
-    .filter((state) => (transitions.get(state) ?? []).length === 0)
-    .map((state) => ({ workflow: name, state }))
-}
-
-/**
- * Sets the column `mark` to now, so that the next run takes other objects. A locked row is skipped. $1 to $4 are
- * the objects' keys, as parallel arrays.
- */
-async function markQueued(
-  tx: Executor,
-  s: string,
-  stale: readonly Stale[],
-  mark: Mark,
-): Promise<void> {
-  await tx.query({
-    text: `update ${s}looked_at
-      set ${mark} = now()
-      where (order_id, source_id, kind, object_id) in (
-        select l.order_id, l.source_id, l.kind, l.object_id
-        from unnest($1::text[], $2::integer[], $3::text[], $4::text[]) as k(order_id, source_id, kind, object_id)
-        join ${s}looked_at l on l.order_id = k.order_id collate "C" and l.source_id = k.source_id
-          and l.kind = k.kind collate "C" and l.object_id = k.object_id collate "C"
-        order by l.order_id, l.source_id, l.kind, l.object_id
-        for update of l skip locked)`,
-    values: [
-      stale.map(({ orderId }) => orderId),
-      stale.map(({ sourceId }) => sourceId),
-      stale.map(({ object }) => object.kind),
-      stale.map(({ object }) => object.value),
-    ],
-  })
-}
-
-/**
- * Builds the event that makes the mirror fetch this object, or returns null if there is none to insert. An event
- * has to contain a copy of the object, although any old one will do.
- */
-async function refreshEvent(
-  deps: RefreshDeps,
-  run: SourceRun,
-  stale: Stale,
-): Promise<MadeEvent | null> {
-  const { records } = run.source.source
-  const { object, account } = stale
-  const asStored = { kind: object.kind, id: object.value, account }
-  // How the provider's adapter addresses this object.
-  const reference = records.namedBy(object, account) ?? asStored
-
-  // 1. Use the last stored response as the copy.
-  const last = await lastResponse(deps, stale)
-  if (last === 'gone' && !mayReappear(run)) return null
-  if (last !== null && last !== 'gone') {
-    const made = await fetchingEventOf(deps, run, stale, {
-      ...reference,
-      createdAt: run.now,
-      object: last,
-    })
-    if (made !== null) return made
-  }
-
-  // 2. Otherwise fetch a copy, if the provider's adapter can read this kind of object.
-  const canFetchKind = records.kinds.some(({ kind }) => kind === reference.kind)
-  const record = canFetchKind ? await run.client.fetch(reference).catch(skipMalformed) : null
-  return record === null ? null : fetchingEventOf(deps, run, stale, record)
-}
-
-/**
- * Whether an object that seemed deleted is fetched again. With an API key of the wrong account, every object
- * seems deleted until the key is corrected. The adapters for which that can happen have `checkKey`.
- */
-function mayReappear({ source }: SourceRun): boolean {
-  return source.source.records.checkKey !== undefined
-}
-
-export function skipMalformed(error: unknown): null {
-  if (error instanceof MalformedRecord) return null
-  throw error
-}
-
-/**
- * Makes the failing fetches of these sources ($1) due now, for a run that an operator has started. A delay that a
- * fetch has asked for itself is no error.
+ * Makes the failing fetches of these sources ($1) due now. An operator starts a run after fixing their cause, and
+ * should not have to wait for their next retry. A fetch is failing if a finding or an alarm reports it.
  */
 export async function retryFailedFetches(
   { db }: RefreshDeps,
@@ -320,9 +173,12 @@ export async function retryFailedFetches(
 ): Promise<void> {
   const key = 'order_id, source_id, kind, object_id'
   const hasFinding = 'told'
-  const hasLastingErrors = `attempts > 0
-    and asked_at < now() - interval '5 minutes'
-    and last_error <> '${phrases.retryRequested}'`
+
+  // The alarm `provider_fails` is raised after five minutes of failures, and advises such a run.
+  const hasFailedForLong = `attempts > 0 and asked_at < now() - interval '5 minutes'`
+  // Code that throws `RetryAfter` has chosen its own delay. That is stored like an error, but must not be cut short.
+  const hasRealError = `last_error <> '${phrases.retryRequested}'`
+
   const text = `update ${db.schema}fetches
     set due_at = now()
     where (${key}) in (
@@ -331,63 +187,7 @@ export async function retryFailedFetches(
       where source_id = any ($1::integer[])
         and leased_until is null
         and due_at > now()
-        and (${hasFinding} or ${hasLastingErrors})
+        and (${hasFinding} or ${hasFailedForLong} and ${hasRealError})
       for update skip locked)`
   await withKeyedPlans(db, (tx) => tx.query({ text, values: [sourceIds] }))
-}
-
-/**
- * The object as it was last fetched. `gone` means that the provider did not have it, and null that no readable
- * response is stored.
- */
-async function lastResponse(
-  { db, parse }: RefreshDeps,
-  { evidenceId }: Stale,
-): Promise<Readonly<Record<string, unknown>> | 'gone' | null> {
-  if (evidenceId === null) return null
-  const [row] = await db.query<{ is_found: boolean; body: Uint8Array | null }>({
-    text: `select is_found, body from ${db.schema}newest_answers(array[$1::bigint], 0)`,
-    values: [evidenceId],
-  })
-  if (row?.is_found === false) return 'gone'
-  if (row === undefined || row.body === null) return null
-  const content = parse(row.body)
-  const value = content.readable ? content.value['value'] : null
-  return typeof value === 'object' && value !== null
-    ? (value as Readonly<Record<string, unknown>>)
-    : null
-}
-
-/** Makes events from a copy of the object, decides them in memory, and returns the first that would fetch it. */
-async function fetchingEventOf(
-  { preview }: RefreshDeps,
-  { source }: SourceRun,
-  { account, orderId, object }: Stale,
-  record: ProviderRecord,
-): Promise<MadeEvent | null> {
-  const events = eventsOf(source.source.records, record)
-  // A preview decides events without storing anything, and returns an outcome for each.
-  const [outcomes = []] = await preview.previewEach(source, account, [events], [record])
-  const found = outcomes.find(
-    (each) =>
-      each.orderId === orderId &&
-      // It is not in the inbox yet, and no related event is still undecided.
-      each.eventKey === null &&
-      !each.isPending &&
-      // `look` is the object that it would fetch.
-      each.look?.object.kind === object.kind &&
-      each.look.object.value === object.value,
-  )
-  if (found === undefined) return null
-  requireStorable(found.made)
-  return found.made
-}
-
-/** A custom source's `eventsOf` may throw for an old response. */
-function eventsOf(records: Records, record: ProviderRecord): readonly MadeEvent[] {
-  try {
-    return records.eventsOf(record)
-  } catch {
-    return []
-  }
 }
