@@ -8,13 +8,13 @@
  * For example, a listed payment has a refund that its order lacks. The preview of the payment's event changes
  * nothing, but that of the refund's does. So only the refund's is inserted, with a finding about its lost webhook.
  */
-import type { MadeEvent } from '../../../engine/workflow/provider-reads/records.ts'
+import type { MadeEvent, ProviderRecord } from '../../../engine/workflow/provider-reads/records.ts'
 import { wouldChange } from '../compare/judge-facts.ts'
 import { judgeRecords, type CompareDeps, type JudgedOne } from '../compare/judge-records.ts'
 import { mirrorDiffers } from '../compare/mirror-differs.ts'
 import type { Discrepancy } from '../findings/discrepancy.ts'
 import type { PreviewOutcome } from '../preview/preview.ts'
-import { accountSource } from '../provider/sources.ts'
+import { accountSource, type AccountSource } from '../provider/sources.ts'
 import type { PreparePage, RecordList } from '../scan/page.ts'
 import type { SourceRun } from '../schedule/source-run.ts'
 import type { PageTarget } from './event-pages.ts'
@@ -28,70 +28,103 @@ import { requireStorable } from './storable-event.ts'
  */
 export function objectPages(
   deps: CompareDeps,
-  { source, seen, settledBefore }: SourceRun,
+  run: SourceRun,
   list: RecordList,
   { recovered, storable }: PageTarget,
   postpone: (createdAt: Date) => void,
 ): PreparePage {
+  const { source, settledBefore } = run
   return async (records) => {
+    // 1. Preview each record's events, and choose the needed ones.
     const accountsSource = await accountSource(deps.db, source, list.account)
+    const judged = await judgeRecords(deps, accountsSource, records, settledBefore)
+    const page = judged.map(withNeededPreviews)
+    const neededPreviews = page.flatMap(({ needed }) => needed)
+    const unchangedCount = page.filter(({ needed }) => needed.length === 0).length
 
-    const neededPreviews: PreviewOutcome[] = []
-    // A *mirror* is an order that follows a provider's object, such as a subscription. If the two differ, the
-    // event gets a finding about that, in place of the usual one. This has those findings by event id.
-    const staleMirrors = new Map<string, Discrepancy>()
-    // The number of records that need no event.
-    let unchangedCount = 0
-
-    // 1. Preview each record's events, and collect the needed ones.
-    for (const judged of await judgeRecords(deps, accountsSource, records, settledBefore)) {
-      const { record } = judged
-      const needed = judged.previews.filter((preview) => isNeeded(preview, judged))
-
-      // Note for the run's later comparison which ids agree with the ledger, and which records it must check again.
-      for (const id of judged.confirmed) seen.confirm(list.account, id)
-      if (judged.discrepancies.length > 0 || needed.length > 0) seen.suspect(record)
-      // A backlog in the inbox may still change this record's order, so it cannot be judged yet.
-      if (judged.isHeldUp) postpone(record.createdAt)
-
-      if (needed.length === 0) unchangedCount++
-      for (const preview of needed) {
-        neededPreviews.push(preview)
-        const mirrorFinding = mirrorDiffers(accountsSource, record, preview)
-        if (mirrorFinding !== null) staleMirrors.set(preview.made.eventId, mirrorFinding)
-      }
+    // 2. Note what must be looked at again. A record is held up if a backlog in the inbox may still change its order.
+    for (const each of page) {
+      noteForComparison(run, list, each)
+      if (each.isHeldUp) postpone(each.record.createdAt)
     }
+    const mirrorFindings = staleMirrorFindings(accountsSource, page)
 
-    // 2. Let billing and `orders` drop the events that they must not recover.
+    // 3. Let billing and `orders` drop the events that they must not recover, and add the follow-ups.
     const events = await storable(
       list,
       neededPreviews.map(({ made }) => made),
     )
     events.forEach(requireStorable)
-
-    // 3. Add the *follow-ups*, which are events that a built-in workflow derives from a provider's, as `orders`
-    //    does from a paid checkout. Most are stored already, and are not inserted again. Those after
-    //    `settledBefore` are left out, because their webhooks may still be on the way.
-    const { followUps } = deps.registry
-    const followUpEvents = (followUps ? records : [])
-      .flatMap((record) => source.source.records.eventsOf(record))
-      .filter(({ occurredAt }) => occurredAt !== null && occurredAt < settledBefore)
-      .flatMap((event) => followUps?.of({ name: source.name, account: list.account }, event) ?? [])
-    const storableFollowUps = await storable(list, followUpEvents)
+    const followUps = await storable(list, followUpsOf(deps, run, list, records))
 
     // 4. Prepare the write. An event gets a finding only if its webhook was really lost.
     const arrivedIds = await idsWithArrivedWebhook(deps, neededPreviews)
-    const wasLost = (event: MadeEvent): boolean =>
-      !storableFollowUps.includes(event) && !arrivedIds.has(event.eventId)
+    const findingFor = (event: MadeEvent): Discrepancy | null => {
+      if (followUps.includes(event) || arrivedIds.has(event.eventId)) return null
+      return mirrorFindings.get(event.eventId) ?? eventMissing(source, list, event)
+    }
     return recovered.page(list, {
-      events: [...events, ...storableFollowUps],
-      findingFor: (event) =>
-        wasLost(event)
-          ? (staleMirrors.get(event.eventId) ?? eventMissing(source, list, event))
-          : null,
+      events: [...events, ...followUps],
+      findingFor,
+      // In a run's statistics, `known` is the number of records that need no event.
       count: (injected) => ({ records: records.length, injected, known: unchangedCount }),
     })
   }
+}
+
+interface PreviewedRecord extends JudgedOne {
+  /** The previews of those of its events that must be inserted. */
+  readonly needed: readonly PreviewOutcome[]
+}
+
+function withNeededPreviews(judged: JudgedOne): PreviewedRecord {
+  return { ...judged, needed: judged.previews.filter((preview) => isNeeded(preview, judged)) }
+}
+
+/** Tells the run's later comparison which payments the provider confirms, and whether to check the record again. */
+function noteForComparison(
+  { seen }: SourceRun,
+  { account }: RecordList,
+  { record, confirmed, discrepancies, needed }: PreviewedRecord,
+): void {
+  for (const id of confirmed) seen.confirm(account, id)
+  if (discrepancies.length > 0 || needed.length > 0) seen.suspect(record)
+}
+
+/**
+ * A *mirror* is an order that follows a provider's object, such as a subscription. If the two differ, the needed
+ * event gets a finding about that, in place of the usual one. Returns those findings by event id.
+ */
+function staleMirrorFindings(
+  source: AccountSource,
+  page: readonly PreviewedRecord[],
+): Map<string, Discrepancy> {
+  const findings = new Map<string, Discrepancy>()
+  for (const { record, needed } of page) {
+    for (const preview of needed) {
+      const finding = mirrorDiffers(source, record, preview)
+      if (finding !== null) findings.set(preview.made.eventId, finding)
+    }
+  }
+  return findings
+}
+
+/**
+ * The records' *follow-ups*, which are events that a built-in workflow derives from a provider's, as `orders` does
+ * from a paid checkout. Most are stored already, and are not inserted again. Those after `settledBefore` are left
+ * out, because their webhooks may still be on the way.
+ */
+function followUpsOf(
+  { registry: { followUps } }: CompareDeps,
+  { source, settledBefore }: SourceRun,
+  { account }: RecordList,
+  records: readonly ProviderRecord[],
+): MadeEvent[] {
+  if (!followUps) return []
+  return records
+    .flatMap((record) => source.source.records.eventsOf(record))
+    .filter(({ occurredAt }) => occurredAt !== null && occurredAt < settledBefore)
+    .flatMap((event) => followUps.of({ name: source.name, account }, event) ?? [])
 }
 
 /** The ids of those needed events whose webhook did arrive, but has failed, was rejected or had to wait. */
@@ -165,7 +198,7 @@ function kindOfObject(eventType: string): string {
 
 /** Whether the previewed event (`made`) must be inserted. The first rule that applies decides. */
 function isNeeded(preview: PreviewOutcome, { mended: correctedIds }: JudgedOne): boolean {
-  const { eventKey, look: mirrorFetch, outcome, known: isResultRecorded, orderExists } = preview
+  const { eventKey, look: mirrorFetch, outcome, orderExists } = preview
   // It is in the inbox already.
   if (eventKey !== null) return false
   // Its order is a mirror, which is decided from a fetch of the object, and not from the event.
@@ -173,7 +206,7 @@ function isNeeded(preview: PreviewOutcome, { mended: correctedIds }: JudgedOne):
   // It would change the ledger.
   if (wouldChange(preview)) return true
   // Another stored event has already had the same result.
-  if (isResultRecorded) return false
+  if (isResultRecorded(preview)) return false
   // Its handler fetches data first, so a preview cannot tell whether it changes anything.
   if (preview.needsFacts) return true
   // It would wait for another event. That is worth storing only for an order that is this app's.
@@ -189,12 +222,17 @@ function isNeeded(preview: PreviewOutcome, { mended: correctedIds }: JudgedOne):
  * @param showsObject false if the record only names the object, as an invoice names its subscription
  */
 function needsFetch(preview: PreviewOutcome, showsObject: boolean): boolean {
-  const { outcome, known: isResultRecorded, orderExists } = preview
-  if (isResultRecorded) return false
+  const { outcome, orderExists } = preview
+  if (isResultRecorded(preview)) return false
   // The object's state is unknown, or differs from the order's.
   if (!showsObject || wouldChange(preview)) return true
   // An event that waits for its order or customer must be in the inbox, so that linking the customer can wake it.
   if (outcome?.kind !== 'deferred') return false
   const waitsForCustomer = (outcome.wait?.customers ?? []).length > 0
   return orderExists || waitsForCustomer
+}
+
+/** Whether the same contradiction, wait, failure or fetch is already recorded under another event. */
+function isResultRecorded({ known }: PreviewOutcome): boolean {
+  return known
 }
