@@ -2,7 +2,7 @@
 import { findOpening, identityOf } from '../rules/openings.ts'
 import type { Command } from '../rules/routing.ts'
 import type { RecoveredEvents } from '../../recovery/reconciliation/recover/recovered-events.ts'
-import { skipMalformed } from '../../recovery/reconciliation/recover/refresh-stale.ts'
+import { skipMalformed } from '../../recovery/reconciliation/recover/queue-fetches.ts'
 import type { SourceRun } from '../../recovery/reconciliation/schedule/source-run.ts'
 import type { BillingCheckSetup } from '../with-billing.ts'
 

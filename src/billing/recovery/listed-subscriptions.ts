@@ -11,8 +11,8 @@ import { isUnchanged } from '../rules/subscription/renewal.ts'
 import type { ProviderRecord } from '../../engine/workflow/provider-reads/records.ts'
 import { accountSource } from '../../recovery/reconciliation/provider/sources.ts'
 import type { RecoveredEvents } from '../../recovery/reconciliation/recover/recovered-events.ts'
-import { queueFetches, staleColumns } from '../../recovery/reconciliation/recover/refresh-stale.ts'
-import type { RefreshDeps, Stale } from '../../recovery/reconciliation/recover/refresh-stale.ts'
+import { queueFetches, staleColumns } from '../../recovery/reconciliation/recover/queue-fetches.ts'
+import type { RefreshDeps, Stale } from '../../recovery/reconciliation/recover/queue-fetches.ts'
 import type { SourceRun } from '../../recovery/reconciliation/schedule/source-run.ts'
 
 /** A list must replace at least so many fetches, and two for each page. */

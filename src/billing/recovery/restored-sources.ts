@@ -1,8 +1,8 @@
 /** A source that is back undoes the repair of `source_removed`: each subscription's next fetch replaces its end. */
 import { accountSource } from '../../recovery/reconciliation/provider/sources.ts'
 import type { RecoveredEvents } from '../../recovery/reconciliation/recover/recovered-events.ts'
-import { queueFetches, staleColumns } from '../../recovery/reconciliation/recover/refresh-stale.ts'
-import type { RefreshDeps, Stale } from '../../recovery/reconciliation/recover/refresh-stale.ts'
+import { queueFetches, staleColumns } from '../../recovery/reconciliation/recover/queue-fetches.ts'
+import type { RefreshDeps, Stale } from '../../recovery/reconciliation/recover/queue-fetches.ts'
 import type { SourceRun } from '../../recovery/reconciliation/schedule/source-run.ts'
 import { repairTarget } from '../repairs/end-subscriptions.ts'
 

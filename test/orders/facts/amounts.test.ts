@@ -9,7 +9,7 @@ const untouched = {
   pendingRefunds: [],
   disputes: [],
   requested: null,
-  hasUnplannedReturn: false,
+  hasUnplannedRefundOrCancel: false,
   repairedUpTo: 0n,
 }
 const dispute = (status, amount = null, refunded = 0n) => ({
@@ -30,7 +30,7 @@ it.each([
   ],
   ['all three stages', { refunds: [10n], pendingRefunds: [20n], requested: 30n }, [90, 20, 50, 40]],
   ['a request for more than is kept', { refunds: [90n], requested: 30n }, [10, 0, 10, 0]],
-  ['an unplanned request', { refunds: [10n], hasUnplannedReturn: true }, [90, 0, 90, 90]],
+  ['an unplanned request', { refunds: [10n], hasUnplannedRefundOrCancel: true }, [90, 0, 90, 90]],
   ['a repair', { refunds: [10n], repairedUpTo: 40n }, [90, 0, 30, 60]],
   [
     'a repair whose refund is pending',

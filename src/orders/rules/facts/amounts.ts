@@ -22,7 +22,7 @@ export interface PaymentHistory {
   /** The sum of the requested refunds that the provider has not reported yet. Null if no request is open. */
   readonly requested: bigint | null
   /** True if a refund or cancellation was requested, but its payment and amount are not chosen yet. */
-  readonly hasUnplannedReturn: boolean
+  readonly hasUnplannedRefundOrCancel: boolean
   /**
    * For a refund that an operator's repair sent in an older release, which stored no request. That refund has
    * succeeded once `refunds` add up to this. Zero if there is none.
@@ -106,7 +106,7 @@ function committedRefundsOf(history: PaymentHistory): bigint {
  */
 function leavingOf(history: PaymentHistory): bigint {
   // The request may turn out to be for any payment, and for all of it.
-  if (history.hasUnplannedReturn) return history.amount
+  if (history.hasUnplannedRefundOrCancel) return history.amount
   return history.requested === null ? pendingRepairsOf(history) : committedRefundsOf(history)
 }
 

@@ -254,7 +254,7 @@ export class OrderFacts {
         })),
         // The refunds that Hookledger was asked to make, and that the provider has not reported yet.
         requested: unrecordedRefunds(requests, key, (id) => this.hasRefund(key, id)),
-        hasUnplannedReturn: hasUnplannedRefundOrCancel(requests),
+        hasUnplannedRefundOrCancel: hasUnplannedRefundOrCancel(requests),
         // The refunds that operators' repairs sent in older releases.
         repairedUpTo: largestOrZero(
           this.all('refundRequest', key).map(({ data }) => BigInt(data.upTo)),

@@ -22,7 +22,7 @@ import { eventPages, type PageTarget } from './event-pages.ts'
 import { objectPages } from './object-pages.ts'
 import { RecoveredEvents, type RecoveryFilter, type RecoveredDeps } from './recovered-events.ts'
 import { refreshStale, refreshSuspects, retryFailedFetches } from './refresh-stale.ts'
-import type { RefreshDeps } from './refresh-stale.ts'
+import type { RefreshDeps } from './queue-fetches.ts'
 import { reportingUnhandledSales } from './unhandled-sales.ts'
 import type { MadeEvent } from '../../../engine/workflow/provider-reads/records.ts'
 

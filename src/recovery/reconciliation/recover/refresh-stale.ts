@@ -25,9 +25,6 @@ import { mayReappear, queueFetches, staleColumns } from './queue-fetches.ts'
 import type { RefreshDeps, Stale } from './queue-fetches.ts'
 import type { RecoveredEvents } from './recovered-events.ts'
 
-export { queueFetches, skipMalformed, staleColumns } from './queue-fetches.ts'
-export type { RefreshDeps, Stale } from './queue-fetches.ts'
-
 const maxPerRun = 100
 
 type StaleRow = Omit<Stale, 'account'>
