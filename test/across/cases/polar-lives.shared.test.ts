@@ -30,7 +30,8 @@ const movableClock = `create table public.shift as select interval '0' as ahead;
 
 async function start({ apiVersion, signingSecret, products, steps }) {
   const api = await recordedPolar(apiVersion)
-  const source = { signingSecrets: [signingSecret], apiKey: 'key', apiBase: api.url }
+  // The recordings are older than the default version, which their server does not know.
+  const source = { signingSecrets: [signingSecret], apiKey: 'key', apiBase: api.url, apiVersion }
   const bench = await createBench({
     sources: { polar: polar({ ...source, callsPerMinute: 1e6 }) },
     billing: { products },
