@@ -15,8 +15,13 @@
 import type { PaymentKey, Sighting } from './fact-data.ts'
 import type { OrderFacts } from './order-facts.ts'
 
-/** Times are milliseconds. `isRecovering` holds until reconciliation has fetched the providers' events of the period. */
-export type LostPeriod = readonly [from: number, to: number, isRecovering?: boolean]
+/** The times are milliseconds. */
+export type LostPeriod = readonly [from: number, to: number, lacksEvents?: boolean]
+
+/** Whether reconciliation has yet to fetch the providers' events of a lost period. */
+export function isRecovering(periods: readonly LostPeriod[]): boolean {
+  return periods.some(([_from, _to, lacksEvents]) => lacksEvents)
+}
 
 /** The order's doubted times that are not cleared yet. */
 export function doubtedTimes(facts: OrderFacts): number[] {

@@ -73,7 +73,8 @@ const upgrades: {
   // today's rules, which exclude just the one payment that it is about.
   hold: ({ isForOlderWorkers = false }) => isForOlderWorkers && { reason: null },
 
-  // A request of 0.6.0 could not name one that it retries, so any of them may be a retry. Only those lack `captured`.
+  // A request of 0.6.0 could not name one that it retries, so any of them may be a retry. They lack `captured`.
+  // So do automatic requests and a repair's refund, which can make up for a failure of 0.6.0 as well.
   request: ({ captured }) => captured === undefined && { mayBeRetry: true },
 }
 

@@ -7,7 +7,7 @@
  */
 import type { PaymentClaim } from '../../../engine/workflow/decision.ts'
 import type { PaymentKey, Sighting } from './fact-data.ts'
-import { endsOfLostPeriodsAfter } from './lost-periods.ts'
+import { endsOfLostPeriodsAfter, isRecovering } from './lost-periods.ts'
 import type { OrderFacts } from './order-facts.ts'
 import { recordAttempt, recordMissedAuthorization } from './record-attempts.ts'
 import { recordDisputes, restoreReversals } from './record-disputes.ts'
@@ -88,14 +88,17 @@ function doubtedTimesOfSuccess(
   // The success is taken to come after all of these times. Zero stands for one that is unknown.
   const webhookMs = isFetched ? 0 : (event.occurredAt?.getTime() ?? 0)
   const attemptTimes = underWay.map(({ data }) => data.madeMs ?? 0)
-  // A request to capture this payment shows that it was not captured before. That holds only once the lost events are
-  // recovered, because until then the app may ask again for a capture that the restore has lost.
-  const isRecovered = lostPeriods.every(([, , isRecovering]) => isRecovering !== true)
-  const captureRequestTimes = requestsFor(requestsOf(facts), 'capture', key)
-    .filter(({ status }) => isRecovered && status !== 'failed')
-    .map(({ receivedMs = 0 }) => receivedMs)
+  // Until the lost events are recovered, a request may repeat a capture that the restore has lost, so it proves nothing.
+  const captureRequestTimes = isRecovering(lostPeriods) ? [] : timesOfCaptureRequests(facts, key)
   const earliestMs = Math.max(madeMs, webhookMs, ...attemptTimes, ...captureRequestTimes)
 
   const doubtedTimes = endsOfLostPeriodsAfter(lostPeriods, earliestMs)
   return doubtedTimes.length > 0 ? { doubtedTimes } : {}
+}
+
+/** When a capture of this payment was asked for. The payment was then still waiting for it, unless the request failed. */
+function timesOfCaptureRequests(facts: OrderFacts, key: PaymentKey): number[] {
+  return requestsFor(requestsOf(facts), 'capture', key)
+    .filter(({ status }) => status !== 'failed')
+    .map(({ receivedMs = 0 }) => receivedMs)
 }

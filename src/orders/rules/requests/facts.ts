@@ -57,9 +57,9 @@ export interface RequestFacts {
     readonly retries?: string
     /** When a decision first saw it. Absent for an operator's repair. */
     readonly receivedMs?: number
-    /** How many payments had been captured when it was asked for. Absent for a repair's refund. */
+    /** How many payments had been captured when it was asked for. Absent for an automatic request and a repair's refund. */
     readonly captured?: number
-    /** It is from 0.6.0, which had no `retries`, so it may repeat a failed request without saying so. */
+    /** It lacks `captured`, as in 0.6.0, which had no `retries`. So it may repeat a failed request without saying so. */
     readonly mayBeRetry?: true
   }
   requestPlan: {
@@ -200,7 +200,7 @@ function movesMoney({ status, reason, needsRetry }: Request): boolean {
 
 /**
  * What another retry of this refund may still return. If a refund of 15 has failed and a retry has returned 5,
- * that is 10. Null if no retry has returned anything yet, or if no amount is known.
+ * that is 10. Null if no retry is planned or done yet, or if no amount is known.
  */
 export function leftToRetry(requests: readonly Request[], key: string): bigint | null {
   const tries = triesOf(requests, { key })

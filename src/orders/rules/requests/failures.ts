@@ -75,7 +75,7 @@ function isLegacyFailure({ needsRetry }: Request): boolean {
 }
 
 /**
- * Whether this request can make up for a failure of 0.6.0. It must be from that release too (`mayBeRetry`). It
+ * Whether this request can make up for a failure of 0.6.0. It must be marked with `mayBeRetry`. It
  * counts if it has succeeded, or if it has also failed, and is now owed in the first one's place.
  */
 function canBeLegacyRetry({ mayBeRetry, kind, status, plan, isExpected }: Request): boolean {
