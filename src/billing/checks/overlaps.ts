@@ -18,7 +18,11 @@ interface Payment extends BoughtPeriod {
   readonly order: string
   readonly openedMs: number
   readonly of: PaidSubscription
-  /** The time that partial refunds have paid back, less what earlier overlaps have used of it. */
+  /** Set if the sale has added seats or a better product to this period. */
+  readonly base?: BoughtPeriod
+  /** The time that partial refunds have paid back. */
+  readonly allRefundedMs: number
+  /** The same, less what earlier overlaps have used of it. */
   refundedMs: number
 }
 
@@ -28,15 +32,17 @@ export function overlapsOf(all: readonly PaidSubscription[]): Overlap[] {
   const pairs = payments.flatMap((older, at) =>
     payments
       .slice(at + 1)
-      .filter(({ of }) => of.source !== older.of.source)
-      .filter(({ lines }) => lines.some((a) => older.lines.some((b) => a.plan === b.plan)))
+      .filter(({ of, base }) => of.source !== older.of.source && base === undefined)
+      .filter((newer) => isPaidAgain(older, newer))
       .map((newer) => ({ older, newer, endMs: Math.min(older.endMs, newer.endMs) })),
   )
   const overlaps: Overlap[] = []
   for (const { older, newer, endMs } of pairs.sort((a, b) => a.endMs - b.endMs)) {
     let leftMs = endMs - Math.max(older.startMs, newer.startMs)
     if (leftMs <= toleratedDays * dayMs) continue
-    for (const payment of [older, newer]) {
+    // A change runs beside its period, so the newer sale's refund counts for both.
+    const refunded = older.base ? { refundedMs: newer.allRefundedMs } : newer
+    for (const payment of [older, refunded]) {
       const usedMs = Math.min(leftMs, payment.refundedMs)
       payment.refundedMs -= usedMs
       leftMs -= usedMs
@@ -55,18 +61,32 @@ export function overlapsOf(all: readonly PaidSubscription[]): Overlap[] {
   return overlaps
 }
 
+/** A change is paid again only if the newer period has more than the period that was changed. */
+function isPaidAgain({ lines, base }: Payment, newer: Payment): boolean {
+  return newer.lines.some(
+    ({ plan, product, quantity }) =>
+      lines.some((line) => (base ? line.product === product : line.plan === plan)) &&
+      !base?.lines.some((line) => line.product === product && line.quantity >= quantity),
+  )
+}
+
 /** A period that a new interval has replaced was credited toward that one. A closing credit alone stays at the old source. */
 function paymentsOf(of: PaidSubscription): Payment[] {
   const buying = of.sales.filter(({ bill }) => bill.lines.some(({ share }) => (share ?? 1) > 0))
   const ends = keptUnits(buying).map(({ until }) => Date.parse(until))
-  return buying.flatMap(({ order, openedMs, isKept, returned, period, bill }) => {
-    if (!isKept || !period || period.amount <= 0 || !ends.includes(period.endMs)) return []
-    // In the first minutes of an imported period, a proration covers all of it, but also credits it.
-    const isCredited = bill.lines.some(
-      (line) => (line.share ?? 1) < 0 && Date.parse(line.period?.end ?? '') === period.endMs,
-    )
-    if (isCredited && bill.reason === 'change') return []
-    const refundedMs = ((period.endMs - period.startMs) * returned) / period.amount
-    return { ...period, order, openedMs, of, refundedMs }
+  return buying.flatMap(({ order, openedMs, isKept, returned, period, change }) => {
+    const base = change && buying.find((each) => each.period?.endMs === change.endMs)?.period
+    const paid = base ? change : period
+    if (!isKept || !paid || paid.amount <= 0 || !ends.includes(paid.endMs)) return []
+    const refundedMs = ((paid.endMs - paid.startMs) * returned) / paid.amount
+    return {
+      ...paid,
+      ...(base && { base }),
+      order,
+      openedMs,
+      of,
+      refundedMs,
+      allRefundedMs: refundedMs,
+    }
   })
 }

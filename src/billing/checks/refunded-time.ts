@@ -1,4 +1,9 @@
-/** Subscriptions that give time whose payment went back. Pure. */
+/**
+ * Subscriptions that give time whose payment went back. Pure.
+ *
+ * A sale either buys a period, or changes the seats or the product within one. Each sale that is not kept is compared
+ * with the subscriptions that run on its time: its own, and one that continues it at another source.
+ */
 import { dayMs } from '../../base/core/durations.ts'
 import { periodSlackMs } from '../rules/subscription/paid-time.ts'
 import { keptUnits, paidUntilMs } from '../rules/subscription/payments.ts'
@@ -9,11 +14,12 @@ import type {
 } from '../rules/subscription/payments.ts'
 
 type PeriodSale = SubscriptionSale & { readonly period: BoughtPeriod }
+type BoughtLine = BoughtPeriod['lines'][number]
 
 /** A refunded month that is set to end may run out without a problem. */
 const quietMs = 31 * dayMs
 
-/** A subscription that runs on the period of a refunded or lost sale. */
+/** A subscription that runs on the time of a refunded or lost sale. Other money can still cover all of that time. */
 export interface RefundedTime {
   readonly sale: string
   readonly subscription: PaidSubscription
@@ -29,7 +35,7 @@ export interface RefundedTime {
 
 /** Of one subject's subscriptions. Periods that have ended are left out. */
 export function refundedTimes(given: readonly PaidSubscription[], nowMs: number): RefundedTime[] {
-  // A payment covers only its kept share of the period if most of it, or its unused time, has gone back.
+  // From here on, a sale is not kept if most of it, or its unused time, has gone back. See `keptMoneyOf` for the rest.
   const all = given.map((each) => ({
     ...each,
     sales: each.sales.map((sale) => ({
@@ -52,6 +58,12 @@ function isCutShort({ memo, state }: PaidSubscription, sale: SubscriptionSale): 
   return sale.cutShortAtMs !== undefined && (state === 'ended' || memo?.endsAt !== undefined)
 }
 
+/** The part of its money that still counts, for a sale that is not kept. A small lost dispute leaves none. */
+function keptMoneyOf(billed: PaidSubscription, sale: SubscriptionSale): number {
+  return sale.returnedShare > 0.5 || isCutShort(billed, sale) ? 1 - sale.returnedShare : 0
+}
+
+/** The period's own sale went back. What is left of it, kept changes and other subscriptions can each cover a part. */
 function refundedPeriod(
   all: readonly PaidSubscription[],
   billed: PaidSubscription,
@@ -68,7 +80,7 @@ function refundedPeriod(
   )
   // A refund of the time that another source was paid for leaves the rest covered.
   const overlapMs = elsewhere
-    .map((each) => paidAtBothMs(period, each, formerEnds.get(each)))
+    .map((each) => paidAtBothMs(billed, period, each, formerEnds.get(each)))
     .reduce((sum, ms) => sum + ms, 0)
   const units = keptUnits(billed.sales)
   const others = all.filter((each) => each !== billed && each.state !== 'ended')
@@ -76,6 +88,7 @@ function refundedPeriod(
     const share = keptShareOf(sale, subscription, billed)
     const shareEndMs = share && period.startMs + (period.endMs - period.startMs) * share + overlapMs
     const coveredMs = Math.max(Math.min(period.endMs, shareEndMs), ...formerEnds.values())
+    // Some of the seats or items are paid until `keptMs`, and all of them until `wholeMs`.
     const keptMs = Math.max(paidUntilMs(units), coveredMs)
     const wholeMs = Math.max(nowMs, coveredMs, wholeUntilMs(billed, period, subscription))
     const fromMs = Math.max(wholeMs, period.startMs, paidByOthersMs(others, period))
@@ -100,8 +113,7 @@ function refundedChange(
   sale: SubscriptionSale,
   nowMs: number,
 ): RefundedTime[] {
-  const { lines } = sale.bill
-  const endMs = Math.max(0, ...lines.map(({ period }) => Date.parse(period?.end ?? '') || 0))
+  const { lines = [], endMs = 0 } = sale.change ?? {}
   // After a move, the period and its changes can have been paid at different sources.
   const payers = all.filter((each) => each === billed || each.source !== billed.source)
   const sales = payers.map((each) => each.sales)
@@ -110,7 +122,7 @@ function refundedChange(
     .some(({ isKept, period }) => isKept && period && period.endMs >= endMs - periodSlackMs)
   if (endMs <= nowMs || !isPeriodKept) return []
   const sold = sales.map((own) => own.map((o) => (o === sale ? { ...o, isKept: true } : o)))
-  const keptShare = sale.returnedShare > 0.5 ? 1 - sale.returnedShare : 0
+  const keptShare = keptMoneyOf(billed, sale)
   const lacksUnits = (subscription: PaidSubscription, product: string): boolean => {
     const [without, bought] = [unitsOf(sales, product, endMs), unitsOf(sold, product, endMs)]
     const paid = Math.round(without + keptShare * (bought - without))
@@ -141,6 +153,7 @@ function runningOn(
     .filter((each) => each === billed || continues(each, billed, bought))
 }
 
+/** Whether more than 31 days lie between `fromMs` and the first of `endMs`, the subscription's end and its renewal. */
 function runsLong({ memo }: PaidSubscription, fromMs: number, endMs: number): boolean {
   const ends = [memo?.endsAt, memo?.periodEnd].map((time) => Date.parse(time ?? '') || Infinity)
   return Math.min(endMs, ...ends) - fromMs > quietMs
@@ -173,9 +186,9 @@ function keptShareOf(
   subscription: PaidSubscription,
   billed: PaidSubscription,
 ): number {
-  const { returnedShare, period } = sale
-  const hasLeft = isCutShort(billed, sale)
-  if ((returnedShare <= 0.5 && !hasLeft) || returnedShare >= 1) return 0
+  const { period } = sale
+  const [keptMoney, hasLeft] = [keptMoneyOf(billed, sale), isCutShort(billed, sale)]
+  if (keptMoney === 0) return 0
   const sales = [...new Set([billed, subscription])].map((each) => each.sales)
   const isUpgraded = changesOf(sales.flat(), period)
     .filter(({ bill }) => bill.lines.reduce((sum, { amount = 0 }) => sum + amount, 0) > 0)
@@ -184,7 +197,7 @@ function keptShareOf(
     const held = heldOf(subscription, product) ?? (isUpgraded || hasLeft ? quantity : 0)
     return Math.min(1, (held - unitsOf(sales, product, period.endMs)) / quantity)
   })
-  return (1 - returnedShare) / Math.max(0, ...heldShares)
+  return keptMoney / Math.max(0, ...heldShares)
 }
 
 /** The sales that have changed seats or products within this period. */
@@ -204,15 +217,20 @@ function unrefundedEndMs({ sales }: PaidSubscription): number {
   return period ? period.endMs - returnedShare * (period.endMs - period.startMs) : Infinity
 }
 
-/** How much of a period another subscription's kept payments cover too, up to `untilMs`. */
+/** How much of a period another subscription's kept payments cover too, up to `untilMs`. Fewer seats cover none of it. */
 function paidAtBothMs(
+  billed: PaidSubscription,
   { startMs, endMs, lines }: BoughtPeriod,
   { sales }: PaidSubscription,
   untilMs: number = Infinity,
 ): number {
+  const isCovered = ({ plan, product, quantity }: BoughtLine, other: BoughtLine): boolean =>
+    other.plan === plan &&
+    (other.product !== product ||
+      other.quantity >= Math.min(quantity, heldOf(billed, product) ?? 0))
   return sales
     .flatMap(({ isKept, period }) => (isKept && period) || [])
-    .filter((other) => other.lines.some((a) => lines.some((b) => a.plan === b.plan)))
+    .filter((other) => lines.some((line) => other.lines.some((each) => isCovered(line, each))))
     .map((other) => Math.min(endMs, other.endMs, untilMs) - Math.max(startMs, other.startMs))
     .reduce((sum, ms) => sum + Math.max(0, ms), 0)
 }
@@ -240,7 +258,7 @@ function wholeUntilMs(
   return Math.min(...ends)
 }
 
-/** After one of two payments for the same plan was refunded, the other covers that time. */
+/** Until when other subscriptions have paid for each of the period's products, with at least as many units. */
 function paidByOthersMs(others: readonly PaidSubscription[], { lines }: BoughtPeriod): number {
   const units = others.flatMap(({ sales }) => keptUnits(sales))
   const ends = lines.map(({ product, quantity }) =>
@@ -249,7 +267,7 @@ function paidByOthersMs(others: readonly PaidSubscription[], { lines }: BoughtPe
   return Math.min(...ends)
 }
 
-/** After an import or a move by checkout, the new source charges nothing until the old period ends. */
+/** Whether `next` runs on this time. After an import or a move by checkout, the new source charges nothing until it ends. */
 function continues(
   next: PaidSubscription,
   billed: PaidSubscription,

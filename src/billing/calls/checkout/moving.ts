@@ -2,11 +2,12 @@
 import { dayMs } from '../../../base/core/durations.ts'
 import { traitsOf } from '../../../base/core/provider-traits.ts'
 import { isSourceName } from '../../../engine/workflow/events/own-accounts.ts'
+import { refundedTimes } from '../../checks/refunded-time.ts'
 import { presentName, type Catalogue } from '../../rules/catalogue.ts'
 import type { Memo } from '../../rules/subscription/memo.ts'
 import { periodSlackMs } from '../../rules/subscription/paid-time.ts'
 import { keptUnits, paidUntilMs, readPaidSubscriptions } from '../../rules/subscription/payments.ts'
-import type { PaidSubscription } from '../../rules/subscription/payments.ts'
+import type { PaidSubscription, SubscriptionSale } from '../../rules/subscription/payments.ts'
 import { billingOf, sellersOf, type BillingParts, type Seller } from '../sellers.ts'
 
 /** What a checkout sells: quantities by product. */
@@ -72,21 +73,17 @@ export async function paidDaysOf(
 }
 
 function paidEndMs(
-  { state, memo, sales }: PaidSubscription,
+  subscription: PaidSubscription,
   { product, basket }: Leaving,
   nowMs: number,
 ): number {
+  const { state, memo, sales } = subscription
   const endMs = Date.parse(memo?.endsAt ?? '')
   const isPaidUp = state === 'active' && memo?.pause === undefined && memo?.needsBills !== true
   // Its payment precedes billing, or was made at the source from which it was imported.
   if (sales.length === 0) return isPaidUp ? endMs : 0
   if (memo?.returnsUnusedTime === true) return 0
-  // A goodwill refund leaves the days, but one of most of the period, or of its unused time, does not.
-  const undisputed = sales.map((sale) => {
-    const { period, returned, returnedShare } = sale
-    const isMostlyKept = period ? returned * 2 <= period.amount : returnedShare <= 0.5
-    return { ...sale, isKept: sale.isKept && isMostlyKept && !sale.isDisputed }
-  })
+  const undisputed = salesThatCount(subscription, nowMs)
   const units = keptUnits(undisputed)
   // The items can include seats or add-ons whose payment has failed or gone back. Only the paid units then count.
   const isAhead = (time = ''): boolean => Date.parse(time) > nowMs
@@ -99,10 +96,28 @@ function paidEndMs(
   if ((!isPaidUp || hasLostPayment) && !Object.entries(basket).every(isPaidFor)) return 0
   // A kept payment for an added seat does not stand in for the period's own.
   const isVoided = (until: string): boolean =>
-    undisputed.some(({ isKept, period }) => !isKept && period?.endMs === Date.parse(until))
+    undisputed.findLast(({ period }) => period?.endMs === Date.parse(until))?.isKept === false
   const paidMs = paidUntilMs(
     units.filter((each) => each.product === product && !isVoided(each.until)),
   )
-  const { cutShortAtMs = Infinity } = sales.findLast(({ period }) => period) ?? {}
+  const { cutShortAtMs = Infinity } = undisputed.findLast(({ period }) => period) ?? {}
   return Math.min(paidMs, endMs, cutShortAtMs)
+}
+
+/**
+ * A goodwill refund leaves the days, and so does one for seats that were given up. A dispute does not, and neither
+ * does any other refund of most of a sale, or of its unused time.
+ */
+function salesThatCount(subscription: PaidSubscription, nowMs: number): SubscriptionSale[] {
+  const times = refundedTimes([subscription], nowMs)
+  return subscription.sales.map((sale) => {
+    const { order, period, returned, returnedShare } = sale
+    const isKept = sale.isKept && !sale.isDisputed
+    const time = times.find((each) => each.sale === order)
+    if (period === undefined) return { ...sale, isKept: isKept && returnedShare <= 0.5 && !time }
+    const isCovered = !time?.isPartlyPaid && Date.parse(time?.paidUntil ?? '') >= period.endMs
+    return isCovered
+      ? { ...sale, isKept, cutShortAtMs: undefined }
+      : { ...sale, isKept: isKept && returned * 2 <= period.amount }
+  })
 }

@@ -12,7 +12,7 @@ import {
   type SaleRecord,
 } from '../sale/record.ts'
 import { memoSql, presentStateSql, type Memo } from './memo.ts'
-import { paidTime, type Paid } from './paid-time.ts'
+import { paidTime, periodSlackMs, type Paid } from './paid-time.ts'
 
 /** So many days may be paid at two sources without a problem. */
 export const toleratedDays: number = 3
@@ -23,7 +23,7 @@ interface PlanLine extends Line {
   readonly plan: string
 }
 
-/** The period that a sale has bought. Times are milliseconds. */
+/** The time that a sale has bought. Times are milliseconds. */
 export interface BoughtPeriod {
   readonly lines: readonly PlanLine[]
   readonly startMs: number
@@ -32,7 +32,7 @@ export interface BoughtPeriod {
   readonly amount: number
 }
 
-/** A sale that bills a subscription. */
+/** A sale that bills a subscription. If a refund has taken back only some of its recurring lines, those are listed as a second sale. */
 export interface SubscriptionSale {
   readonly order: string
   readonly openedMs: number
@@ -42,10 +42,13 @@ export interface SubscriptionSale {
   readonly returnedShare: number
   /** Set if its refunds have returned the unused time: the end of the part that is still paid. See `cutShortAtMs`. */
   readonly cutShortAtMs: number | undefined
+  /** False after a full refund or a lost dispute. With `partialRefund: 'revoke'`, also after a refund of more than half. */
   readonly isKept: boolean
   readonly isDisputed: boolean
   /** Undefined for a trial, and for a change within a period. */
   readonly period: BoughtPeriod | undefined
+  /** Set for a change within a period: the rest of that period, with the lines that it charges. */
+  readonly change: BoughtPeriod | undefined
   readonly bill: Bill<PlanLine>
 }
 
@@ -88,8 +91,8 @@ export async function readPaidSubscriptions(
     for (const { refundedMs, ...sale } of row.sales) {
       const record = recordOf(orders.get(sale.order))
       if (record === undefined) continue
-      const payment = paymentOf(catalogue, record, sales)
-      sales.push({ ...sale, ...payment, cutShortAtMs: cutShortAtMs(payment, refundedMs) })
+      for (const payment of paymentsOf(catalogue, record, sales))
+        sales.push({ ...sale, ...payment, cutShortAtMs: cutShortAtMs(payment, refundedMs) })
     }
     bySubject.get(asked)?.push({ ...row, sales })
   }
@@ -117,36 +120,65 @@ function subscriptionsSql(s: string): string {
     order by o.opened_at, o.order_id`
 }
 
-function paymentOf(
+/** One payment for the lines that refunds have taken back by name, and one for the others. */
+function paymentsOf(
   catalogue: Catalogue,
   record: SaleRecord,
   earlier: readonly SubscriptionSale[],
-): Omit<SubscriptionSale, 'order' | 'openedMs' | 'cutShortAtMs'> {
-  const { sale, total, items, disputes } = record
+): Omit<SubscriptionSale, 'order' | 'openedMs' | 'cutShortAtMs'>[] {
+  const { sale, items, disputes } = record
   const { state, returned, revokedLines } = standingOfSale(catalogue, record)
   // With `partialRefund: 'revoke'`, even a small refund makes a sale or a line count as refunded.
-  const isSmall = catalogue.partialRefund === 'revoke' && returned * 2n <= total
-  const isKept = state !== 'lost' && (state !== 'refunded' || isSmall)
-  const lines = sale.lines
+  const isSmall = catalogue.partialRefund === 'revoke' && returned * 2n <= record.total
+  const isSaleKept = state !== 'lost' && (state !== 'refunded' || isSmall)
+  const isKept = ({ id }: Line): boolean => isSaleKept && (isSmall || !revokedLines.includes(id))
+  const all = sale.lines
     .filter((line) => line.recurring && !isTrialLine(sale, line))
-    .filter(({ id }) => !isKept || isSmall || !revokedLines.includes(id))
     .map((line) => {
       const recorded = items.find((item) => item.line === line.id)?.product
       const product = presentName(catalogue, recorded ?? `?${line.ids[0]}`, line.ids)
       return { ...line, product, plan: planOfName(catalogue, product) }
     })
+  const [gone, kept] = [all.filter((line) => !isKept(line)), all.filter(isKept)]
+  const goneAmount = totalOf(sale.lines.filter((line) => isSaleKept && !isKept(line)))
+  const total = Number(record.total)
   const reason = sale.reason === 'change' ? 'change' : 'period'
-  const bill = { id: sale.id, status: 'paid', createdAt: sale.paidAt, reason, lines } as const
-  const period = boughtPeriod(bill, Number(total), earlier)
-  const shares = period?.lines.map(({ id }) => returnedShareOf(record, returned, id))
-  return {
-    returned: Number(returned),
-    returnedShare: Math.min(1, ...(shares ?? [Number(returned) / Number(total) || 0])),
-    isKept,
-    isDisputed: [...disputes.values()].some(({ status }) => status === 'open'),
-    period,
-    bill,
-  }
+  return (gone.length > 0 && kept.length > 0 ? [gone, kept] : [all]).map((part) => {
+    const lines = reason === 'change' ? explained(part, earlier) : part
+    const period = bought(reason === 'change' ? startingLines(lines, earlier) : lines, total)
+    const shares = period?.lines.map(({ id }) => returnedShareOf(record, returned, id))
+    return {
+      returned: Math.max(0, Number(returned) - (part.every(isKept) ? goneAmount : 0)),
+      returnedShare: Math.min(1, ...(shares ?? [Number(returned) / total || 0])),
+      isKept: isSaleKept && part.every(isKept),
+      isDisputed: [...disputes.values()].some(({ status }) => status === 'open'),
+      period,
+      change: period ? undefined : bought(lines, total),
+      bill: { id: sale.id, status: 'paid', createdAt: sale.paidAt, reason, lines },
+    }
+  })
+}
+
+function totalOf(lines: readonly Line[]): number {
+  return lines.reduce((sum, { total = 0 }) => sum + total, 0)
+}
+
+/**
+ * Lemon Squeezy's invoices have no lines. If the amount does not explain a change, its one line is the whole new plan,
+ * without a share. It then replaces the units that end with it, or else starts a period.
+ */
+function explained(lines: PlanLine[], earlier: readonly SubscriptionSale[]): PlanLine[] {
+  const [line, ...others] = lines
+  if (!line?.period || line.share !== null || (line.amount ?? 0) <= 0 || others.length > 0)
+    return lines
+  const sold = keptUnits(earlier.map((each) => ({ ...each, isKept: true })))
+  const replaced = sold.filter(
+    ({ until }) => Math.abs(Date.parse(until) - endOf(line)) <= periodSlackMs,
+  )
+  if (replaced[0] === undefined) return sold.length > 0 ? [{ ...line, share: 1 }] : lines
+  const period = { start: line.period.start, end: replaced[0].until }
+  const credits = replaced.map((each) => ({ ...each, period, share: -1, amount: 0 }))
+  return [{ ...line, period }, ...credits]
 }
 
 /**
@@ -155,29 +187,37 @@ function paymentOf(
  * A refund of 5/12 of a year on day 200 cuts it short at day 213. The same refund on day 2 does not.
  */
 function cutShortAtMs(
-  { period, returnedShare }: Pick<SubscriptionSale, 'period' | 'returnedShare'>,
+  sale: Pick<SubscriptionSale, 'period' | 'change' | 'returnedShare'>,
   refundedMs: number | null,
 ): number | undefined {
+  const { change, period = change, returnedShare } = sale
   if (period === undefined || refundedMs === null || returnedShare === 0) return undefined
   const lengthMs = period.endMs - period.startMs
   const keptUntilMs = period.endMs - returnedShare * lengthMs
   return keptUntilMs <= refundedMs + lengthMs / 12 ? keptUntilMs : undefined
 }
 
-/** A change buys a period only if it starts one, as a new interval does. Of several periods, the last to end counts. */
-function boughtPeriod(
-  { reason, lines: all }: Bill<PlanLine>,
-  total: number,
-  earlier: readonly SubscriptionSale[],
-): BoughtPeriod | undefined {
-  const endOf = ({ period }: Line): number => Date.parse(period?.end ?? '')
-  const startsPeriod = (line: Line): boolean =>
-    line.share === 1 && earlier.every(({ period }) => period?.endMs !== endOf(line))
-  const bought = all
-    .filter((line) => line.quantity > 0 && (line.share ?? 1) > 0 && line.period !== undefined)
-    .filter((line) => reason !== 'change' || startsPeriod(line))
-  const endMs = Math.max(...bought.map(endOf))
-  const lines = bought.filter((line) => endOf(line) === endMs)
+/**
+ * A change buys a period only if it starts one, as a new interval does. In the first minutes of an imported period, a
+ * proration covers all of it, but also credits it.
+ */
+function startingLines(lines: PlanLine[], earlier: readonly SubscriptionSale[]): PlanLine[] {
+  const knownEnds = [
+    ...earlier.map(({ period }) => period?.endMs),
+    ...lines.filter(({ share }) => (share ?? 1) < 0).map(endOf),
+  ]
+  return lines.filter((line) => line.share === 1 && !knownEnds.includes(endOf(line)))
+}
+
+function endOf({ period }: Line): number {
+  return Date.parse(period?.end ?? '')
+}
+
+/** The time that these lines charge for. Of several periods, the last to end counts. */
+function bought(all: readonly PlanLine[], total: number): BoughtPeriod | undefined {
+  const charged = all.filter((line) => line.quantity > 0 && (line.share ?? 1) > 0 && line.period)
+  const endMs = Math.max(...charged.map(endOf))
+  const lines = charged.filter((line) => endOf(line) === endMs)
   if (lines.length === 0) return undefined
   const startMs = Math.min(...lines.map(({ period }) => Date.parse(period?.start ?? '')))
   const cost = lines.reduce((sum, line) => sum + (line.total ?? total), 0)
