@@ -1,7 +1,11 @@
 /** Periods of one plan that two sources were paid for. Pure. */
 import { dayMs } from '../../base/core/durations.ts'
 import { keptUnits, toleratedDays } from '../rules/subscription/payments.ts'
-import type { BoughtPeriod, PaidSubscription } from '../rules/subscription/payments.ts'
+import type {
+  BoughtPeriod,
+  PaidSubscription,
+  SubscriptionSale,
+} from '../rules/subscription/payments.ts'
 
 /** Two sales that have paid for the same time. `order` was recorded later. */
 export interface Overlap {
@@ -20,10 +24,17 @@ interface Payment extends BoughtPeriod {
   readonly of: PaidSubscription
   /** Set if the sale has added seats or a better product to this period. */
   readonly base?: BoughtPeriod
-  /** The time that partial refunds have paid back. */
-  readonly allRefundedMs: number
+  readonly sale: SubscriptionSale
+}
+
+/** What the refunds of a payment mean for its overlaps. */
+interface Refunds {
+  /** What its time has cost, in minor units. */
+  readonly cost: number
+  /** The time that was paid back. */
+  readonly allMs: number
   /** The same, less what earlier overlaps have used of it. */
-  refundedMs: number
+  leftMs: number
 }
 
 /** Of one subject's subscriptions, which come oldest first. Only a refund shortens an overlap: a cancellation returns no money. */
@@ -34,17 +45,25 @@ export function overlapsOf(all: readonly PaidSubscription[]): Overlap[] {
       .slice(at + 1)
       .filter(({ of, base }) => of.source !== older.of.source && base === undefined)
       .filter((newer) => isPaidAgain(older, newer))
-      .map((newer) => ({ older, newer, endMs: Math.min(older.endMs, newer.endMs) })),
+      .map((newer) => ({
+        older,
+        newer,
+        startMs: Math.max(older.startMs, newer.startMs),
+        endMs: Math.min(older.endMs, newer.endMs),
+      }))
+      .filter(({ startMs, endMs }) => endMs - startMs > toleratedDays * dayMs),
   )
+  const known = new Map<Payment, Refunds>()
   const overlaps: Overlap[] = []
-  for (const { older, newer, endMs } of pairs.sort((a, b) => a.endMs - b.endMs)) {
-    let leftMs = endMs - Math.max(older.startMs, newer.startMs)
-    if (leftMs <= toleratedDays * dayMs) continue
+  for (const { older, newer, startMs, endMs } of pairs.sort((a, b) => a.endMs - b.endMs)) {
+    const ofOlder = known.get(older) ?? refundsOf(older, startMs)
+    const ofNewer = known.get(newer) ?? refundsOf(newer, startMs)
+    known.set(older, ofOlder).set(newer, ofNewer)
+    let leftMs = endMs - startMs
     // A change runs beside its period, so the newer sale's refund counts for both.
-    const refunded = older.base ? { refundedMs: newer.allRefundedMs } : newer
-    for (const payment of [older, refunded]) {
-      const usedMs = Math.min(leftMs, payment.refundedMs)
-      payment.refundedMs -= usedMs
+    for (const refunds of [ofOlder, older.base ? { leftMs: ofNewer.allMs } : ofNewer]) {
+      const usedMs = Math.min(leftMs, refunds.leftMs)
+      refunds.leftMs -= usedMs
       leftMs -= usedMs
     }
     if (leftMs <= toleratedDays * dayMs) continue
@@ -54,11 +73,22 @@ export function overlapsOf(all: readonly PaidSubscription[]): Overlap[] {
       earlier: earlier.order,
       older: older.of.order,
       refund: older.order,
-      amount: Math.max(1, Math.floor((older.amount * leftMs) / (older.endMs - older.startMs))),
+      amount: Math.max(1, Math.floor((ofOlder.cost * leftMs) / (older.endMs - older.startMs))),
       endMs,
     })
   }
   return overlaps
+}
+
+/**
+ * A refund from before the payment's first overlap, as for seats that were given up, has only lowered its price.
+ * If 750 of a year's 1,000 went back then, half a year's overlap has cost 125, and a refund of 125 ends it.
+ */
+function refundsOf({ sale, amount, startMs, endMs }: Payment, firstOverlapMs: number): Refunds {
+  const priceCut = Math.min(sale.returned, sale.priceCutBefore(firstOverlapMs))
+  const cost = amount - priceCut
+  const allMs = cost > 0 ? ((endMs - startMs) * (sale.returned - priceCut)) / cost : Infinity
+  return { cost, allMs, leftMs: allMs }
 }
 
 /** A change is paid again only if the newer period has more than the period that was changed. */
@@ -74,19 +104,11 @@ function isPaidAgain({ lines, base }: Payment, newer: Payment): boolean {
 function paymentsOf(of: PaidSubscription): Payment[] {
   const buying = of.sales.filter(({ bill }) => bill.lines.some(({ share }) => (share ?? 1) > 0))
   const ends = keptUnits(buying).map(({ until }) => Date.parse(until))
-  return buying.flatMap(({ order, openedMs, isKept, returned, period, change }) => {
+  return buying.flatMap((sale) => {
+    const { order, openedMs, isKept, period, change } = sale
     const base = change && buying.find((each) => each.period?.endMs === change.endMs)?.period
     const paid = base ? change : period
     if (!isKept || !paid || paid.amount <= 0 || !ends.includes(paid.endMs)) return []
-    const refundedMs = ((paid.endMs - paid.startMs) * returned) / paid.amount
-    return {
-      ...paid,
-      ...(base && { base }),
-      order,
-      openedMs,
-      of,
-      refundedMs,
-      allRefundedMs: refundedMs,
-    }
+    return { ...paid, ...(base && { base }), order, openedMs, of, sale }
   })
 }

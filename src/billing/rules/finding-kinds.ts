@@ -53,7 +53,7 @@ function refundedAdvice({
   if (isPartlyPaid === true)
     return `A kept payment covers only some of the seats or items of ${name}. Reduce it to those at the provider, without a proration, or refund that payment too. ${gift}`
   if (typeof paidUntil === 'string')
-    return `A kept payment covers ${name} until ${paidUntil.slice(0, 10)}, but the time after that was refunded. Move its end to that date at the provider, or come back on that date, when this advice changes. ${gift}`
+    return `A kept payment covers ${name} until ${paidUntil.slice(0, 10)}, but the time after that was refunded. Move its end to that date at the provider, without a proration, or come back on that date, when this advice changes. ${gift}`
   if (endsBy === 'cancel')
     return `Cancel ${name} now, because an end with its period leaves the access. Use the provider's dashboard, or run hookledger billing cancel SUBJECT --subscription ${name} --now --apply --key KEY --reason TEXT. ${gift}`
   if (endsBy === 'repair')

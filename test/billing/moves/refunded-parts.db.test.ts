@@ -49,8 +49,8 @@ describe('a refund that names one line of an invoice', () => {
     await shop.pass(2 * day)
     await shop.cancelOld()
     const { id: invoice, lines } = api.all('invoice').at(-1)
-    const refundLine = (refund) => {
-      const line = lines.data.find(({ amount }) => amount === refund).id
+    const refundLine = (whole, refund = whole) => {
+      const line = lines.data.find(({ amount }) => amount === whole).id
       api.createCreditNote({ invoice, line, refund })
     }
     const drop = (at) =>
@@ -75,11 +75,13 @@ describe('a refund that names one line of an invoice', () => {
   })
 
   test.each([
-    ['the plan', 1000, 0],
-    ['an add-on', 300, 1],
-  ])('is reported while the subscription has %s', async (_, amount, at) => {
+    ['the plan', 1000, 1000, 0],
+    ['an add-on', 300, 300, 1],
+    ['a mostly refunded plan', 1000, 980, 0],
+    ['a mostly refunded add-on', 300, 290, 1],
+  ])('is reported while the subscription has %s', async (_, whole, amount, at) => {
     const { shop, refundLine, drop } = await twoLines('year')
-    refundLine(amount)
+    refundLine(whole, amount)
     expect(await shop.problems()).toEqual([kind])
     expect(await adviceOf(shop)).toMatch(/only some of the seats or items/)
     drop(at)
@@ -175,11 +177,27 @@ describe('the advised refund of an overlap', () => {
     const amounts = []
     while ((await shop.problems()).includes('paid_twice') && amounts.length < 5) {
       const { refund, amount } = (await findProblem(shop, 'paid_twice')).evidence
-      shop.old.refund(refund.split(':').at(-1), amount)
+      shop.old.refund(refund.split(':').at(-1).replace('order-', ''), amount)
       amounts.push(amount)
     }
     return amounts
   }
+
+  test.each(['stripe', 'lemonSqueezy'])('counts no earlier refund on %s as time', async (from) => {
+    const shop = await year(1, { from, to: 'paddle' })
+    shop.old.refund(shop.first.sale, 400)
+    await shop.pass(271 * day)
+    const [amount, ...more] = await followed(shop, 1)
+    // A quarter of the 600 that were kept.
+    expect([Math.round(amount / 10), more, await shop.problems()]).toEqual([15, [], []])
+  })
+
+  test('is not asked for if the unused time went back before the move', async () => {
+    const shop = await year(1, { to: 'paddle', days: 273 })
+    shop.old.refund(shop.first.sale, 250)
+    await shop.pass(day)
+    expect([await followed(shop, 1), await shop.problems()]).toEqual([[], []])
+  })
 
   test('leaves no old seats that the new source was not paid for', async () => {
     const shop = await year(20, { to: 'paddle', days: 10 })

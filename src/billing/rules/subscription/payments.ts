@@ -1,12 +1,14 @@
 /** The time that a subscriber's recorded sales have paid for, on all sources. */
 import type { Executor } from '../../../base/postgres/executor.ts'
 import { readOrders } from '../../../engine/ledger/read-orders.ts'
+import { viewEffects } from '../../../engine/workflow/fold/fold-context.ts'
+import type { Effect } from '../../../engine/workflow/order.ts'
 import { planOfName, presentName, type Catalogue } from '../catalogue.ts'
 import type { Bill, Line, SubscriptionStatus } from '../facts.ts'
 import { mergedSubjectsSql } from '../overview.ts'
 import {
   isTrialLine,
-  recordOf,
+  readRecord,
   returnedShareOf,
   standingOfSale,
   type SaleRecord,
@@ -32,7 +34,7 @@ export interface BoughtPeriod {
   readonly amount: number
 }
 
-/** A sale that bills a subscription. If a refund has taken back only some of its recurring lines, those are listed as a second sale. */
+/** A sale that bills a subscription. If a refund has taken back all or most of only some recurring lines, those are listed as a second sale. */
 export interface SubscriptionSale {
   readonly order: string
   readonly openedMs: number
@@ -42,6 +44,8 @@ export interface SubscriptionSale {
   readonly returnedShare: number
   /** Set if its refunds have returned the unused time: the end of the part that is still paid. See `cutShortAtMs`. */
   readonly cutShortAtMs: number | undefined
+  /** What refunds before this time have taken off its price, such as for fewer seats. Zero if they returned the unused time. */
+  readonly priceCutBefore: (ms: number) => number
   /** False after a full refund or a lost dispute. With `partialRefund: 'revoke'`, also after a refund of more than half. */
   readonly isKept: boolean
   readonly isDisputed: boolean
@@ -65,9 +69,11 @@ export interface PaidSubscription {
 }
 
 type SaleRow = Pick<SubscriptionSale, 'order' | 'openedMs'> & {
-  /** When its latest refund was made. */
-  readonly refundedMs: number | null
+  /** When each of its refunds was made, by the reference of its effect. */
+  readonly refundTimes: Readonly<Record<string, number>>
 }
+
+type Payment = Omit<SubscriptionSale, 'order' | 'openedMs' | 'priceCutBefore'>
 
 type Row = Omit<PaidSubscription, 'sales'> & { readonly sales: readonly SaleRow[] }
 
@@ -88,11 +94,27 @@ export async function readPaidSubscriptions(
   const orders = await readOrders(s, q, saleIds)
   for (const { asked, ...row } of rows) {
     const sales: SubscriptionSale[] = []
-    for (const { refundedMs, ...sale } of row.sales) {
-      const record = recordOf(orders.get(sale.order))
-      if (record === undefined) continue
-      for (const payment of paymentsOf(catalogue, record, sales))
-        sales.push({ ...sale, ...payment, cutShortAtMs: cutShortAtMs(payment, refundedMs) })
+    for (const { refundTimes, ...sale } of row.sales) {
+      const earlier = [...sales]
+      const effects = viewEffects(orders.get(sale.order)?.effects ?? [], [])
+      /** The sale as it stood before this time. */
+      const paymentsBefore = (ms: number): Payment[] => {
+        const timeOf = ({ type, reference }: Effect): number =>
+          type === 'refund' ? (refundTimes[reference] ?? 0) : 0
+        const known = effects.filter((effect) => timeOf(effect) < ms)
+        const record = readRecord(known)
+        const refundedMs = Math.max(...known.map(timeOf))
+        return (record ? paymentsOf(catalogue, record, earlier, row.memo) : []).map((payment) => ({
+          ...payment,
+          cutShortAtMs: cutShortAtMs(payment, refundedMs),
+        }))
+      }
+      const priceCutBefore = (ms: number): number => {
+        const kept = paymentsBefore(ms).at(-1)
+        return kept?.cutShortAtMs === undefined ? (kept?.returned ?? 0) : 0
+      }
+      for (const payment of paymentsBefore(Infinity))
+        sales.push({ ...sale, ...payment, priceCutBefore })
     }
     bySubject.get(asked)?.push({ ...row, sales })
   }
@@ -104,12 +126,13 @@ function subscriptionsSql(s: string): string {
   const openedMs = (order: string): string =>
     `extract(epoch from ${order}.opened_at)::float8 * 1000`
   // Lemon Squeezy does not say when a refund was made, so the time of its decision stands in.
-  const refundedMs = `(select max(coalesce((r.data ->> 'createdMs')::float8, extract(epoch from d.decided_at)::float8 * 1000))
+  const refundTimes = `(select coalesce(json_object_agg(r.effect_reference,
+      coalesce((r.data ->> 'createdMs')::float8, extract(epoch from d.decided_at)::float8 * 1000)), '{}')
     from (select * from ${s}fulfillment_effects where order_id = p.order_id and effect_type = 'refund' offset 0) r
     cross join lateral (select decided_at from ${s}ledger_decisions where decision_id = r.decision_id offset 0) d)`
   return `select k.asked, o.order_id as "order", o.subject, ${presentStateSql(s, 'o.state', 'l.memo')} as state, l.memo,
       concat(o.source_id, ' ', l.memo ->> 'isUnreadable') as source, ${openedMs('o')} as "openedMs",
-      (select coalesce(json_agg(json_build_object('order', p.order_id, 'openedMs', ${openedMs('p')}, 'refundedMs', ${refundedMs})
+      (select coalesce(json_agg(json_build_object('order', p.order_id, 'openedMs', ${openedMs('p')}, 'refundTimes', ${refundTimes})
           order by f.data ->> 'paidAt', f.decision_id), '[]')
         from (select * from ${s}orders where subject = any (m.subjects) and workflow like 'billing-%-sale' offset 0) p
         cross join lateral (select * from ${s}fulfillment_effects where order_id = p.order_id and effect_type = 'sale' offset 0) f
@@ -120,12 +143,13 @@ function subscriptionsSql(s: string): string {
     order by o.opened_at, o.order_id`
 }
 
-/** One payment for the lines that refunds have taken back by name, and one for the others. */
+/** One payment for the lines that refunds have wholly or mostly taken back by name, and one for the others. */
 function paymentsOf(
   catalogue: Catalogue,
   record: SaleRecord,
   earlier: readonly SubscriptionSale[],
-): Omit<SubscriptionSale, 'order' | 'openedMs' | 'cutShortAtMs'>[] {
+  memo: Memo | null,
+): Omit<Payment, 'cutShortAtMs'>[] {
   const { sale, items, disputes } = record
   const { state, returned, revokedLines } = standingOfSale(catalogue, record)
   // With `partialRefund: 'revoke'`, even a small refund makes a sale or a line count as refunded.
@@ -135,20 +159,29 @@ function paymentsOf(
   const all = sale.lines
     .filter((line) => line.recurring && !isTrialLine(sale, line))
     .map((line) => {
-      const recorded = items.find((item) => item.line === line.id)?.product
+      // A sale that was delivered by hand has no items, and its ids leave the catalogue with a former source.
+      const { product: recorded } =
+        items.find((item) => item.line === line.id) ??
+        memo?.items?.find(({ price = '' }) => line.ids.includes(price)) ??
+        {}
       const product = presentName(catalogue, recorded ?? `?${line.ids[0]}`, line.ids)
       return { ...line, product, plan: planOfName(catalogue, product) }
     })
-  const [gone, kept] = [all.filter((line) => !isKept(line)), all.filter(isKept)]
-  const goneAmount = totalOf(sale.lines.filter((line) => isSaleKept && !isKept(line)))
   const total = Number(record.total)
   const reason = sale.reason === 'change' ? 'change' : 'period'
+  const shareOf = ({ id }: Line): number => returnedShareOf(record, returned, id)
+  const isGone = (line: Line): boolean =>
+    !isKept(line) || (reason === 'period' && shareOf(line) > 0.5)
+  const [gone, kept] = [all.filter(isGone), all.filter((line) => !isGone(line))]
   return (gone.length > 0 && kept.length > 0 ? [gone, kept] : [all]).map((part) => {
     const lines = reason === 'change' ? explained(part, earlier) : part
     const period = bought(reason === 'change' ? startingLines(lines, earlier) : lines, total)
-    const shares = period?.lines.map(({ id }) => returnedShareOf(record, returned, id))
+    const shares = period?.lines.map(shareOf)
+    const returnedForOthers = sale.lines
+      .filter((line) => isSaleKept && isGone(line) && part.every(({ id }) => id !== line.id))
+      .reduce((sum, line) => sum + (line.total ?? 0) * shareOf(line), 0)
     return {
-      returned: Math.max(0, Number(returned) - (part.every(isKept) ? goneAmount : 0)),
+      returned: Math.max(0, Number(returned) - returnedForOthers),
       returnedShare: Math.min(1, ...(shares ?? [Number(returned) / total || 0])),
       isKept: isSaleKept && part.every(isKept),
       isDisputed: [...disputes.values()].some(({ status }) => status === 'open'),
@@ -157,10 +190,6 @@ function paymentsOf(
       bill: { id: sale.id, status: 'paid', createdAt: sale.paidAt, reason, lines },
     }
   })
-}
-
-function totalOf(lines: readonly Line[]): number {
-  return lines.reduce((sum, { total = 0 }) => sum + total, 0)
 }
 
 /**
@@ -188,10 +217,10 @@ function explained(lines: PlanLine[], earlier: readonly SubscriptionSale[]): Pla
  */
 function cutShortAtMs(
   sale: Pick<SubscriptionSale, 'period' | 'change' | 'returnedShare'>,
-  refundedMs: number | null,
+  refundedMs: number,
 ): number | undefined {
   const { change, period = change, returnedShare } = sale
-  if (period === undefined || refundedMs === null || returnedShare === 0) return undefined
+  if (period === undefined || returnedShare === 0) return undefined
   const lengthMs = period.endMs - period.startMs
   const keptUntilMs = period.endMs - returnedShare * lengthMs
   return keptUntilMs <= refundedMs + lengthMs / 12 ? keptUntilMs : undefined
