@@ -70,11 +70,15 @@ function isFetchRedundant({ made, look }: Previewed): boolean {
   return look.isSeen ? isToldAlready(made, look.knowledge) : look.knowledge.answered > 0n
 }
 
-/** Whether an order has the record's id as a payment, or as what an effect refers to. */
+/**
+ * Whether an order has the record's id as a payment, or as what an effect refers to. An adapter may give a sale
+ * another id than its record's, such as `order-38` for 38, so a sale also counts if it was made from a record of this kind.
+ */
 function knowsRecord(order: OrderLedger | undefined, record: ProviderRecord | null): boolean {
   if (order === undefined || record === null) return false
   return (
     order.effects.some(({ reference }) => reference === record.id) ||
+    order.effects.some(({ type, data }) => type === 'sale' && data['record'] === record.kind) ||
     order.payments.some(({ id }) => id === record.id)
   )
 }
