@@ -133,8 +133,11 @@ export function handle<
      * Makes events with the same key take turns, in any order, across all handlers and processes. `true` uses
      * the id of a Stripe event's object. It does not cover `gather`. Default: events run concurrently.
      *
-     * A handler sees what the earlier ones with its key wrote. Its `now()` is also later than
-     * theirs, except between an inline handler and a worker. An event whose key is busy is
+     * A worker tries to run a key's events in the order in which they were stored, but do not rely on that. A retry,
+     * a fetch, a busy database, another process or billing's priorities can each let a later event go first.
+     *
+     * A handler sees what those that ran before it with its key wrote. Its `now()` is also
+     * later than theirs, except between an inline handler and a worker. An event whose key is busy is
      * postponed without using an attempt. If the function throws, the event is retried. If the key
      * is not a string, as with `true` for an object without an id, the event becomes a dead letter.
      *

@@ -28,9 +28,9 @@ describe.each(['directly', 'behind PgBouncer'])('%s', (place) => {
     const ran = []
     const run = async ({ event }) => void (ran.push(event.n), await during(event.n))
     const fulfill = (input) => (ran.push(input.order.id), orders.fulfill(input))
-    const { handlers = [], ...options } = more(ran)
+    const { handlers = [], orders: own, ...options } = more(ran)
     await shop.deploy(
-      { ...(!isSale && withoutCreates), fulfill },
+      { ...(!isSale && withoutCreates), fulfill, ...own },
       {
         database,
         environment: 'test',
@@ -162,15 +162,18 @@ describe.each(['directly', 'behind PgBouncer'])('%s', (place) => {
     expect([ran[firstOrder()], firstOrder() < 200]).toEqual(['a', true])
   })
 
-  it('lets no payment overtake an earlier event of its own oneAtATime key', async () => {
+  /** A payment's handler adds -2 to `ran`, and that of another type with the same key adds -1. */
+  const withOneKey = (options) => (ran) => {
     const keyed = { oneAtATime: () => 'key' }
-    const more = (ran) => ({
-      limits: { workBatch: 1 },
-      handlers: [
-        handle('pay', 'keyed', async () => void ran.push(-1), keyed),
-        handle('stripe', 'payment_intent.succeeded', async () => void ran.push(-2), keyed),
-      ],
-    })
+    const handlers = [
+      handle('pay', 'keyed', async () => void ran.push(-1), keyed),
+      handle('stripe', 'payment_intent.succeeded', async () => void ran.push(-2), keyed),
+    ]
+    return { handlers, ...options }
+  }
+
+  it('lets no payment overtake an earlier event of its own oneAtATime key', async () => {
+    const more = withOneKey({ limits: { workBatch: 1 } })
     const { shop, ran, burst, sell, firstOrder, hosts } = await open({ more })
     await burst(300)
     await shop.hookledger.ingest(signed({ type: 'keyed' }))
@@ -178,4 +181,33 @@ describe.each(['directly', 'behind PgBouncer'])('%s', (place) => {
     await hosts['cron host'](() => ran.length === 303)
     expect([ran.filter((n) => n < 0), firstOrder() < 100]).toEqual([[-1, -2], true])
   })
+
+  it('lets no later event of its key overtake a payment whose row is being read', async () => {
+    const rows = 'select carts.* from shop.carts, pg_sleep(1)'
+    const { shop, ran, sell, hosts } = await open({ more: withOneKey({ orders: { rows } }) })
+    await sell('a')
+    const working = hosts.worker(() => ran.length === 3)
+    const sleeping = `select from pg_stat_activity where wait_event = 'PgSleep' and datname = current_database()`
+    await until(async () => (await shop.rows(sleeping)).length > 0)
+    await shop.hookledger.ingest(signed({ type: 'keyed' }))
+    await working
+    expect(ran).toEqual(['a', -2, -1])
+  })
+
+  it.each([
+    ['alone', {}, null],
+    ['beside billing', { billing }, 2],
+  ])(
+    'lets no payment overtake an event of its key that 0.11.0 has stored, with orders %s',
+    async (_, options, priority) => {
+      const more = withOneKey({ limits: { workBatch: 1 }, ...options })
+      const { shop, ran, burst, sell, firstOrder, hosts } = await open({ more })
+      await burst(300)
+      await shop.hookledger.ingest(signed({ type: 'keyed' }))
+      await shop.rows('update hookledger.inbox_ready set priority = $1', [priority])
+      await sell('a')
+      await hosts['cron host'](() => ran.length === 303)
+      expect([ran.filter((n) => n < 0), firstOrder() < 100]).toEqual([[-1, -2], true])
+    },
+  )
 })

@@ -2,6 +2,7 @@
  * Keeps the events of each order and of each `oneAtATime` key in arrival order across the concurrent transactions of
  * one process. This is scheduling only: queued events stay on the ready list, and locks decide who runs them.
  */
+import { handlerKeyOf } from '../run/handler-keys.ts'
 import type { Postponed } from '../shared/batch-data.ts'
 import type { ClaimTurn } from '../shared/turn.ts'
 
@@ -33,8 +34,15 @@ const maxQueued = 2000
 /** A stalled batch delays another by at most this many milliseconds at each stage. */
 const patienceMs = 100
 
-/** The lines in which an event waits: that of its order, and that of its key. */
-function linesOf({ orderId, lock }: Postponed): string[] {
+/**
+ * The lines in which an event waits: that of its order, and that of its key. It joins both at once, because later
+ * claims go on as soon as it is admitted to its order.
+ */
+function linesOf({
+  orderId,
+  claim,
+  lock = handlerKeyOf(claim?.companion).lock,
+}: Postponed): string[] {
   const lines = orderId === null ? [] : [`order ${orderId}`]
   return lock === undefined ? lines : [...lines, `key ${lock}`]
 }

@@ -24,6 +24,7 @@ import { runBatch, runCooled } from '../recover-batch.ts'
 import type { ClaimTurn } from '../shared/turn.ts'
 import { OrderQueue } from './arrival-order.ts'
 import { BatchSize } from './batch-size.ts'
+import { raiseStoredEvents } from './stored-priorities.ts'
 import { UrgentTurns } from './urgent-turns.ts'
 
 /** The first and the longest pause before an event that timed out on a lock is retried, in milliseconds. */
@@ -217,6 +218,7 @@ export class Scan {
     turn: ClaimTurn,
     range: { readonly from: Priority; readonly to: Priority; readonly limit: number },
   ): Promise<RunReport> {
+    await raiseStoredEvents(this.#ctx)
     const except = [
       ...this.#cooling.keys(),
       ...this.#queue.keys(),

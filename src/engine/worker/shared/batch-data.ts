@@ -86,6 +86,8 @@ export interface Postponed {
   readonly alone?: boolean
   /** Its `oneAtATime` key. */
   readonly lock?: string
+  /** Before its decision, the event has this instead of `lock`. */
+  readonly claim?: Claim
 }
 
 /** An event that would insert an order or a name. The events of one group wait for the same lock. */

@@ -16,6 +16,17 @@ export function urgentTypes(registry: Registry): IsUrgent | undefined {
   return known.get(registry)
 }
 
+/** The urgent types that must keep their order of arrival. */
+export function orderedUrgentTypes(registry: Registry): string[] {
+  const isUrgent = urgentTypes(registry)
+  return [...registry.types].flatMap(([source, types]) =>
+    [...types].filter((type) => {
+      const readers = registry.candidates(source, type)
+      return readers !== null && isUrgent?.(source, type) && sequencesOf(readers).length > 0
+    }),
+  )
+}
+
 function findUrgentTypes(registry: Registry): IsUrgent | undefined {
   const all = [...registry.types].flatMap(([source, types]) =>
     [...types].flatMap((type) => registry.candidates(source, type) ?? []),
