@@ -286,7 +286,7 @@ export function wouldChange(preview: PreviewOutcome): boolean {
   if (outcome.kind === 'contradicted') return !known
   // A mirrored object in the workflow's initial state still needs its order.
   if (outcome.kind === 'absorbed')
-    return look !== null && (look.hasNews === true || (outcome.orderId !== null && !orderExists))
+    return preview.hasNews || (look !== null && outcome.orderId !== null && !orderExists)
   return ['fulfilled', 'moved', 'reversed'].includes(outcome.kind)
 }
 

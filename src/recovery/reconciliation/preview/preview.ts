@@ -55,8 +55,6 @@ interface PreviewedFetch {
   readonly object: Name
   /** True if the event was made from this very object, so that its content is known. */
   readonly isSeen: boolean
-  /** True if the fetch would open or close a finding, even if the order stays the same. */
-  readonly hasNews: boolean
 }
 
 type PreviewRun = PreviewParts & PreviewScope
@@ -90,11 +88,10 @@ export class Preview {
       const recordedOf = await recordedOutcomes(run, all, orders)
       return groups.map(({ events }) =>
         events.map((each) => {
-          const { hasNews, ...recorded } = recordedOf(each)
+          const recorded = { ...recordedOf(each) }
           recorded.known ||= settled.has(each)
-          const { made, outcome, failure, orderId, needsFacts } = each
+          const { made, outcome, failure, orderId, look, needsFacts } = each
           const orderExists = orderId !== null && orders.has(orderId)
-          const look = each.look === null ? null : { ...each.look, hasNews }
           return { made, outcome, failure, orderId, orderExists, look, needsFacts, ...recorded }
         }),
       )

@@ -21,6 +21,8 @@ export interface RecordedOutcome {
   readonly isPending: boolean
   /** True if only related events are undecided. They may not cover this one, so it must be read again. */
   readonly isHeldUp: boolean
+  /** True if it would open or close a finding, even if its order stays the same. */
+  readonly hasNews: boolean
 }
 
 /** Reads what is recorded, and returns a function that gives the result for each of the events. */
@@ -28,7 +30,7 @@ export async function recordedOutcomes(
   context: PreviewScope,
   events: readonly Previewed[],
   orders: ReadonlyMap<string, OrderLedger>,
-): Promise<(event: Previewed) => RecordedOutcome & { readonly hasNews: boolean }> {
+): Promise<(event: Previewed) => RecordedOutcome> {
   const keys = await eventKeys(context, events)
   const contradictions = await knownContradictions(context, events, orders)
   const waits = await knownWaits(context, events)
@@ -38,7 +40,7 @@ export async function recordedOutcomes(
   const woken = await wokenFor(context, events.filter(isChanging))
   const undecided = await keysWhere(context, [...keys.values()], undecidedSql)
   const refused = await keysWhere(context, [...keys.values()], contradictedSql)
-  const news = await fetchesWithNews(context, events)
+  const news = await eventsWithNews(context, events, keys)
   return (each) => {
     const eventKey = keys.get(each.made.eventId) ?? null
     const { eventType } = each.made
@@ -83,15 +85,24 @@ function knowsRecord(order: OrderLedger | undefined, record: ProviderRecord | nu
   )
 }
 
-/** The fetches that would leave their order as it is, but open or close a finding. */
-async function fetchesWithNews(
+/**
+ * The fetches that would leave their order as it is, but open or close a finding. Another event counts only if it
+ * is not stored and shows an unknown status, which no webhook may ever report.
+ */
+async function eventsWithNews(
   context: PreviewScope,
   events: readonly Previewed[],
+  keys: ReadonlyMap<string, bigint>,
 ): Promise<ReadonlySet<Previewed>> {
-  const still = events.filter(({ look, outcome }) => look !== null && outcome?.kind === 'absorbed')
-  const flagging = still.filter(({ outcome }) => (outcome?.findings.length ?? 0) > 0)
+  const still = events.filter(({ outcome }) => outcome?.kind === 'absorbed')
+  const flagging = still.filter(({ look, made, outcome }) =>
+    outcome?.findings.some(
+      ({ kind }) => look !== null || (kind === 'unknown_status' && !keys.has(made.eventId)),
+    ),
+  )
   const flagged = await sameFindings(context, flagging)
-  const settling = await resolvingFetches(context, still)
+  const fetches = still.filter(({ look }) => look !== null)
+  const settling = await resolvingFetches(context, fetches)
   return new Set([...flagging.filter((each) => !flagged.has(each)), ...settling])
 }
 
