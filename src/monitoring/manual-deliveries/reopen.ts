@@ -1,6 +1,7 @@
 /** Reopens the settled problems whose dead event is all that could still serve a buyer. */
 import { settledUntil } from '../../base/core/settled.ts'
 import type { Database } from '../../base/postgres/executor.ts'
+import { withKeyedPlans } from '../../base/postgres/transactions.ts'
 import { isPaidAgainSql } from './sale-events.ts'
 import { unservedSales } from './unserved.ts'
 
@@ -16,7 +17,7 @@ export async function reopenOwed(db: Database): Promise<void> {
   const s = db.schema
   const answer = `(select details ->> 'answer' from ${s}operator_acts
     where target = 'finding:' || f.finding_id and act = 'findings dismiss' order by act_id desc limit 1)`
-  const settled = await db.query<{ key: string; isPaidAgain: boolean | null }>({
+  const query = {
     text: `select * from (select f.event_key::text as key,
         f.event_key in (select event_key from ${s}sale_reviews) or starts_with(e.event_type, 'hookledger.') and (starts_with(e.event_id, 'undelivered:')
           or exists (select from ${s}fulfillment_effects where order_id = f.order_id and effect_type = 'fulfillment:reversed' offset 0)) as "isUndo",
@@ -26,7 +27,10 @@ export async function reopenOwed(db: Database): Promise<void> {
         and f.first_seen_at > (select applied_at from ${s}migrations where migration_id = ${answersMigration}) offset 0) x
       where "isUndo" or "isPaidAgain"`,
     values: [settledUntil().toISOString()],
-  })
+  }
+  const settled = await withKeyedPlans(db, (tx) =>
+    tx.query<{ key: string; isPaidAgain: boolean | null }>(query),
+  )
   for (const { key, isPaidAgain } of settled)
     if (isPaidAgain || (await unservedSales(db, [], [key])).length > 0)
       await db.query({
