@@ -88,6 +88,18 @@ describe('a refund that names one line of an invoice', () => {
     expect(await shop.problems()).toEqual([])
   })
 
+  test.each([
+    ['a fee', undefined],
+    ['an add-on', 'year'],
+  ])('is not needed to end an overlap beside %s', async (_, interval) => {
+    const { shop } = await twoLines(interval)
+    await shop.checkout({ price: '1004', skipTrial: true })
+    expect(await shop.problems()).toEqual(['paid_twice'])
+    const { refund, amount } = (await findProblem(shop, 'paid_twice')).evidence
+    shop.old.refund(refund.split(':').at(-1), amount)
+    expect(await shop.problems()).not.toContain('paid_twice')
+  })
+
   test('leaves a move the days of the plan if it is an add-on', async () => {
     const { shop, refundLine } = await twoLines('year')
     refundLine(300)

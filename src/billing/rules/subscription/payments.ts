@@ -170,8 +170,9 @@ function paymentsOf(
   const total = Number(record.total)
   const reason = sale.reason === 'change' ? 'change' : 'period'
   const shareOf = ({ id }: Line): number => returnedShareOf(record, returned, id)
+  // A refund that names no line is spread over a fee too, but has paid back time.
   const isGone = (line: Line): boolean =>
-    !isKept(line) || (reason === 'period' && shareOf(line) > 0.5)
+    !isKept(line) || (reason === 'period' && line.recurring && shareOf(line) > 0.5)
   const [gone, kept] = [all.filter(isGone), all.filter((line) => !isGone(line))]
   return (gone.length > 0 && kept.length > 0 ? [gone, kept] : [all]).map((part) => {
     const lines = reason === 'change' ? explained(part, earlier) : part
