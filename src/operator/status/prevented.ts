@@ -1,6 +1,7 @@
 /** What would have gone wrong with a plain webhook handler. A webhook counts as a duplicate or as lost, never as both. */
 import { z } from 'zod'
 import type { Database } from '../../base/postgres/executor.ts'
+import { withKeyedPlans } from '../../base/postgres/transactions.ts'
 import type { ResolvedConfig } from '../../library/config/options.ts'
 import { count, queryOne, time, type View } from '../shared/columns.ts'
 import { totalOf, type ActivityBucket } from './activity.ts'
@@ -41,7 +42,7 @@ export async function countRecovered(
   const listingEvents = [...config.sources.values()]
     .filter(({ source }) => source.records?.kinds.some(({ holds }) => holds === 'events'))
     .map(({ name }) => name)
-  const { recovered } = await queryOne(db, preventedView.pick({ recovered: true }), {
+  const statement = {
     text: `select count(*) as recovered from ${s}findings f
       where first_seen_at >= $1::timestamptz and kind = 'event_missing'
         and coalesce(evidence ->> 'source' = any ($2::text[]), true)
@@ -49,6 +50,8 @@ export async function countRecovered(
         and not exists (select from ${s}deliveries d
           where d.source_id = f.source_id and d.event_id = (f.evidence ->> 'event') collate "C" offset 0)`,
     values: [since, sources, listingEvents],
-  })
+  }
+  const view = preventedView.pick({ recovered: true })
+  const { recovered } = await withKeyedPlans(db, (tx) => queryOne(tx, view, statement))
   return recovered
 }
