@@ -10,6 +10,11 @@ import { paths as timedPaths } from './console.ts'
 /** Exports and the audit read the history by design. */
 const readsEverything = /^\/(export\/|promises$)/
 
+const requiredQueries: Readonly<Record<string, string>> = {
+  '/search': '?q=77',
+  '/takings/question': '?sale={order_id}',
+}
+
 /** Adds what the routes show, and returns each request with a function that makes it. */
 export async function consoleRequests(
   pool: pg.Pool,
@@ -33,7 +38,7 @@ export async function consoleRequests(
   })
   const routes = apiRoutes
     .filter(({ method, path }) => method === 'GET' && !readsEverything.test(path))
-    .map(({ path }) => (path === '/search' ? '/search?q=77' : path))
+    .map(({ path }) => path + (requiredQueries[path] ?? ''))
   const filters = timedPaths
     .filter((path) => path.includes('?'))
     .map((path) =>

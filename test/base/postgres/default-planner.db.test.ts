@@ -118,7 +118,9 @@ describe.each([
     })
     for (const { method, path } of apiRoutes) {
       if (method !== 'GET' || /^\/export|bulk_id/.test(path)) continue
-      const url = `http://localhost/api${filled(path)}${path === '/search' ? '?q=order-77' : ''}`
+      const query =
+        { '/search': '?q=order-77', '/takings/question': '?sale=cs_test_77' }[path] ?? ''
+      const url = `http://localhost/api${filled(path + query)}`
       expect.soft((await api.fetch(new Request(url))).status, path).toBe(200)
     }
     expect(compiled()).toEqual([])

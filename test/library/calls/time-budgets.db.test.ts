@@ -77,7 +77,9 @@ const manyEvents = `insert into inbox_events (source_id, event_id, event_type, b
 /** Each returns its shop, what is slow, and the query that counts up to `all`. */
 const jobs = {
   async 'deciding events'() {
-    const shop = await withSales(3, {}, { limits: { workBatch: 1, partitionsAheadDays: 3 } })
+    // Each `fulfill` takes a whole budget, which must not count as too slow.
+    const limits = { workBatch: 1, partitionsAheadDays: 3, watchdogMs: 3 * budgetMs }
+    const shop = await withSales(3, {}, { limits })
     await shop.store()
     return { shop, slow: /insert into shop.delivered/, done: 'shop.delivered', all: 3 }
   },
