@@ -23,7 +23,12 @@ export interface ObjectKinds {
   coupon: Stripe.Coupon
   discount: Stripe.Discount
   promotion_code: Stripe.PromotionCode
-  'product_catalog.trial_offer': Stripe.ProductCatalog.TrialOffer
+  /** Older SDKs lack this type, and users compile these declarations against theirs. */
+  'product_catalog.trial_offer': {
+    id: string
+    object: 'product_catalog.trial_offer'
+    price: unknown
+  }
   invoiceitem: Stripe.InvoiceItem
   payment_method: Stripe.PaymentMethod
   subscription_schedule: Stripe.SubscriptionSchedule

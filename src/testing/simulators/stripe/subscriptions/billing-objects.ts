@@ -46,7 +46,7 @@ export function buildSubscriptionItem(
 }
 
 /** The trial offer that has this price. Its first use creates it. */
-function offerOf(tx: Transaction, price: Stripe.Price): Stripe.ProductCatalog.TrialOffer {
+function offerOf(tx: Transaction, price: Stripe.Price): { readonly id: string } {
   const [id, object] = [`to_${price.id}`, 'product_catalog.trial_offer'] as const
   return (
     tx.find(object, id) ??
