@@ -368,7 +368,8 @@ test('the repair waits for an order’s lock, keeps its finished batches, and co
   onTestFinished(() => holder.release())
   await holder.query(`begin; select from ${shop.schema}.orders for no key update`)
   const runs = Promise.all([1, 2].map(() => endSubscriptions(partsOf(shop.hookledger), by)))
-  await expect.poll(() => shop.rows(`select from pg_locks where not granted`)).not.toEqual([])
+  const waits = `select from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'`
+  await expect.poll(() => shop.rows(waits)).not.toEqual([])
   await holder.query('commit')
   expect((await runs).flatMap(({ ending }) => ending)).toHaveLength(5)
   expect([await ended(), await shop.problems()]).toEqual([105, []])

@@ -38,7 +38,8 @@ test('the repair of a removed source can be killed within and between batches, a
   await holder.query(`begin; lock table ${shop.schema}.operator_acts in share mode`)
   const blocked = startRepair()
   onTestFinished(() => void blocked.kill('SIGKILL'))
-  const waits = `select from pg_locks where not granted and relation = '${shop.schema}.operator_acts'::regclass`
+  const waits = `select from pg_locks join pg_stat_activity using (pid) where datname = current_database() and
+    not granted and relation = '${shop.schema}.operator_acts'::regclass`
   await expect.poll(() => shop.rows(waits)).not.toEqual([])
   blocked.kill('SIGKILL')
   await once(blocked, 'exit')

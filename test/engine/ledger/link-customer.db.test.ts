@@ -153,7 +153,7 @@ describe('a link and a wait for it', () => {
       await until(
         () =>
           bench.rows(`select 1 from pg_stat_activity where wait_event_type = 'Lock'
-            and query like '%customer_links%'`),
+            and datname = current_database() and query like '%customer_links%'`),
         (rows) => rows.length > 0,
       )
     })

@@ -240,7 +240,7 @@ describe('mergeSubjects', () => {
     await until(
       () =>
         bench.rows(`select 1 from pg_stat_activity where wait_event_type = 'Lock'
-          and query like '%share row exclusive%'`),
+          and datname = current_database() and query like '%share row exclusive%'`),
       (rows) => rows.length > 0,
     )
     await set('o1', 'user:1')

@@ -53,7 +53,8 @@ describe.each([undefined, '0.11.0'])('with a worker of release %s', (version) =>
         const working = (await workerOf(shop))()
         await began
         const answering = shop.cli(`payments delivered ${id}${flags}`, { mayFail: true })
-        const isWaiting = `select from pg_locks where not granted union all select from hookledger.hand_deliveries`
+        const isWaiting = `select from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'
+          union all select from hookledger.hand_deliveries`
         await expect.poll(() => shop.rows(isWaiting)).not.toEqual([])
         release()
         const [{ code, stderr }] = await Promise.all([answering, working])

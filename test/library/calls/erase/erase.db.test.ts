@@ -418,7 +418,7 @@ describe('erasing a subject', () => {
             async () =>
               (
                 await client.query(
-                  `select from pg_locks where relation = 'subject_merges'::regclass and not granted`,
+                  `select from pg_locks join pg_stat_activity using (pid) where datname = current_database() and relation = 'subject_merges'::regclass and not granted`,
                 )
               ).rows,
           )

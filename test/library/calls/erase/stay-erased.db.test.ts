@@ -166,7 +166,7 @@ describe('hookledger.erase', () => {
     await expect
       .poll(() =>
         store.column(
-          "select 1 from pg_locks where not granted and relation = 'operator_acts'::regclass",
+          "select 1 from pg_locks join pg_stat_activity using (pid) where datname = current_database() and not granted and relation = 'operator_acts'::regclass",
         ),
       )
       .toEqual([1])
