@@ -168,11 +168,9 @@ test('a renewal that is being decided goes to the new subject', async () => {
   const delivered = store.deliver()
   await entered
   const moved = store.billing.moveSubscription({ subscription: id, to, ...by })
-  await expect
-    .poll(() => store.column(`select mode from pg_locks where relation = 'orders'::regclass`), {
-      interval: 10,
-    })
-    .toContain('ExclusiveLock')
+  const modes = `select mode from pg_locks join pg_stat_activity using (pid)
+    where datname = current_database() and relation = 'orders'::regclass`
+  await expect.poll(() => store.column(modes), { interval: 10 }).toContain('ExclusiveLock')
   release()
   // The customer stays, because Ada's other subscription needs it.
   expect(await moved).toMatchObject({ customer: null })

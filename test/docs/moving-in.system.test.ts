@@ -127,7 +127,8 @@ test('nobody loses access, every balance is exact, and both ways back work', asy
   await holder.query(`begin; select hookledger.lock_credit_accounts('["team:6"]')`)
   const killed = start(apply)
   await vi.waitFor(async () => {
-    const waits = `select from pg_stat_activity where wait_event_type = 'Lock' and query like '%match_balances%'`
+    const waits = `select from pg_stat_activity where wait_event_type = 'Lock'
+      and datname = current_database() and query like '%match_balances%'`
     expect(await rows(waits)).toHaveLength(1)
   }, patience)
   killed.child.kill('SIGKILL')
