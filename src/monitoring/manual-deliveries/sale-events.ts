@@ -67,13 +67,14 @@ export function isPaidAgainSql(s: string, answer: string): string {
 function unfinishedSql(s: string): string {
   const ofSale = `case when workflow = '${ordersWorkflowName}' or workflow like 'billing-%-sale' then order_id end`
   const answer = `a.details ->> 'answer'`
-  const latest = (condition: string): string =>
-    `(select ${answer} from ${s}findings f join ${s}operator_acts a on a.target = 'finding:' || f.finding_id
+  const refund = `coalesce(a.details ->> 'refund', ${answer})`
+  const latest = (value: string, condition: string): string =>
+    `(select ${value} from ${s}findings f join ${s}operator_acts a on a.target = 'finding:' || f.finding_id
       where t.is_settled and f.event_key = x.event_key and f.kind = 'dead_event' and a.act = 'findings dismiss' and ${condition}
       order by a.act_id desc limit 1)`
   return `select x.event_key::text as key, x.order_id as "order", x.has_failed as "hasFailed", e.event_id as id, e.event_type as type,
       e.via not in ('webhook', 'app') as "isMade", n.provider, n.provider_account as account, n.environment, t.is_settled as "isSettled",
-      ${latest('true')} as "settledBy", ${latest(`not ${isPaidAgainSql(s, answer)}`)} as refund,
+      ${latest(answer, 'true')} as "settledBy", ${latest(refund, `not ${isPaidAgainSql(s, refund)}`)} as refund,
       exists (select from ${s}ledger_decisions d where d.event_key = x.event_key and not d.final and d.evidence -> 'handler' is not null) as "hasHandlerRun"
     from (select event_key, ${ofSale} as order_id, true as has_failed from ${s}inbox_dead where rearmed_by = 'redelivery'
       union all select event_key, ${ofSale}, true from ${s}inbox_delayed
@@ -208,20 +209,25 @@ export async function settleEvents(
       }))
       await ctx.ledger.apply(tx, deadBatch(letters, by.actor, ctx.ledger), [])
     }
+    // The owner's word still holds if the refund fails, so the refund is only noted beside it, for an undo.
+    const isAnswered = event.isSettled && event.settledBy === 'handler'
+    const answers = isAnswered ? { answer: event.settledBy, refund: answer } : { answer }
+    const details = JSON.stringify({ from: 'open', until: settled, ...answers })
     await tx.query({
       text: `with settled as (update ${s}findings set state = 'dismissed', dismissed_until = $2::timestamptz, dismissed_evidence = evidence,
             order_id = coalesce(order_id, $6) where event_key = $1::bigint and kind = 'dead_event' returning finding_id)
-        ${insertActions(s)} select 'findings dismiss', 'finding:' || finding_id, $3, $4,
-          jsonb_build_object('from', 'open', 'until', $7::text, 'answer', $5::text) from settled`,
-      values: [event.key, settled, by.reason, by.actor, answer, event.order, settled],
+        ${insertActions(s)} select 'findings dismiss', 'finding:' || finding_id, $3, $4, $5::text::jsonb from settled`,
+      values: [event.key, settled, by.reason, by.actor, details, event.order],
     })
   }
   return escaped
 }
 
-/** The owner's word about a handler's work replaces a settlement that lasts only as long as a refund. */
+/** The owner's word about a handler's work and a refund are both recorded, in either order, because each can end without the other. */
 export function needsAnswer({ isSettled, settledBy }: SaleEvent, answer: SettledBy): boolean {
-  return !isSettled || (answer === 'handler' && settledBy?.startsWith('refund:') === true)
+  if (!isSettled) return true
+  if (answer === 'handler') return settledBy?.startsWith('refund:') === true
+  return answer.startsWith('refund:') && settledBy === 'handler'
 }
 
 const settled = settledUntil().toISOString()

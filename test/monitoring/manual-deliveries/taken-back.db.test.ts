@@ -1,7 +1,7 @@
 // @module-tag slow
 // @module-tag isolated
 /** An undo or a settlement whose reason ends leaves no buyer unserved in silence, and serves none twice. */
-import { expect, it } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { day, hour, minute } from '../../across/advice/shop.ts'
 import { findProblem, useTable } from '../../across/advice/table.ts'
 import { alarms, broken, dismissAll, fix, give, openBilling, withHandler } from './apps.ts'
@@ -124,7 +124,39 @@ it.each(['rows', 'sales', 'billing'])(
   },
 )
 
-it('runs such a handler once the refund has failed', async () => {
+describe.each(['rows', 'sales', 'billing'])('a sale of %s is settled after --handler', (kind) => {
+  async function settled() {
+    const sale = await failing(kind, { handler: broken, options: withHandler })
+    await sale.answer('--handler')
+    const refund = await refundAndSettle(sale.shop, sale.paymentIntent)
+    await fix(sale.shop)
+    return { ...sale, refund }
+  }
+
+  it('keeps the handler settled when that answer is taken back', async () => {
+    const { shop, answer, refund } = await settled()
+    expect((await answer('--handler --undo')).stderr).toContain('settled as refunded')
+    await expectEnd(shop, { stripe: { refunded: refund.amount } })
+  })
+
+  it('keeps that answer when the refund fails, until it is taken back', async () => {
+    const { shop, answer, refund } = await settled()
+    shop.stripe.failRefund(refund.id)
+    await shop.pass(11 * minute)
+    if (kind === 'billing') await answer('--undo')
+    // The refund has closed a row, so its payment is held.
+    for (const { id } of await shop.findings('payment_held'))
+      await shop.cli(`repair apply ${id} --choice accept --reason paid`)
+    await shop.pass(11 * minute)
+    await fix(shop)
+    const ada = { ...once, ...(kind === 'billing' && { tokens: 500 }) }
+    expect(await shop.money()).toEqual({ ada })
+    await answer('--handler --undo')
+    expect(await shop.money()).toEqual({ ada, handler: once })
+  })
+})
+
+it('runs a handler whose answer is taken back once the refund has failed', async () => {
   const { shop, answer } = await settledInVain('sales')
   await answer('--handler')
   await fix(shop)
