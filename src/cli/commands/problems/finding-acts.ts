@@ -5,7 +5,7 @@
 import type { CommandDef } from 'citty'
 import { dayMs } from '../../../base/core/durations.ts'
 import { isDismissalFinal } from '../../../base/core/labels.ts'
-import { isSettled } from '../../../base/core/settled.ts'
+import { isSettled, settledUntil } from '../../../base/core/settled.ts'
 import { dismissalEnd } from '../../../operator/findings/dismiss.ts'
 import { presentWordsOf, withPresentTitle } from '../../../operator/findings/present-words.ts'
 import { askAbout } from '../../../operator/takings/question.ts'
@@ -126,8 +126,9 @@ export const dismissCommand: CommandDef = command(
             'nothing was changed: for each buyer who was served, run "hookledger repair apply PROBLEM --choice delivered --reason TEXT" first',
           )
       }
-      const { state, owner } = await dismissFinding(db, id, until, by)
-      const day = isDismissalFinal(kind) ? null : until.toISOString()
+      const { state, owner, isUnchanged } = await dismissFinding(db, id, until, by)
+      const end = isUnchanged ? settledUntil() : until
+      const day = isDismissalFinal(kind) ? null : end.toISOString()
       const settled = day === null || isSettled(day)
       const mayBeSale =
         kind === 'dead_event' &&

@@ -10,7 +10,7 @@ export interface FindingActReport {
   readonly kind: string
   readonly state: string
   readonly owner: string
-  /** Set if a repeat was skipped, so that nothing was changed or recorded. */
+  /** Set if a repeat or a needless reminder was skipped, so that nothing was changed or recorded. */
   readonly isUnchanged?: true
 }
 
@@ -58,7 +58,7 @@ export async function assignFinding(
 
 /**
  * Dismisses a finding's present evidence until a date, which `settledUntil` gives for a settled one. Different evidence
- * reopens it earlier.
+ * reopens it earlier. A date does not replace a settlement by a delivery or a refund, because the event could then run.
  *
  * @throws HookledgerError HKL_FINDING_UNKNOWN, or HKL_FINDING_NOT_OPEN for one that is closed
  */
@@ -83,6 +83,8 @@ export async function dismissFinding(
     if (kind === 'dead_event' && event !== null && isSettled(until))
       await keepDead(db.schema, tx, event)
     if (skipRepeat && isRepeat) return { ...report, isUnchanged: true }
+    if (isSettled(current) && !isSettled(until) && (await wasAnswered(db.schema, tx, findingId)))
+      return { ...report, isUnchanged: true }
     const day = until.toISOString()
     const rows = await tx.query({
       text: `update ${db.schema}findings set state = 'dismissed', dismissed_until = $2::timestamptz, dismissed_evidence = evidence
@@ -95,6 +97,15 @@ export async function dismissFinding(
     await recordAction(db.schema, tx, { ...act, details: { from, until: day } })
     return report
   })
+}
+
+/** Whether a recorded delivery or a refund has settled this problem's event. */
+async function wasAnswered(s: string, tx: Executor, findingId: string): Promise<boolean> {
+  const rows = await tx.query({
+    text: `select from ${s}operator_acts where target = $1 and act = 'findings dismiss' and details ? 'answer'`,
+    values: [`finding:${findingId}`],
+  })
+  return rows.length > 0
 }
 
 /**
