@@ -19,6 +19,8 @@ import { workflowName } from '../rules/routing.ts'
 import { advancesOf } from '../rules/sale/advances.ts'
 import { recordOf } from '../rules/sale/record.ts'
 
+const returnedStates: readonly string[] = ['refunded', 'lost']
+
 /** SQL for the orders of the recorded sales that have one of the ids which `ids` selects as `(scope, id)`. */
 function recordedSalesSql(s: string, ids: string): string {
   return `select e.order_id from (${ids}) k(scope, id)
@@ -79,9 +81,11 @@ export async function awaitsReview(
   db: Database,
   deliveries: readonly HandDelivery[],
 ): Promise<boolean> {
+  const s = db.schema
   const rows = await db.query({
-    text: `select from ${db.schema}sale_reviews where order_id = any ($1::text[]) and event_key is null`,
-    values: [await recordedSales(db.schema, db, deliveries)],
+    text: `select from ${s}sale_reviews r join ${s}orders o using (order_id)
+      where order_id = any ($1::text[]) and r.event_key is null and o.state <> all ($2::text[])`,
+    values: [await recordedSales(s, db, deliveries), returnedStates],
   })
   return rows.length > 0
 }
@@ -152,6 +156,8 @@ export async function reviewSales(
       })
       continue
     }
+    // The review waits, because the sale is due after all if its refund fails.
+    if (!undoes && returnedStates.includes(order.state)) continue
     const reference = { kind: sale.record, id: order.id.replace(/^[^:]+:sale:/, '') }
     const found = await client.fetch({ ...reference, account: source.account }).catch(skipMalformed)
     const opening = found && findOpening(adapter.sales, identityOf(source), records.eventsOf(found))
@@ -188,7 +194,7 @@ function mustGrant(
   { isNew, hasAnswer, isWithheld }: Review,
 ): boolean {
   const record = recordOf(order)
-  if (record === undefined || isWithheld || ['refunded', 'lost'].includes(order.state)) return false
+  if (record === undefined || isWithheld) return false
   if (hasAnswer && order.state === 'disputed') return false
   const { sale, items } = record
   if (order.subject === null && (sale.app ?? catalogue.app) !== catalogue.app) return false

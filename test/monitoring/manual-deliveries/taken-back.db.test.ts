@@ -156,6 +156,54 @@ describe.each(['rows', 'sales', 'billing'])('a sale of %s is settled after --han
   })
 })
 
+describe.each(['rows', 'sales', 'billing'])(
+  'a reminder for the handler of a sale of %s',
+  (kind) => {
+    async function remindAfter(settle) {
+      const sale = await failing(kind, { handler: broken, options: withHandler })
+      const [{ id }] = await sale.shop.rows(`select finding_id as id from hookledger.findings
+      join hookledger.inbox_events using (event_key) where event_type = 'checkout.session.completed'`)
+      await settle(sale)
+      await fix(sale.shop)
+      const { stdout } = await sale.shop.cli(
+        `problems dismiss ${id} --until 7d --reason seen --json`,
+      )
+      expect(JSON.parse(stdout)).toMatchObject({ settled: true })
+      await fix(sale.shop)
+      return sale.shop.money()
+    }
+
+    it('does not end its settlement by a refund', async () => {
+      const money = await remindAfter((sale) => refundAndSettle(sale.shop, sale.paymentIntent))
+      expect(Object.keys(money)).toEqual(['stripe'])
+    })
+
+    it('does not end its settlement by a recorded delivery', async () => {
+      expect(Object.keys(await remindAfter(({ answer }) => answer('--handler')))).toEqual(['ada'])
+    })
+  },
+)
+
+it.each([
+  ['settled', ({ shop, paymentIntent }) => refundAndSettle(shop, paymentIntent)],
+  [
+    'withheld',
+    ({ shop, paymentIntent, answer }) => answer().then(() => shop.stripe.refund({ paymentIntent })),
+  ],
+])('grants a %s sale whose refund fails after the undo', async (_, refunding) => {
+  const sale = await failing('billing')
+  const { shop, answer } = sale
+  const refund = await refunding(sale)
+  await shop.deliver()
+  await fix(shop)
+  expect((await answer('--undo')).stderr).toBe('')
+  await expectEnd(shop, { stripe: { refunded: 1000 } })
+  shop.stripe.failRefund(refund.id)
+  await shop.pass(11 * minute)
+  await (await findProblem(shop, 'refund_failed')).dismiss()
+  await expectEnd(shop, { ada: { ...once, tokens: 500 } })
+})
+
 it('runs a handler whose answer is taken back once the refund has failed', async () => {
   const { shop, answer } = await settledInVain('sales')
   await answer('--handler')
