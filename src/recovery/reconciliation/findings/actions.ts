@@ -99,13 +99,14 @@ export async function dismissFinding(
   })
 }
 
-/** Whether a recorded delivery or a refund has settled this problem's event. */
+/** Whether the present settlement began with a recorded delivery or a refund. */
 async function wasAnswered(s: string, tx: Executor, findingId: string): Promise<boolean> {
-  const rows = await tx.query({
-    text: `select from ${s}operator_acts where target = $1 and act = 'findings dismiss' and details ? 'answer'`,
+  const [first] = await tx.query<{ isAnswer: boolean }>({
+    text: `select details ? 'answer' as "isAnswer" from ${s}operator_acts
+      where target = $1 and act = 'findings dismiss' and details ->> 'from' = 'open' order by act_id desc limit 1`,
     values: [`finding:${findingId}`],
   })
-  return rows.length > 0
+  return first?.isAnswer === true
 }
 
 /**
