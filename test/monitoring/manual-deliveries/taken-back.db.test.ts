@@ -4,7 +4,7 @@
 import { describe, expect, it } from 'vitest'
 import { day, hour, minute } from '../../across/advice/shop.ts'
 import { findProblem, useTable } from '../../across/advice/table.ts'
-import { alarms, broken, dismissAll, fix, give, openBilling, withHandler } from './apps.ts'
+import { alarms, broken, dismissAll, fix, give, hookOf, openBilling, withHandler } from './apps.ts'
 
 const { open } = useTable()
 const once = { served: 1 }
@@ -202,6 +202,42 @@ it.each([
   await shop.pass(11 * minute)
   await (await findProblem(shop, 'refund_failed')).dismiss()
   await expectEnd(shop, { ada: { ...once, tokens: 500 } })
+})
+
+it('lets a reminder end a plain dismissal that followed an undo', async () => {
+  const app = { serve: undefined, handler: broken, options: withHandler }
+  const { shop, answer } = await failing('sales', app)
+  for (const flags of ['--handler', '--handler --undo']) await answer(flags)
+  const [{ id }] = await shop.findings('dead_event')
+  for (const flags of ['', ' --until 7d'])
+    await shop.cli(`problems dismiss ${id} --reason seen${flags}`)
+  await fix(shop)
+  await expectEnd(shop, { ada: once, handler: once })
+})
+
+it('does not run paid for a refunded sale in a sync after the undo', async () => {
+  const { shop, answer, paymentIntent } = await failing('billing')
+  await refundAndSettle(shop, paymentIntent)
+  await fix(shop)
+  await answer('--undo')
+  await shop.cli('billing sync --apply')
+  await expectEnd(shop, { stripe: { refunded: 1000 } })
+})
+
+it('does not run paid in a sync for a sale that was refunded while its price was unknown', async () => {
+  const shop = await openBilling(
+    open,
+    {},
+    { products: { other: { ids: { stripe: 'price_year' }, entitlements: ['pro'] } } },
+  )
+  const { paymentIntent } = await shop.buy('ada', 'pack')
+  await shop.deliver()
+  expect(await shop.findings('unknown_price')).toHaveLength(1)
+  shop.stripe.refund({ paymentIntent })
+  await shop.deliver()
+  await shop.deploy({ billing: hookOf(shop) })
+  expect((await shop.cli('billing sync --apply')).stdout).toContain('grant pack')
+  await expectEnd(shop, { stripe: { refunded: 1000 } })
 })
 
 it('runs a handler whose answer is taken back once the refund has failed', async () => {

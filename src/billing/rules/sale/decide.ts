@@ -288,8 +288,8 @@ function grant(
 }
 
 /**
- * A `paid` hook that may repeat an inline handler's work becomes a question instead. One that an answer has skipped does
- * not run once the money has gone back.
+ * A `paid` hook that may repeat an inline handler's work becomes a question instead. One that an answer or an unknown
+ * price has delayed does not run once the money has gone back.
  */
 function hooksOf(
   catalogue: Catalogue,
@@ -303,7 +303,7 @@ function hooksOf(
   if (subject === undefined) return { effects, flags }
   const about = { order: order.id, source: event.source.name ?? '', subject }
   const mergedInto = commandOf(event)?.mergedInto ?? lastHookSubject(earlier)
-  const isTooLate = commandOf(event)?.review !== undefined && ['refunded', 'lost'].includes(state)
+  const isTooLate = commandOf(event)?.action === 'sync' && ['refunded', 'lost'].includes(state)
   for (const each of announcements.filter(({ hook }) => hook !== 'paid' || !isTooLate)) {
     const own = hookEffects(catalogue, about, each, mergedInto)
     if (own.length > 0 && each.hook === 'paid' && context?.mayBeServedInline)
