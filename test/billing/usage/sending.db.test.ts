@@ -134,7 +134,8 @@ describe('commands', () => {
     expect([cancel.status, status()]).toEqual(['pending', 'active'])
     await shop.skipToEnd(subscription, -5 * minute)
     await shop.retryNow()
-    expect(status()).toBe('canceled')
+    // An attempt that `cancel` began just before its deadline can take the operation from that run.
+    await expect.poll(status).toBe('canceled')
   })
 })
 
