@@ -6,6 +6,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
 import { stripeEvent } from '../../src/testing/simulators/stripe/builders/stripe-events.ts'
 import { createTestDatabase, type TestDatabase } from '../support/test-database.ts'
 import { makeTestDir, removeDataDir } from '../support/data-dirs.ts'
+import { usersDeadlines, withDeadlines } from '../support/deadlines.ts'
 import { oncePool } from '../support/once-pool.ts'
 import {
   childrenOf,
@@ -288,6 +289,8 @@ describe('the emails of hookledger dev', () => {
   async function simulating(orders: number): Promise<{ process: Spawned; at: DevJson }> {
     const process = spawned(['dev', '--simulate', '--report', '--orders', String(orders)], {
       HOOKLEDGER_DATA_DIR: ownDir,
+      // A killed fetch is repeated when its lease ends, and the simulation waits only a minute for that.
+      ...withDeadlines({ call: usersDeadlines.call, lease: usersDeadlines.lease }),
     })
     return { process, at: await untilReady(process, ownDir) }
   }
