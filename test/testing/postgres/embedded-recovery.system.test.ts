@@ -113,8 +113,9 @@ describe('startEmbeddedPostgres after a kill', () => {
       .catch(() => {})
     const { rows } = await query(url, `select pid from pg_stat_activity where query like 'do %'`)
     const backend = (rows[0] as { pid: number }).pid
-    driver.child.kill('SIGKILL')
+    const driverEnded = killParent(driver)
     process.kill(pid, 'SIGKILL')
+    await driverEnded
     await expect.poll(() => isRunning(pid)).toBe(false)
     expect(isRunning(backend)).toBe(true)
     const server = await start()
