@@ -67,7 +67,7 @@ export function isPaidAgainSql(s: string, answer: string): string {
 function unfinishedSql(s: string): string {
   const ofSale = `case when workflow = '${ordersWorkflowName}' or workflow like 'billing-%-sale' then order_id end`
   const answer = `a.details ->> 'answer'`
-  const refund = `coalesce(a.details ->> 'refund', ${answer})`
+  const refund = `coalesce(a.details ->> 'also', ${answer})`
   const latest = (value: string, condition: string): string =>
     `(select ${value} from ${s}findings f join ${s}operator_acts a on a.target = 'finding:' || f.finding_id
       where t.is_settled and f.event_key = x.event_key and f.kind = 'dead_event' and a.act = 'findings dismiss' and ${condition}
@@ -196,7 +196,9 @@ export async function settleEvents(
 ): Promise<SaleEvent[]> {
   const s = ctx.db.schema
   const escaped: SaleEvent[] = []
-  for (const event of events.filter((each) => needsAnswer(each, answer))) {
+  // An answer is also noted on an event that a dismissal has settled, so that no reminder releases it.
+  const due = events.filter((each) => needsAnswer(each, answer) || each.settledBy === null)
+  for (const event of due) {
     const dead = await stop(s, tx, event.key)
     if (dead === undefined) {
       escaped.push(event)
@@ -209,9 +211,9 @@ export async function settleEvents(
       }))
       await ctx.ledger.apply(tx, deadBatch(letters, by.actor, ctx.ledger), [])
     }
-    // The owner's word still holds if the refund fails, so the refund is only noted beside it, for an undo.
-    const isAnswered = event.isSettled && event.settledBy === 'handler'
-    const answers = isAnswered ? { answer: event.settledBy, refund: answer } : { answer }
+    // A dismissal or the owner's word outlasts a refund that fails, so a later answer is only noted beside it.
+    const isKept = event.isSettled && !event.settledBy?.startsWith('refund:')
+    const answers = isKept ? { answer: event.settledBy, also: answer } : { answer }
     const details = JSON.stringify({ from: 'open', until: settled, ...answers })
     await tx.query({
       text: `with settled as (update ${s}findings set state = 'dismissed', dismissed_until = $2::timestamptz, dismissed_evidence = evidence,

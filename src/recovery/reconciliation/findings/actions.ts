@@ -99,7 +99,7 @@ export async function dismissFinding(
   })
 }
 
-/** Whether the present settlement began with a recorded delivery or a refund. */
+/** Whether a recorded delivery or a refund is part of the present settlement. Their actions count as a new start. */
 async function wasAnswered(s: string, tx: Executor, findingId: string): Promise<boolean> {
   const [first] = await tx.query<{ isAnswer: boolean }>({
     text: `select details ? 'answer' as "isAnswer" from ${s}operator_acts
