@@ -215,29 +215,62 @@ it('lets a reminder end a plain dismissal that followed an undo', async () => {
   await expectEnd(shop, { ada: once, handler: once })
 })
 
-it('does not run paid for a refunded sale in a sync after the undo', async () => {
-  const { shop, answer, paymentIntent } = await failing('billing')
-  await refundAndSettle(shop, paymentIntent)
+it.each([
+  ['a recorded delivery', ({ answer }) => answer('--handler'), ['ada']],
+  ['a refund', (sale) => refundAndSettle(sale.shop, sale.paymentIntent), ['stripe']],
+])('keeps a dismissed handler settled after %s and a reminder', async (_, answering, served) => {
+  const sale = await failing('sales', { handler: broken, options: withHandler })
+  const { shop } = sale
+  const { id } = (await shop.findings('dead_event')).find((each) => each.order_id === null)
+  await shop.cli(`problems dismiss ${id} --reason seen`)
+  await answering(sale)
+  await shop.cli(`problems dismiss ${id} --reason seen --until 7d`)
   await fix(shop)
-  await answer('--undo')
-  await shop.cli('billing sync --apply')
-  await expectEnd(shop, { stripe: { refunded: 1000 } })
+  expect(Object.keys(await shop.money())).toEqual(served)
 })
 
-it('does not run paid in a sync for a sale that was refunded while its price was unknown', async () => {
-  const shop = await openBilling(
-    open,
-    {},
-    { products: { other: { ids: { stripe: 'price_year' }, entitlements: ['pro'] } } },
-  )
-  const { paymentIntent } = await shop.buy('ada', 'pack')
-  await shop.deliver()
-  expect(await shop.findings('unknown_price')).toHaveLength(1)
-  shop.stripe.refund({ paymentIntent })
-  await shop.deliver()
-  await shop.deploy({ billing: hookOf(shop) })
-  expect((await shop.cli('billing sync --apply')).stdout).toContain('grant pack')
-  await expectEnd(shop, { stripe: { refunded: 1000 } })
+describe('the paid hook of a refunded sale runs only if the refund fails', () => {
+  async function expectPostponed(shop, refund) {
+    await expectEnd(shop, { stripe: { refunded: 1000 } })
+    shop.stripe.failRefund(refund.id)
+    await shop.pass(11 * minute)
+    await (await findProblem(shop, 'refund_failed')).dismiss()
+    await shop.cli('billing sync --apply')
+    await expectEnd(shop, { ada: { ...once, tokens: 500 } })
+    await shop.cli('audit')
+  }
+
+  it('after an undo and a sync', async () => {
+    const { shop, answer, paymentIntent } = await failing('billing')
+    const refund = await refundAndSettle(shop, paymentIntent)
+    await fix(shop)
+    await answer('--undo')
+    await shop.cli('billing sync --apply')
+    await expectPostponed(shop, refund)
+  })
+
+  it('after an undo of the rest', async () => {
+    const { shop, answer, paymentIntent } = await failing('billing')
+    await answer('--rest --given tokens=0')
+    const refund = shop.stripe.refund({ paymentIntent })
+    await shop.deliver()
+    await fix(shop)
+    await answer('--undo')
+    await expectPostponed(shop, refund)
+  })
+
+  it('after the sync of its unknown price', async () => {
+    const other = { ids: { stripe: 'price_year' }, entitlements: ['pro'] }
+    const shop = await openBilling(open, {}, { products: { other } })
+    const { paymentIntent } = await shop.buy('ada', 'pack')
+    await shop.deliver()
+    expect(await shop.findings('unknown_price')).toHaveLength(1)
+    const refund = shop.stripe.refund({ paymentIntent })
+    await shop.deliver()
+    await shop.deploy({ billing: hookOf(shop) })
+    await shop.cli('billing sync --apply')
+    await expectPostponed(shop, refund)
+  })
 })
 
 it('runs a handler whose answer is taken back once the refund has failed', async () => {

@@ -46,6 +46,7 @@ import { advancesOf, givenFor, isSuspended } from './advances.ts'
 import { SaleChanges } from './changes.ts'
 import { describeSale } from './describe.ts'
 import { lateReturnsFlag } from './late-returns.ts'
+import { endPostponement, postpone, postponedHooks } from './postponed-hooks.ts'
 import {
   emptyRecord,
   entitlementsOfSale,
@@ -289,7 +290,7 @@ function grant(
 
 /**
  * A `paid` hook that may repeat an inline handler's work becomes a question instead. One that an answer or an unknown
- * price has delayed does not run once the money has gone back.
+ * price has delayed is postponed while the money is returned.
  */
 function hooksOf(
   catalogue: Catalogue,
@@ -304,9 +305,13 @@ function hooksOf(
   const about = { order: order.id, source: event.source.name ?? '', subject }
   const mergedInto = commandOf(event)?.mergedInto ?? lastHookSubject(earlier)
   const isTooLate = commandOf(event)?.action === 'sync' && ['refunded', 'lost'].includes(state)
-  for (const each of announcements.filter(({ hook }) => hook !== 'paid' || !isTooLate)) {
+  const resumed = state === 'paid' ? postponedHooks(earlier) : []
+  effects.push(...resumed.map(endPostponement))
+  for (const each of [...resumed, ...announcements]) {
     const own = hookEffects(catalogue, about, each, mergedInto)
-    if (own.length > 0 && each.hook === 'paid' && context?.mayBeServedInline)
+    const serves = own.length > 0 && each.hook === 'paid'
+    if (serves && isTooLate) effects.push(postpone(each))
+    else if (serves && context?.mayBeServedInline)
       flags.push({ kind: 'hook_withheld', figures: { sale: each.fact.id } })
     else effects.push(...own)
   }
