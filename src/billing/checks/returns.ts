@@ -19,6 +19,7 @@ import {
   type TrackedRefund,
 } from '../../engine/workflow/refund-debts.ts'
 import { recordOf } from '../rules/sale/record.ts'
+import { skippedPaid } from '../rules/hooks.ts'
 import { storedValues } from '../../base/postgres/stored-values.ts'
 
 interface StoredRefund extends Omit<TrackedRefund, 'amount' | 'payment' | 'left' | 'failure'> {
@@ -29,6 +30,8 @@ interface StoredRefund extends Omit<TrackedRefund, 'amount' | 'payment' | 'left'
   readonly isPending: boolean
   /** Billing withholds its sale, which the owner has settled as refunded. */
   readonly isSettled: boolean
+  /** A sync or an undo has skipped its sale's `paid` hook. */
+  readonly lacksPaid: boolean
 }
 
 /** By order: the refunds and disputes about which the provider must be asked. See `doubted-returns.ts`. */
@@ -117,7 +120,9 @@ function flagsOf(
     left,
   }))
   const dismissal = stored[0]?.dismissal ?? undefined
-  const advice = stored[0]?.isSettled && { fix: settledAdvice(order.id) }
+  const advice = stored[0]?.isSettled
+    ? { fix: settledAdvice(order.id) }
+    : stored[0]?.lacksPaid && { fix: skippedAdvice }
   return [
     ...debtFlags(debtsOf(refunds, dismissal), currency, dismissal).map(({ kind, figures }) => ({
       kind,
@@ -131,6 +136,10 @@ function flagsOf(
 function settledAdvice(order: string): string {
   return `this sale was settled as refunded, so its buyer has paid and has got nothing. Refund what is missing again, or return it in another way and dismiss this. To deliver the sale instead, run "hookledger payments delivered ${order} --undo" and dismiss this if it stays open`
 }
+
+/** The hook does not run by itself, because the owner may refund again, or may have done its work. */
+const skippedAdvice =
+  'the paid hook has not run for this sale, because it was refunded at the time, and nothing runs it later. Refund what is missing again, or return it in another way and dismiss this. If the buyer keeps the purchase instead, do the work of that hook by hand, once, and then dismiss this'
 
 function sum(all: readonly { readonly amount: bigint | null }[]): bigint {
   return all.reduce((total, { amount }) => total + (amount ?? 0n), 0n)
@@ -155,13 +164,15 @@ function pendingSql(s: string, effects: string): string {
 /**
  * The refunds of the sales that have a failure or a dispute. What an import brought with its sale was the previous
  * system's to settle. A failure from before 0.9.0 has no `owed`, and counts if its refund had succeeded. A canceled refund
- * is owed only if its sale was settled because of it.
+ * is owed only if its sale was settled, or its `paid` hook skipped, because of it.
  */
 function refundsSql(s: string): string {
   const effects = `${s}fulfillment_effects where order_id = o.order_id`
-  return `select o.order_id as "order", o."isSettled", r.*, (select dismissed_evidence from ${s}findings
+  return `select o.order_id as "order", o."isSettled", o."lacksPaid", r.*, (select dismissed_evidence from ${s}findings
         where order_id = o.order_id and kind = 'refund_failed' and dismissed_until > now() limit 1) as dismissal
-    from unnest($1::text[]) k(id) cross join lateral (select order_id, ${isSettledSaleSql(s, 'o.order_id')} as "isSettled" from ${s}orders o
+    from unnest($1::text[]) k(id) cross join lateral (select order_id, ${isSettledSaleSql(s, 'o.order_id')} as "isSettled",
+        exists (select from ${effects} and effect_type = 'sync' and starts_with(effect_reference, '${skippedPaid}') offset 0) as "lacksPaid"
+      from ${s}orders o
       where order_id = k.id collate "C" and workflow = any ($2::text[]) and state <> 'foreign'
         and exists (select from ${effects} and effect_type in ('refund:reversed', 'dispute') offset 0) offset 0) o
     cross join lateral (
@@ -171,7 +182,7 @@ function refundsSql(s: string): string {
         from (select effect_reference, effect_type, amount, data, decision_id, recorded_at
           from ${effects} and effect_type in ('refund', 'refund:reversed') union all (${pendingSql(s, effects)})) f
         where decision_id not in (select decision_id from ${effects} and effect_type = 'sale' and data -> 'imported' = 'true'))
-      select id, coalesce(case when o."isSettled" then made.amount::text end, failed.data ->> 'owed', made.amount::text) as amount,
+      select id, coalesce(case when o."isSettled" or o."lacksPaid" then made.amount::text end, failed.data ->> 'owed', made.amount::text) as amount,
         least((made.data ->> 'createdMs')::float8, (failed.data ->> 'createdMs')::float8, made.ms, failed.ms) as "beganMs",
         case when failed.id is not null then json_build_object('atMs', failed.ms,
           'known', array(select id from facts where decision_id <= failed.decision_id)) end as failure,

@@ -229,12 +229,15 @@ it.each([
   expect(Object.keys(await shop.money())).toEqual(served)
 })
 
-describe('the paid hook of a refunded sale runs only if the refund fails', () => {
-  async function expectPostponed(shop, refund) {
+describe('the paid hook of a refunded sale is skipped, and a failed refund says so', () => {
+  async function expectReported(shop, refund) {
     await expectEnd(shop, { stripe: { refunded: 1000 } })
     shop.stripe.failRefund(refund.id)
     await shop.pass(11 * minute)
-    await (await findProblem(shop, 'refund_failed')).dismiss()
+    const problem = await findProblem(shop, 'refund_failed')
+    problem.says(/paid hook has not run.+by hand/)
+    await shop.serveByHand('ada')
+    await problem.dismiss()
     await shop.cli('billing sync --apply')
     await expectEnd(shop, { ada: { ...once, tokens: 500 } })
     await shop.cli('audit')
@@ -246,7 +249,7 @@ describe('the paid hook of a refunded sale runs only if the refund fails', () =>
     await fix(shop)
     await answer('--undo')
     await shop.cli('billing sync --apply')
-    await expectPostponed(shop, refund)
+    await expectReported(shop, refund)
   })
 
   it('after an undo of the rest', async () => {
@@ -256,7 +259,7 @@ describe('the paid hook of a refunded sale runs only if the refund fails', () =>
     await shop.deliver()
     await fix(shop)
     await answer('--undo')
-    await expectPostponed(shop, refund)
+    await expectReported(shop, refund)
   })
 
   it('after the sync of its unknown price', async () => {
@@ -269,7 +272,7 @@ describe('the paid hook of a refunded sale runs only if the refund fails', () =>
     await shop.deliver()
     await shop.deploy({ billing: hookOf(shop) })
     await shop.cli('billing sync --apply')
-    await expectPostponed(shop, refund)
+    await expectReported(shop, refund)
   })
 })
 

@@ -37,7 +37,7 @@ import type { DecideInput } from '../../../engine/workflow/workflow.ts'
 import { productOf, unknownIds, unknownPrice, unknownValues, type Catalogue } from '../catalogue.ts'
 import type { BillingContext } from '../context.ts'
 import type { Sale, SaleFacts } from '../facts.ts'
-import { hookEffects, lastHookSubject, type Announcement } from '../hooks.ts'
+import { hookEffects, lastHookSubject, skippedPaid, type Announcement } from '../hooks.ts'
 import { commandOf, subscriberName, type BillingSetup } from '../routing.ts'
 import { awaitSubject, orBySync, ownershipOf, subjectOf } from '../subject.ts'
 import { recalled } from '../subscription/memo.ts'
@@ -46,7 +46,6 @@ import { advancesOf, givenFor, isSuspended } from './advances.ts'
 import { SaleChanges } from './changes.ts'
 import { describeSale } from './describe.ts'
 import { lateReturnsFlag } from './late-returns.ts'
-import { endPostponement, postpone, postponedHooks } from './postponed-hooks.ts'
 import {
   emptyRecord,
   entitlementsOfSale,
@@ -290,7 +289,7 @@ function grant(
 
 /**
  * A `paid` hook that may repeat an inline handler's work becomes a question instead. One that an answer or an unknown
- * price has delayed is postponed while the money is returned.
+ * price has delayed does not run once the money has gone back. An effect notes that, for the advice if the refund fails.
  */
 function hooksOf(
   catalogue: Catalogue,
@@ -305,12 +304,10 @@ function hooksOf(
   const about = { order: order.id, source: event.source.name ?? '', subject }
   const mergedInto = commandOf(event)?.mergedInto ?? lastHookSubject(earlier)
   const isTooLate = commandOf(event)?.action === 'sync' && ['refunded', 'lost'].includes(state)
-  const resumed = state === 'paid' ? postponedHooks(earlier) : []
-  effects.push(...resumed.map(endPostponement))
-  for (const each of [...resumed, ...announcements]) {
+  for (const each of announcements) {
     const own = hookEffects(catalogue, about, each, mergedInto)
     const serves = own.length > 0 && each.hook === 'paid'
-    if (serves && isTooLate) effects.push(postpone(each))
+    if (serves && isTooLate) effects.push({ type: 'sync', reference: skippedPaid + each.reference })
     else if (serves && context?.mayBeServedInline)
       flags.push({ kind: 'hook_withheld', figures: { sale: each.fact.id } })
     else effects.push(...own)
