@@ -182,7 +182,12 @@ async function onFinding(
     if (work.act === 'assign' && row?.owner === work.details.owner)
       throw new Unchanged(`it is ${work.details.owner}'s already`)
   }
-  const over = guarded(db, { before, after: answer })
+  const after = async (tx: Executor, result: unknown): Promise<void> => {
+    const { isUnchanged } = (result ?? {}) as { readonly isUnchanged?: boolean }
+    if (isUnchanged) throw new Unchanged('it is already settled')
+    await answer(tx)
+  }
+  const over = guarded(db, { before, after })
   if (work.act === 'assign') await assignFinding(over, id, work.details.owner, bulk)
   else await dismissFinding(over, id, new Date(work.details.until ?? settledUntil()), bulk)
 }

@@ -61,11 +61,11 @@ export function DismissDialog({
       close={close}
       act={async ({ reason }) => {
         const until = new Date(Date.now() + days * 86_400_000).toISOString()
-        await dismiss.mutateAsync({
+        const { outcome } = await dismiss.mutateAsync({
           params,
           body: settles ? { reason, ...(refunded && { refunded }) } : { reason, until },
         })
-        return settles ? 'Settled' : 'Dismissed'
+        return settles ? 'Settled' : outcome === 'unchanged' ? 'Nothing has changed' : 'Dismissed'
       }}
     >
       <ProblemBanner problem={read.error} />
