@@ -138,7 +138,7 @@ row('hook_withheld', 'serve only the buyer whom the old handler has missed', {
     return [...lost, ...shop.queued.splice(0)]
   },
   async follow(problem, shop, events) {
-    problem.says(/If not, do by hand what the hook does/)
+    problem.says(/If not, .+ do by hand what the hook does/)
     expect(await shop.money()).toEqual({ ada: { served: 1, tokens: 500 }, bob: { tokens: 500 } })
     await shop.serveByHand('bob')
     for (const { id } of await shop.findings('hook_withheld')) await problem.dismiss(id)

@@ -229,6 +229,15 @@ it.each([
   expect(Object.keys(await shop.money())).toEqual(served)
 })
 
+async function unknownSale() {
+  const other = { ids: { stripe: 'price_year' }, entitlements: ['pro'] }
+  const shop = await openBilling(open, {}, { products: { other } })
+  const sale = await shop.buy('ada', 'pack')
+  await shop.deliver()
+  expect(await shop.findings('unknown_price')).toHaveLength(1)
+  return { shop, ...sale }
+}
+
 describe('the paid hook of a refunded sale is skipped, and a failed refund says so', () => {
   async function expectReported(shop, refund) {
     await expectEnd(shop, { stripe: { refunded: 1000 } })
@@ -263,17 +272,85 @@ describe('the paid hook of a refunded sale is skipped, and a failed refund says 
   })
 
   it('after the sync of its unknown price', async () => {
-    const other = { ids: { stripe: 'price_year' }, entitlements: ['pro'] }
-    const shop = await openBilling(open, {}, { products: { other } })
-    const { paymentIntent } = await shop.buy('ada', 'pack')
-    await shop.deliver()
-    expect(await shop.findings('unknown_price')).toHaveLength(1)
+    const { shop, paymentIntent } = await unknownSale()
     const refund = shop.stripe.refund({ paymentIntent })
     await shop.deliver()
     await shop.deploy({ billing: hookOf(shop) })
     await shop.cli('billing sync --apply')
     await expectReported(shop, refund)
   })
+})
+
+describe('the paid hook of a lost dispute is skipped, and a late win says so', () => {
+  async function lose(shop, paymentIntent) {
+    const dispute = shop.stripe.openDispute({ paymentIntent })
+    await shop.deliver()
+    shop.stripe.closeDispute(dispute.id, 'lost')
+    await shop.deliver()
+    return dispute
+  }
+
+  async function expectReported(shop, dispute) {
+    await shop.cli('billing sync --apply')
+    expect([(await shop.money()).ada, await shop.findings('hook_withheld')]).toEqual([
+      undefined,
+      [],
+    ])
+    shop.stripe.reverseDispute(dispute.id)
+    await shop.pass(11 * minute)
+    const problem = await findProblem(shop, 'hook_withheld')
+    problem.says(/by hand/)
+    await shop.serveByHand('ada')
+    await problem.dismiss()
+    await shop.cli('billing sync --apply')
+    await expectEnd(shop, { ada: { ...once, tokens: 500 } })
+    await shop.cli('audit')
+  }
+
+  it('after the sync of its unknown price', async () => {
+    const { shop, paymentIntent } = await unknownSale()
+    const dispute = await lose(shop, paymentIntent)
+    await shop.deploy({ billing: hookOf(shop) })
+    await expectReported(shop, dispute)
+  })
+
+  it.each(['--myself', '--rest --given tokens=0'])('after an undo of %s', async (flags) => {
+    const { shop, answer, paymentIntent } = await failing('billing')
+    await answer(flags)
+    await fix(shop)
+    const dispute = await lose(shop, paymentIntent)
+    await answer('--undo')
+    await expectReported(shop, dispute)
+  })
+})
+
+it('runs paid before refunded if the sync is the first to see the refund', async () => {
+  const { shop, paymentIntent } = await unknownSale()
+  const calls = []
+  const note = ({ hook }) => void calls.push(hook)
+  shop.stripe.refund({ paymentIntent })
+  await shop.deploy({ billing: { inTransaction: { paid: note, refunded: note } } })
+  await shop.cli('billing sync --apply')
+  await shop.deliver()
+  expect(calls).toEqual(['paid', 'refunded'])
+})
+
+it('counts a reminder in bulk as unchanged if an answer has settled its problem', async () => {
+  const app = { serve: undefined, handler: broken, options: withHandler }
+  const { shop, answer } = await failing('sales', app)
+  await answer('--handler')
+  const api = await shop.api()
+  const id = crypto.randomUUID()
+  const { confirm } = await api.post('/bulk', {
+    bulk_id: id,
+    act: 'dismiss',
+    filter: { states: ['dismissed'] },
+    details: { until: new Date(Date.now() + day).toISOString() },
+    reason: 'later',
+  })
+  await api.post(`/bulk/${id}/start`, { reason: 'later', confirm })
+  await expect.poll(() => api.get(`/bulk/${id}`)).toMatchObject({ state: 'done' })
+  expect(await api.get(`/bulk/${id}`)).toMatchObject({ done: 0, unchanged: 1 })
 })
 
 it('runs a handler whose answer is taken back once the refund has failed', async () => {

@@ -37,7 +37,13 @@ import type { DecideInput } from '../../../engine/workflow/workflow.ts'
 import { productOf, unknownIds, unknownPrice, unknownValues, type Catalogue } from '../catalogue.ts'
 import type { BillingContext } from '../context.ts'
 import type { Sale, SaleFacts } from '../facts.ts'
-import { hookEffects, lastHookSubject, skippedPaid, type Announcement } from '../hooks.ts'
+import {
+  hasSkippedPaid,
+  hookEffects,
+  lastHookSubject,
+  skippedPaid,
+  type Announcement,
+} from '../hooks.ts'
 import { commandOf, subscriberName, type BillingSetup } from '../routing.ts'
 import { awaitSubject, orBySync, ownershipOf, subjectOf } from '../subject.ts'
 import { recalled } from '../subscription/memo.ts'
@@ -50,6 +56,7 @@ import {
   emptyRecord,
   entitlementsOfSale,
   readRecord,
+  returnedStates,
   standingOfSale,
   withSupplements,
   type ItemData,
@@ -168,8 +175,11 @@ function withoutSale(input: SaleInput): Decision {
 }
 
 function unknownFlags({ facts: { unknown = [] }, order }: SaleInput): Flag[] {
-  const sale = order.id.replace(/^[^:]+:sale:/, '')
-  return unknown.length === 0 ? [] : [unknownValues({ sale }, unknown)]
+  return unknown.length === 0 ? [] : [unknownValues({ sale: saleIdOf(order) }, unknown)]
+}
+
+function saleIdOf({ id }: SaleInput['order']): string {
+  return id.replace(/^[^:]+:sale:/, '')
 }
 
 function newRecord(
@@ -289,7 +299,8 @@ function grant(
 
 /**
  * A `paid` hook that may repeat an inline handler's work becomes a question instead. One that an answer or an unknown
- * price has delayed does not run once the money has gone back. An effect notes that, for the advice if the refund fails.
+ * price has delayed does not run if the money went back earlier, because no `refunded` would follow to take its work back.
+ * An effect notes that, so that the owner is told if the sale is paid again.
  */
 function hooksOf(
   catalogue: Catalogue,
@@ -303,7 +314,16 @@ function hooksOf(
   if (subject === undefined) return { effects, flags }
   const about = { order: order.id, source: event.source.name ?? '', subject }
   const mergedInto = commandOf(event)?.mergedInto ?? lastHookSubject(earlier)
-  const isTooLate = commandOf(event)?.action === 'sync' && ['refunded', 'lost'].includes(state)
+  const isTooLate =
+    commandOf(event)?.action === 'sync' &&
+    [order.state, state].every((each) => returnedStates.includes(each))
+  // After a failed refund, `refund_failed` gives this advice.
+  const isRevived =
+    state === 'paid' &&
+    order.state !== 'paid' &&
+    !announcements.some(({ hook }) => hook === 'refundFailed')
+  if (isRevived && hasSkippedPaid(earlier))
+    flags.push({ kind: 'hook_withheld', figures: { sale: saleIdOf(order), was: order.state } })
   for (const each of announcements) {
     const own = hookEffects(catalogue, about, each, mergedInto)
     const serves = own.length > 0 && each.hook === 'paid'
