@@ -19,7 +19,7 @@ import {
   type TrackedRefund,
 } from '../../engine/workflow/refund-debts.ts'
 import { recordOf } from '../rules/sale/record.ts'
-import { skippedPaid } from '../rules/hooks.ts'
+import { skippedPaid } from '../rules/sale/skipped-paid.ts'
 import { storedValues } from '../../base/postgres/stored-values.ts'
 
 interface StoredRefund extends Omit<TrackedRefund, 'amount' | 'payment' | 'left' | 'failure'> {

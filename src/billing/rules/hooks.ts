@@ -14,13 +14,6 @@ import type { TopUpStopped } from './top-ups.ts'
 /** The destination that calls `afterCommit` functions. */
 export const hookDestinationName = 'billing-hooks'
 
-/** How the reference of a `sync` effect starts that notes a skipped `paid`. Release 0.11.0 would refuse a new type of effect. */
-export const skippedPaid = 'skipped:'
-
-export function hasSkippedPaid(effects: readonly Effect[]): boolean {
-  return effects.some(({ type, reference }) => type === 'sync' && reference.startsWith(skippedPaid))
-}
-
 /** What a hook's effect stores. `product` is set for a product's own hook, and `subject` if it is not the order's. */
 type StoredHook = Omit<HookEvent, 'state' | 'subject'> & {
   readonly product?: string | undefined

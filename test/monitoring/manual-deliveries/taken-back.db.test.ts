@@ -2,6 +2,7 @@
 // @module-tag isolated
 /** An undo or a settlement whose reason ends leaves no buyer unserved in silence, and serves none twice. */
 import { describe, expect, it } from 'vitest'
+import { mustReportSkip } from '../../../src/billing/rules/sale/skipped-paid.ts'
 import { day, hour, minute } from '../../across/advice/shop.ts'
 import { findProblem, useTable } from '../../across/advice/table.ts'
 import { alarms, broken, dismissAll, fix, give, hookOf, openBilling, withHandler } from './apps.ts'
@@ -229,8 +230,9 @@ it.each([
   expect(Object.keys(await shop.money())).toEqual(served)
 })
 
+const other = { ids: { stripe: 'price_year' }, entitlements: ['pro'] }
+
 async function unknownSale() {
-  const other = { ids: { stripe: 'price_year' }, entitlements: ['pro'] }
   const shop = await openBilling(open, {}, { products: { other } })
   const sale = await shop.buy('ada', 'pack')
   await shop.deliver()
@@ -279,6 +281,36 @@ describe('the paid hook of a refunded sale is skipped, and a failed refund says 
     await shop.cli('billing sync --apply')
     await expectReported(shop, refund)
   })
+
+  it('after the sync that adopts a foreign invoice', async () => {
+    const shop = await openBilling(open, {}, { products: { other } })
+    shop.buyers.add('ada')
+    const { id } = shop.stripe.createInvoice({
+      customer: shop.stripe.createCustomer({}).id,
+      lines: [{ price: 'price_pack' }],
+      metadata: { hookledger: 'app:ada' },
+    })
+    shop.stripe.payInvoice(id)
+    await shop.deliver()
+    const [{ payment }] = shop.stripe.all('invoice_payment')
+    const refund = shop.stripe.refund({ paymentIntent: payment.payment_intent })
+    await shop.deliver()
+    expect(await shop.rows('select state from hookledger.orders')).toEqual([{ state: 'foreign' }])
+    await shop.deploy({ billing: hookOf(shop) })
+    await shop.cli('billing sync --apply')
+    await expectReported(shop, refund)
+  })
+})
+
+it.each([
+  ['a voided credit', { via: 'cn_1' }, true],
+  ['a failed refund', {}, false],
+])('decides whether %s needs its own problem for a skipped hook', (_, data, expected) => {
+  const effects = [
+    { type: 'refund', reference: 'r', data },
+    { type: 'sync', reference: 'skipped:sale' },
+  ]
+  expect(mustReportSkip(effects, [{ hook: 'refundFailed', fact: { id: 'r' } }])).toBe(expected)
 })
 
 describe('the paid hook of a lost dispute is skipped, and a late win says so', () => {

@@ -37,13 +37,7 @@ import type { DecideInput } from '../../../engine/workflow/workflow.ts'
 import { productOf, unknownIds, unknownPrice, unknownValues, type Catalogue } from '../catalogue.ts'
 import type { BillingContext } from '../context.ts'
 import type { Sale, SaleFacts } from '../facts.ts'
-import {
-  hasSkippedPaid,
-  hookEffects,
-  lastHookSubject,
-  skippedPaid,
-  type Announcement,
-} from '../hooks.ts'
+import { hookEffects, lastHookSubject, type Announcement } from '../hooks.ts'
 import { commandOf, subscriberName, type BillingSetup } from '../routing.ts'
 import { awaitSubject, orBySync, ownershipOf, subjectOf } from '../subject.ts'
 import { recalled } from '../subscription/memo.ts'
@@ -62,6 +56,7 @@ import {
   type ItemData,
   type SaleRecord,
 } from './record.ts'
+import { mustReportSkip, skippedPaid, wasReturned } from './skipped-paid.ts'
 import { missingCredits, remainingMonths } from './supplements.ts'
 
 /** The input of {@link decideSale}. */
@@ -316,13 +311,9 @@ function hooksOf(
   const mergedInto = commandOf(event)?.mergedInto ?? lastHookSubject(earlier)
   const isTooLate =
     commandOf(event)?.action === 'sync' &&
-    [order.state, state].every((each) => returnedStates.includes(each))
-  // After a failed refund, `refund_failed` gives this advice.
-  const isRevived =
-    state === 'paid' &&
-    order.state !== 'paid' &&
-    !announcements.some(({ hook }) => hook === 'refundFailed')
-  if (isRevived && hasSkippedPaid(earlier))
+    returnedStates.includes(state) &&
+    wasReturned(catalogue, order.state, earlier)
+  if (state === 'paid' && order.state !== 'paid' && mustReportSkip(earlier, announcements))
     flags.push({ kind: 'hook_withheld', figures: { sale: saleIdOf(order), was: order.state } })
   for (const each of announcements) {
     const own = hookEffects(catalogue, about, each, mergedInto)
