@@ -2,7 +2,7 @@
 // @module-tag isolated
 /** An undo or a settlement whose reason ends leaves no buyer unserved in silence, and serves none twice. */
 import { describe, expect, it } from 'vitest'
-import { mustReportSkip } from '../../../src/billing/rules/sale/skipped-paid.ts'
+import { mustReportSkip, withoutSkipped } from '../../../src/billing/rules/sale/skipped-paid.ts'
 import { day, hour, minute } from '../../across/advice/shop.ts'
 import { findProblem, useTable } from '../../across/advice/table.ts'
 import { alarms, broken, dismissAll, fix, give, hookOf, openBilling, withHandler } from './apps.ts'
@@ -356,15 +356,40 @@ describe('the paid hook of a lost dispute is skipped, and a late win says so', (
   })
 })
 
-it('runs paid before refunded if the sync is the first to see the refund', async () => {
-  const { shop, paymentIntent } = await unknownSale()
-  const calls = []
-  const note = ({ hook }) => void calls.push(hook)
-  shop.stripe.refund({ paymentIntent })
-  await shop.deploy({ billing: { inTransaction: { paid: note, refunded: note } } })
-  await shop.cli('billing sync --apply')
-  await shop.deliver()
-  expect(calls).toEqual(['paid', 'refunded'])
+describe('a sync that is the first to see a refund', () => {
+  async function hooksOfSync(shop, billing = {}) {
+    const calls = []
+    const note = ({ hook, items }) => void calls.push([hook, ...items.map((each) => each.product)])
+    await shop.deploy({ billing: { ...billing, inTransaction: { paid: note, refunded: note } } })
+    await shop.cli('billing sync --apply')
+    await shop.deliver()
+    return calls
+  }
+
+  it('runs neither hook if the refund is whole', async () => {
+    const { shop, paymentIntent } = await unknownSale()
+    const refund = shop.stripe.refund({ paymentIntent })
+    expect(await hooksOfSync(shop)).toEqual([])
+    shop.stripe.failRefund(refund.id)
+    await shop.pass(11 * minute)
+    const problem = await findProblem(shop, 'refund_failed')
+    problem.says(/paid hook has not run/)
+  })
+
+  it.each(['keep', 'revoke'])('runs both if it is partial, with %s', async (partialRefund) => {
+    const { shop, paymentIntent } = await unknownSale()
+    shop.stripe.refund({ paymentIntent, amount: 400 })
+    expect(await hooksOfSync(shop, { partialRefund })).toEqual([
+      ['paid', 'pack'],
+      ['refunded', 'pack'],
+    ])
+  })
+
+  it('takes back only the lines that were served earlier', () => {
+    const pack = { product: 'pack', quantity: 1 }
+    const refunded = { hook: 'refunded', items: [pack, pack] }
+    expect(withoutSkipped(refunded, [{ hook: 'paid', items: [pack] }]).items).toEqual([pack])
+  })
 })
 
 it('counts a reminder in bulk as unchanged if an answer has settled its problem', async () => {

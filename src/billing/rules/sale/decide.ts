@@ -50,13 +50,12 @@ import {
   emptyRecord,
   entitlementsOfSale,
   readRecord,
-  returnedStates,
   standingOfSale,
   withSupplements,
   type ItemData,
   type SaleRecord,
 } from './record.ts'
-import { mustReportSkip, skippedPaid, wasReturned } from './skipped-paid.ts'
+import { isReturned, mustReportSkip, skipEffect, withoutSkipped } from './skipped-paid.ts'
 import { missingCredits, remainingMonths } from './supplements.ts'
 
 /** The input of {@link decideSale}. */
@@ -170,11 +169,8 @@ function withoutSale(input: SaleInput): Decision {
 }
 
 function unknownFlags({ facts: { unknown = [] }, order }: SaleInput): Flag[] {
-  return unknown.length === 0 ? [] : [unknownValues({ sale: saleIdOf(order) }, unknown)]
-}
-
-function saleIdOf({ id }: SaleInput['order']): string {
-  return id.replace(/^[^:]+:sale:/, '')
+  const sale = order.id.replace(/^[^:]+:sale:/, '')
+  return unknown.length === 0 ? [] : [unknownValues({ sale }, unknown)]
 }
 
 function newRecord(
@@ -227,7 +223,8 @@ function apply(
   const supplements = grants ? supplementsOf(catalogue, source, record, input) : []
   const items = withSupplements([...record.items, ...supplements])
   const to = isForeign ? 'foreign' : standingOfSale(catalogue, record).state
-  const hooks = hooksOf(catalogue, input, isSilent ? undefined : subject, changes.announcements, to)
+  const served = isSilent ? undefined : subject
+  const hooks = hooksOf(catalogue, input, served, changes.announcements, record)
   const decision = fulfill({
     to,
     subject,
@@ -294,36 +291,34 @@ function grant(
 
 /**
  * A `paid` hook that may repeat an inline handler's work becomes a question instead. One that an answer or an unknown
- * price has delayed does not run if the money went back earlier, because no `refunded` would follow to take its work back.
- * An effect notes that, so that the owner is told if the sale is paid again.
+ * price has delayed does not run once the money has gone back. An effect notes that, in case the sale is paid again.
  */
 function hooksOf(
   catalogue: Catalogue,
   { event, order, context, effects: earlier }: SaleInput,
   subject: string | undefined,
   announcements: readonly Announcement[],
-  state: string,
+  record: SaleRecord,
 ): { effects: AnyEffectClaim[]; flags: Flag[] } {
   const effects: AnyEffectClaim[] = []
   const flags: Flag[] = []
   if (subject === undefined) return { effects, flags }
   const about = { order: order.id, source: event.source.name ?? '', subject }
   const mergedInto = commandOf(event)?.mergedInto ?? lastHookSubject(earlier)
-  const isTooLate =
-    commandOf(event)?.action === 'sync' &&
-    returnedStates.includes(state) &&
-    wasReturned(catalogue, order.state, earlier)
-  if (state === 'paid' && order.state !== 'paid' && mustReportSkip(earlier, announcements))
-    flags.push({ kind: 'hook_withheld', figures: { sale: saleIdOf(order), was: order.state } })
+  const isTooLate = commandOf(event)?.action === 'sync' && isReturned(catalogue, record)
+  const isPaidAgain = order.state !== 'paid' && standingOfSale(catalogue, record).state === 'paid'
+  if (isPaidAgain && mustReportSkip(earlier, announcements))
+    flags.push({ kind: 'hook_withheld', figures: { sale: record.sale.id, was: order.state } })
+  const skipped: Announcement[] = []
   for (const each of announcements) {
-    const own = hookEffects(catalogue, about, each, mergedInto)
+    const own = hookEffects(catalogue, about, withoutSkipped(each, skipped), mergedInto)
     const serves = own.length > 0 && each.hook === 'paid'
-    if (serves && isTooLate) effects.push({ type: 'sync', reference: skippedPaid + each.reference })
+    if (serves && isTooLate) skipped.push(each)
     else if (serves && context?.mayBeServedInline)
       flags.push({ kind: 'hook_withheld', figures: { sale: each.fact.id } })
     else effects.push(...own)
   }
-  return { effects, flags }
+  return { effects: [...effects, ...skipped.map(skipEffect)], flags }
 }
 
 /** The credits that a command adds to the sale's items. */

@@ -1,20 +1,35 @@
 /** When a sale's `paid` hook is skipped because its money has gone back, and when the owner must hear of that. Pure. */
+import type { AnyEffectClaim } from '../../../engine/workflow/decision.ts'
 import type { Effect } from '../../../engine/workflow/order.ts'
 import type { Catalogue } from '../catalogue.ts'
 import type { Announcement } from '../hooks.ts'
-import { readRecord, returnedStates, standingOfSale } from './record.ts'
+import { returnedStates, standingOfSale, type SaleRecord } from './record.ts'
 
 /** How the reference of a `sync` effect starts that notes a skipped `paid`. Release 0.11.0 would refuse a new type of effect. */
 export const skippedPaid = 'skipped:'
 
-/** Whether the money had gone back before this decision. The state `foreign` does not show that. */
-export function wasReturned(
-  catalogue: Catalogue,
-  state: string,
-  effects: readonly Effect[],
-): boolean {
-  const record = state === 'foreign' ? readRecord(effects) : undefined
-  return returnedStates.includes(record ? standingOfSale(catalogue, record).state : state)
+/** A partial refund does not count, even if it ends the access, because the buyer has paid the rest. */
+export function isReturned(catalogue: Catalogue, record: SaleRecord): boolean {
+  const { state } = standingOfSale({ ...catalogue, partialRefund: 'keep' }, record)
+  return returnedStates.includes(state)
+}
+
+export function skipEffect({ reference }: Announcement): AnyEffectClaim {
+  return { type: 'sync', reference: skippedPaid + reference }
+}
+
+/** The decision that skips `paid` can also be the first to see the refund, whose hook must not take back what was never given. */
+export function withoutSkipped(
+  announcement: Announcement,
+  skipped: readonly Announcement[],
+): Announcement {
+  if (announcement.hook === 'paid') return announcement
+  const items = [...announcement.items]
+  for (const { product, quantity } of skipped.flatMap((each) => each.items)) {
+    const index = items.findIndex((item) => item.product === product && item.quantity === quantity)
+    if (index !== -1) items.splice(index, 1)
+  }
+  return { ...announcement, items }
 }
 
 /**
