@@ -17,7 +17,9 @@ import { productOf, type Catalogue } from '../rules/catalogue.ts'
 import { findOpening, identityOf } from '../rules/openings.ts'
 import { workflowName } from '../rules/routing.ts'
 import { advancesOf } from '../rules/sale/advances.ts'
-import { recordOf, returnedStates } from '../rules/sale/record.ts'
+import { recordOf } from '../rules/sale/record.ts'
+
+const returnedStates: readonly string[] = ['refunded', 'lost']
 
 /** SQL for the orders of the recorded sales that have one of the ids which `ids` selects as `(scope, id)`. */
 function recordedSalesSql(s: string, ids: string): string {

@@ -2,7 +2,7 @@
 // @module-tag isolated
 /** An undo or a settlement whose reason ends leaves no buyer unserved in silence, and serves none twice. */
 import { describe, expect, it } from 'vitest'
-import { mustReportSkip, withoutSkipped } from '../../../src/billing/rules/sale/skipped-paid.ts'
+import { opensRefundFailed, withoutSkipped } from '../../../src/billing/rules/sale/skipped-paid.ts'
 import { day, hour, minute } from '../../across/advice/shop.ts'
 import { findProblem, useTable } from '../../across/advice/table.ts'
 import { alarms, broken, dismissAll, fix, give, hookOf, openBilling, withHandler } from './apps.ts'
@@ -303,19 +303,16 @@ describe('the paid hook of a refunded sale is skipped, and a failed refund says 
 })
 
 it.each([
-  ['a voided credit', { via: 'cn_1' }, true],
-  ['a failed refund', {}, false],
-])('decides whether %s needs its own problem for a skipped hook', (_, data, expected) => {
-  const effects = [
-    { type: 'refund', reference: 'r', data },
-    { type: 'sync', reference: 'skipped:sale' },
-  ]
-  expect(mustReportSkip(effects, [{ hook: 'refundFailed', fact: { id: 'r' } }])).toBe(expected)
+  ['a voided credit', { via: 'cn_1' }, false],
+  ['a failed refund', {}, true],
+])('knows whether %s opens refund_failed', (_, data, expected) => {
+  const effects = [{ type: 'refund', reference: 'r', data }]
+  expect(opensRefundFailed(effects, [{ hook: 'refundFailed', fact: { id: 'r' } }])).toBe(expected)
 })
 
 describe('the paid hook of a lost dispute is skipped, and a late win says so', () => {
-  async function lose(shop, paymentIntent) {
-    const dispute = shop.stripe.openDispute({ paymentIntent })
+  async function lose(shop, paymentIntent, amount) {
+    const dispute = shop.stripe.openDispute({ paymentIntent, amount })
     await shop.deliver()
     shop.stripe.closeDispute(dispute.id, 'lost')
     await shop.deliver()
@@ -344,6 +341,26 @@ describe('the paid hook of a lost dispute is skipped, and a late win says so', (
     const dispute = await lose(shop, paymentIntent)
     await shop.deploy({ billing: hookOf(shop) })
     await expectReported(shop, dispute)
+  })
+
+  it('unless only a part was disputed', async () => {
+    const { shop, paymentIntent } = await unknownSale()
+    await lose(shop, paymentIntent, 100)
+    await shop.deploy({ billing: hookOf(shop) })
+    await shop.cli('billing sync --apply')
+    expect((await shop.money()).ada).toEqual({ ...once, tokens: 450 })
+  })
+
+  it('also if a partial refund still ends the access', async () => {
+    const { shop, paymentIntent } = await unknownSale()
+    shop.stripe.refund({ paymentIntent, amount: 400 })
+    const dispute = await lose(shop, paymentIntent, 600)
+    await shop.deploy({ billing: { ...hookOf(shop), partialRefund: 'revoke' } })
+    await shop.cli('billing sync --apply')
+    shop.stripe.reverseDispute(dispute.id)
+    await shop.pass(11 * minute)
+    expect((await shop.money()).ada).toEqual({ tokens: 300 })
+    expect(await shop.findings('hook_withheld')).toHaveLength(1)
   })
 
   it.each(['--myself', '--rest --given tokens=0'])('after an undo of %s', async (flags) => {

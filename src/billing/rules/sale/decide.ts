@@ -55,7 +55,7 @@ import {
   type ItemData,
   type SaleRecord,
 } from './record.ts'
-import { isReturned, mustReportSkip, skipEffect, withoutSkipped } from './skipped-paid.ts'
+import { isReturned, skipEffect, skipFlags, withoutSkipped } from './skipped-paid.ts'
 import { missingCredits, remainingMonths } from './supplements.ts'
 
 /** The input of {@link decideSale}. */
@@ -258,9 +258,10 @@ function apply(
   const flags = delivers && !isOver ? flagsOf(catalogue, source, record) : []
   const unknown = isForeign ? [] : unknownFlags(input)
   const isResolved = (addsLines || isOver) && !flags.some(({ kind }) => kind === 'unknown_price')
+  const skips = skipFlags(catalogue, input.effects, record, changes.announcements)
   return withExtras(decision, {
     learn: binds ? (context?.freeNames ?? names) : [],
-    flags: [...flags, ...unknown, ...(isOver ? [] : hooks.flags)],
+    flags: [...flags, ...unknown, ...skips, ...(isOver ? [] : hooks.flags)],
     settles: [
       ...(isResolved && !isNew ? ['unknown_price'] : []),
       ...(facts.sale !== undefined && unknown.length === 0 ? ['unknown_status'] : []),
@@ -306,9 +307,6 @@ function hooksOf(
   const about = { order: order.id, source: event.source.name ?? '', subject }
   const mergedInto = commandOf(event)?.mergedInto ?? lastHookSubject(earlier)
   const isTooLate = commandOf(event)?.action === 'sync' && isReturned(catalogue, record)
-  const isPaidAgain = order.state !== 'paid' && standingOfSale(catalogue, record).state === 'paid'
-  if (isPaidAgain && mustReportSkip(earlier, announcements))
-    flags.push({ kind: 'hook_withheld', figures: { sale: record.sale.id, was: order.state } })
   const skipped: Announcement[] = []
   for (const each of announcements) {
     const own = hookEffects(catalogue, about, withoutSkipped(each, skipped), mergedInto)

@@ -308,6 +308,3 @@ function least(a: bigint, b: bigint): bigint {
 function sum(amounts: readonly bigint[]): bigint {
   return amounts.reduce((a, b) => a + b, 0n)
 }
-
-/** The states of a sale whose money has gone back. */
-export const returnedStates: readonly string[] = ['refunded', 'lost']

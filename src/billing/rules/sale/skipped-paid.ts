@@ -1,17 +1,17 @@
 /** When a sale's `paid` hook is skipped because its money has gone back, and when the owner must hear of that. Pure. */
-import type { AnyEffectClaim } from '../../../engine/workflow/decision.ts'
+import type { AnyEffectClaim, Flag } from '../../../engine/workflow/decision.ts'
 import type { Effect } from '../../../engine/workflow/order.ts'
 import type { Catalogue } from '../catalogue.ts'
 import type { Announcement } from '../hooks.ts'
-import { returnedStates, standingOfSale, type SaleRecord } from './record.ts'
+import { readRecord, standingOfSale, type SaleRecord } from './record.ts'
 
 /** How the reference of a `sync` effect starts that notes a skipped `paid`. Release 0.11.0 would refuse a new type of effect. */
 export const skippedPaid = 'skipped:'
 
-/** A partial refund does not count, even if it ends the access, because the buyer has paid the rest. */
+/** A partial refund or dispute does not count, even if it ends the access, because the buyer has paid the rest. */
 export function isReturned(catalogue: Catalogue, record: SaleRecord): boolean {
-  const { state } = standingOfSale({ ...catalogue, partialRefund: 'keep' }, record)
-  return returnedStates.includes(state)
+  const { state, returned } = standingOfSale({ ...catalogue, partialRefund: 'keep' }, record)
+  return state === 'refunded' || (state === 'lost' && returned >= record.total)
 }
 
 export function skipEffect({ reference }: Announcement): AnyEffectClaim {
@@ -32,21 +32,31 @@ export function withoutSkipped(
   return { ...announcement, items }
 }
 
-/**
- * For a sale that is paid again. If a refund of its payment has failed, `refund_failed` gives the advice. A voided credit,
- * which has `via`, opens no such problem.
- */
-export function mustReportSkip(
+/** Reports a skipped hook in the decision that gives the seller some of the money again. */
+export function skipFlags(
+  catalogue: Catalogue,
+  effects: readonly Effect[],
+  record: SaleRecord,
+  announcements: readonly Announcement[],
+): Flag[] {
+  if (!effects.some(({ type, reference }) => type === 'sync' && reference.startsWith(skippedPaid)))
+    return []
+  const isPaidAgain =
+    isReturned(catalogue, readRecord(effects) ?? record) && !isReturned(catalogue, record)
+  if (!isPaidAgain || opensRefundFailed(effects, announcements)) return []
+  return [{ kind: 'hook_withheld', figures: { sale: record.sale.id, skipped: 'paid' } }]
+}
+
+/** That problem gives the same advice. A voided credit, which has `via`, does not open it. */
+export function opensRefundFailed(
   effects: readonly Effect[],
   announcements: readonly Announcement[],
 ): boolean {
   const failed = announcements.flatMap(({ hook, fact }) => (hook === 'refundFailed' ? fact.id : []))
-  const isOwed = ({ type, reference, data }: Effect): boolean =>
-    type === 'refund' &&
-    failed.includes(reference) &&
-    (data as { readonly via?: string } | null)?.via === undefined
-  return (
-    effects.some(({ type, reference }) => type === 'sync' && reference.startsWith(skippedPaid)) &&
-    !effects.some(isOwed)
+  return effects.some(
+    ({ type, reference, data }) =>
+      type === 'refund' &&
+      failed.includes(reference) &&
+      (data as { readonly via?: string } | null)?.via === undefined,
   )
 }
