@@ -80,11 +80,11 @@ export const billingFindingKinds: KindTable<FindingKind> = {
   hook_withheld: {
     ...contradiction('high'),
     meaning:
-      'A purchase got its credits and access, but not its `paid` or `subscribed` hook, because [an inline handler may have served it](../guides/porting.md#straight-to-billing). It also opens if a sync skipped `paid` because the money had gone back, and the sale is paid again, such as after a lost dispute is reversed.',
-    cause: ({ skipped }) =>
-      skipped === undefined
+      'A purchase got its credits and access, but not its `paid` or `subscribed` hook, because [an inline handler may have served it](../guides/porting.md#straight-to-billing). It also opens if a sync skipped `paid` because the money had gone back, and a dispute is then won or a credit is voided.',
+    cause: ({ after }) =>
+      after === undefined
         ? 'The paid or subscribed hook did not run, because an inline handler may have served this buyer.'
-        : 'The paid hook did not run, because the money had gone back at the time. Some or all of it is yours again.',
+        : 'The paid hook did not run, because the money had gone back at the time. Since then, a dispute was won or a credit was voided.',
     advice:
       'Check whether you or your old handler served the buyer. If not, and the purchase still stands, do by hand what the hook does. Then dismiss this.',
   },

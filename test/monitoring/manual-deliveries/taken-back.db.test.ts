@@ -2,7 +2,10 @@
 // @module-tag isolated
 /** An undo or a settlement whose reason ends leaves no buyer unserved in silence, and serves none twice. */
 import { describe, expect, it } from 'vitest'
-import { opensRefundFailed, withoutSkipped } from '../../../src/billing/rules/sale/skipped-paid.ts'
+import {
+  isWinOrVoidedCredit,
+  withoutSkipped,
+} from '../../../src/billing/rules/sale/skipped-paid.ts'
 import { day, hour, minute } from '../../across/advice/shop.ts'
 import { findProblem, useTable } from '../../across/advice/table.ts'
 import { alarms, broken, dismissAll, fix, give, hookOf, openBilling, withHandler } from './apps.ts'
@@ -303,11 +306,12 @@ describe('the paid hook of a refunded sale is skipped, and a failed refund says 
 })
 
 it.each([
-  ['a voided credit', { via: 'cn_1' }, false],
-  ['a failed refund', {}, true],
-])('knows whether %s opens refund_failed', (_, data, expected) => {
+  ['a voided credit', 'refundFailed', 'failed', { via: 'cn_1' }, true],
+  ['a failed refund', 'refundFailed', 'failed', {}, false],
+  ['an appeal', 'disputed', 'open', {}, false],
+])('decides whether %s opens hook_withheld', (_, hook, status, data, expected) => {
   const effects = [{ type: 'refund', reference: 'r', data }]
-  expect(opensRefundFailed(effects, [{ hook: 'refundFailed', fact: { id: 'r' } }])).toBe(expected)
+  expect(isWinOrVoidedCredit({ hook, fact: { id: 'r', status } }, effects)).toBe(expected)
 })
 
 describe('the paid hook of a lost dispute is skipped, and a late win says so', () => {
@@ -360,6 +364,20 @@ describe('the paid hook of a lost dispute is skipped, and a late win says so', (
     shop.stripe.reverseDispute(dispute.id)
     await shop.pass(11 * minute)
     expect((await shop.money()).ada).toEqual({ tokens: 300 })
+    expect(await shop.findings('hook_withheld')).toHaveLength(1)
+  })
+
+  it('also after a refund of the rest has failed and was made again', async () => {
+    const { shop, paymentIntent } = await unknownSale()
+    const refund = shop.stripe.refund({ paymentIntent, amount: 400 })
+    const dispute = await lose(shop, paymentIntent, 600)
+    await shop.deploy({ billing: hookOf(shop) })
+    await shop.cli('billing sync --apply')
+    shop.stripe.failRefund(refund.id)
+    await shop.pass(11 * minute)
+    shop.stripe.reverseDispute(dispute.id)
+    shop.stripe.refund({ paymentIntent, amount: 400 })
+    await shop.pass(11 * minute)
     expect(await shop.findings('hook_withheld')).toHaveLength(1)
   })
 

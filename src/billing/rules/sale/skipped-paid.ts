@@ -3,7 +3,7 @@ import type { AnyEffectClaim, Flag } from '../../../engine/workflow/decision.ts'
 import type { Effect } from '../../../engine/workflow/order.ts'
 import type { Catalogue } from '../catalogue.ts'
 import type { Announcement } from '../hooks.ts'
-import { readRecord, standingOfSale, type SaleRecord } from './record.ts'
+import { standingOfSale, type SaleRecord } from './record.ts'
 
 /** How the reference of a `sync` effect starts that notes a skipped `paid`. Release 0.11.0 would refuse a new type of effect. */
 export const skippedPaid = 'skipped:'
@@ -32,7 +32,7 @@ export function withoutSkipped(
   return { ...announcement, items }
 }
 
-/** Reports a skipped hook in the decision that gives the seller some of the money again. */
+/** Reports a skipped hook whenever money comes back to the seller. The figure `after` reopens a dismissed problem. */
 export function skipFlags(
   catalogue: Catalogue,
   effects: readonly Effect[],
@@ -41,22 +41,17 @@ export function skipFlags(
 ): Flag[] {
   if (!effects.some(({ type, reference }) => type === 'sync' && reference.startsWith(skippedPaid)))
     return []
-  const isPaidAgain =
-    isReturned(catalogue, readRecord(effects) ?? record) && !isReturned(catalogue, record)
-  if (!isPaidAgain || opensRefundFailed(effects, announcements)) return []
-  return [{ kind: 'hook_withheld', figures: { sale: record.sale.id, skipped: 'paid' } }]
+  const after = announcements.findLast((each) => isWinOrVoidedCredit(each, effects))?.reference
+  if (after === undefined || isReturned(catalogue, record)) return []
+  return [{ kind: 'hook_withheld', figures: { sale: record.sale.id, after } }]
 }
 
-/** That problem gives the same advice. A voided credit, which has `via`, does not open it. */
-export function opensRefundFailed(
+/** A credit has `via`. Any other refund that fails opens `refund_failed`, which gives the same advice. */
+export function isWinOrVoidedCredit(
+  { hook, fact }: Announcement,
   effects: readonly Effect[],
-  announcements: readonly Announcement[],
 ): boolean {
-  const failed = announcements.flatMap(({ hook, fact }) => (hook === 'refundFailed' ? fact.id : []))
-  return effects.some(
-    ({ type, reference, data }) =>
-      type === 'refund' &&
-      failed.includes(reference) &&
-      (data as { readonly via?: string } | null)?.via === undefined,
-  )
+  if (hook === 'disputed') return fact.status === 'won'
+  const refund = effects.find(({ type, reference }) => type === 'refund' && reference === fact.id)
+  return hook === 'refundFailed' && (refund?.data as { via?: string } | null)?.via !== undefined
 }
