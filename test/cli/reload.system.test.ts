@@ -188,11 +188,13 @@ test('lets a running hook finish once, and gives the next order the new code', a
   const [first, second] = [await shop.order(), await shop.order()]
   await shop.pay(first)
   await shop.says(/fulfilling/)
-  await shop.pay(second)
   shop.save('lib/version.ts', `export const version = 'b'`)
   await shop.says(/reloading/)
-  await sleep(500) // Nothing reports that the worker has got the order to stop.
+  // Before the edit, the worker may rightly begin this order beside the slow one.
+  const paying = shop.pay(second)
+  await sleep(500) // Gives a worker that failed to stop the time to take it.
   shop.save('go', '')
+  await paying
   await shop.served().toBe('ab')
 })
 
