@@ -10,6 +10,7 @@ import { openWith, providers } from './requests/scene.ts'
 const openShop = useOwnShop()
 const reasons = (shop) =>
   shop.column(`select evidence ->> 'reason' from findings where state = 'open'`)
+const openKinds = (shop) => shop.column(`select kind from findings where state = 'open'`)
 const amount = async (shop, member) => Number((await shop.hookledger.orders.get(1))[member].amount)
 const rewrite = (shop, sql) =>
   shop.rows(`begin; set local session_replication_role = replica; ${sql}; commit`)
@@ -132,6 +133,52 @@ describe('a partially won dispute', () => {
         `select kind from findings where kind = 'refund_excess' union all select hook from shop.calls`,
       ),
     ).toEqual([])
+  })
+
+  it.each([
+    ['the dashboard', 'partially_won', 'refund_failed'],
+    ['the dashboard', 'lost', undefined],
+    ['a request', 'partially_won', 'request_failed'],
+    ['a request', 'lost', undefined],
+  ])('leaves a failed refund of %s owed, unlike a whole loss: %s', async (maker, verdict, kind) => {
+    const account = await providers.stripe()
+    const shop = await openWith(openShop, { pay: account })
+    const payment = account.start({ cents: 4900 })
+    await shop.deliverAll()
+    if (maker === 'a request') await shop.ask('refund', { key: 'a', amount: 2000 }).then(shop.send)
+    else account.refund(payment, 2000)
+    account.double.closeDispute(account.openDispute(payment, 4900), verdict)
+    await shop.deliverAll()
+    account.failRefund(account.double.all('refund')[0].id)
+    await shop.deliverAll().then(shop.reconcile)
+    expect(await openKinds(shop)).toEqual(kind ? [kind] : [])
+  })
+
+  it('is judged alike by the rules of requests and by the check of their sums', async () => {
+    const account = await providers.stripe()
+    const shop = await openWith(openShop, { pay: account })
+    const payment = account.start({ cents: 4900 })
+    await shop.deliverAll()
+    await shop.ask('refund', { key: 'a', amount: 2000 }).then(shop.send)
+    account.double.closeDispute(account.openDispute(payment, 4900), 'partially_won')
+    account.failRefund(account.double.all('refund')[0].id)
+    await shop.deliverAll()
+    expect(await openKinds(shop)).toEqual(['request_failed'])
+    await rewrite(shop, 'delete from findings')
+    await shop.reconcile()
+    expect(await reasons(shop)).toEqual(['20.00 EUR was requested and has not gone back'])
+  })
+
+  it('reports a failed refund again when the bank returns it after its verdict', async () => {
+    const shop = await openShop()
+    await shop.play(paid(), refund(2000), dispute('open', 4900), refund(2000, 'failed'))
+    await shop.play(dispute('lost', 4900))
+    expect(await reasons(shop)).toEqual([])
+    await shop.play({
+      id: 'p1',
+      disputes: [{ ...dispute('lost', 4900).disputes[0], restored: eur(2000) }],
+    })
+    expect(await reasons(shop)).toEqual(['20.00 EUR did not reach the buyer'])
   })
 
   it.each([

@@ -116,8 +116,8 @@ export async function checkBillingOrders(
   const returns = await checkReturns(db.schema, tx, ids, workflows)
   const reported = open.filter(({ kind }) => kind in refundKinds)
   // A bank can return its part after the verdict, and an earlier fetch can have failed.
-  const doubted = reported.flatMap(({ orderId }) =>
-    isDaily && orderId !== null && returns.doubts.get(orderId)?.length ? orderId : [],
+  const doubted = [...reported.map(({ orderId }) => orderId), ...returns.mayBeOwed].flatMap(
+    (order) => (isDaily && order !== null && returns.doubts.get(order)?.length ? order : []),
   )
   const renewing = running.map(({ order }) => order)
   const ofPeriods = await checkPaidPeriods(deps, tx, ids, renewing)

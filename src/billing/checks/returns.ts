@@ -38,16 +38,26 @@ interface StoredRefund extends Omit<TrackedRefund, 'amount' | 'payment' | 'left'
 type Doubts = Map<string, readonly Doubt[]>
 export type Doubt = { readonly fact: 'refund' | 'dispute'; readonly id: string }
 
-/** Reads only stored facts and answers. A sale that lacks an answer is in `unasked` instead of `found`. */
+interface CheckedReturns {
+  readonly found: Discrepancy[]
+  readonly doubts: Doubts
+  /** The sales that lack an answer. They are not in `found`. */
+  readonly unasked: string[]
+  /** The sales with a failed refund and a lost dispute. If that is partially won, the refund is still owed. */
+  readonly mayBeOwed: string[]
+}
+
+/** Reads only stored facts and answers. */
 export async function checkReturns(
   s: string,
   tx: Executor,
   ids: readonly string[],
   workflows: readonly string[],
-): Promise<{ found: Discrepancy[]; doubts: Doubts; unasked: string[] }> {
-  const [found, doubts, unasked]: [Discrepancy[], Doubts, string[]] = [[], new Map(), []]
+): Promise<CheckedReturns> {
+  const checked: CheckedReturns = { found: [], doubts: new Map(), unasked: [], mayBeOwed: [] }
+  const { found, doubts, unasked, mayBeOwed } = checked
   const rows = await tx.query<StoredRefund>({ text: refundsSql(s), values: [ids, workflows] })
-  if (rows.length === 0) return { found, doubts, unasked }
+  if (rows.length === 0) return checked
   const refunds = groupBy(rows, ({ order }) => order)
   const orders = await readOrders(s, tx, [...refunds.keys()])
   for (const [order, ledger] of orders)
@@ -61,7 +71,11 @@ export async function checkReturns(
   for (const [order, ledger] of orders) {
     const standing = (refunds.get(order) ?? []).filter(({ id }) => !excused(id))
     const flags = flagsOf(ledger, standing, excused)
-    if (flags.length > 0 && doubts.get(order)?.some(({ id }) => excused(id) === undefined))
+    const own = doubts.get(order) ?? []
+    const hidesDebt =
+      own.some(({ fact }) => fact === 'dispute') && standing.some(({ failure }) => failure)
+    if (hidesDebt) mayBeOwed.push(order)
+    if ((flags.length > 0 || hidesDebt) && own.some(({ id }) => excused(id) === undefined))
       unasked.push(order)
     else
       for (const { kind, figures } of flags) {
@@ -69,7 +83,7 @@ export async function checkReturns(
         found.push(discrepancy(draft, { orderId: order }))
       }
   }
-  return { found, doubts, unasked }
+  return checked
 }
 
 /** Earlier releases stored a canceled refund like a failed one, and a partially won dispute is stored as lost. */
@@ -94,8 +108,9 @@ function flagsOf(
   if (record === undefined) return []
   const { sale, total, currency } = record
   const disputes = [...record.disputes.values()]
-  const lost = sum(disputes.filter(({ status }) => status === 'lost'))
-  const restored = sum(disputes.map(({ id }) => ({ amount: excused(id) ?? null })))
+  const losses = disputes.filter(({ status }) => status === 'lost')
+  const lost = sum(losses)
+  const restored = sum(losses.map(({ id }) => ({ amount: excused(id) ?? null })))
   const refunded = sum([...record.refunds.values()].filter(({ failed }) => !failed))
   // An invoice can collect more than its total, such as an earlier balance.
   const paid = sum(order.payments) > total ? sum(order.payments) : total
@@ -106,11 +121,13 @@ function flagsOf(
   const pending = sum(
     stored.flatMap(({ isPending, amount }) => (isPending ? { amount: BigInt(amount) } : [])),
   )
-  const isEmptied = order.payments.length > 0 && sum(direct) + pending + lost >= sum(order.payments)
+  const taken = lost - restored
+  const isEmptied =
+    order.payments.length > 0 && sum(direct) + pending + taken >= sum(order.payments)
   const left =
     isEmptied || disputes.some(({ status }) => status === 'open')
       ? 0n
-      : paid - refunded - pending - lost
+      : paid - refunded - pending - taken
   const payment = order.payments[0]?.id ?? sale.id
   const refunds = stored.map((each) => ({
     ...each,

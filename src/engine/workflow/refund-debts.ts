@@ -13,7 +13,7 @@ export interface TrackedRefund {
   /** Hookledger made it. An equal refund then proves nothing, because two items can have one price. */
   readonly isRequested: boolean
   readonly payment: string
-  /** What can still be refunded of its payment. */
+  /** What of its payment has not gone back to the buyer, and is not on its way. */
   readonly left: bigint
   /** It was recorded before 0.9.0, when refunds of any amounts made up for a failure. */
   readonly isPooled: boolean
@@ -79,18 +79,16 @@ function dismissedIn(dismissal: Dismissal = {}): string[] {
   )
 }
 
-/** For a payment with a lost dispute. A loss alone is no excess, although an exchange rate can raise it above the payment. */
-export function excessFlags(
-  payment: string,
-  currency: string,
-  {
-    paid,
-    refunded,
-    lost,
-    restored,
-  }: Readonly<Record<'paid' | 'refunded' | 'lost' | 'restored', bigint>>,
-): Flag[] {
-  const amount = refunded + least(lost, paid) - restored - paid
+/** For a payment with a lost dispute. `restored` is what the bank has given back to the seller of that loss. */
+export type ReturnedSums = Readonly<Record<'paid' | 'refunded' | 'lost' | 'restored', bigint>>
+
+/** A loss alone is no excess, although an exchange rate can raise it above the payment. Negative if the seller keeps a part. */
+export function excessOf({ paid, refunded, lost, restored }: ReturnedSums): bigint {
+  return refunded + least(lost, paid) - restored - paid
+}
+
+export function excessFlags(payment: string, currency: string, sums: ReturnedSums): Flag[] {
+  const amount = excessOf(sums)
   if (amount <= 0n) return []
   const excess = formatMoney({ amount, currency })
   const reason = `refunds and a lost dispute exceed the payment by ${excess}`

@@ -11,7 +11,7 @@ import { refundIdsOf } from '../rules/requests/operations.ts'
 import { saleType } from '../rules/sales/events.ts'
 import type { OrdersSetup } from '../rules/options/setup.ts'
 
-/** The facts of order `o`, and its refunds and payments. A pending refund counts as gone back. */
+/** The facts of order `o`, and its refunds and payments. A pending refund counts as gone back. A partially won dispute returns at most the refunds. */
 const moneySql = (s: string): string => `
   facts as materialized (select effect_type as type, effect_reference as reference, data, amount, decision_id, recorded_at,
       data ->> 'payment' as payment, data ->> 'name' as key, substring(effect_reference from '^no[.]([0-9]{1,9})$')::integer as number
@@ -22,9 +22,13 @@ const moneySql = (s: string): string => `
     from facts f where type in ('refund', 'pendingRefund', 'refund:reversed') group by 1, 2),
   losses as (select payment, max(coalesce((data ->> 'amount')::numeric, 'infinity')) as amount
     from facts where type = 'dispute' and data ->> 'status' = 'lost' group by payment, data ->> 'dispute'),
+  reinstated as (select payment, max((data ->> 'amount')::numeric) as amount
+    from facts where type = 'reinstatement' group by payment, data ->> 'dispute'),
   payments as (select payment_id as payment, source_id, amount, currency, recorded_at, greatest(0, amount
       - (select coalesce(sum(amount), 0) from refunds where payment = payment_id and not has_failed)
-      - (select coalesce(sum(amount), 0) from losses where payment = payment_id)) as kept
+      - (select coalesce(sum(amount), 0) from losses where payment = payment_id)
+      + least((select coalesce(sum(amount), 0) from reinstated where payment = payment_id),
+        (select coalesce(sum(amount), 0) from refunds where payment = payment_id))) as kept
     from ${s}ledger_payments where order_id = o.order_id and applied)`
 
 /** A claim is a request with all its retries, and `owned` are the refunds that carry their ids. */

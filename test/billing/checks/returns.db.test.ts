@@ -107,6 +107,32 @@ it('asks again after a 429, instead of reporting a partially won dispute', async
   expect([fault.hits, await store.findings()]).toEqual([1, []])
 })
 
+it.each([
+  ['partially_won', 'answers', ['4.00 USD did not reach the buyer']],
+  ['partially_won', 'is down at first', ['4.00 USD did not reach the buyer']],
+  ['lost', 'answers', []],
+])('judges a failed refund of a dispute that is %s, if Stripe %s', async (verdict, api, owed) => {
+  const store = await open()
+  const { stripe } = store
+  const { paymentIntent } = store.buy('pack')
+  const refund = stripe.refund({ paymentIntent, amount: 400 })
+  const { amount } = stripe.find('payment_intent', paymentIntent)
+  const { id } = stripe.openDispute({ paymentIntent, amount })
+  stripe.closeDispute(id, verdict)
+  stripe.failRefund(refund.id)
+  await store.deliver()
+  if (api !== 'answers') {
+    const fault = stripe.fault({ match: { path: `/v1/disputes/${id}` }, respond: { status: 500 } })
+    await store.reconcile()
+    expect(fault.hits).toBeGreaterThan(0)
+    fault.remove()
+  }
+  await store.reconcile()
+  expect(
+    await store.column(`select evidence ->> 'reason' from findings where state = 'open'`),
+  ).toEqual(owed)
+})
+
 it('counts a second try while it is pending, but not an earlier refund or another amount', async () => {
   const store = await open()
   const { stripe } = store

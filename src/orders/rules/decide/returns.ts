@@ -4,10 +4,12 @@ import {
   debtFlags,
   debtsOf,
   excessFlags,
+  excessOf,
   type Dismissal,
+  type ReturnedSums,
   type TrackedRefund,
 } from '../../../engine/workflow/refund-debts.ts'
-import { sum } from '../facts/amounts.ts'
+import { largestOrZero, least, sum } from '../facts/amounts.ts'
 import type { Capture, OrderFacts } from '../facts/order-facts.ts'
 import { beganMs, hasCause, refundsOf, reportsOf } from '../facts/refunds.ts'
 import { requestsOf } from '../requests/facts.ts'
@@ -48,7 +50,7 @@ function trackedRefunds(facts: OrderFacts, capture: Capture): TrackedRefund[] {
       failure: failure && { atMs: failure.atMs, known: failure.known ?? [] },
       isRequested: key !== null,
       payment: `${capture.source} ${capture.payment}`,
-      left: capture.left,
+      left: largestOrZero([capture.left, reinstatedDebt(facts, capture)]),
       isPooled: failure
         ? failure.known === undefined
         : reportsOf(facts, capture, id).some(({ createdMs }) => createdMs === undefined),
@@ -68,23 +70,36 @@ function failureOf(
   return atMs === undefined ? undefined : { atMs: atMs + 1, ...(isEarly && { isEarly }) }
 }
 
-/** A loss without an amount is left out, because PayPal reports that money as a refund. */
+/**
+ * What the seller has of a partially won dispute beyond `kept`. The bank has returned that money for a refund, so the
+ * buyer still lacks it if the refund has failed.
+ */
+export function reinstatedDebt(facts: OrderFacts, capture: Capture): bigint {
+  const sums = returnedSums(facts, capture)
+  if (!capture.isLost || capture.isDisputed || sums.restored === 0n) return 0n
+  const failed = refundsOf(facts, capture).filter(({ status }) => status === 'failed')
+  return least(largestOrZero([-excessOf(sums)]), sum(failed.map(({ amount }) => amount.amount)))
+}
+
 export function doubleReturns(facts: OrderFacts): Flag[] {
-  return facts.captures.flatMap((capture) => {
-    const { payment, amount: paid, currency, isLost } = capture
-    if (!isLost) return []
-    const losses = facts
-      .disputes(capture)
-      .filter((each) => each.status === 'lost' && each.currency === currency)
-    const refunds = refundsOf(facts, capture).filter(({ status }) => status !== 'failed')
-    const restored = facts.all('reinstatement', capture).map(({ data }) => BigInt(data.amount))
-    return excessFlags(payment, currency, {
-      paid,
-      refunded: sum(refunds.map(({ amount }) => amount.amount)),
-      lost: sum(losses.map(({ amount }) => BigInt(amount ?? 0))),
-      restored: sum(restored),
-    })
-  })
+  return facts.captures.flatMap((each) =>
+    each.isLost ? excessFlags(each.payment, each.currency, returnedSums(facts, each)) : [],
+  )
+}
+
+/** A loss without an amount is left out, because PayPal reports that money as a refund. */
+function returnedSums(facts: OrderFacts, capture: Capture): ReturnedSums {
+  const losses = facts
+    .disputes(capture)
+    .filter(({ status, currency }) => status === 'lost' && currency === capture.currency)
+  const refunds = refundsOf(facts, capture).filter(({ status }) => status !== 'failed')
+  const restored = facts.all('reinstatement', capture).map(({ data }) => BigInt(data.amount))
+  return {
+    paid: capture.amount,
+    refunded: sum(refunds.map(({ amount }) => amount.amount)),
+    lost: sum(losses.map(({ amount }) => BigInt(amount ?? 0))),
+    restored: sum(restored),
+  }
 }
 
 /** The payments whose finding a fetch could refute: the refund was only canceled, or the dispute partially won. */

@@ -15,6 +15,7 @@
 import type { PaymentKey } from '../facts/fact-data.ts'
 import { numbered, type OrderFacts } from '../facts/order-facts.ts'
 import type { AppRow } from '../rows/app-rows.ts'
+import { reinstatedDebt } from '../decide/returns.ts'
 import { balanceOf, flawOf } from '../decide/state.ts'
 import { captureOf, isReleased } from './end.ts'
 import { askedAmount, movedAmount, requestsOf, triesOf, type Request } from './facts.ts'
@@ -131,7 +132,8 @@ function isAimReached(facts: OrderFacts, row: AppRow | undefined, request: Reque
   // The others are not needed once the buyer has the money: it was released uncaptured, or nothing of it is kept.
   const isBackWithBuyer = (key: PaymentKey): boolean => {
     const capture = captureOf(facts, key)
-    return capture === undefined ? isReleased(facts, key) : capture.kept === 0n
+    if (capture === undefined) return isReleased(facts, key)
+    return capture.kept === 0n && reinstatedDebt(facts, capture) === 0n
   }
   // A cancellation also concerns the payments that were captured although it had been requested.
   if (kind === 'cancel')

@@ -3,7 +3,7 @@ import { amountOf, recordsIn, type Json } from './json-fields.ts'
 
 /**
  * What came back to the seller of a lost dispute, if anything did. If the balance has another currency, the rates of
- * two days give no exact amount. The whole dispute then stands for it, so use the result only to excuse an excess.
+ * two days give no exact amount. The whole dispute then stands for it, so use the result only for findings.
  */
 export function reinstatedOf(dispute: Json): bigint | undefined {
   const moves = recordsIn(dispute, 'balance_transactions')
