@@ -169,15 +169,37 @@ describe('a partially won dispute', () => {
     expect(await reasons(shop)).toEqual(['20.00 EUR was requested and has not gone back'])
   })
 
-  it('reports a failed refund again when the bank returns it after its verdict', async () => {
-    const shop = await openShop()
+  it('reports a failed request when what the bank has returned is recorded last', async () => {
+    const account = await providers.stripe()
+    const shop = await openWith(openShop, { pay: account })
+    const payment = account.start({ cents: 4900 })
+    await shop.deliverAll()
+    await shop.ask('refund', { key: 'a', amount: 2000 }).then(shop.send)
+    const [requested] = account.double.all('refund')
+    account.refund(payment, 2000)
+    account.double.closeDispute(account.openDispute(payment, 4900), 'partially_won')
+    account.failRefund(requested.id)
+    await shop.deliverAll()
+    await rewrite(
+      shop,
+      `delete from fulfillment_effects where effect_type = 'reinstatement'; delete from findings`,
+    )
+    await shop.reconcile()
+    expect(await openKinds(shop)).toEqual(['request_failed'])
+  })
+
+  it('reports a failed refund when the bank returns it after its verdict, without a webhook', async () => {
+    const provider = new Provider()
+    const shop = await openShop({ provider, sources: { pay: provider.source(['list']) } })
     await shop.play(paid(), refund(2000), dispute('open', 4900), refund(2000, 'failed'))
     await shop.play(dispute('lost', 4900))
+    await shop.reconcile()
     expect(await reasons(shop)).toEqual([])
-    await shop.play({
+    shop.provider.change({
       id: 'p1',
       disputes: [{ ...dispute('lost', 4900).disputes[0], restored: eur(2000) }],
     })
+    await shop.reconcile()
     expect(await reasons(shop)).toEqual(['20.00 EUR did not reach the buyer'])
   })
 

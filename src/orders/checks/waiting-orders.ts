@@ -24,7 +24,7 @@ import type { OrdersCheckSetup } from '../with-orders.ts'
 import type { InjectedEvent } from '../../engine/inbox/inject.ts'
 import { openFindings, type OpenFinding } from '../../recovery/reconciliation/findings/read.ts'
 import { refundKinds } from '../../engine/workflow/kinds/refunds.ts'
-import { doubtedReturns } from '../rules/decide/returns.ts'
+import { doubtedReturns, mayHideDebt } from '../rules/decide/returns.ts'
 import type { OrderFacts } from '../rules/facts/order-facts.ts'
 import { fetchStored } from '../rules/route/former-names.ts'
 import { storedValues } from '../../base/postgres/stored-values.ts'
@@ -104,6 +104,8 @@ export class WaitingOrders {
         ({ source }) => this.#accounts.get(source)?.payments.fetch !== undefined,
       )
       if (fetchable.length > 0) this.#underWay.set(id, fetchable)
+      if (!this.#run.isRoutine && facts.captures.some((each) => mayHideDebt(facts, each)))
+        await this.#reviewDoubted(id, facts)
       const { autoCapture, acceptPaidRows } = orders.options
       const isAccepted = acceptPaidRows && row && isPaidAndCovered(facts, row)
       const notLost = await timesNotLost(db, id, facts)
@@ -138,16 +140,15 @@ export class WaitingOrders {
       left.push(...page.filter(({ id }) => id > after))
     if (left.length === 0) return position.save(db, '')
     await this.#check.fetchEach(left, async ({ id, orderId }) => {
-      for (const { id: order, facts } of await inspectNow(
-        db,
-        orders.rows,
-        orderId === null ? [] : [orderId],
-      )) {
-        const events = await this.#withDoubted(facts, { order, action: 'review' }, 'doubted')
-        if (events.length > 0) await this.#recovered.store(events)
-      }
+      const inspected = await inspectNow(db, orders.rows, orderId === null ? [] : [orderId])
+      for (const { id: order, facts } of inspected) await this.#reviewDoubted(order, facts)
       return { save: (tx) => position.save(db, id === left.at(-1)?.id ? '' : id, tx) }
     })
+  }
+
+  async #reviewDoubted(order: string, facts: OrderFacts): Promise<void> {
+    const events = await this.#withDoubted(facts, { order, action: 'review' }, 'doubted')
+    if (events.length > 0) await this.#recovered.store(events)
   }
 
   /** The command with each doubted payment, so that its decision opens no false finding. After a failed fetch, the stored facts count. */

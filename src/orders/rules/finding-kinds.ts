@@ -50,7 +50,7 @@ export const orderFindingKinds: KindTable<FindingKind> = {
       'A [refund, capture or cancellation](../guides/order-requests.md#statuses) for one of your orders did not happen. The app can also make it again with `retries`.',
     cause: 'A {request} request failed: {reason}.',
     advice:
-      'Repair this to make the request again, or act in the provider’s dashboard and dismiss this.',
+      'Repair this to make the request again, or act in the provider’s dashboard and dismiss this. After a lost dispute, look up there whether the buyer still lacks money, and return that in another way.',
     repairs: { plain: null, others: ['retry', 'keep'] },
   },
   request_overdue: {

@@ -19,6 +19,6 @@ export const refundKinds: KindTable<'refund_excess' | 'refund_failed'> = {
     cause: 'A refund failed, and {reason}.',
     plainCause: 'A refund has failed, and the buyer is still owed it.',
     advice:
-      'Look up in the provider’s dashboard why it failed, and what you have returned since. Refund only the rest, or return it in another way. Dismiss this if nothing is missing, or if you canceled the refund.',
+      'Look up in the provider’s dashboard why it failed, and what you have returned since. Refund only the rest, or return it in another way. Dismiss this if nothing is missing, or if you canceled the refund. What the buyer has won in a dispute counts as returned.',
   },
 }

@@ -102,13 +102,20 @@ function returnedSums(facts: OrderFacts, capture: Capture): ReturnedSums {
   }
 }
 
-/** The payments whose finding a fetch could refute: the refund was only canceled, or the dispute partially won. */
+/** A failed refund is not owed after a whole loss, but the bank can still return a part to the seller for it. */
+export function mayHideDebt(facts: OrderFacts, capture: Capture): boolean {
+  if (!capture.isLost || facts.all('reinstatement', capture).length > 0) return false
+  return refundsOf(facts, capture).some(({ status }) => status === 'failed')
+}
+
+/** The payments whose findings a fetch could change: the refund was only canceled, or the dispute partially won. */
 export function doubtedReturns(facts: OrderFacts): Capture[] {
   const twice = doubleReturns(facts).map(({ figures }) => figures?.['payment'])
   const isOwed = debtProblems(facts).length > 0
   return facts.captures.filter(
     (each) =>
       twice.includes(each.payment) ||
+      mayHideDebt(facts, each) ||
       (isOwed &&
         trackedRefunds(facts, each).some(
           ({ id, failure }) => failure && !hasCause(facts, each, id),

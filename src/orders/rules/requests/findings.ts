@@ -102,7 +102,7 @@ function excessChange(facts: OrderFacts, requests: readonly Request[]): Change {
   }
 }
 
-/** `request_failed` opens when a request or a refund ends while money is owed, and closes once nothing is owed. */
+/** `request_failed` opens when a request, a refund or a partial win leaves money owed, and closes once nothing is owed. */
 function failureChange(
   facts: OrderFacts,
   requests: readonly Request[],
@@ -118,7 +118,8 @@ function failureChange(
 
   // Release 0.6.0 did not set `needsRetry`, so its failures open nothing by themselves.
   const newest = failures.findLast(({ needsRetry }) => needsRetry)
-  if (!newest || !hasAdded(facts, 'requestEnd', 'refund')) return { closes, opens: undefined }
+  if (!newest || !hasAdded(facts, 'requestEnd', 'refund', 'reinstatement'))
+    return { closes, opens: undefined }
 
   // The finding names a later request of the same amount, because the app may have meant it as a retry.
   const similar = failures
