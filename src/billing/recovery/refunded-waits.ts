@@ -3,6 +3,7 @@ import { deadlines } from '../../base/core/deadlines.ts'
 import type { SaleFacts } from '../rules/facts.ts'
 import { findOpening, identityOf } from '../rules/openings.ts'
 import { priority } from '../../base/core/priority.ts'
+import { withTimeout } from '../../base/core/with-timeout.ts'
 import { waitFinding } from '../../engine/worker/upkeep/wait-finding.ts'
 import { readSubjectWaits, type SubjectWait } from '../checks/subject-waits.ts'
 import { RecordsError } from '../../engine/workflow/provider-reads/records.ts'
@@ -83,7 +84,7 @@ export async function fetchFacts(
       const opening = findOpening(billing?.sales ?? [], identityOf(source), made)
       if (opening?.id !== id) continue
       const { event, events } = opening
-      const limit = AbortSignal.any([signal, AbortSignal.timeout(deadlines.read)])
+      const limit = withTimeout(signal, deadlines.read)
       const api = calls?.client(account, limit, priority.background)
       const search = { needsBuyer, needsEmail: () => false, withHistory: true }
       const input = { ...search, event, api, account, source: name, signal: limit }

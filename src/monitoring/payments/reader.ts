@@ -1,6 +1,7 @@
 /** Requests to a provider for one run of takings. They have a budget of their own, and a failed one is not retried. */
 import * as z from 'zod/mini'
 import { deadlines } from '../../base/core/deadlines.ts'
+import { withTimeout } from '../../base/core/with-timeout.ts'
 import { BudgetSpent, createThrottle } from '../../recovery/reconciliation/provider/client.ts'
 import type { SourceRun } from '../../recovery/reconciliation/schedule/source-run.ts'
 import { RecordsError, type TakingsRead } from '../../engine/workflow/provider-reads/records.ts'
@@ -56,7 +57,7 @@ export function createReaders(
 
   const request = (read: Omit<TakingsRead, 'signal'>): Promise<unknown> =>
     send(async () => {
-      const until = AbortSignal.any([signal, AbortSignal.timeout(deadlines.read)])
+      const until = withTimeout(signal, deadlines.read)
       const found = await source.source.records.readForTakings?.({ ...read, signal: until })
       if (found == null) throw unusable(read.path, `Stripe does not have ${read.id ?? 'this list'}`)
       return found

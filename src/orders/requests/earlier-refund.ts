@@ -3,6 +3,7 @@ import { deadlines } from '../../base/core/deadlines.ts'
 import type { ResolvedOrders } from '../../library/config/orders.ts'
 import { PermanentError } from '../../base/core/errors.ts'
 import { formatMoney } from '../../base/core/money.ts'
+import { withTimeout } from '../../base/core/with-timeout.ts'
 import { readOrders } from '../../engine/ledger/read-orders.ts'
 import type { Receipt } from '../../engine/outbox/destination.ts'
 import { NotDone } from '../../engine/outbox/destinations/not-done.ts'
@@ -168,7 +169,7 @@ export function fetchBeforeCall(
   payments: Payments,
   { id, account, signal }: PaymentRequest,
 ): Promise<ProviderPayment | null> {
-  const limited = AbortSignal.any([signal, AbortSignal.timeout(deadlines.promptRead)])
+  const limited = withTimeout(signal, deadlines.promptRead)
   return fetchPayment(payments, id, limited, account).catch((error: RecordsError) => {
     if (error.trouble === 'refused' && !(error instanceof KeyRefused && account === undefined))
       throw new PermanentError(error.message)

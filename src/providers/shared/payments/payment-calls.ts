@@ -1,6 +1,7 @@
 /** What the built-in `payments` share: the meaning of a failed read, and strict readers. */
 import { deadlines } from '../../../base/core/deadlines.ts'
 import { isPermanent, PermanentError } from '../../../base/core/errors.ts'
+import { withTimeout } from '../../../base/core/with-timeout.ts'
 import type { PaymentPage, ProviderPayment } from '../../../orders/rules/options/payments.ts'
 import type { ProviderApi } from '../../../engine/workflow/provider-reads/provider-api.ts'
 import { KeyRefused, RecordsError } from '../../../engine/workflow/provider-reads/records.ts'
@@ -51,5 +52,5 @@ export async function pageOf(
 
 /** Reconciliation's signal has no deadline, so each read gets its own. */
 export function readDeadline(signal: AbortSignal): AbortSignal {
-  return AbortSignal.any([signal, AbortSignal.timeout(deadlines.read)])
+  return withTimeout(signal, deadlines.read)
 }

@@ -5,6 +5,7 @@
 import type StripeClient from 'stripe'
 import { parseJsonText } from '../../../base/core/json-values.ts'
 import { priority, type Priority } from '../../../base/core/priority.ts'
+import { withTimeout } from '../../../base/core/with-timeout.ts'
 import { countedRequest } from '../../../base/runtime/provider-requests.ts'
 import { RecordsError } from '../../../engine/workflow/provider-reads/records.ts'
 import type { RequestLimits } from '../request-limits.ts'
@@ -92,7 +93,7 @@ function requester(
         ...(method !== 'GET' && data ? { body: data } : {}),
         // Followed, a redirect would carry the key to another host.
         redirect: 'manual',
-        signal: AbortSignal.any([signal, AbortSignal.timeout(reach.callMs)]),
+        signal: withTimeout(signal, reach.callMs),
       })
       hasBegun = true
       const body = await readText(answer)

@@ -9,6 +9,7 @@
  * fetch is queued in its batch's commit, and its findings stay open until it is judged again.
  */
 import { deadlines } from '../../../base/core/deadlines.ts'
+import { withTimeout } from '../../../base/core/with-timeout.ts'
 import { BudgetSpent } from '../provider/client.ts'
 import type { RunDeps } from '../run-deps.ts'
 import type { SourceRun } from '../schedule/source-run.ts'
@@ -103,7 +104,7 @@ export class CheckRun {
     const { signal, client } = this.run
     signal.throwIfAborted()
     await client.reserve()
-    return AbortSignal.any([signal, AbortSignal.timeout(timeoutMs)])
+    return withTimeout(signal, timeoutMs)
   }
 
   async commit(result: CheckResult, savePosition?: Batch['save']): Promise<void> {

@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { deadlines } from '../../../base/core/deadlines.ts'
 import { backoffMs } from '../../../base/core/backoff.ts'
+import { withTimeout } from '../../../base/core/with-timeout.ts'
 import {
   KeyRefused,
   RecordsError,
@@ -77,9 +78,7 @@ export function createProviderClient(
         if (calls >= budget * share) throw budgetSpent(budget)
         calls++
         await throttle()
-        return await call(
-          isTimed ? AbortSignal.any([signal, AbortSignal.timeout(deadlines.accountRead)]) : signal,
-        )
+        return await call(isTimed ? withTimeout(signal, deadlines.accountRead) : signal)
       } catch (error) {
         signal.throwIfAborted()
         const delayMs = retryDelayMs(error, attempts)
