@@ -203,6 +203,23 @@ describe('a partially won dispute', () => {
     expect(await reasons(shop)).toEqual(['20.00 EUR did not reach the buyer'])
   })
 
+  it('is looked for without ending the check of the rows when the calls are used up', async () => {
+    const provider = new Provider()
+    const shop = await openShop({
+      provider,
+      sources: { pay: provider.source(['list']) },
+      before: 'insert into shop.carts (id) values (1), (2), (3)',
+      reconcile: { callsPerSecond: 10_000, lagMs: 0, callsPerPass: 1 },
+    })
+    for (const id of ['1', '2']) {
+      const returns = [refund(2000), refund(2000, 'failed'), dispute('lost', 4900)]
+      await shop.play(paid(4900, id, id), ...returns.map((each) => ({ ...each, id })))
+    }
+    await shop.play(paid(4900, '3', 3), `status = 'pending' where id = 3`)
+    await shop.hookledger.reconcile()
+    expect([provider.fetches, await openKinds(shop)]).toEqual([1, ['row_differs']])
+  })
+
   it.each([
     [2000, []],
     [500, ['refunds and a lost dispute exceed the payment by 15.00 EUR']],

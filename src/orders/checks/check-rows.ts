@@ -53,6 +53,7 @@ export async function checkAppRows(deps: OrdersCheckSetup, check: CheckRun): Pro
   await waiting.fetchProcessing()
   await waiting.fetchUnsettled()
   await waiting.fetchDoubted()
+  await waiting.fetchHiddenDebts()
   await waiting.settle()
   await closeFindings(rows)
 }

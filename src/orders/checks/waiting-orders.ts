@@ -42,6 +42,7 @@ export class WaitingOrders {
   #unsettled: UnsettledOrders | undefined
   readonly #listed = new Set<string>()
   readonly #underWay = new Map<string, readonly PaymentKey[]>()
+  readonly #mayBeOwed = new Map<string, OrderFacts>()
 
   constructor(deps: OrdersCheckSetup, check: CheckRun) {
     this.#deps = deps
@@ -105,7 +106,7 @@ export class WaitingOrders {
       )
       if (fetchable.length > 0) this.#underWay.set(id, fetchable)
       if (!this.#run.isRoutine && facts.captures.some((each) => mayHideDebt(facts, each)))
-        await this.#reviewDoubted(id, facts)
+        this.#mayBeOwed.set(id, facts)
       const { autoCapture, acceptPaidRows } = orders.options
       const isAccepted = acceptPaidRows && row && isPaidAndCovered(facts, row)
       const notLost = await timesNotLost(db, id, facts)
@@ -143,6 +144,14 @@ export class WaitingOrders {
       const inspected = await inspectNow(db, orders.rows, orderId === null ? [] : [orderId])
       for (const { id: order, facts } of inspected) await this.#reviewDoubted(order, facts)
       return { save: (tx) => position.save(db, id === left.at(-1)?.id ? '' : id, tx) }
+    })
+  }
+
+  /** The same for the tracked orders whose lost dispute hides a failed refund, and which therefore have no finding. */
+  fetchHiddenDebts(): Promise<void> {
+    return this.#check.fetchEach([...this.#mayBeOwed], async ([order, facts]) => {
+      await this.#reviewDoubted(order, facts)
+      return {}
     })
   }
 
