@@ -220,6 +220,27 @@ describe('a partially won dispute', () => {
     expect([provider.fetches, await openKinds(shop)]).toEqual([1, ['row_differs']])
   })
 
+  it('is looked for in the other orders by the next run when the calls are used up', async () => {
+    const provider = new Provider()
+    const shop = await openShop({
+      provider,
+      sources: { pay: provider.source(['list']) },
+      before: 'insert into shop.carts (id) values (1), (2), (3)',
+      reconcile: { callsPerSecond: 10_000, lagMs: 0, callsPerPass: 2 },
+    })
+    const lost = dispute('lost', 4900)
+    for (const id of ['1', '2', '3']) {
+      const returns = [refund(2000), refund(2000, 'failed'), lost]
+      await shop.play(paid(4900, id, id), ...returns.map((each) => ({ ...each, id })))
+    }
+    provider.change({ id: '3', disputes: [{ ...lost.disputes[0], restored: eur(2000) }] })
+    await shop.hookledger.reconcile()
+    expect(await reasons(shop)).toEqual([])
+    await rewrite(shop, `update ledger_decisions set decided_at = now() - interval '10 minutes'`)
+    await shop.hookledger.reconcile()
+    expect(await reasons(shop)).toEqual(['20.00 EUR did not reach the buyer'])
+  })
+
   it.each([
     [2000, []],
     [500, ['refunds and a lost dispute exceed the payment by 15.00 EUR']],

@@ -29,8 +29,10 @@ import type { OrderFacts } from '../rules/facts/order-facts.ts'
 import { fetchStored } from '../rules/route/former-names.ts'
 import { storedValues } from '../../base/postgres/stored-values.ts'
 import type { CheckRun } from '../../recovery/reconciliation/checks/runner.ts'
+import { Backlog } from '../../recovery/reconciliation/checks/select.ts'
 
 const fetchesPerRun = 200
+const hiddenDebts = 'hidden-debts'
 
 export class WaitingOrders {
   readonly #deps: OrdersCheckSetup
@@ -42,7 +44,6 @@ export class WaitingOrders {
   #unsettled: UnsettledOrders | undefined
   readonly #listed = new Set<string>()
   readonly #underWay = new Map<string, readonly PaymentKey[]>()
-  readonly #mayBeOwed = new Map<string, OrderFacts>()
 
   constructor(deps: OrdersCheckSetup, check: CheckRun) {
     this.#deps = deps
@@ -83,6 +84,7 @@ export class WaitingOrders {
   async track(inspected: readonly InspectedOrder[]): Promise<void> {
     const { db, orders } = this.#deps
     await this.#unsettled?.track(inspected)
+    if (!this.#run.isRoutine) await this.#queueHiddenDebts(inspected)
     const changed = inspected.filter(({ id, isWaiting }) => isWaiting !== this.#listed.has(id))
     // An order that was decided since the inspection keeps its entry until the next one.
     if (changed.length > 0)
@@ -105,8 +107,6 @@ export class WaitingOrders {
         ({ source }) => this.#accounts.get(source)?.payments.fetch !== undefined,
       )
       if (fetchable.length > 0) this.#underWay.set(id, fetchable)
-      if (!this.#run.isRoutine && facts.captures.some((each) => mayHideDebt(facts, each)))
-        this.#mayBeOwed.set(id, facts)
       const { autoCapture, acceptPaidRows } = orders.options
       const isAccepted = acceptPaidRows && row && isPaidAndCovered(facts, row)
       const notLost = await timesNotLost(db, id, facts)
@@ -132,7 +132,7 @@ export class WaitingOrders {
 
   /** A bank can return its part after the verdict, and an earlier fetch can have failed. */
   async fetchDoubted(): Promise<void> {
-    const { db, orders } = this.#deps
+    const { db } = this.#deps
     const position = storedValues.doubtsAfter
     const after = await position.read(db)
     if (!after) return
@@ -141,23 +141,36 @@ export class WaitingOrders {
       left.push(...page.filter(({ id }) => id > after))
     if (left.length === 0) return position.save(db, '')
     await this.#check.fetchEach(left, async ({ id, orderId }) => {
-      const inspected = await inspectNow(db, orders.rows, orderId === null ? [] : [orderId])
-      for (const { id: order, facts } of inspected) await this.#reviewDoubted(order, facts)
+      if (orderId !== null) await this.#reviewDoubted(orderId)
       return { save: (tx) => position.save(db, id === left.at(-1)?.id ? '' : id, tx) }
     })
   }
 
-  /** The same for the tracked orders whose lost dispute hides a failed refund, and which therefore have no finding. */
-  fetchHiddenDebts(): Promise<void> {
-    return this.#check.fetchEach([...this.#mayBeOwed], async ([order, facts]) => {
-      await this.#reviewDoubted(order, facts)
-      return {}
+  /** The same for the orders whose lost dispute hides a failed refund, and which therefore have no finding. */
+  async fetchHiddenDebts(): Promise<void> {
+    const backlog = await Backlog.load(this.#deps.db)
+    await this.#check.fetchEach(backlog.waiting(hiddenDebts), async (order) => {
+      await this.#reviewDoubted(order)
+      return { save: backlog.fetched(hiddenDebts, [order]) }
     })
   }
 
-  async #reviewDoubted(order: string, facts: OrderFacts): Promise<void> {
-    const events = await this.#withDoubted(facts, { order, action: 'review' }, 'doubted')
-    if (events.length > 0) await this.#recovered.store(events)
+  /** They are stored, so that the next run continues if this one has too little time or too few calls. */
+  async #queueHiddenDebts(inspected: readonly InspectedOrder[]): Promise<void> {
+    const ids = inspected.flatMap(({ id, facts }) =>
+      facts.captures.some((each) => mayHideDebt(facts, each)) ? id : [],
+    )
+    if (ids.length === 0) return
+    const backlog = await Backlog.load(this.#deps.db)
+    await this.#check.commit({ save: backlog.added({ [hiddenDebts]: ids }) })
+  }
+
+  async #reviewDoubted(order: string): Promise<void> {
+    const { db, orders } = this.#deps
+    for (const { facts } of await inspectNow(db, orders.rows, [order])) {
+      const events = await this.#withDoubted(facts, { order, action: 'review' }, 'doubted')
+      if (events.length > 0) await this.#recovered.store(events)
+    }
   }
 
   /** The command with each doubted payment, so that its decision opens no false finding. After a failed fetch, the stored facts count. */
