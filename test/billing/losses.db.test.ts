@@ -498,6 +498,17 @@ it('reports the deferred upgrades that an end in the Dashboard discards, and no 
   }
   for (const { id } of buyers) stripe.cancelSubscription(id)
   await store.deliver()
+  const fault = stripe.fault({
+    match: { path: /^\/v1\/subscriptions\/sub_/ },
+    respond: { status: 500 },
+  })
+  expect(await store.hookledger.reconcile()).toMatchObject({
+    complete: false,
+    runs: [
+      { error: expect.stringMatching(/^some checks are left.*: fetching stripe:subscription:/) },
+    ],
+  })
+  fault.remove()
   for (const _ of [1, 2]) await store.reconcile()
   expect(
     await store.column(`select concat_ws(' ', kind, evidence ->> 'subject', round(split_part(evidence ->> 'lost_proration', ' ', 2)::numeric))

@@ -1,6 +1,7 @@
 // @module-tag slow
 /** An order's sums agree with the provider's, or a finding is open. */
 import { describe, expect, it } from 'vitest'
+import { RecordsError } from '../../src/engine/workflow/provider-reads/records.ts'
 import { repeatedSources } from '../../src/monitoring/health/setup/repeated-sources.ts'
 import { dismissFinding } from '../../src/recovery/reconciliation/findings/actions.ts'
 import { dispute, paid, refund, useOwnShop } from './own-scene.ts'
@@ -234,11 +235,53 @@ describe('a partially won dispute', () => {
       await shop.play(paid(4900, id, id), ...returns.map((each) => ({ ...each, id })))
     }
     provider.change({ id: '3', disputes: [{ ...lost.disputes[0], restored: eur(2000) }] })
-    await shop.hookledger.reconcile()
+    expect(await shop.hookledger.reconcile()).toMatchObject({
+      complete: false,
+      runs: [{ error: expect.stringContaining('the limit of 2 calls was reached') }],
+    })
     expect(await reasons(shop)).toEqual([])
     await rewrite(shop, `update ledger_decisions set decided_at = now() - interval '10 minutes'`)
-    await shop.hookledger.reconcile()
+    await shop.reconcile()
     expect(await reasons(shop)).toEqual(['20.00 EUR did not reach the buyer'])
+  })
+
+  it('is left to the scheduled runs by a deep run that has too few calls, which is not repeated', async () => {
+    const provider = new Provider()
+    const shop = await openShop({
+      provider,
+      sources: { pay: provider.source(['list']) },
+      before: 'insert into shop.carts (id) values (1), (2), (3)',
+      reconcile: { callsPerSecond: 10_000, lagMs: 0, callsPerPass: 1 },
+    })
+    for (const id of ['1', '2', '3']) {
+      const returns = [refund(2000), refund(2000, 'failed'), dispute('lost', 4900)]
+      await shop.play(paid(4900, id, id), ...returns.map((each) => ({ ...each, id })))
+    }
+    for (const _ of [1, 2, 3]) {
+      await shop.rows(`update reconciliation_runs set started_at = started_at - interval '1 hour'`)
+      await shop.hookledger.runOnce({ budgetMs: 60_000 })
+    }
+    expect(
+      await shop.column(`select how || ' ' || state from reconciliation_runs order by started_at`),
+    ).toEqual(['deep incomplete', 'scheduled incomplete', 'scheduled complete'])
+    expect(provider.fetches).toBe(3)
+  })
+
+  it.each([
+    [new Error('down'), 'fetching the payment p1: payments.fetch failed (Error)'],
+    [new RecordsError('refused', 'another account has it'), null],
+  ])('is looked for by a run whose fetch fails with %s', async (error, reason) => {
+    const provider = new Provider()
+    const shop = await openShop({ provider, sources: { pay: provider.source(['list']) } })
+    await shop.play(paid(), refund(2000), refund(2000, 'failed'), dispute('lost', 4900))
+    provider.held.get = () => {
+      throw error
+    }
+    expect(await shop.hookledger.reconcile()).toMatchObject({
+      complete: reason === null,
+      runs: [{ error: reason && `some checks are left for a later run: ${reason}` }],
+    })
+    expect(provider.fetches).toBe(1)
   })
 
   it.each([

@@ -45,7 +45,9 @@ async function fetchExcused(
       { ...configured, source: { ...source, records } },
       { callsPerSecond: settings.callsPerSecond, budget: attempts, signal: await check.request() },
     )
-    const record = await client.fetch(reference).catch(() => null)
+    const record = await client
+      .fetch(reference)
+      .catch((error: unknown) => check.continueWithout(`the ${fact} ${id}`, error))
     const [stated] = record ? records.factsOf(record) : []
     if (stated?.fact === 'refund') return stated.isCanceled ? stated.amount : 0n
     if (stated?.fact === 'dispute') return stated.restored ?? 0n

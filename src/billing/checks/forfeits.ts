@@ -45,7 +45,9 @@ export async function checkForfeits(deps: BillingCheckDeps, check: CheckRun): Pr
         return { found: await judge(deps, actions, api, suspect), save }
       } catch (error) {
         check.run.signal.throwIfAborted()
-        isDown = calls.failureOf(error).kind === 'later'
+        const { kind, text } = calls.failureOf(error)
+        if (kind !== 'refused') check.run.leaveFetch(`fetching ${order}: ${text}`)
+        isDown = kind === 'later'
       }
     }
     return { save }

@@ -183,7 +183,7 @@ export class WaitingOrders {
     for (const { source: sourceId, payment: id } of doubtedReturns(facts)) {
       const payment = await this.#fetchPayment(sourceId, id).catch((error: unknown) => {
         if (error instanceof BudgetSpent) throw error
-        return null
+        return this.#check.continueWithout(`the payment ${id}`, error)
       })
       this.#run.signal.throwIfAborted()
       if (payment !== null)
@@ -258,7 +258,7 @@ export class WaitingOrders {
     return fetchPayment(payments, id, signal, account).catch((error: unknown) => {
       if (account === undefined) throw error
       this.#accounts.delete(sourceId)
-      return null
+      return this.#check.continueWithout(`the payment ${id}`, error)
     })
   }
 }

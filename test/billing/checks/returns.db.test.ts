@@ -123,8 +123,10 @@ it.each([
   await store.deliver()
   if (api !== 'answers') {
     const fault = stripe.fault({ match: { path: `/v1/disputes/${id}` }, respond: { status: 500 } })
-    await store.reconcile()
-    expect(fault.hits).toBeGreaterThan(0)
+    expect(await store.hookledger.reconcile()).toMatchObject({
+      complete: false,
+      runs: [{ error: expect.stringContaining(`fetching the dispute ${id}`) }],
+    })
     fault.remove()
   }
   await store.reconcile()

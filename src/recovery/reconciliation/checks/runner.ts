@@ -10,6 +10,7 @@
  */
 import { deadlines } from '../../../base/core/deadlines.ts'
 import { withTimeout } from '../../../base/core/with-timeout.ts'
+import { RecordsError } from '../../../engine/workflow/provider-reads/records.ts'
 import { BudgetSpent } from '../provider/client.ts'
 import type { RunDeps } from '../run-deps.ts'
 import type { SourceRun } from '../schedule/source-run.ts'
@@ -88,8 +89,9 @@ export class CheckRun {
   ): Promise<void> {
     for (const [index, item] of items.entries()) {
       const result = await judge(item).catch((error: unknown) => {
-        if (error instanceof BudgetSpent) return 'stop' as const
-        throw error
+        if (!(error instanceof BudgetSpent)) throw error
+        this.run.leaveFetch(error.message)
+        return 'stop' as const
       })
       if (result === 'stop') return
       await this.commit(result)
@@ -105,6 +107,14 @@ export class CheckRun {
     signal.throwIfAborted()
     await client.reserve()
     return withTimeout(signal, timeoutMs)
+  }
+
+  /** Reports a failed fetch. A refusal is left out, because it can be permanent, as for a record of a former account. */
+  continueWithout(record: string, error: unknown): null {
+    const failure = error instanceof RecordsError ? error : undefined
+    if (failure?.trouble !== 'refused')
+      this.run.leaveFetch(`fetching ${record}: ${failure?.message ?? 'there was no answer'}`)
+    return null
   }
 
   async commit(result: CheckResult, savePosition?: Batch['save']): Promise<void> {

@@ -7,6 +7,7 @@
  */
 import { hourMs } from '../../../base/core/durations.ts'
 import type { RunDeps } from '../run-deps.ts'
+import { hasEndedSql } from '../schedule/due.ts'
 import type { SourceRun } from '../schedule/source-run.ts'
 import type { Database } from '../../../base/postgres/executor.ts'
 import { wasRestored } from '../findings/read.ts'
@@ -208,8 +209,8 @@ function readKnown(db: Database, { source, environment }: ApiSource): Promise<Kn
 
 async function readHistory(db: Database, { source, runId }: SourceRun): Promise<History> {
   const [row] = await db.query<History>({
-    text: `select ${ms(`min(finished_at) filter (where state = 'complete')`)} as "firstMs", ${ms('max(started_at)')} as "lastMs",
-        ${ms(`max(started_at) filter (where how = 'deep' and state = 'complete')`)} as "deepMs"
+    text: `select ${ms(`min(finished_at) filter (where ${hasEndedSql})`)} as "firstMs", ${ms('max(started_at)')} as "lastMs",
+        ${ms(`max(started_at) filter (where how = 'deep' and ${hasEndedSql})`)} as "deepMs"
       from ${db.schema}reconciliation_runs where source = $1 and how <> 'range' and run_id <> $2::uuid`,
     values: [source.name, runId],
   })

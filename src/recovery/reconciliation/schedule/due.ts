@@ -8,6 +8,12 @@ import type { ReconcileConfig } from '../settings.ts'
 /** The error of a run that ended only because its time was up. */
 export const outOfTime = 'the time budget ran out: the next run continues from here'
 
+/** How the error begins if a run did everything except some fetches of its checks. */
+export const fetchesLeft = 'some checks are left for a later run'
+
+/** SQL for a run that need not be repeated. Repeating it for the checks would restart them, so they might never end. */
+export const hasEndedSql: string = `(state = 'complete' or starts_with(error, ${literal(fetchesLeft)}))`
+
 export const heartbeatMs = 5000
 /** A run without a heartbeat for this long counts as dead. A mistake only costs duplicate requests. */
 export const silentMs: number = 4 * heartbeatMs

@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto'
 import type { Database } from '../../../base/postgres/executor.ts'
 import type { Coverage } from '../scan/coverage.ts'
 import type { RunTrigger, RunReport } from '../report.ts'
-import { silentMs } from './due.ts'
+import { hasEndedSql, silentMs } from './due.ts'
 
 export interface NewRun {
   readonly source: string
@@ -66,7 +66,7 @@ async function isDeepDue(db: Database, source: string, deepEveryMs: number): Pro
   const [row] = await db.query<{ due: boolean }>({
     text: `select not exists (
         select from ${db.schema}reconciliation_runs r
-        where source = $1 and how = 'deep' and (state = 'complete' or state = 'incomplete' and exists (
+        where source = $1 and how = 'deep' and (${hasEndedSql} or state = 'incomplete' and exists (
             select from ${db.schema}findings f
             where f.kind in ('key_refused', 'malformed_record', 'account_unreadable') and f.state in ('open', 'repairing')
               and f.evidence ->> 'source' = $1 and f.last_seen_at >= r.started_at))

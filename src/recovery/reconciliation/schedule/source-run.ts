@@ -13,7 +13,7 @@ import { retryTransient } from '../retry-transient.ts'
 import { Coverage } from '../scan/coverage.ts'
 import { MalformedRecords } from '../scan/malformed-records.ts'
 import { RunPlan } from './plan.ts'
-import { heartbeatMs } from './due.ts'
+import { fetchesLeft, heartbeatMs } from './due.ts'
 import { closeRun, touchRun, type OpenedRun, type RunCounts } from './run-records.ts'
 
 export class SourceRun {
@@ -44,6 +44,7 @@ export class SourceRun {
   readonly #heartbeat: NodeJS.Timeout
   /** By error, the checks that it has stopped. */
   readonly #failures = new Map<string, string[]>()
+  #leftBecause: string | undefined
   #hasRest = false
   #hasAdvanced = false
 
@@ -90,6 +91,11 @@ export class SourceRun {
   continueLater(): void {
     this.advanced()
     this.#hasRest = true
+  }
+
+  /** A check calls this when it continues without a fetch that failed or had no call left. The run is then not complete. */
+  leaveFetch(reason: string): void {
+    this.#leftBecause ??= reason
   }
 
   count({ opened = 0, closed = 0 }: { readonly opened?: number; readonly closed?: number }): void {
@@ -143,7 +149,8 @@ export class SourceRun {
       checks.length === 0 ? failure : `checking ${checks.join(', ')}: ${failure}`,
     )
     const problems = failures.length > 0 ? failures : this.steps.problems
-    const error = problems.length === 0 ? null : problems.join('; ').slice(0, 1000)
+    const left = this.#leftBecause === undefined ? '' : `${fetchesLeft}: ${this.#leftBecause}`
+    const error = (problems.join('; ') || left).slice(0, 1000) || null
     const state = failures.length > 0 ? 'failed' : error === null ? 'complete' : 'incomplete'
     const finishedAt = await retryTransient(() =>
       closeRun(this.#db, runId, { state, error }, this.#totals()),
