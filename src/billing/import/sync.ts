@@ -18,6 +18,7 @@ import {
   standingOfSale,
   type SaleRecord,
 } from '../rules/sale/record.ts'
+import { isReturned } from '../rules/sale/skipped-paid.ts'
 import { isBilledDeliveredSql } from '../../engine/ledger/hand-deliveries.ts'
 import { Ledger } from '../../engine/ledger/ledger.ts'
 import type { OrderLedger } from '../../engine/workflow/order.ts'
@@ -335,9 +336,11 @@ function saleChanges(
   if (order.subject === null && (sale.app ?? catalogue.app) !== catalogue.app) return []
   const fresh = sale.lines.flatMap((line) => {
     const product = productOf(catalogue, source, line)
-    return product === undefined || items.some((item) => item.line === line.id)
-      ? []
-      : `grant ${product.name} × ${line.quantity}`
+    if (product === undefined || items.some((item) => item.line === line.id)) return []
+    const sold = `${product.name} × ${line.quantity}`
+    return isReturned(catalogue, record)
+      ? `record ${sold} (its payment has gone back)`
+      : `grant ${sold}`
   })
   const isUnlisted = order.subject === null && items.length + fresh.length === 0
   if (isUnlisted)

@@ -401,6 +401,17 @@ describe('a sync that is the first to see a refund', () => {
     return calls
   }
 
+  it.each([
+    [undefined, 'record pack × 1 (its payment has gone back)'],
+    [400, 'grant pack × 1'],
+  ])('says what the buyer gets after a stored refund of %s', async (amount, change) => {
+    const { shop, paymentIntent } = await unknownSale()
+    shop.stripe.refund({ paymentIntent, amount })
+    await shop.deliver()
+    await shop.deploy({ billing: hookOf(shop) })
+    expect((await shop.cli('billing sync --apply')).stdout).toContain(change)
+  })
+
   it('runs neither hook if the refund is whole', async () => {
     const { shop, paymentIntent } = await unknownSale()
     const refund = shop.stripe.refund({ paymentIntent })
