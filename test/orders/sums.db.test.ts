@@ -267,6 +267,43 @@ describe('a partially won dispute', () => {
     expect(provider.fetches).toBe(3)
   })
 
+  it('has a failed fetch reported by a run that also runs out of time', async () => {
+    const provider = new Provider()
+    const source = provider.source(['list'])
+    const stop = new AbortController()
+    source.payments.fetch = async (id) => {
+      if (id === '2') stop.abort()
+      throw new Error('down')
+    }
+    const before = 'insert into shop.carts (id) values (1), (2)'
+    const shop = await openShop({ provider, sources: { pay: source }, before })
+    for (const id of ['1', '2']) {
+      const returns = [refund(2000), refund(2000, 'failed'), dispute('lost', 4900)]
+      await shop.play(paid(4900, id, id), ...returns.map((each) => ({ ...each, id })))
+    }
+    const reconciler = await shop.parts.reconciler({ decides: true })
+    const time = { signal: stop.signal, listUntil: Infinity }
+    const { runs } = await reconciler.run({ how: 'deep', actor: 'ada', ...time })
+    expect(runs[0].error).toMatch(/^the time budget ran out.*fetching the payment 1:/)
+  })
+
+  it('does not keep a restore open if its fetch always fails', async () => {
+    const shop = await openShop()
+    await shop.play(paid(), refund(2000), refund(2000, 'failed'), dispute('lost', 4900))
+    await shop.reconcile()
+    await shop.rows(`insert into findings (finding_id, kind, class, severity, owner, evidence, due_at)
+      values (gen_random_uuid(), 'database_went_back', 'contradiction', 'high', 'test', jsonb_build_object('noticed_at', now()), now())`)
+    shop.provider.held.get = () => {
+      throw new Error('down')
+    }
+    for (const _ of [1, 2]) expect((await shop.hookledger.reconcile()).complete).toBe(false)
+    expect(
+      await shop.column(
+        `select evidence ->> 'provider_events' from findings where kind = 'database_went_back'`,
+      ),
+    ).toEqual(['recovered'])
+  })
+
   it.each([
     [new Error('down'), 'fetching the payment p1: payments.fetch failed (Error)'],
     [new RecordsError('refused', 'another account has it'), null],

@@ -46,7 +46,9 @@ export async function checkForfeits(deps: BillingCheckDeps, check: CheckRun): Pr
       } catch (error) {
         check.run.signal.throwIfAborted()
         const { kind, text } = calls.failureOf(error)
-        if (kind !== 'refused') check.run.leaveFetch(`fetching ${order}: ${text}`)
+        // Another source of the provider may have what this one lacks.
+        if (kind !== 'refused' && kind !== 'gone')
+          check.run.leaveFetch(`fetching ${order}: ${text}`)
         isDown = kind === 'later'
       }
     }

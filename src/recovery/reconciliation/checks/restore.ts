@@ -6,7 +6,7 @@
  * authorization that is under way in the backup, unless its success is first reported by a webhook from after
  * the lost period, or its capture was requested after it.
  */
-import { outOfTime } from '../schedule/due.ts'
+import { hasEndedSql, outOfTime } from '../schedule/due.ts'
 import type { CheckDeps } from './check.ts'
 
 /**
@@ -30,7 +30,7 @@ export async function trackRestores({
     text: `select f.finding_id::text as id
       from (${restores(`state in ('open', 'repairing') and not evidence ? 'provider_events'`)} union all ${restores(`state = 'dismissed'`)}) f
       where (select bool_and(exists (
-          select from ${s}reconciliation_runs r where r.source = n.source and r.state = 'complete' and r.how <> 'range'
+          select from ${s}reconciliation_runs r where r.source = n.source and ${hasEndedSql} and r.how <> 'range'
             and r.started_at >= ${settled}
             and (r.coverage ?& n.kinds or r.actor like 'reconciler:%' and n.kinds <@ array(
               select jsonb_object_keys(p.coverage) from ${s}reconciliation_runs p

@@ -113,7 +113,7 @@ export class CheckRun {
   continueWithout(record: string, error: unknown): null {
     const failure = error instanceof RecordsError ? error : undefined
     if (failure?.trouble !== 'refused')
-      this.run.leaveFetch(`fetching ${record}: ${failure?.message ?? 'there was no answer'}`)
+      this.run.leaveFetch(`fetching ${record}: ${failure?.message ?? 'every attempt failed'}`)
     return null
   }
 

@@ -124,6 +124,10 @@ export function startRecovery(
         refreshSuspects(deps, run, { sourceId: await ownId(), orderIds }, recovered),
       )
       await recovery.settle()
+      if (recovered.hasUndecided)
+        run.leaveFetch(
+          `fetching a subscription: ${recovered.backoffError ?? 'no worker has done it in time'}`,
+        )
     },
     async settle(account = '') {
       if (!recovered.hasUndecided || steps.isStopped) return

@@ -149,8 +149,11 @@ export class SourceRun {
       checks.length === 0 ? failure : `checking ${checks.join(', ')}: ${failure}`,
     )
     const problems = failures.length > 0 ? failures : this.steps.problems
-    const left = this.#leftBecause === undefined ? '' : `${fetchesLeft}: ${this.#leftBecause}`
-    const error = (problems.join('; ') || left).slice(0, 1000) || null
+    const because = this.#leftBecause
+    // It comes last, so that `hasEndedSql` holds only if the run has no other problem.
+    const left =
+      because === undefined || problems.includes(because) ? [] : [`${fetchesLeft}: ${because}`]
+    const error = [...problems, ...left].join('; ').slice(0, 1000) || null
     const state = failures.length > 0 ? 'failed' : error === null ? 'complete' : 'incomplete'
     const finishedAt = await retryTransient(() =>
       closeRun(this.#db, runId, { state, error }, this.#totals()),
