@@ -18,6 +18,7 @@ import { newestMemoFirst, readAccounts } from './money/read.ts'
 import type { BillingCheckDeps } from '../with-billing.ts'
 import type { CheckRun } from '../../recovery/reconciliation/checks/runner.ts'
 import { Backlog } from '../../recovery/reconciliation/checks/select.ts'
+import { hasEndedSql } from '../../recovery/reconciliation/schedule/due.ts'
 import { inSnapshot } from '../../base/postgres/transactions.ts'
 
 /** Asks the provider about each suspect of the money check. One that it cannot answer for is left to a later run. */
@@ -149,7 +150,7 @@ async function wasJudged(
 ): Promise<boolean> {
   if (Date.now() < expiryMs) return false
   const rows = await db.query({
-    text: `select from ${db.schema}reconciliation_runs where state = 'complete' and how <> 'range' and finished_at < $2::timestamptz
+    text: `select from ${db.schema}reconciliation_runs where ${hasEndedSql} and how <> 'range' and finished_at < $2::timestamptz
       and started_at > (select min(decided_at) + $3 * interval '1 ms' from ${db.schema}ledger_decisions where order_id = $1 and to_state = 'ended') limit 1`,
     values: [orderId, new Date(expiryMs).toISOString(), settings.lagMs],
   })

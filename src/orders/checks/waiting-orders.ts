@@ -258,7 +258,7 @@ export class WaitingOrders {
     return fetchPayment(payments, id, signal, account).catch((error: unknown) => {
       if (account === undefined) throw error
       this.#accounts.delete(sourceId)
-      return this.#check.continueWithout(`the payment ${id}`, error)
+      return this.#check.continueWithout(`the payment ${id} of ${account}`, error)
     })
   }
 }

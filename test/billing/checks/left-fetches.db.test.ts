@@ -2,6 +2,7 @@
 /** A run is incomplete if a money check lacks a fetch, but not if the record is another source's. */
 import { stripe as stripeSource } from 'hookledger'
 import { expect, it, onTestFinished } from 'vitest'
+import { outOfTime } from '../../../src/recovery/reconciliation/schedule/due.ts'
 import { serveStripeDouble } from '../../../src/testing/simulators/stripe/serve.ts'
 import { createStripeDouble } from '../../../src/testing/simulators/stripe/stripe-double.ts'
 import { products, useLossShop } from '../loss-shop.ts'
@@ -45,7 +46,7 @@ it('asks the former Stripe account about a subscription that the new one does no
   expect(await store.findings()).toContain('money_forfeited')
 })
 
-it('is incomplete while the fetch of a suspicious subscription fails', async () => {
+async function openWithSuspect() {
   const { subscriptions } = stripeSource({ signingSecrets: [secret], apiKey: 'sk_test_x' }).billing
   const read = (...input) => {
     const { items, ...rest } = subscriptions.read(...input)
@@ -58,8 +59,20 @@ it('is incomplete while the fetch of a suspicious subscription fails', async () 
   const { id } = store.subscribe('team')
   await store.deliver()
   store.stripe.fault({ match: { path: `/v1/subscriptions/${id}` }, respond: { status: 500 } })
+  return store
+}
+
+it('is incomplete if it has queued the fetch of a suspicious subscription, and that has not ended', async () => {
+  const store = await openWithSuspect()
   expect(await store.hookledger.reconcile()).toMatchObject({
     complete: false,
-    runs: [{ error: expect.stringMatching(/^some checks are left.*: fetching a subscription/) }],
+    runs: [{ error: expect.stringMatching(/^some checks are left.*a subscription$/) }],
   })
+})
+
+it('only runs out of time for that fetch if it has a time budget', async () => {
+  const store = await openWithSuspect()
+  const reconciler = await store.parts.reconciler({ decides: true })
+  const { runs } = await reconciler.runDue(performance.now() + 60_000)
+  expect(runs).toMatchObject([{ state: 'incomplete', error: outOfTime }])
 })

@@ -124,10 +124,10 @@ export function startRecovery(
         refreshSuspects(deps, run, { sourceId: await ownId(), orderIds }, recovered),
       )
       await recovery.settle()
-      if (recovered.hasUndecided)
-        run.leaveFetch(
-          `fetching a subscription: ${recovered.backoffError ?? 'no worker has done it in time'}`,
-        )
+      if (!recovered.hasUndecided) return
+      // A time budget can end before a healthy fetch does, and that is no failure.
+      if (options.listUntil !== undefined) run.continueLater()
+      else run.leaveFetch('the workers have not yet fetched and decided a subscription')
     },
     async settle(account = '') {
       if (!recovered.hasUndecided || steps.isStopped) return

@@ -11,7 +11,7 @@ export const outOfTime = 'the time budget ran out: the next run continues from h
 /** How the error begins if a run did everything except some fetches of its checks. */
 export const fetchesLeft = 'some checks are left for a later run'
 
-/** SQL for a run that need not be repeated. Repeating it for the checks would restart them, so they might never end. */
+/** SQL for a run that has read and compared its period. Repeating it for its checks would restart them, so they might never end. */
 export const hasEndedSql: string = `(state = 'complete' or starts_with(error, ${literal(fetchesLeft)}))`
 
 export const heartbeatMs = 5000
