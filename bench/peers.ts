@@ -1,4 +1,4 @@
-/** The job queues that the benchmarks compare with. They need a newer Node than Hookledger, so a run installs them apart. */
+/** The job queues that the benchmarks compare with. A run installs the versions of the published figures. */
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
@@ -13,10 +13,6 @@ const load = createRequire(manifest)
 
 /** Installs them unless they are there, and returns their versions for the report. */
 export function installPeers(): Readonly<Record<string, string>> {
-  if (process.versions.node.localeCompare('22.18', 'en', { numeric: true }) < 0)
-    throw new Error(
-      `pg-boss and graphile-worker do not run on Node ${process.versions.node}: use Node 22.18 or newer for this benchmark`,
-    )
   mkdirSync(peersFolder, { recursive: true })
   writeFileSync(manifest, JSON.stringify({ private: true, dependencies: versions }))
   const flags = ['--no-audit', '--prefer-offline', '--ignore-scripts']

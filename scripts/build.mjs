@@ -103,6 +103,7 @@ function bundle(format, dir, inputs) {
   return build({
     input: Object.fromEntries(inputs.map(([built, name]) => [built, source(name)])),
     platform: 'node',
+    // Programs of earlier releases may run on this Node, and apps' bundlers must parse the result.
     transform: { target: 'node20.19' },
     external: (id, importer) => !id.startsWith('.') && !isAbsolute(id) && !isBundled(id, importer),
     plugins: [

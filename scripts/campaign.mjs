@@ -33,7 +33,7 @@ await build({
     ssr: 'campaign/role-process.js',
     outDir: 'campaign',
     emptyOutDir: false,
-    target: 'node20',
+    target: 'node26',
     rolldownOptions: { output: { codeSplitting: false } },
   },
 })

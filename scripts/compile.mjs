@@ -98,7 +98,7 @@ async function bundleSource(root) {
     input: Object.fromEntries(sources.map((path) => [path.slice(0, -3), join(root, path)])),
     platform: 'node',
     tsconfig: false,
-    transform: { target: 'node20' },
+    transform: { target: 'node26' },
     preserveEntrySignatures: 'allow-extension',
     external: (id, importer) =>
       importer.endsWith('.ts')
@@ -129,7 +129,7 @@ export async function compile(root, folders) {
     const [source, target] = [join(root, path), builtPath(root, path)]
     if (isNewer(target, source)) continue
     const { code } = await transformWithOxc(fs.readFileSync(source, 'utf8'), source, {
-      target: 'node20',
+      target: 'node26',
       typescript: { rewriteImportExtensions: 'rewrite' },
     })
     fs.mkdirSync(dirname(target), { recursive: true })

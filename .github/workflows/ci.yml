@@ -25,7 +25,7 @@ jobs:
       matrix:
         part: ['', rest 1/6, rest 2/6, rest 3/6, rest 4/6, rest 5/6, rest 6/6]
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       # The tests leave orphans for init to reap, keep databases in memory and mount a small disk.
       options: --init --shm-size 8g --privileged
     steps:
@@ -49,15 +49,12 @@ jobs:
           path: hookledger.tgz
           if-no-files-found: error
 
-  # The README's commands, as an ordinary user and with the npm of each Node.
+  # The README's commands, as an ordinary user.
   readme:
     strategy:
       fail-fast: false
       matrix:
-        os: [ubuntu-latest]
-        node: ['20.19', '22', '24', '26']
-        include:
-          - { os: macos-latest, node: '20' }
+        os: [ubuntu-latest, macos-latest]
     runs-on: ${{ matrix.os }}
     env:
       TZ: Pacific/Auckland
@@ -68,6 +65,6 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v6
         with:
-          node-version: ${{ matrix.node }}
+          node-version: 26
       - run: npm ci
       - run: npm test

@@ -33,7 +33,7 @@ jobs:
       - if: env.HAS_KEY == 'true'
         uses: actions/setup-node@v6
         with:
-          node-version: 22
+          node-version: 26
       - if: env.HAS_KEY == 'true'
         run: npm ci
       - if: env.HAS_KEY == 'true'

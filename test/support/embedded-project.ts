@@ -58,7 +58,7 @@ export async function bundleDriver(directory: string): Promise<string> {
       ssr: fileURLToPath(new URL('embedded-driver.ts', import.meta.url)),
       outDir: directory,
       emptyOutDir: false,
-      target: 'node20',
+      target: 'node26',
       minify: false,
       rollupOptions: { external: ['pg-native'], output: { entryFileNames: 'driver.mjs' } },
     },

@@ -21,13 +21,13 @@ import { tools } from '../../support/tools.ts'
 import { frameworkRoutes } from '../../../src/cli/commands/init/init-routes.ts'
 import { expectAppToWork, openDatabase, secret } from './installed-app.ts'
 
-const node24 = () => program([`${tools}/node-24/bin/node`], 'nodejs 24')
-/** The environment in which `node` and `npm` are those of this release. Node 26 gets npm 12, which no Node brings yet. */
-function stockNode(major: number) {
-  const node = program([`${tools}/node-${major}/bin/node`], `nodejs ${major}`)
-  const npm = major === 26 ? program([`${tools}/npm-12/node_modules/.bin/npm`], 'npm 12') : node
+/** Releases up to 0.11.0 supported it, and their programs must keep working. */
+const node20 = () => program([`${tools}/node-20/bin/node`], 'nodejs 20')
+/** The environment with this release of npm. Node brings npm 11. */
+function withNpm(major: 11 | 12) {
+  const npm12 = () => dirname(program([`${tools}/npm-12/node_modules/.bin/npm`], 'npm 12'))
   return {
-    PATH: `${dirname(npm)}:${dirname(node)}:${process.env.PATH}`,
+    PATH: major === 12 ? `${npm12()}:${process.env.PATH}` : process.env.PATH,
     npm_config_prefer_offline: 'true',
     npm_config_audit: 'false',
   }
@@ -52,9 +52,9 @@ describe('with the newest pg and stripe', () => {
   }, 300_000)
   afterAll(() => project?.remove())
 
-  it('runs on Node 24', () => expectAppToWork(project, [node24(), 'app.mjs']))
+  it('still runs on Node 20', () => expectAppToWork(project, [node20(), 'app.mjs']))
 
-  it('runs on Node 26', () => expectAppToWork(project, ['node', 'app.mjs'], stockNode(26)))
+  it('runs on Node 26', () => expectAppToWork(project, ['node', 'app.mjs']))
 
   it.each(['cjs', 'esm'])('runs as one %s bundle without node_modules', async (format) => {
     const empty = temporary(createProject())
@@ -115,7 +115,7 @@ describe('with the newest pg and stripe', () => {
       `${folder}/hookledger.config.${type}`,
     ]
     const env = { DATABASE_URL: (await openDatabase()).url }
-    for (const node of ['node', node24()])
+    for (const node of ['node', node20()])
       expect(await project.run([node, ...status], env)).toContain('mail p')
     rmSync(join(project.dir, folder), { recursive: true })
   })
@@ -129,7 +129,7 @@ describe('with the newest pg and stripe', () => {
     const env = { DATABASE_URL: (await openDatabase()).url, NODE_REDIRECT_WARNINGS: 'typed/log' }
     for (const file of ['typed/config.ts', 'typed/config.js']) {
       project.write(file, config)
-      for (const node of ['node', node24()])
+      for (const node of ['node', node20()])
         await project.run([node, 'node_modules/.bin/hookledger', 'status', '--config', file], env)
     }
     const log = readFileSync(join(project.dir, 'typed/log'), 'utf8')
@@ -144,7 +144,7 @@ describe('with the newest pg and stripe', () => {
     project.write('.env', `DATABASE_URL=${(await openDatabase()).url}`)
     for (const [node, command] of [
       ['node', 'status'],
-      [node24(), 'audit'],
+      [node20(), 'audit'],
     ])
       expect(await project.run([node, cli, command])).toContain('stripe has never been reconciled')
     // It also exits with 3, because there is no signing secret yet.
@@ -190,7 +190,7 @@ it('refuses a pg or stripe that is too old', async () => {
 const npx = (name: string, bin: string) => ['npx', '--yes', '-p', name, bin]
 
 it.each([
-  ['npm 10', ['npm'], ['exec', '--']],
+  ['npm 11', ['npm'], ['exec', '--']],
   ['pnpm 9', npx('pnpm@9.15.2', 'pnpm'), ['exec']],
   ['pnpm 12', npx('pnpm@12.31.0', 'pnpm'), ['exec']],
   ['Yarn 1', npx('yarn@1.22.22', 'yarn'), ['--silent']],
@@ -199,7 +199,7 @@ it.each([
   const project = temporary(createProject('test/across/stacks/fixtures/app'))
   const registry = (await project.run(['npm', 'config', 'get', 'registry'])).trim()
   const env = {
-    ...stockNode(22),
+    ...withNpm(11),
     // Yarn has a registry of its own, and Yarn 1 would reuse an earlier tarball of the same version.
     [name === 'Yarn 1' ? 'YARN_REGISTRY' : 'YARN_NPM_REGISTRY_SERVER']: registry,
     YARN_CACHE_FOLDER: join(project.dir, '.cache'),
@@ -218,15 +218,11 @@ it.each([
   expect(await project.run([...cli, 'audit'], env)).toContain('stripe has never been reconciled')
 })
 
-it.each([
-  [10, 22],
-  [11, 24],
-  [12, 26],
-])(
+it.each([11, 12])(
   'builds itself from a git URL with npm %i, and bundles without the optional packages',
-  async (npm, node) => {
+  async (npm) => {
     const project = temporary(createProject('test/across/stacks/fixtures/app'))
-    const env = stockNode(node)
+    const env = withNpm(npm)
     expect(parseInt(await project.run(['npm', '--version'], env))).toBe(npm)
     if (npm >= 12)
       project.write('.npmrc', /`(allow-git=\w+)`/.exec(page('docs/getting-started.md').text)[1])
@@ -240,7 +236,7 @@ it.each([
   900_000,
 )
 
-it('runs "Try a sale" on Node 26, npm 12 and PostgreSQL 19', async () => {
-  const env = userEnvironment({ ...stockNode(26), HOOKLEDGER_POSTGRES: `${tools}/postgres-19` })
+it('runs "Try a sale" on npm 12 and PostgreSQL 19', async () => {
+  const env = userEnvironment({ ...withNpm(12), HOOKLEDGER_POSTGRES: `${tools}/postgres-19` })
   await expect(checkTryASale(await packedTarball(), env)).resolves.toBeUndefined()
 }, 900_000)

@@ -50,7 +50,7 @@ const commands = {
     // After an error Wrangler checks for updates even without its banner, unless this cache is fresh.
     project.write('update-check/wrangler-latest.json', { latest: null, lastUpdate: Date.now() })
     return [
-      tool('node-24/bin/node'),
+      process.execPath,
       tool('wrangler/node_modules/wrangler/bin/wrangler.js'),
       ...`dev --local --ip 127.0.0.1 --port ${PORT} --inspector-port ${await freePort()}`.split(
         ' ',
