@@ -57,7 +57,8 @@ export default defineConfig({
       'test/support/warnings.ts',
       'test/support/freeze.ts',
     ],
-    experimental: { fsModuleCache: true, fsModuleCachePath: local('.build/cache') },
+    fsModuleCache: true,
+    fsModuleCachePath: local('.build/cache'),
     // Timeouts only end a test that hangs. They are no measure of speed.
     testTimeout: 240_000,
     hookTimeout: 240_000,

@@ -70,4 +70,4 @@ async function measure(): Promise<MeasuredPass> {
 }
 
 process.send?.(await measure())
-process.disconnect()
+process.disconnect?.()

@@ -38,6 +38,9 @@ interface Requests {
     params: Record<string, never>
     query: {
       cursor?: string
+      /**
+       * @default 50
+       */
       limit?: number
       actor?: string
       act?: string
@@ -52,6 +55,9 @@ interface Requests {
     params: Record<string, never>
     query: {
       cursor?: string
+      /**
+       * @default 50
+       */
       limit?: number
       state?: 'planned' | 'waiting_approval' | 'running' | 'done' | 'failed' | 'canceled' | 'rejected'
     }
@@ -70,6 +76,9 @@ interface Requests {
     }
     query: {
       cursor?: string
+      /**
+       * @default 50
+       */
       limit?: number
       state?: 'pending' | 'done' | 'unchanged' | 'failed'
     }
@@ -84,6 +93,9 @@ interface Requests {
     params: Record<string, never>
     query: {
       cursor?: string
+      /**
+       * @default 50
+       */
       limit?: number
       subject?: string
       status?: 'unpaid' | 'past_due' | 'paused' | 'active' | 'trialing' | 'pending' | 'ended' | 'expired' | 'canceling'
@@ -100,6 +112,9 @@ interface Requests {
     params: Record<string, never>
     query: {
       cursor?: string
+      /**
+       * @default 50
+       */
       limit?: number
       kind?: string
       order_id?: string
@@ -111,6 +126,9 @@ interface Requests {
     params: Record<string, never>
     query: {
       cursor?: string
+      /**
+       * @default 50
+       */
       limit?: number
       verdict?: 'new' | 'duplicate'
       source?: string
@@ -128,6 +146,9 @@ interface Requests {
     params: Record<string, never>
     query: {
       cursor?: string
+      /**
+       * @default 50
+       */
       limit?: number
       order_id?: string
       type?: string
@@ -141,6 +162,9 @@ interface Requests {
     params: Record<string, never>
     query: {
       cursor?: string
+      /**
+       * @default 50
+       */
       limit?: number
       subject?: string
       entitlement?: string
@@ -153,6 +177,9 @@ interface Requests {
     params: Record<string, never>
     query: {
       cursor?: string
+      /**
+       * @default 50
+       */
       limit?: number
       state?: 'pending' | 'deferred' | 'dead' | 'processed' | 'ignored'
       source?: string
@@ -405,6 +432,9 @@ interface Requests {
     params: Record<string, never>
     query: {
       cursor?: string
+      /**
+       * @default 50
+       */
       limit?: number
       state?: 'unfinished' | 'open' | 'repairing' | 'closed' | 'dismissed'
       class?: 'lag' | 'contradiction'
@@ -442,6 +472,9 @@ interface Requests {
     params: Record<string, never>
     query: {
       cursor?: string
+      /**
+       * @default 50
+       */
       limit?: number
       destination?: string
       state?: 'unfinished' | 'pending' | 'sending' | 'sent' | 'uncertain' | 'dead' | 'canceled' | 'discarded'
@@ -460,6 +493,9 @@ interface Requests {
     params: Record<string, never>
     query: {
       cursor?: string
+      /**
+       * @default 50
+       */
       limit?: number
       workflow?: string
       state?: string
@@ -504,6 +540,9 @@ interface Requests {
   'GET /overview/series': {
     params: Record<string, never>
     query: {
+      /**
+       * @default "1h"
+       */
       window?: '1h' | '24h' | '7d'
     }
     body: undefined
@@ -512,6 +551,9 @@ interface Requests {
     params: Record<string, never>
     query: {
       cursor?: string
+      /**
+       * @default 50
+       */
       limit?: number
       order_id?: string
       applied?: 'true' | 'false'
@@ -534,6 +576,9 @@ interface Requests {
     params: Record<string, never>
     query: {
       cursor?: string
+      /**
+       * @default 50
+       */
       limit?: number
       source?: string
       reason?: string
@@ -546,6 +591,9 @@ interface Requests {
     params: Record<string, never>
     query: {
       cursor?: string
+      /**
+       * @default 50
+       */
       limit?: number
       source?: string
       state?: string
@@ -605,6 +653,9 @@ interface Requests {
     params: Record<string, never>
     query: {
       cursor?: string
+      /**
+       * @default 50
+       */
       limit?: number
       kind?: 'payment' | 'sale' | 'refund' | 'dispute'
       outcome?:
@@ -634,6 +685,9 @@ interface Requests {
     params: Record<string, never>
     query: {
       cursor?: string
+      /**
+       * @default 50
+       */
       limit?: number
       kind?: 'payment' | 'sale' | 'refund' | 'dispute'
       outcome?:
@@ -697,20 +751,36 @@ interface Requests {
             /**
              * @minItems 1
              * @maxItems 4
+             * @default ["dead"]
              */
             states?: ('dead' | 'ignored' | 'deferred' | 'delayed')[]
             /**
              * @maxItems 50
+             * @default []
              */
             types?: string[]
+            /**
+             * @default null
+             */
             source?: string | null
             failed_since?: string
             error?: string
             include_settled?: boolean
+            /**
+             * @default null
+             */
             from?: string | null
+            /**
+             * @default null
+             */
             to?: string | null
           }
-          details?: {}
+          /**
+           * @default {}
+           */
+          details?: {
+            [k: string]: never
+          }
         }
       | {
           bulk_id: string
@@ -720,14 +790,32 @@ interface Requests {
             /**
              * @minItems 1
              * @maxItems 2
+             * @default ["dead"]
              */
             states?: ('dead' | 'uncertain')[]
+            /**
+             * @default null
+             */
             destination?: string | null
+            /**
+             * @default null
+             */
             order_id?: string | null
+            /**
+             * @default null
+             */
             from?: string | null
+            /**
+             * @default null
+             */
             to?: string | null
           }
-          details?: {}
+          /**
+           * @default {}
+           */
+          details?: {
+            [k: string]: never
+          }
         }
       | {
           bulk_id: string
@@ -737,14 +825,32 @@ interface Requests {
             /**
              * @minItems 1
              * @maxItems 2
+             * @default ["dead"]
              */
             states?: ('dead' | 'uncertain')[]
+            /**
+             * @default null
+             */
             destination?: string | null
+            /**
+             * @default null
+             */
             order_id?: string | null
+            /**
+             * @default null
+             */
             from?: string | null
+            /**
+             * @default null
+             */
             to?: string | null
           }
-          details?: {}
+          /**
+           * @default {}
+           */
+          details?: {
+            [k: string]: never
+          }
         }
       | {
           bulk_id: string
@@ -754,12 +860,28 @@ interface Requests {
             /**
              * @minItems 1
              * @maxItems 3
+             * @default ["open"]
              */
             states?: ('open' | 'repairing' | 'dismissed')[]
+            /**
+             * @default null
+             */
             kind?: string | null
-            class?: ('lag' | 'contradiction') | null
+            /**
+             * @default null
+             */
+            class?: 'lag' | 'contradiction' | null
+            /**
+             * @default null
+             */
             owner?: string | null
+            /**
+             * @default null
+             */
             order_id?: string | null
+            /**
+             * @default false
+             */
             overdue?: boolean
           }
           details: {
@@ -774,12 +896,28 @@ interface Requests {
             /**
              * @minItems 1
              * @maxItems 3
+             * @default ["open"]
              */
             states?: ('open' | 'repairing' | 'dismissed')[]
+            /**
+             * @default null
+             */
             kind?: string | null
-            class?: ('lag' | 'contradiction') | null
+            /**
+             * @default null
+             */
+            class?: 'lag' | 'contradiction' | null
+            /**
+             * @default null
+             */
             owner?: string | null
+            /**
+             * @default null
+             */
             order_id?: string | null
+            /**
+             * @default false
+             */
             overdue?: boolean
           }
           details: {
@@ -794,16 +932,35 @@ interface Requests {
             /**
              * @minItems 1
              * @maxItems 3
+             * @default ["open"]
              */
             states?: ('open' | 'repairing' | 'dismissed')[]
+            /**
+             * @default null
+             */
             kind?: string | null
-            class?: ('lag' | 'contradiction') | null
+            /**
+             * @default null
+             */
+            class?: 'lag' | 'contradiction' | null
+            /**
+             * @default null
+             */
             owner?: string | null
+            /**
+             * @default null
+             */
             order_id?: string | null
+            /**
+             * @default false
+             */
             overdue?: boolean
           }
           details: {
-            choice?: ('provider' | 'restore' | 'accept' | 'delivered' | 'keep') | null
+            /**
+             * @default null
+             */
+            choice?: 'provider' | 'restore' | 'accept' | 'delivered' | 'keep' | null
           }
         }
   }
@@ -885,6 +1042,9 @@ interface Requests {
       account?: string
       customer: string
       subject: string
+      /**
+       * @default false
+       */
       replace?: boolean
       reason: string
       confirm: string
@@ -957,6 +1117,9 @@ interface Requests {
     query: Record<string, never>
     body: {
       plan_id: string | null
+      /**
+       * @default null
+       */
       choice?: string | null
       reason: string
       confirm: string
@@ -995,8 +1158,14 @@ interface Requests {
        */
       entitlements: {
         entitlement: string
+        /**
+         * @default 1
+         */
         quantity?: number
       }[]
+      /**
+       * @default null
+       */
       until?: string | null
       reason: string
       confirm: string
@@ -1161,7 +1330,9 @@ interface Requests {
       session_id: string
     }
     query: Record<string, never>
-    body: {}
+    body: {
+      [k: string]: never
+    }
   }
   'POST /subjects/{subject}/cancel': {
     params: {
@@ -1172,6 +1343,9 @@ interface Requests {
       key: string
       reason: string
       subscription?: string
+      /**
+       * @default "period_end"
+       */
       when?: 'period_end' | 'now'
     }
   }
@@ -1195,8 +1369,12 @@ interface Requests {
       confirm: string
       /**
        * @maxItems 20
+       * @default []
        */
       also?: string[]
+      /**
+       * @default false
+       */
       give_up?: boolean
     }
   }
@@ -1208,6 +1386,7 @@ interface Requests {
     body: {
       /**
        * @maxItems 20
+       * @default []
        */
       also?: string[]
     }
@@ -1423,7 +1602,7 @@ interface Responses {
           credit: string
           balance: string
         }[]
-        status: ('unpaid' | 'past_due' | 'paused' | 'active' | 'trialing' | 'pending' | 'ended' | 'expired') | null
+        status: 'unpaid' | 'past_due' | 'paused' | 'active' | 'trialing' | 'pending' | 'ended' | 'expired' | null
         is_canceling: boolean
       }[]
       next: string | null
@@ -2842,7 +3021,7 @@ interface Responses {
       causes: {
         code: string
         text: string
-        kind: ('order' | 'event' | 'operation' | 'finding' | 'subject' | 'workflow') | null
+        kind: 'order' | 'event' | 'operation' | 'finding' | 'subject' | 'workflow' | null
         id: string | null
         name: string
         title: string
@@ -2860,7 +3039,7 @@ interface Responses {
         link: string | null
       }[]
       host: {
-        kind: ('worker' | 'cron') | null
+        kind: 'worker' | 'cron' | null
         seen_at: string | null
       }
       takings: {
@@ -2873,13 +3052,13 @@ interface Responses {
       first: {
         code: string
         text: string
-        kind: ('order' | 'event' | 'operation' | 'finding' | 'subject' | 'workflow') | null
+        kind: 'order' | 'event' | 'operation' | 'finding' | 'subject' | 'workflow' | null
         id: string | null
       } | null
       todo: {
         code: string
         text: string
-        kind: ('order' | 'event' | 'operation' | 'finding' | 'subject' | 'workflow') | null
+        kind: 'order' | 'event' | 'operation' | 'finding' | 'subject' | 'workflow' | null
         id: string | null
       }[]
       last_minute: {
@@ -3378,7 +3557,7 @@ interface Responses {
       operator_actions: ('cancel' | 'refund')[]
       problems: {
         cause: string
-        fix: ('accept' | 'repair' | 'replay' | 'redecide' | 'retry' | 'link' | 'grant') | null
+        fix: 'accept' | 'repair' | 'replay' | 'redecide' | 'retry' | 'link' | 'grant' | null
         kind: 'finding' | 'event' | 'operation'
         id: string
         order_id: string | null

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
   Numeral,
@@ -9,8 +9,8 @@ import {
 } from '../../console/src/exact-json.ts'
 
 describe('parseExact', () => {
-  it('reads whatever JSON.parse reads, to the same value, where no numeral is changed by it', () => {
-    fc.assert(
+  it('reads whatever JSON.parse reads, to the same value, where no numeral is changed by it', async () => {
+    await fc.assert(
       fc.property(fc.json({ maxDepth: 6 }), (text) => {
         const plain = JSON.parse(text) as unknown
         expect(asNumbers(parseExact(text))).toEqual(plain)
@@ -77,8 +77,8 @@ describe('parseAnswer', () => {
 })
 
 describe('writeExact', () => {
-  it('writes what reads back to the same value', () => {
-    fc.assert(
+  it('writes what reads back to the same value', async () => {
+    await fc.assert(
       fc.property(fc.jsonValue({ maxDepth: 5 }), (value) => {
         expect(JSON.parse(writeExact(value))).toEqual(JSON.parse(JSON.stringify(value)))
       }),

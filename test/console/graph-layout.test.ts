@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { layoutGraph, stateHeight } from '../../console/src/graph-layout.ts'
 
@@ -34,8 +34,8 @@ describe('layoutGraph', () => {
     expect(x.get('paid')).toBeLessThan(x.get('refunded') ?? 0)
   })
 
-  it('places every state once, inside the picture, and none over another one', () => {
-    fc.assert(
+  it('places every state once, inside the picture, and none over another one', async () => {
+    await fc.assert(
       fc.property(graphs, (graph) => {
         const { states, width, height } = layoutGraph(graph)
         expect(states.map(({ state }) => state).sort()).toEqual([...graph.states].sort())
@@ -58,8 +58,8 @@ describe('layoutGraph', () => {
     )
   })
 
-  it('draws every edge but one from a state to itself, with numbers only in its path', () => {
-    fc.assert(
+  it('draws every edge but one from a state to itself, with numbers only in its path', async () => {
+    await fc.assert(
       fc.property(graphs, (graph) => {
         const { edges } = layoutGraph(graph)
         expect(edges).toHaveLength(graph.edges.filter(({ from, to }) => from !== to).length)

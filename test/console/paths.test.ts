@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { linkOf, linkTo, pagePaths } from '../../console/src/links.ts'
 import { fillPath, matchPath, pathBelow, queryText } from '../../console/src/paths.ts'
@@ -8,8 +8,8 @@ const id = fc
   .filter((text) => text.isWellFormed())
 
 describe('matchPath', () => {
-  it('finds every id again that fillPath has put into an address, whatever stands in it', () => {
-    fc.assert(
+  it('finds every id again that fillPath has put into an address, whatever stands in it', async () => {
+    await fc.assert(
       fc.property(id, id, (source, event) => {
         const params = { source, event_id: event }
         expect(matchPath(pagePaths.event, fillPath(pagePaths.event, params))).toEqual(params)

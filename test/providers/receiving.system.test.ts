@@ -1,5 +1,5 @@
 /** Batched, confirmed and unknown deliveries, from the request to the handler. Needs `openssl`. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { handle } from 'hookledger'
 import { adyen, gocardless, paypal, shopify } from 'hookledger/providers'
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest'
@@ -130,7 +130,7 @@ it('refuses arbitrary PayPal transmission headers without throwing', async () =>
   const accepts = (changes) => sources.paypal.verify(requestOf(changes), Date.now()).ok
   expect(accepts({})).toBe(true)
   const texts = fc.oneof(fc.string({ unit: 'binary' }), fc.base64String({ size: 'large' }))
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.constantFrom(...Object.keys(headers)),
       texts,

@@ -1,5 +1,5 @@
 /** Seeded properties of every signature parser in `hookledger/providers`. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import * as providers from 'hookledger/providers'
 import { describe, expect, it } from 'vitest'
 
@@ -40,7 +40,7 @@ describe.each(schemes)('%s %j', (name, options) => {
   const sign = (body, by = source) => by.sign({ id: 'e1', type: 'a', body }, nowMs).headers
   const accepts = (headers, body) => source.verify(requestOf(headers, body), nowMs).ok
 
-  it('accepts any body under its own secret only, and names it', () => {
+  it('accepts any body under its own secret only, and names it', async () => {
     const property = fc.property(bodies, bodies, (body, changed) => {
       expect([accepts(sign(body), body), accepts(sign(body, stranger), body)]).toEqual([
         true,
@@ -49,10 +49,10 @@ describe.each(schemes)('%s %j', (name, options) => {
       expect(accepts(sign(body), changed)).toBe(changed === body)
       expect(source.name(requestOf(sign(body), body))[0].eventId).not.toBe('')
     })
-    fc.assert(property, runs)
+    await fc.assert(property, runs)
   })
 
-  it('refuses a valid delivery with one signed header changed or cut short', () => {
+  it('refuses a valid delivery with one signed header changed or cut short', async () => {
     const names = Object.keys(sign('{}')).filter((header) => !unsigned.test(header))
     const edits = fc.tuple(fc.constantFrom(...names), fc.nat(), fc.constantFrom('', ...'0aZ+'))
     const property = fc.property(edits, ([header, place, character]) => {
@@ -61,18 +61,18 @@ describe.each(schemes)('%s %j', (name, options) => {
       const changed = value.slice(0, at) + (character && character + value.slice(at + 1))
       expect(accepts({ ...sign('{}'), [header]: changed }, '{}')).toBe(changed === value)
     })
-    fc.assert(property, runs)
+    await fc.assert(property, runs)
   })
 
-  it('refuses arbitrary headers and bytes without throwing', () => {
+  it('refuses arbitrary headers and bytes without throwing', async () => {
     const property = fc.property(noise, fc.uint8Array(), (text, rawBody) => {
       expect(source.verify({ headers: () => text, rawBody }, nowMs).ok).toBe(false)
     })
-    fc.assert(property, runs)
+    await fc.assert(property, runs)
   })
 })
 
-it('adyen refuses arbitrary items, and a change to any signed field', () => {
+it('adyen refuses arbitrary items, and a change to any signed field', async () => {
   const source = providers.adyen({ signingSecrets: [secret] })
   const accepts = (body) => source.verify(requestOf({}, JSON.stringify(body)), nowMs).ok
   const wrap = (item) => ({ notificationItems: [{ NotificationRequestItem: item }] })
@@ -99,13 +99,13 @@ it('adyen refuses arbitrary items, and a change to any signed field', () => {
       expect(accepts(signed)).toBe(false)
     },
   )
-  fc.assert(property, runs)
+  await fc.assert(property, runs)
 })
 
-it('revenueCat accepts the exact Authorization value and no other', () => {
+it('revenueCat accepts the exact Authorization value and no other', async () => {
   const source = providers.revenueCat({ signingSecrets: ['Bearer token'] })
   const accepts = (authorization) => source.verify(requestOf({ authorization }, '{}'), nowMs).ok
   expect(accepts('Bearer token')).toBe(true)
   const property = fc.property(noise, (text) => accepts(`Bearer token${text}`) === (text === ''))
-  fc.assert(property, runs)
+  await fc.assert(property, runs)
 })

@@ -1,7 +1,7 @@
 // @module-tag isolated
 import type * as Crypto from 'node:crypto'
 import { createHmac, generateKeyPairSync, sign, timingSafeEqual } from 'node:crypto'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it, vi } from 'vitest'
 import {
   decodeBase64,
@@ -23,8 +23,8 @@ vi.mock('node:crypto', async (load) => {
 const digest = Buffer.from(Array.from({ length: 32 }, (_, index) => index * 7))
 
 describe('decodeHexDigest', () => {
-  it('reads back every digest', () => {
-    fc.assert(
+  it('reads back every digest', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ minLength: 32, maxLength: 32 }), (bytes) => {
         expect(decodeHexDigest(Buffer.from(bytes).toString('hex'))).toEqual(Buffer.from(bytes))
       }),
@@ -48,8 +48,8 @@ describe('decodeHexDigest', () => {
 })
 
 describe('decodeBase64Digest', () => {
-  it('reads back every digest', () => {
-    fc.assert(
+  it('reads back every digest', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ minLength: 32, maxLength: 32 }), (bytes) => {
         expect(decodeBase64Digest(Buffer.from(bytes).toString('base64'))).toEqual(
           Buffer.from(bytes),
@@ -87,8 +87,8 @@ describe('decodeBase64', () => {
     expect(decodeBase64('')).toBeUndefined()
   })
 
-  it('reads only what it would write', () => {
-    fc.assert(
+  it('reads only what it would write', async () => {
+    await fc.assert(
       fc.property(fc.string({ maxLength: 60 }), (text) => {
         const bytes = decodeBase64(text)
         expect(bytes === undefined || bytes.toString('base64') === text).toBe(true)
@@ -159,8 +159,8 @@ describe('judgeAge', () => {
 })
 
 describe('hmacKey', () => {
-  it('agrees with an HMAC over the joined bytes, whatever the bytes are', () => {
-    fc.assert(
+  it('agrees with an HMAC over the joined bytes, whatever the bytes are', async () => {
+    await fc.assert(
       fc.property(
         fc.uint8Array({ minLength: 1 }),
         fc.string({ unit: 'grapheme' }),

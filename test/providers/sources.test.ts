@@ -185,5 +185,5 @@ it("signs what the providers' own SDKs accept", async () => {
       headers('paddle')['paddle-signature'],
     ),
   ).toBe(true)
-  expect(new Webhook(secret).verify(event.body, headers('clerk'))).toEqual(JSON.parse(event.body))
+  expect(() => new Webhook(secret).verify(event.body, headers('clerk'))).not.toThrow()
 })

@@ -1,6 +1,6 @@
 import { createHash, generateKeyPairSync, sign } from 'node:crypto'
 import { inspect } from 'node:util'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Webhook } from 'standardwebhooks'
 import { Webhook as SvixWebhook } from 'svix'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
@@ -162,8 +162,8 @@ describe('standardWebhooks().verify beside the official packages', () => {
     }
   }
 
-  it('accepts everything that they sign', () => {
-    fc.assert(
+  it('accepts everything that they sign', async () => {
+    await fc.assert(
       fc.property(text, messageId, fc.integer({ min: -300, max: 300 }), (payload, eventId, age) => {
         for (const [Signer, names] of [
           [Webhook, 'webhook'],
@@ -185,8 +185,8 @@ describe('standardWebhooks().verify beside the official packages', () => {
     )
   })
 
-  it('signs so that they accept', () => {
-    fc.assert(
+  it('signs so that they accept', async () => {
+    await fc.assert(
       fc.property(fc.jsonValue(), messageId, (payload, eventId) => {
         const sent = JSON.stringify(payload)
         const asWebhook = signStandardWebhook(sent, sharedSecret, { id: eventId })
@@ -197,7 +197,7 @@ describe('standardWebhooks().verify beside the official packages', () => {
     )
   })
 
-  it('never accepts what they refuse, and refuses more only for a lenient spelling', () => {
+  it('never accepts what they refuse, and refuses more only for a lenient spelling', async () => {
     const aged = (age: number): string =>
       signStandardWebhook(body, sharedSecret, { id, timestamp: now - age })['webhook-signature'] ??
       ''
@@ -223,7 +223,7 @@ describe('standardWebhooks().verify beside the official packages', () => {
       `0${now}`,
     )
     let accepted = 0
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(element, { maxLength: 4 }), sentAt, (elements, timestamp) => {
         const headers = {
           'webhook-id': id,
@@ -294,8 +294,8 @@ describe('standardWebhooks().name', () => {
     },
   )
 
-  it('never throws, whatever the bytes are', () => {
-    fc.assert(
+  it('never throws, whatever the bytes are', async () => {
+    await fc.assert(
       fc.property(
         fc.uint8Array({ maxLength: 200 }),
         fc.string({ unit: 'binary' }),
@@ -386,13 +386,13 @@ describe('senders that follow the specification loosely', () => {
   const unpadded = 'whsec_ExampleExampleExampleExampleExampleExample1'
   const polar = unpadded.replace('whsec_', 'polar_whs_')
   const plain = 'a.secret.that.the.seller.typed'
-  const raw = (secret: string) => new Webhook(secret, { format: 'raw' })
+  const raw = (secret) => new Webhook(secret, { format: 'raw' })
 
   it.each([
     ['the text of a polar_whs_ secret', polar, raw(polar)],
     ['the text of a whsec_ secret', unpadded, raw(unpadded)],
     ['text that is not base64', plain, raw(plain)],
-    ['unpadded base64', unpadded, new Webhook(unpadded)],
+    ['unpadded base64', unpadded, raw(Buffer.from(unpadded.replace('whsec_', ''), 'base64'))],
     ['a secret shown with its scheme', `v1,${sharedSecret}`, new Webhook(sharedSecret)],
   ])('may sign with %s', (_, secret, signer) => {
     const loose = standardWebhooks({ secrets: [otherSharedSecret, secret] })

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { readStoredBody } from '../../src/engine/inbox/stored-body.ts'
 import {
@@ -26,7 +26,7 @@ describe('readStoredBody', () => {
     }
   })
 
-  it('agrees with JSON.parse about every value, whatever its size', () => {
+  it('agrees with JSON.parse about every value, whatever its size', async () => {
     const key = fc.string({ unit: 'binary', maxLength: 5 }).filter((each) => each !== '__proto__')
     const { any } = fc.letrec((tie) => ({
       any: fc.oneof(
@@ -42,7 +42,7 @@ describe('readStoredBody', () => {
         }),
       ),
     }))
-    fc.assert(
+    await fc.assert(
       fc.property(any, (value) => {
         const text = JSON.stringify(value)
         const expected = text.startsWith('{')

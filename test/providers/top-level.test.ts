@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { composite, readTopLevel } from '../../src/providers/shared/source/top-level.ts'
 
@@ -49,8 +49,8 @@ const object = fc.dictionary(key, fc.jsonValue(), { maxKeys: 6, noNullPrototype:
 const space = fc.constantFrom('', ' ', '\n  ', '\r\n\t')
 
 describe('readTopLevel', () => {
-  it('agrees with JSON.parse about every object, however it is spelled', () => {
-    fc.assert(
+  it('agrees with JSON.parse about every object, however it is spelled', async () => {
+    await fc.assert(
       fc.property(object, space, fc.boolean(), (value, gap, escaped) => {
         const text = gap + spell(value, gap, escaped) + gap
         expect(JSON.parse(text)).toEqual(JSON.parse(JSON.stringify(value)))
@@ -60,7 +60,7 @@ describe('readTopLevel', () => {
     )
   })
 
-  it('finds no name in anything that is not one closed object', () => {
+  it('finds no name in anything that is not one closed object', async () => {
     const fragment = fc.constantFrom(
       '{',
       '}',
@@ -77,7 +77,7 @@ describe('readTopLevel', () => {
       '"x"',
     )
     let objects = 0
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fragment, { maxLength: 10 }), (fragments) => {
         const text = fragments.join('')
         const fields = parsed(text)

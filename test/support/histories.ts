@@ -4,7 +4,7 @@
  * code with the engine or with the workflows; both sides of a comparison are plain records, so that a
  * run in memory and rows of a database are held to the same.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { usd } from './pay-events.ts'
 import type { Money } from '../../src/base/core/money.ts'
 

@@ -2,7 +2,7 @@
  * Destinations whose behavior is drawn at random for each operation, within what a destination can do that
  * keeps its contract: what it refuses it never did, and a request that it took up is done before its margin.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect } from 'vitest'
 import {
   startAdversary,

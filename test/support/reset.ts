@@ -1,7 +1,7 @@
 /** Test files share their modules, so each starts without what the previous one installed. */
 import { afterAll, vi } from 'vitest'
 import { installFailpoints } from '../../src/base/core/failpoints.ts'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 
 // Every property test is seeded. HOOKLEDGER_SEED tries other inputs.
 fc.configureGlobal({ seed: Number(process.env['HOOKLEDGER_SEED'] || 1) })

@@ -15,8 +15,8 @@ const read = (name) =>
   JSON.parse(readFileSync(`${root}/../shared/recorded-payments/${name}.json`, 'utf8'))
 
 const instrumentation = `const { PgInstrumentation } = require('@opentelemetry/instrumentation-pg')
-  const { BasicTracerProvider } = require('@opentelemetry/sdk-trace-base')
-  new PgInstrumentation({ addSqlCommenterCommentToQueries: true }).setTracerProvider(new BasicTracerProvider())
+  const { TracerProvider } = require('@opentelemetry/sdk-trace')
+  new PgInstrumentation({ addSqlCommenterCommentToQueries: true }).setTracerProvider(new TracerProvider())
   require('pg')`
 
 const configOf = (paypal, mollie) => `import { createHookledger } from 'hookledger'
@@ -36,7 +36,7 @@ const configOf = (paypal, mollie) => `import { createHookledger } from 'hookledg
   })`
 
 async function start(config) {
-  const tracing = ['api', 'instrumentation-pg', 'sdk-trace-base'].map((n) => `@opentelemetry/${n}`)
+  const tracing = ['api', 'instrumentation-pg', 'sdk-trace'].map((n) => `@opentelemetry/${n}`)
   const project = await installPacked(['pg', ...tracing].map(pinned))
   const database = await createTestDatabase()
   onTestFinished(() => database.drop().then(project.remove))

@@ -1,5 +1,5 @@
 // @module-tag slow
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { createHookledger, stripe, type Hookledger } from 'hookledger'
 import { runConfiguredDryRun } from '../../../src/recovery/repair/dry-run/run.ts'

@@ -1,5 +1,5 @@
 // @module-tag slow
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { behaviors } from '../../support/adversarial-destination.ts'
 import { campaign, noTotals, playScripts } from '../../support/outbox-scripts.ts'

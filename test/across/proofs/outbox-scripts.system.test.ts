@@ -1,6 +1,6 @@
 // @module-tag long
 // @module-tag crash
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { campaign, noTotals, playScripts } from '../../support/outbox-scripts.ts'
 import { isFull } from '../../support/size.ts'
@@ -8,9 +8,9 @@ import { isFull } from '../../support/size.ts'
 const seeds = Array.from({ length: 50 }, (_, at) => 7000 + at)
 
 /** Freezes the process at random, for longer than a call or a key's window, and less than the margin. */
-function pauseAtRandom(seed) {
+async function pauseAtRandom(seed) {
   const pause = fc.tuple(fc.integer({ min: 100, max: 2000 }), fc.integer({ min: 50, max: 900 }))
-  const pauses = fc.sample(fc.noBias(pause), { seed, numRuns: 100 })
+  const pauses = await fc.sample(fc.noBias(pause), { seed, numRuns: 100 })
   let timer
   const next = () => {
     const [afterMs, forMs] = pauses.pop() ?? []
@@ -27,7 +27,7 @@ function pauseAtRandom(seed) {
 describe.runIf(isFull)('operations against destinations that behave at random', () => {
   it.each(seeds)('keep every promise while their process pauses (seed %i)', async (seed) => {
     const totals = noTotals()
-    pauseAtRandom(seed)
+    await pauseAtRandom(seed)
     await fc.assert(
       fc.asyncProperty(campaign, (drawn) => playScripts(drawn, 24, totals)),
       { numRuns: 1, seed, endOnFailure: true },

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { arrayLiteral } from '../../../src/base/postgres/array-literal.ts'
 
@@ -53,8 +53,8 @@ describe('arrayLiteral', () => {
     expect(read(arrayLiteral(texts))).toEqual(texts)
   })
 
-  it('comes back as it was for any texts', () => {
-    fc.assert(
+  it('comes back as it was for any texts', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.option(fc.string({ unit: 'binary' }))), (texts) => {
         expect(read(arrayLiteral(texts))).toEqual(texts)
       }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { schemaPrefix } from '../../../src/base/postgres/schema-name.ts'
 
@@ -31,12 +31,12 @@ describe('schemaPrefix', () => {
     expect(() => schemaPrefix(name)).toThrow(expect.objectContaining({ code: 'HKL_SCHEMA_NAME' }))
   })
 
-  it('lets nothing through that could end the quotes, whatever it is', () => {
+  it('lets nothing through that could end the quotes, whatever it is', async () => {
     const hostile = fc.string({
       unit: fc.constantFrom('a', '_', '0', '"', "'", '.', ';', ' ', '\u0000', '\\', 'ß', '\n', '-'),
       maxLength: 70,
     })
-    fc.assert(
+    await fc.assert(
       fc.property(hostile, (name) => {
         try {
           expect(schemaPrefix(name)).toMatch(/^"[a-z_][a-z0-9_]{0,62}"\.$/)

@@ -3,11 +3,11 @@
 import { context, SpanKind, SpanStatusCode, trace } from '@opentelemetry/api'
 import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks'
 import {
-  BasicTracerProvider,
+  TracerProvider,
   InMemorySpanExporter,
   SimpleSpanProcessor,
   type ReadableSpan,
-} from '@opentelemetry/sdk-trace-base'
+} from '@opentelemetry/sdk-trace'
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import { partsOf } from '../../../src/hookledger.ts'
 import { busy, scripted } from '../../support/scripted-destination.ts'
@@ -15,7 +15,7 @@ import { sendingWorkflow } from '../../support/outbox-proof.ts'
 import { createProbe, probe, type Probe } from '../../support/probe.ts'
 
 const exporter = new InMemorySpanExporter()
-const provider = new BasicTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] })
+const provider = new TracerProvider({ spanProcessors: [new SimpleSpanProcessor({ exporter })] })
 const crm = scripted()
 let bench: Probe
 beforeAll(async () => {

@@ -1,5 +1,5 @@
 // @module-tag slow
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   defer,
   defineWorkflow,

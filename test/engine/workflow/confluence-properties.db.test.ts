@@ -1,5 +1,5 @@
 // @module-tag slow
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test, vi } from 'vitest'
 import { checkConfluence } from '../../../src/engine/workflow/play/confluence.ts'
 import { play, type Play } from '../../../src/testing/kit/play.ts'
@@ -87,9 +87,9 @@ function inOrder(facts: readonly OrderFacts[], spec: WorkflowSpec): Schedule {
 }
 
 describe('confluent workflows', () => {
-  test('end as the oracle says, in any order, with repetitions, interleaved and in any batches', () => {
+  test('end as the oracle says, in any order, with repetitions, interleaved and in any batches', async () => {
     const states = new Set<string>()
-    fc.assert(
+    await fc.assert(
       fc.property(cases, ({ spec, facts, schedule }) => {
         const records = run(factWorkflow(spec), facts, schedule)
         for (const { state } of Object.values(records)) states.add(state)
@@ -108,8 +108,8 @@ describe('confluent workflows', () => {
     ])
   })
 
-  test('leave nothing waiting, dead or contradicted but what was paid too little', () => {
-    fc.assert(
+  test('leave nothing waiting, dead or contradicted but what was paid too little', async () => {
+    await fc.assert(
       fc.property(cases, ({ spec, facts, schedule }) => {
         const app = play([factWorkflow(spec)])
         const bodies = bodiesOf(facts)
@@ -128,8 +128,8 @@ describe('confluent workflows', () => {
     )
   })
 
-  test('pass the confluence check', () => {
-    fc.assert(
+  test('pass the confluence check', async () => {
+    await fc.assert(
       fc.property(workflowSpecs(), factsOfOrders(1), (spec, facts) => {
         const [order] = facts
         const open = spec.opens === 'app' && order !== undefined ? openingOf(order) : undefined
@@ -155,8 +155,8 @@ describe('workflows that are not confluent', () => {
     ),
   )
 
-  test('in which the last event wins are named by the check', () => {
-    fc.assert(
+  test('in which the last event wins are named by the check', async () => {
+    await fc.assert(
       fc.property(workflowSpecs(), telling, (spec, facts) => {
         const workflow = carelessWorkflow({ ...spec, opens: 'event' }, 'last event wins')
         const history = { name: 'told twice', events: bodiesOf(facts) }
@@ -201,9 +201,9 @@ describe('the oracle', () => {
     ],
   ]
 
-  test.each(mutations)('sees %s in the end of any run', (_, mutate) => {
+  test.each(mutations)('sees %s in the end of any run', async (_, mutate) => {
     let seen = 0
-    fc.assert(
+    await fc.assert(
       fc.property(cases, ({ spec, facts }) => {
         const expected = expectedRecords(spec, facts)
         for (const [order, record] of Object.entries(expected)) {
@@ -240,8 +240,8 @@ describe('the oracle', () => {
     expect(wrong.length).toBeGreaterThan(3)
   })
 
-  test('shares no code with the engine: a workflow without mistakes satisfies it event by event', () => {
-    const samples = fc.sample(fc.record({ spec: workflowSpecs(), facts: factsOfOrders(2) }), {
+  test('shares no code with the engine: a workflow without mistakes satisfies it event by event', async () => {
+    const samples = await fc.sample(fc.record({ spec: workflowSpecs(), facts: factsOfOrders(2) }), {
       seed,
       numRuns: 300,
     })

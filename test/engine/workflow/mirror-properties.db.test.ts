@@ -1,5 +1,5 @@
 // @module-tag slow
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test, vi } from 'vitest'
 import { defer, effect, fulfill, mirrored } from '../../../src/engine/workflow/decision.ts'
 import { play, type Play } from '../../../src/testing/kit/play.ts'
@@ -150,8 +150,8 @@ function problemsOf(life: Life, app: Play): string[] {
 }
 
 describe('orders that follow a mirror', () => {
-  test('end as the provider has it, whatever comes late, twice, together or in another order', () => {
-    fc.assert(
+  test('end as the provider has it, whatever comes late, twice, together or in another order', async () => {
+    await fc.assert(
       fc.property(lives, (life) => {
         expect(problemsOf(life, run(life, workflow()).app)).toEqual([])
       }),
@@ -159,8 +159,8 @@ describe('orders that follow a mirror', () => {
     )
   })
 
-  test('are looked at no more often than their events come in batches', () => {
-    fc.assert(
+  test('are looked at no more often than their events come in batches', async () => {
+    await fc.assert(
       fc.property(lives, (life) => {
         const { app, looks } = run(life, workflow())
         expect(looks).toBeLessThanOrEqual(new Set(life.arrivals.map((each) => each.step)).size)

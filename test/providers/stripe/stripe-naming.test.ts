@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { NamedEvent } from '../../../src/providers/shared/source/provider.ts'
 import { stripe } from '../../../src/providers/stripe/stripe.ts'
@@ -189,7 +189,7 @@ describe('stripe().name', () => {
     expect(({} as { polluted?: unknown }).polluted).toBeUndefined()
   })
 
-  it('never throws, and always gives names that a key can hold', () => {
+  it('never throws, and always gives names that a key can hold', async () => {
     const hostile = fc.oneof(
       fc.uint8Array({ maxLength: 200 }),
       fc.json().map((text) => Buffer.from(text)),
@@ -204,7 +204,7 @@ describe('stripe().name', () => {
           Buffer.from(JSON.stringify(fields, (_, value: unknown) => jsonable(value)) ?? ''),
         ),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(hostile, (body) => {
         const { eventId, eventType, providerAccount = 'none', occurredAt } = nameOf(body, ofAccount)
         for (const name of [eventId, eventType, providerAccount]) {

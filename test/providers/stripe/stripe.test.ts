@@ -1,5 +1,5 @@
 import { inspect } from 'node:util'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import Stripe from 'stripe'
 import { describe, expect, it } from 'vitest'
 import { stripe } from '../../../src/providers/stripe/stripe.ts'
@@ -141,8 +141,8 @@ describe("stripe().verify beside Stripe's own package", () => {
     return !candidate.startsWith('\ufeff') && candidate.isWellFormed()
   }
 
-  it('accepts every body that the package signs', () => {
-    fc.assert(
+  it('accepts every body that the package signs', async () => {
+    await fc.assert(
       fc.property(text, (payload) => {
         const signature = Stripe.webhooks.generateTestHeaderString({
           payload,
@@ -154,8 +154,8 @@ describe("stripe().verify beside Stripe's own package", () => {
     )
   })
 
-  it('signs so that the package accepts', () => {
-    fc.assert(
+  it('signs so that the package accepts', async () => {
+    await fc.assert(
       fc.property(text, fc.integer({ min: -300, max: 300 }), (payload, age) => {
         const signature = signStripe(payload, stripeSecret, now - age)['stripe-signature'] ?? ''
         expect(officialAccepts(payload, signature, stripeSecret)).toBe(true)
@@ -183,9 +183,9 @@ describe("stripe().verify beside Stripe's own package", () => {
     ),
   )
 
-  it('never accepts a header that the package refuses, and refuses more only for a lenient spelling', () => {
+  it('never accepts a header that the package refuses, and refuses more only for a lenient spelling', async () => {
     let accepted = 0
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(element, { maxLength: 5 }), (elements) => {
         const signature = elements.join(',')
         const ours = verdictOf(signature) === 'valid'

@@ -77,8 +77,8 @@ export class ProxiedConnection {
       socket.setNoDelay(true)
       socket.on('error', () => {})
     }
-    client.on('data', (bytes) => this.#arrive(bytes))
-    this.#server.on('data', (bytes) => this.#answer(bytes))
+    client.on('data', (bytes: Buffer) => this.#arrive(bytes))
+    this.#server.on('data', (bytes: Buffer) => this.#answer(bytes))
     client.on('close', () => this.#server.destroy())
     this.#server.on('close', () => {
       client.destroy()

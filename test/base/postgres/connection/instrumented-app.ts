@@ -1,11 +1,11 @@
 /** Handles three events under OpenTelemetry's instrumentation of pg, which patches the whole process. */
 import { createRequire } from 'node:module'
 import { PgInstrumentation } from '@opentelemetry/instrumentation-pg'
-import { BasicTracerProvider } from '@opentelemetry/sdk-trace-base'
+import { TracerProvider } from '@opentelemetry/sdk-trace'
 
 const [url, comments] = process.argv.slice(2)
 new PgInstrumentation({ addSqlCommenterCommentToQueries: comments === 'true' }).setTracerProvider(
-  new BasicTracerProvider(),
+  new TracerProvider(),
 )
 const pool = new (createRequire(import.meta.url)('pg').Pool)({ connectionString: url })
 const { createHookledger, handle, stripe } = await import('hookledger')

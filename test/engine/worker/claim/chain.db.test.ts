@@ -2,11 +2,7 @@
 // @module-tag isolated
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { trace } from '@opentelemetry/api'
-import {
-  BasicTracerProvider,
-  InMemorySpanExporter,
-  SimpleSpanProcessor,
-} from '@opentelemetry/sdk-trace-base'
+import { TracerProvider, InMemorySpanExporter, SimpleSpanProcessor } from '@opentelemetry/sdk-trace'
 import { handle, joinable, outsideTransaction } from 'hookledger'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { installFailpoints } from '../../../../src/base/core/failpoints.ts'
@@ -75,7 +71,7 @@ it('takes one round trip beside those of the handler, and decides as an ordinary
 it('gives each event its own span, linked to its delivery', async () => {
   const exporter = new InMemorySpanExporter()
   trace.setGlobalTracerProvider(
-    new BasicTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] }),
+    new TracerProvider({ spanProcessors: [new SimpleSpanProcessor({ exporter })] }),
   )
   onTestFinished(() => trace.disable())
   const { drain, chained } = await backlog(50, undefined, { traces: true })

@@ -1,5 +1,5 @@
 /** What Polar's prorations add and take away, whatever their amounts are. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { beforeEach, expect, it, vi } from 'vitest'
 import { saleOf } from '../../../../src/providers/polar/orders.ts'
 import { PolarSimulator } from '../../../../src/testing/simulators/polar/simulator.ts'
@@ -55,7 +55,7 @@ function subscribe(product, seats, isFree = false) {
   }
 }
 
-it('grants the seats that were held, for any changes that cost something', () => {
+it('grants the seats that were held, for any changes that cost something', async () => {
   const names = ['plain', 'volume', 'graduated']
   const [product, count] = [fc.constantFrom(...names), fc.integer({ min: 1, max: 12 })]
   const step = fc.tuple(fc.oneof(product, count), fc.constantFrom('invoice', 'prorate'))
@@ -73,7 +73,7 @@ it('grants the seats that were held, for any changes that cost something', () =>
     held[name] += seats * (30 - steps.length * 3) + scheduled * 30
     for (const each of names) expect(granted(each), each).toBeCloseTo(held[each], 1)
   }
-  fc.assert(fc.property(product, count, fc.array(step, { maxLength: 8 }), count, life), {
+  await fc.assert(fc.property(product, count, fc.array(step, { maxLength: 8 }), count, life), {
     seed: 1,
     numRuns: 60,
   })

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   decidedGrants,
   decidedState,
@@ -24,9 +24,9 @@ function move(
 }
 
 describe('decidedState', () => {
-  it('is the end of the walk, however often a state was passed and in whichever order it is told', () => {
+  it('is the end of the walk, however often a state was passed and in whichever order it is told', async () => {
     const states = ['pending', 'paid', 'disputed', 'refunded']
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(fc.constantFrom(...states), { minLength: 1, maxLength: 12 }),
         fc.boolean(),
@@ -61,9 +61,9 @@ describe('decidedState', () => {
 })
 
 describe('strayedFrom', () => {
-  it('is nothing for decisions that are one walk, in whichever order they are told', () => {
+  it('is nothing for decisions that are one walk, in whichever order they are told', async () => {
     const states = ['pending', 'paid', 'disputed', 'refunded']
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(fc.constantFrom(...states), { minLength: 1, maxLength: 12 }),
         fc.boolean(),
