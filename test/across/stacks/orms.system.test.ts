@@ -19,7 +19,7 @@ import { ends, packagesOf, versionOf } from './supported-versions.ts'
 import { describeTypeOrm } from './typeorm-cases.ts'
 
 const scene = useScene()
-const nest = ['common', 'core', 'platform-express'].map((name) => `@nestjs/${name}@12.6.3`)
+const nest = ['common', 'core', 'platform-express'].map((name) => `@nestjs/${name}@12.9.0`)
 
 describe.each(ends)('the %s supported ORMs', (end) => {
   const prisma = versionOf('prisma', end)
