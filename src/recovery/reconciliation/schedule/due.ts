@@ -12,7 +12,7 @@ export const outOfTime = 'the time budget ran out: the next run continues from h
 export const fetchesLeft = 'some checks are left for a later run'
 
 /** SQL for a run that has read and compared its period. Repeating it for its checks would restart them, so they might never end. */
-export const hasEndedSql: string = `(state = 'complete' or starts_with(error, ${literal(fetchesLeft)}))`
+export const hasEndedSql: string = `(state = 'complete' or starts_with(error, '${fetchesLeft}'))`
 
 export const heartbeatMs = 5000
 /** A run without a heartbeat for this long counts as dead. A mistake only costs duplicate requests. */
