@@ -61,6 +61,9 @@ it('retries an old event less often, so that a row that stays locked cannot fill
   await bench.rows(`begin; set local session_replication_role = replica;
     update inbox_events set received_at = received_at - interval '1 hour'; commit`)
   await bench.work()
+  expect(await bench.rows('select state, last_error from webhook_inbox')).toEqual([
+    { state: 'pending', last_error: expect.stringContaining('55P03') },
+  ])
   expect(
     await bench.rows(
       `select attempts, due_at - now() between '6 s' and '30 s' as is_later from inbox_delayed`,
