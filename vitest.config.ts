@@ -43,6 +43,8 @@ export default defineConfig({
   test: {
     maxWorkers,
     isolate: false,
+    // The start of a concurrent test would clear the calls that another one has yet to check.
+    clearMocks: false,
     env: {
       // A killed process loses no more in memory than on a disk, where only a power failure loses writes.
       TMPDIR: fastestTmpdir(),

@@ -230,13 +230,12 @@ describe('the oracle', () => {
     'last event wins',
     'reversals are forgotten',
     'partial refunds are whole',
-  ])('sees the mistake of a workflow in which %s', (mistake) => {
-    const wrong = fc
-      .sample(fc.record({ spec: workflowSpecs(), facts: factsOfOrders(2) }), { seed, numRuns: 300 })
-      .filter(({ spec, facts }) => {
-        const records = run(carelessWorkflow(spec, mistake), facts, inOrder(facts, spec))
-        return violationsOf(records, expectedRecords(spec, facts)).length > 0
-      })
+  ])('sees the mistake of a workflow in which %s', async (mistake) => {
+    const drawn = fc.record({ spec: workflowSpecs(), facts: factsOfOrders(2) })
+    const wrong = (await fc.sample(drawn, { seed, numRuns: 300 })).filter(({ spec, facts }) => {
+      const records = run(carelessWorkflow(spec, mistake), facts, inOrder(facts, spec))
+      return violationsOf(records, expectedRecords(spec, facts)).length > 0
+    })
     expect(wrong.length).toBeGreaterThan(3)
   })
 

@@ -174,11 +174,11 @@ describe('orders that follow a mirror', () => {
     )
   })
 
-  test('end wrong where the event is believed instead: the check can fail', () => {
+  test('end wrong where the event is believed instead: the check can fail', async () => {
     const naive = workflow(({ event }) => mirrored({ to: event.data.object.status }))
-    const wrong = fc
-      .sample(lives, { numRuns: 200, seed })
-      .filter((life) => problemsOf(life, run(life, naive).app).length > 0)
+    const wrong = (await fc.sample(lives, { numRuns: 200, seed })).filter(
+      (life) => problemsOf(life, run(life, naive).app).length > 0,
+    )
     expect(wrong.length).toBeGreaterThan(20)
   })
 })
