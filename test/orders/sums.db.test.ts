@@ -267,12 +267,15 @@ describe('a partially won dispute', () => {
     expect(provider.fetches).toBe(3)
   })
 
-  it('has a failed fetch reported by a run that also runs out of time', async () => {
+  it.each([
+    ['2', /^the time budget ran out.*fetching the payment 1:/],
+    ['1', /^the time budget ran out[^;]*$/],
+  ])('counts only the fetches that fail before the time ends in fetch %s', async (last, error) => {
     const provider = new Provider()
     const source = provider.source(['list'])
     const stop = new AbortController()
     source.payments.fetch = async (id) => {
-      if (id === '2') stop.abort()
+      if (id === last) stop.abort()
       throw new Error('down')
     }
     const before = 'insert into shop.carts (id) values (1), (2)'
@@ -284,7 +287,7 @@ describe('a partially won dispute', () => {
     const reconciler = await shop.parts.reconciler({ decides: true })
     const time = { signal: stop.signal, listUntil: Infinity }
     const { runs } = await reconciler.run({ how: 'deep', actor: 'ada', ...time })
-    expect(runs[0].error).toMatch(/^the time budget ran out.*fetching the payment 1:/)
+    expect(runs[0].error).toMatch(error)
   })
 
   it('does not keep a restore open if its fetch always fails', async () => {

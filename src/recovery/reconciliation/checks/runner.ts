@@ -109,8 +109,12 @@ export class CheckRun {
     return withTimeout(signal, timeoutMs)
   }
 
-  /** Reports a failed fetch. A refusal is left out, because it can be permanent, as for a record of a former account. */
+  /**
+   * Reports a failed fetch. A refusal is left out, because it can be permanent, as for a record of a former account.
+   * It throws if the run was stopped, because a fetch that the time budget cuts off has not failed.
+   */
   continueWithout(record: string, error: unknown): null {
+    this.run.signal.throwIfAborted()
     const failure = error instanceof RecordsError ? error : undefined
     if (failure?.trouble !== 'refused')
       this.run.leaveFetch(`fetching ${record}: ${failure?.message ?? 'every attempt failed'}`)
