@@ -50,6 +50,7 @@ export async function checkForeignPayments(deps: OrdersCheckSetup, check: CheckR
     if (payments === undefined) return {}
     const payment = await fetchPayment(payments, id, await check.request(), account).catch(
       (error: unknown) => {
+        run.signal.throwIfAborted()
         if (!(error instanceof RecordsError)) throw error
         accounts.delete(sourceId)
         // A revoked merchant key must not fail every run. `account_unreadable` reports it.

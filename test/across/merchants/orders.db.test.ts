@@ -181,6 +181,25 @@ describe('a row whose account changes', () => {
     expect(await shop.summary()).toBe('pending account_unreadable foreign_account')
   })
 
+  it('is only out of time if the time ends during that fetch, and is paid in the next run', async () => {
+    const shop = await market('connect')
+    const id = await shop.pay(shop.b)
+    await shop.run('deep')
+    await shop.assign(shop.b)
+    const fault = shop.double.fault({
+      match: { path: `/v1/payment_intents/${id}` },
+      delayMs: 60_000,
+    })
+    const stop = new AbortController()
+    const running = shop.run('scheduled', { signal: stop.signal, listUntil: Infinity })
+    await expect.poll(() => fault.hits).toBe(1)
+    stop.abort()
+    expect((await running).error).toMatch(/^the time budget ran out[^;]*$/)
+    fault.remove()
+    await shop.run('scheduled')
+    expect(await shop.summary()).toBe('paid fulfill changed')
+  })
+
   it("is not paid by the platform's account, or by a merchant once it is null", async () => {
     const shop = await market('connect')
     await shop.pay(null)

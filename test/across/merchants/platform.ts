@@ -73,7 +73,7 @@ async function open(
     async run(how: RunOptions['how'], options: Partial<RunOptions> = {}) {
       const newest = Math.max(0, ...double.log.entries('event').map(({ at }) => at))
       await new Promise((resolve) =>
-        setTimeout(resolve, newest + 1000 - (newest % 1000) - Date.now()),
+        setTimeout(resolve, Math.max(0, newest + 1000 - (newest % 1000) - Date.now())),
       )
       const before = double.log.entries('api_call').length
       const { runs } = await reconciler.run({
