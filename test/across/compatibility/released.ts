@@ -1,7 +1,7 @@
 /** The released versions, checked out from this repository's history and compiled. */
 import { execFile, execFileSync } from 'node:child_process'
 import * as fs from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import pg from 'pg'
 import { compile } from '../../../scripts/compile.mjs'
@@ -53,12 +53,13 @@ export async function checkOutRelease(version: keyof typeof releases) {
 function extract(commit: string, source: string) {
   const unfinished = `${source}-unfinished`
   fs.rmSync(unfinished, { recursive: true, force: true })
-  fs.mkdirSync(join(unfinished, 'test/across'), { recursive: true })
+  const programs = join(unfinished, 'test/across/compatibility')
+  fs.mkdirSync(dirname(programs), { recursive: true })
   const paths = ['src', 'examples', 'test/types', 'package.json', 'tsconfig.json']
   const archive = execFileSync('git', ['archive', commit, ...paths], { maxBuffer: 1 << 28 })
   execFileSync('tar', ['-x', '-C', unfinished], { input: archive })
   fs.mkdirSync(join(unfinished, 'console'))
-  fs.symlinkSync(import.meta.dirname, join(unfinished, 'test/across/compatibility'))
+  fs.symlinkSync(import.meta.dirname, programs)
   fs.renameSync(unfinished, source)
 }
 
