@@ -150,7 +150,20 @@ const holdings = `select
   (select coalesce(sum(balance + held), 0)::int from hookledger.credit_balances where subject = $1) as minutes,
   (select count(*)::int from studio.receipts where subject = $1) as receipts,
   array(select key || ' ' || -sum(amount) from hookledger.credit_history
-    where subject = $1 and kind = 'spend' group by key order by key) as charges`
+    where subject = $1 and kind = 'spend' group by key order by key) as charges,
+  exists (select from hookledger.orders o
+    join hookledger.fulfillment_effects e using (order_id)
+    join hookledger.ledger_decisions d using (decision_id)
+    where o.subject = $1 and e.effect_type = 'item' and d.to_state = 'refunded') as was_refunded_first`
+
+/**
+ * The `paid` hook writes one receipt for each sale. A sync skips it if all the money has gone back by then, and only the
+ * ledger shows whether the refund or the deploy's sync came first.
+ */
+function receiptsOf({ price, renews, kept }: Life, wasRefundedFirst: boolean): number {
+  if (price === undefined || (kept === 0 && wasRefundedFirst)) return 0
+  return renews ? 2 : 1
+}
 
 /** Compares the tables and the provider's refunds with each member's life and own count. */
 export async function memberDifferences(
@@ -167,7 +180,7 @@ export async function memberDifferences(
     const expected: Record<string, unknown> = {
       access: life.access,
       minutes: allowance + life.kept - sum(charged.values()),
-      receipts: life.price === undefined ? 0 : life.renews ? 2 : 1,
+      receipts: receiptsOf(life, rows[0]?.['was_refunded_first'] === true),
       charges: [...charged].map(([key, cost]) => `${key} ${cost}`),
       refunds: life.refunds ?? [],
     }

@@ -132,6 +132,16 @@ describe('the judge of the campaigns', () => {
       'L3_members_differ',
     ],
     [
+      'a missing receipt of a sale that was refunded after its grant',
+      `delete from studio.receipts where subject = 'member:3'`,
+      'L3_members_differ',
+    ],
+    [
+      'a receipt of a sale that was refunded in full before its grant',
+      `update ledger_decisions set to_state = 'refunded' where order_id in (select order_id from orders where subject = 'member:3')`,
+      'L3_members_differ',
+    ],
+    [
       'a hold that was charged twice',
       `update credit_entries set amount = 2 * amount where key = 'member:5/job/0'`,
       'L3_members_differ',
