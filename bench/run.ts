@@ -103,7 +103,7 @@ async function main(): Promise<number> {
       prepared: { type: 'boolean', default: false },
       events: { type: 'string' },
       only: { type: 'string' },
-      releases: { type: 'string', default: '0.11.0' },
+      releases: { type: 'string', default: '0.12.0' },
       rounds: { type: 'string' },
       seconds: { type: 'string' },
       backlog: { type: 'string' },

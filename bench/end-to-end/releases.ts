@@ -13,6 +13,7 @@ export const commits: Readonly<Record<string, string>> = {
   '0.9.0': 'eb8f5e95',
   '0.10.0': '61118ba1',
   '0.11.0': '1b321e78',
+  '0.12.0': 'dafde21e',
 }
 
 /** Files of `src/` that the apps import, each with its paths in the releases that lack it. */
@@ -52,7 +53,7 @@ export function releasedApp(version: string, bench = 'end-to-end'): string {
   const folder = resolve('.build/bench-releases', commit)
   if (!fs.existsSync(join(folder, 'bench'))) {
     fs.mkdirSync(join(folder, 'console'), { recursive: true })
-    const paths = ['src', 'package.json', 'tsconfig.json']
+    const paths = ['src', 'migrations', 'package.json', 'tsconfig.json']
     const input = execFileSync('git', ['archive', commit, ...paths], { maxBuffer: 1 << 28 })
     execFileSync('tar', ['-x', '-C', folder], { input })
     fs.symlinkSync(resolve('bench'), join(folder, 'bench'))

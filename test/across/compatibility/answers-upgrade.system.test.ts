@@ -1,4 +1,4 @@
-/** Buyers whom the owner has served by hand on release 0.11.0 are not served again after an upgrade. */
+/** Buyers whom the owner has served by hand on a release are not served again after an upgrade. */
 import { createStripeDouble, serveStripeDouble } from 'hookledger/testing'
 import { expect, it, onTestFinished } from 'vitest'
 import { createTestDatabase } from '../../support/test-database.ts'
@@ -10,8 +10,8 @@ import { remoteEnv, startRemoteApp } from './remote-app.ts'
 const config = ['--config', 'test/across/compatibility/remote.config.js']
 
 /** The shop runs on the release, where its first failure is a dead letter. `upgrade` also corrects its code. */
-async function openBrokenShop(kind) {
-  const { released } = await checkOutRelease('0.11.0')
+async function openBrokenShop(version, kind) {
+  const { released } = await checkOutRelease(version)
   const database = await createTestDatabase()
   onTestFinished(database.drop)
   const stripe = createStripeDouble({ signingSecret: secret })
@@ -49,20 +49,25 @@ async function openBrokenShop(kind) {
   }
 }
 
-it('keeps the answers for a sale that fails, and for one whose event has not come', async () => {
-  const { old, cli, buy, upgrade, column } = await openBrokenShop('checkout')
-  const sales = ['fulfill', 'creates', 'early'].map((name) => buy(`${name}@example.com`))
-  const [failing, waiting, early] = sales
-  await old.call('receive', [...failing.events, ...waiting.events])
-  await old.call('runOnce')
-  for (const { id } of [failing, early]) await cli('payments', 'delivered', id)
+const versions = ['0.11.0', '0.12.0']
 
-  expect(await upgrade(sales)).toEqual(['creates@example.com'])
-  expect(await column('select state from orders')).toEqual(['paid', 'paid', 'paid'])
-})
+it.each(versions)(
+  'keeps the answers of %s for a failing sale and an early one',
+  async (version) => {
+    const { old, cli, buy, upgrade, column } = await openBrokenShop(version, 'checkout')
+    const sales = ['fulfill', 'creates', 'early'].map((name) => buy(`${name}@example.com`))
+    const [failing, waiting, early] = sales
+    await old.call('receive', [...failing.events, ...waiting.events])
+    await old.call('runOnce')
+    for (const { id } of [failing, early]) await cli('payments', 'delivered', id)
 
-it('runs a dead event, unless it is settled', async () => {
-  const { old, cli, buy, upgrade, column } = await openBrokenShop('handler')
+    expect(await upgrade(sales)).toEqual(['creates@example.com'])
+    expect(await column('select state from orders')).toEqual(['paid', 'paid', 'paid'])
+  },
+)
+
+it.each(versions)('runs a dead event of %s, unless it is settled', async (version) => {
+  const { old, cli, buy, upgrade, column } = await openBrokenShop(version, 'handler')
   const settled = buy('settled@example.com')
   await old.call('receive', settled.events)
   await old.call('runOnce')
@@ -74,4 +79,14 @@ it('runs a dead event, unless it is settled', async () => {
   await old.call('runOnce')
 
   expect(await upgrade([settled, waiting])).toEqual(['waiting@example.com'])
+})
+
+it('runs a failed handler of 0.12.0, unless its work was done by hand', async () => {
+  const { old, cli, buy, upgrade } = await openBrokenShop('0.12.0', 'handler')
+  const sales = ['served', 'waiting'].map((name) => buy(`${name}@example.com`))
+  for (const { events } of sales) await old.call('receive', events)
+  await old.call('runOnce')
+  await cli('payments', 'delivered', sales[0].id, '--handler')
+
+  expect(await upgrade(sales)).toEqual(['waiting@example.com'])
 })

@@ -10,6 +10,8 @@ it.each([
   ['0.10.0', 'stored'],
   ['0.11.0', 'inline'],
   ['0.11.0', 'stored'],
+  ['0.12.0', 'inline'],
+  ['0.12.0', 'stored'],
 ])('runs the events of %s once, %s and back', async (version, mode) => {
   const { released } = await checkOutRelease(version)
   const database = await createTestDatabase()

@@ -60,7 +60,7 @@ function withoutDebt(results) {
   return results
 }
 
-it('returns the JSON and CSV of releases 0.2.0 to 0.11.0 from every read command and GET route', async () => {
+it('returns the JSON and CSV of releases 0.2.0 to 0.12.0 from every read command and GET route', async () => {
   const fixture = await createBillingFixture()
   onTestFinished(fixture.close)
   // The shadow comparison skips orders that changed in the last minute.
@@ -69,7 +69,7 @@ it('returns the JSON and CSV of releases 0.2.0 to 0.11.0 from every read command
     const results = await readCopy(directory, source)
     // Kept for reading the context of a difference.
     writeFileSync(join(current, `releases/reads-${name}.json`), JSON.stringify(results))
-    return ['current', '0.10.0', '0.11.0'].includes(name) ? results : withoutDebt(results)
+    return ['current', '0.10.0', '0.11.0', '0.12.0'].includes(name) ? results : withoutDebt(results)
   }
   const second = await read(fixture.released, '0.2.0')
   const third = await read((await checkOutRelease('0.3.0')).released, '0.3.0')
@@ -81,6 +81,7 @@ it('returns the JSON and CSV of releases 0.2.0 to 0.11.0 from every read command
   const ninth = await read((await checkOutRelease('0.9.0')).released, '0.9.0')
   const tenth = await read((await checkOutRelease('0.10.0')).released, '0.10.0')
   const eleventh = await read((await checkOutRelease('0.11.0')).released, '0.11.0')
+  const twelfth = await read((await checkOutRelease('0.12.0')).released, '0.12.0')
   const now = await read(current, 'current')
   const plans = Object.entries(second).filter(([name]) => name.startsWith('repair plan '))
   expect(plans.filter(([, { error }]) => error === undefined)).not.toEqual([])
@@ -93,5 +94,6 @@ it('returns the JSON and CSV of releases 0.2.0 to 0.11.0 from every read command
   expect.soft(changedReads(ninth, now, [])).toEqual([])
   expect.soft(changedReads(tenth, now, [])).toEqual([])
   expect.soft(changedReads(eleventh, now, [extendedAdvice])).toEqual([])
+  expect.soft(changedReads(twelfth, now, [])).toEqual([])
   expect(changedReads(eighth, now, correctedLast).filter((line) => !isRounding(line))).toEqual([])
 }, 600_000)

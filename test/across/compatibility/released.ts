@@ -22,6 +22,7 @@ export const releases = {
   '0.9.0': 'eb8f5e95',
   '0.10.0': '61118ba1',
   '0.11.0': '1b321e78',
+  '0.12.0': 'dafde21e',
 }
 
 /** The compiled checkout, in which `hookledger` means the current source. */
@@ -55,7 +56,7 @@ function extract(commit: string, source: string) {
   fs.rmSync(unfinished, { recursive: true, force: true })
   const programs = join(unfinished, 'test/across/compatibility')
   fs.mkdirSync(dirname(programs), { recursive: true })
-  const paths = ['src', 'examples', 'test/types', 'package.json', 'tsconfig.json']
+  const paths = ['src', 'migrations', 'examples', 'test/types', 'package.json', 'tsconfig.json']
   const archive = execFileSync('git', ['archive', commit, ...paths], { maxBuffer: 1 << 28 })
   execFileSync('tar', ['-x', '-C', unfinished], { input: archive })
   fs.mkdirSync(join(unfinished, 'console'))

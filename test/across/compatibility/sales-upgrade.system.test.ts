@@ -76,7 +76,7 @@ async function finishSales({ stripe, env, pool, column }, held, directory = curr
   expect(await column(open)).toEqual([])
 }
 
-const sellers = ['0.7.0', '0.8.0', '0.9.0', '0.10.0', '0.11.0']
+const sellers = ['0.7.0', '0.8.0', '0.9.0', '0.10.0', '0.11.0', '0.12.0']
 
 it.each(sellers)('migrates %s whole, and finishes each sale once', async (version) => {
   const shop = await leaveSales(version)
@@ -93,6 +93,7 @@ it.each([
   ['0.9.0', '0.8.0'],
   ['0.10.0', '0.9.0'],
   ['0.11.0', '0.10.0'],
+  ['0.12.0', '0.11.0'],
 ])('finishes the sales of %s once after a rollback to %s', async (from, to) => {
   const { released } = await checkOutRelease(to)
   await finishSales(await leaveSales(from), ['held'], released)

@@ -18,6 +18,7 @@ it.each([
   ['0.10.0', 'group', markGroup],
   ['0.10.0', 'sale', markSale],
   ['0.11.0', 'sale', markSale],
+  ['0.12.0', 'sale', markSale],
 ])('serves only the buyer who still waits, after %s has marked a %s', async (version, _, mark) => {
   const { released } = await checkOutRelease(version)
   const database = await createTestDatabase()

@@ -48,7 +48,7 @@ function playDay(stripe) {
   return plain.payment_intent
 }
 
-const sellers = ['0.7.0', '0.8.0', '0.9.0', '0.10.0', '0.11.0']
+const sellers = ['0.7.0', '0.8.0', '0.9.0', '0.10.0', '0.11.0', '0.12.0']
 
 it.each(sellers)('explains 30 days of sales and declines of %s', async (version) => {
   const { released } = await checkOutRelease(version)
@@ -82,7 +82,7 @@ it.each(sellers)('explains 30 days of sales and declines of %s', async (version)
   const file = join(released, 'takings-events.json')
   const program = `import { readFileSync } from 'node:fs'
     import { createHookledger, stripe } from '${join(released, 'src/index.js')}'
-    import { stripeDelivery } from '${join(released, 'src/dev/testing/index.js')}'
+    import { stripeDelivery } from 'hookledger/testing'
     const hookledger = createHookledger({
       database: '${database.url}',
       sources: { stripe: stripe(${JSON.stringify(source)}) },

@@ -4,7 +4,7 @@ import { createProbe, probe } from '../../support/probe.ts'
 import { checkOutRelease, current, startIn } from './released.ts'
 import { until } from '../../support/until.ts'
 
-const versions = ['0.9.0', '0.10.0', '0.11.0']
+const versions = ['0.9.0', '0.10.0', '0.11.0', '0.12.0']
 
 it.each(versions)('shares events and keys with %s, while both are killed', async (release) => {
   const folders = { released: (await checkOutRelease(release)).released, current }
