@@ -44,8 +44,10 @@ function expand(path) {
 }
 
 const { paths } = await (await api.fetch(new Request('https://ops.test/api/openapi.json'))).json()
+// The last two refuse a request without their query parameter.
+const skipped = ['/api/openapi.json', '/api/search', '/api/takings/question']
 for (const path of Object.keys(paths).sort()) {
-  if (paths[path].get === undefined || ['/api/openapi.json', '/api/search'].includes(path)) continue
+  if (paths[path].get === undefined || skipped.includes(path)) continue
   for (const each of expand(path)) await get(each)
   const { parameters = [] } = paths[path].get
   if (path.includes('{')) continue
