@@ -1,11 +1,11 @@
 /** What the engine registers of the orders' workflow: its states, its effects and its version. */
-import { fingerprint } from '../../base/core/fingerprint.ts'
 import { defineUntypedWorkflow } from '../../engine/workflow/define/define-workflow.ts'
 import type { BuiltInApplyInput, EffectOptions, Workflow } from '../../engine/workflow/workflow.ts'
 import type { FactData } from './facts/fact-data.ts'
 import { runChanged, runFulfill } from './hooks/run-hooks.ts'
 import { ordersWorkflowName, type OrderState } from './options/options.ts'
 import type { OrdersSetup } from './options/setup.ts'
+import { ordersVersion } from './options/table.ts'
 import { requestEffects } from './requests/effects.ts'
 
 const states: readonly OrderState[] = [
@@ -24,8 +24,6 @@ export function defineOrders(
   setup: OrdersSetup,
   sources: readonly { readonly name: string; readonly types: readonly string[] }[],
 ): Workflow {
-  const { creates, createsFrom, fetchSale } = setup.options
-  const { app, rows, aliases, columns, autoCapture, accounts, acceptPaidRows } = setup.options
   return defineUntypedWorkflow(ordersWorkflowName, {
     sources: [...setup.sources.keys()],
     opens: 'event',
@@ -35,18 +33,7 @@ export function defineOrders(
       states.map((from) => [from, states.filter((to) => to !== from)]),
     ),
     effects: effectsOf(setup),
-    // An option that is not set leaves the version as it was before the option existed.
-    version: fingerprint([
-      app,
-      rows,
-      sources,
-      ...[aliases, columns, autoCapture, accounts && 'accounts'].filter(Boolean),
-      ...[
-        creates && createsFrom?.toISOString(),
-        fetchSale && 'fetchSale',
-        acceptPaidRows && 'acceptPaidRows',
-      ].filter(Boolean),
-    ]),
+    version: ordersVersion(setup.options, sources),
   })
 }
 
