@@ -22,8 +22,10 @@ const handWritten: RequestHandler = async (request, response) => {
 async function inline(): Promise<RequestHandler> {
   const built = (path: string): Promise<unknown> =>
     import(new URL(`../../dist/${path}.js`, import.meta.url).href)
-  const { createInline, handle, hmac, joinable } = (await built('inline/index')) as typeof Inline
-  const { createExpressHandler } = (await built('http/express')) as typeof Mount
+  const { createInline, handle, hmac, joinable } = (await built(
+    'library/inline/index',
+  )) as typeof Inline
+  const { createExpressHandler } = (await built('web/webhooks/express')) as typeof Mount
   const pay = hmac({
     signingSecrets: [secret],
     header: 'x-signature',

@@ -5,7 +5,7 @@
  */
 import * as fs from 'node:fs'
 import { createRequire } from 'node:module'
-import { dirname, isAbsolute, join, relative, resolve } from 'node:path'
+import { dirname, isAbsolute, join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { gzipSync } from 'node:zlib'
 import { build } from 'rolldown'
@@ -18,9 +18,8 @@ import { entryPoints } from './entry-points.mjs'
 const root = join(import.meta.dirname, '..')
 const source = (name) => join(root, 'src', `${name}.ts`)
 const dist = join(resolve(process.argv[2] ?? root), 'dist')
-const bare = (path) => path.replace(/^\w+\/|\.[jt]s$/g, '')
-/** Each entry point's path in dist/, with its path in src/. */
-const entries = entryPoints(root).map((entry) => [bare(entry.built), bare(entry.source)])
+/** Each entry point has the same path in src/ and in dist/. */
+const entries = entryPoints(root).map((entry) => entry.source.replace(/^src\/|\.ts$/g, ''))
 
 // Bundlers include a literal require(), and tolerate a missing package inside a try block.
 const optionalPackages = `exports.requireOptional = (name) => {
@@ -101,10 +100,10 @@ function bundle(format, dir, inputs) {
     eager.delete(source('index'))
   }
   return build({
-    input: Object.fromEntries(inputs.map(([built, name]) => [built, source(name)])),
+    input: Object.fromEntries(inputs.map((name) => [name, source(name)])),
     platform: 'node',
-    // Programs of earlier releases may run on this Node, and apps' bundlers must parse the result.
-    transform: { target: 'node20.19' },
+    // Apps' bundlers must parse the result, and so must Bun, Deno and workerd.
+    transform: { target: 'es2025' },
     external: (id, importer) => !id.startsWith('.') && !isAbsolute(id) && !isBundled(id, importer),
     plugins: [
       {
@@ -140,7 +139,7 @@ const needsStripe =
 
 /** Writes the declarations that the entry points refer to, for both formats. */
 function declare() {
-  const names = new Set(entries.map(([, name]) => name))
+  const names = new Set(entries)
   for (const name of names) {
     const text = fs.readFileSync(source(name), 'utf8')
     const { code, errors } = isolatedDeclarationSync(source(name), text)
@@ -153,13 +152,10 @@ function declare() {
     const lenient = linked.replace(needsStripe, '// @ts-ignore\n$&')
     for (const folder of ['.', 'cjs']) write(`${folder}/${name}.d.ts`, lenient)
   }
-  for (const [built, name] of entries.filter(([built, name]) => built !== name))
-    for (const folder of ['.', 'cjs'])
-      write(`${folder}/${built}.d.ts`, `export * from "./${relative(dirname(built), name)}.js";\n`)
 }
 
 fs.rmSync(dist, { recursive: true, force: true })
-const { output } = await bundle('esm', dist, [...entries, ['cli/main', 'cli/main']])
+const { output } = await bundle('esm', dist, [...entries, 'cli/main'])
 // For loaders that cannot require() an ES module, such as Jest. Node itself uses the files above.
 await bundle('cjs', join(dist, 'cjs'), entries)
 write('cjs/package.json', '{ "type": "commonjs" }\n')

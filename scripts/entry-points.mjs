@@ -1,10 +1,10 @@
-/** The package's entry points. Their paths in dist/ are promised to users, so they do not follow the source's. */
+/** The package's entry points, as package.json exports them. */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 
 /**
  * Each entry point of the checkout at `root`, such as `hookledger/node`, with its built file and its
- * source. tsconfig.json names the source where the two paths differ.
+ * source. The checkout can be an earlier release, in which the two paths differ.
  */
 export function entryPoints(root) {
   const read = (file) => JSON.parse(readFileSync(join(root, file), 'utf8'))

@@ -44,7 +44,7 @@ async function ownRoute(): Promise<RequestHandler[]> {
 if (name === 'baseline') app.post('/webhooks/stripe', ...(await ownRoute()))
 else {
   const { createHookledger, stripe } = (await built('index.js')) as typeof Package
-  const { createExpressHandler } = (await built('http/express.js')) as typeof Mount
+  const { createExpressHandler } = (await built('web/webhooks/express.js')) as typeof Mount
   const hookledger = createHookledger({
     database: pool,
     schema,

@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process'
 import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
+import { entryPoints } from '../../scripts/entry-points.mjs'
 import { commits } from '../end-to-end/releases.ts'
 import { rounded } from '../figures.ts'
 import { createBenchPool, dropSchemas } from '../server.ts'
@@ -78,7 +79,7 @@ async function measure(name: string, source: string, url: string): Promise<Sizes
       name,
       route_kb: route.minified,
       route_gzip_kb: route.compressed,
-      ...(fs.existsSync(join(source, 'dist/inline')) && {
+      ...(entryPoints(source).some((entry) => entry.name === 'hookledger/inline') && {
         inline_hmac_kb: (await routeKb(project, 'hmac')).minified,
         inline_stripe_kb: (await routeKb(project, 'stripe')).minified,
       }),

@@ -21,8 +21,6 @@ import { tools } from '../../support/tools.ts'
 import { frameworkRoutes } from '../../../src/cli/commands/init/init-routes.ts'
 import { expectAppToWork, openDatabase, secret } from './installed-app.ts'
 
-/** Releases up to 0.11.0 supported it, and their programs must keep working. */
-const node20 = () => program([`${tools}/node-20/bin/node`], 'nodejs 20')
 /** The environment with this release of npm. Node brings npm 11. */
 function withNpm(major: 11 | 12) {
   const npm12 = () => dirname(program([`${tools}/npm-12/node_modules/.bin/npm`], 'npm 12'))
@@ -51,8 +49,6 @@ describe('with the newest pg and stripe', () => {
     project = await installPacked(packages, 'test/across/stacks/fixtures/app')
   }, 300_000)
   afterAll(() => project?.remove())
-
-  it('still runs on Node 20', () => expectAppToWork(project, [node20(), 'app.mjs']))
 
   it('runs on Node 26', () => expectAppToWork(project, ['node', 'app.mjs']))
 
@@ -115,8 +111,7 @@ describe('with the newest pg and stripe', () => {
       `${folder}/hookledger.config.${type}`,
     ]
     const env = { DATABASE_URL: (await openDatabase()).url }
-    for (const node of ['node', node20()])
-      expect(await project.run([node, ...status], env)).toContain('mail p')
+    expect(await project.run(['node', ...status], env)).toContain('mail p')
     rmSync(join(project.dir, folder), { recursive: true })
   })
 
@@ -129,12 +124,11 @@ describe('with the newest pg and stripe', () => {
     const env = { DATABASE_URL: (await openDatabase()).url, NODE_REDIRECT_WARNINGS: 'typed/log' }
     for (const file of ['typed/config.ts', 'typed/config.js']) {
       project.write(file, config)
-      for (const node of ['node', node20()])
-        await project.run([node, 'node_modules/.bin/hookledger', 'status', '--config', file], env)
+      await project.run(['node', 'node_modules/.bin/hookledger', 'status', '--config', file], env)
     }
     const log = readFileSync(join(project.dir, 'typed/log'), 'utf8')
     expect(log.match(/Warning: .*/g)).toEqual(
-      Array(4).fill('Warning: the app needs "type": "module"'),
+      Array(2).fill('Warning: the app needs "type": "module"'),
     )
   })
 
@@ -142,11 +136,10 @@ describe('with the newest pg and stripe', () => {
     const cli = 'node_modules/.bin/hookledger'
     await project.run([cli, 'init'])
     project.write('.env', `DATABASE_URL=${(await openDatabase()).url}`)
-    for (const [node, command] of [
-      ['node', 'status'],
-      [node20(), 'audit'],
-    ])
-      expect(await project.run([node, cli, command])).toContain('stripe has never been reconciled')
+    for (const command of ['status', 'audit'])
+      expect(await project.run(['node', cli, command])).toContain(
+        'stripe has never been reconciled',
+      )
     // It also exits with 3, because there is no signing secret yet.
     await expect(project.run([cli, 'doctor'])).rejects.toThrow('stripe has never been reconciled')
 
