@@ -117,7 +117,7 @@ function requests(name: string, run: string, count: number): Buffer[] {
   })
 }
 
-if (process.argv[1] === fileURLToPath(import.meta.url)) {
+if (import.meta.main) {
   const [url = '', schema = ''] = process.argv.slice(2)
   process.once('disconnect', () => process.exit(0))
   process.on('message', () => process.send?.(process.resourceUsage().maxRSS / 1024))

@@ -11,7 +11,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 
-const program = fileURLToPath(import.meta.url)
+const program = import.meta.filename
 const folder = fileURLToPath(new URL('../console', import.meta.url))
 const built = join(folder, 'dist', 'index.html')
 const lock = join(folder, 'dist.lock')
@@ -85,7 +85,7 @@ function filesOf(path) {
   )
 }
 
-if (process.argv[1] === program) {
+if (import.meta.main) {
   if (process.argv.includes('--if-older')) await buildConsoleIfOlder()
   else await buildConsole()
 }

@@ -10,7 +10,6 @@ import { pathToFileURL } from 'node:url'
 import { gzipSync } from 'node:zlib'
 import { build } from 'rolldown'
 import { isolatedDeclarationSync } from 'rolldown/experimental'
-import { tsImport } from 'tsx/esm/api'
 import { buildConsoleIfOlder } from './build-console.mjs'
 import { billOfMaterials, isBundled, licenseNotices } from './bundled-packages.mjs'
 import { entryPoints } from './entry-points.mjs'
@@ -62,7 +61,7 @@ const migrations = source('base/postgres/schema/migrations')
 
 /** They are compressed, because they restate many functions. `hookledger migrate --print` shows their text. */
 async function embeddedMigrations() {
-  const all = (await tsImport(pathToFileURL(migrations).href, import.meta.url)).migrations
+  const all = (await import(pathToFileURL(migrations).href)).migrations
   const packed = gzipSync(JSON.stringify(all)).toString('base64')
   return `import { gunzipSync } from 'node:zlib'
 export const migrations = JSON.parse(gunzipSync(Buffer.from('${packed}', 'base64')))`

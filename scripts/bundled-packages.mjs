@@ -1,12 +1,13 @@
 /**
  * The packages that the build copies into dist/. The first two would add 23 packages to every install,
- * and zod 6 MB, of which a twentieth is used. The outbox's `http-client.ts` adds a part of undici.
+ * and zod 6 MB, of which a twentieth is used. Hono is an ES module only, which Jest
+ * cannot load by default. The outbox's `http-client.ts` adds a part of undici.
  * Their licenses require that their notices go with the copy.
  */
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 
-const bundled = ['csv-parse', 'qs', 'zod']
+const bundled = ['csv-parse', 'qs', 'zod', 'hono', '@hono', 'postgres-array', 'postgres-date']
 
 /** Whether an import names a bundled package, or is made by one. */
 export const isBundled = (id, importer) =>

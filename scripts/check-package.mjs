@@ -6,7 +6,7 @@ import { execFileSync, spawnSync } from 'node:child_process'
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { tsImport } from 'tsx/esm/api'
+import { startEmbeddedPostgres } from '../src/testing/postgres/start.ts'
 import { checkTryASale } from './check-try-a-sale.mjs'
 
 const root = join(import.meta.dirname, '..')
@@ -49,7 +49,7 @@ try {
   const broken = brokenLinks(join(dir, 'node_modules/hookledger'))
   if (broken.length > 0) throw new Error(`the package has broken links:\n${broken.join('\n')}`)
   const notices = readFileSync(join(dir, 'node_modules/hookledger/dist/THIRD-PARTY-LICENSES.md'))
-  for (const name of ['csv-parse', 'qs', 'side-channel', 'react', 'zod', 'llhttp'])
+  for (const name of ['csv-parse', 'hono', 'qs', 'side-channel', 'react', 'zod', 'llhttp'])
     if (!notices.includes(`## ${name} `)) throw new Error(`the license of ${name} is missing`)
   const bill = readFileSync(join(dir, 'node_modules/hookledger/dist/bundled.cdx.json'))
   for (const name of ['react', 'undici', 'zod'])
@@ -91,8 +91,7 @@ await close()
 `,
   )
   const hookledger = join(dir, 'node_modules', '.bin', 'hookledger')
-  const server = await tsImport('../src/testing/postgres/start.ts', import.meta.url)
-  const postgres = await server.startEmbeddedPostgres({ dataDir: join(dir, 'data') })
+  const postgres = await startEmbeddedPostgres({ dataDir: join(dir, 'data') })
   try {
     const env = { ...process.env, DATABASE_URL: postgres.url }
     run(hookledger, ['migrate'], { env })

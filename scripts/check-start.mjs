@@ -69,7 +69,7 @@ try {
   const output = (program, args) =>
     execFileSync(program, args, { cwd: root, env, encoding: 'utf8' })
   const askThroughNpm = (...args) => output('npm', ['run', '--silent', 'hookledger', '--', ...args])
-  // The compiled command line starts in a fraction of the time that npm and tsx take.
+  // The compiled command line starts in a fraction of the time that npm and the source take.
   await compile(root, ['examples'])
   const cli = ['.build/src/cli/main.js', '--config', '.build/examples/demo/hookledger.config.js']
   const ask = (...args) => output(process.execPath, [...cli, ...args])

@@ -1,6 +1,6 @@
 /**
  * Compiles what changed in the checkout into .build/. Child processes of tests start from there in a
- * fraction of the time that tsx takes. `hookledger` means the compiled source in that folder.
+ * fraction of the time that the source takes. `hookledger` means the compiled source in that folder.
  */
 import * as fs from 'node:fs'
 import { dirname, join, relative } from 'node:path'
@@ -26,7 +26,8 @@ const isNewer = (target, source) =>
   fs.statSync(target, { throwIfNoEntry: false })?.mtimeMs > fs.statSync(source).ctimeMs
 
 /** Packages of many files that only the source imports, so that a second copy does no harm. */
-const inlined = /^(zod|hono|@hono|pino|prom-client|citty|qs|csv-parse|dotenv)(\/|$)/
+const inlined =
+  /^(zod|hono|@hono|pino|prom-client|citty|qs|csv-parse|dotenv|postgres-(array|date))(\/|$)/
 
 /** These import optional packages, which other programs must not pay for. Releases have the shorter paths. */
 const apart = /\/src\/(adapters\/|base\/orms\/|(engine\/)?outbox\/destinations\/nats)/
@@ -152,4 +153,4 @@ export async function compile(root, folders) {
 export const setup = () =>
   compile(join(import.meta.dirname, '..'), ['test', 'examples', 'campaign', 'bench'])
 
-if (process.argv[1] === import.meta.filename) await setup()
+if (import.meta.main) await setup()

@@ -13,9 +13,7 @@ const file = new URL('../console/src/api.generated.ts', import.meta.url)
 const text = await render()
 if (process.argv.includes('--check')) {
   if (!isCurrent()) {
-    console.error(
-      'console/src/api.generated.ts is out of date: npx tsx scripts/make-console-types.ts',
-    )
+    console.error('console/src/api.generated.ts is out of date: node scripts/make-console-types.ts')
     process.exitCode = 1
   }
 } else if (!isCurrent()) {

@@ -2,7 +2,7 @@
  * Makes test/providers/vectors/*.json: deliveries signed and judged by the official packages, beside
  * what our rule says of them. `--check` writes nothing and exits 1 when a file is not what this makes.
  *
- *     npx tsx scripts/make-vectors.ts [--check]
+ *     node scripts/make-vectors.ts [--check]
  */
 import { createHmac } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
@@ -296,7 +296,7 @@ const stale = Object.entries(files).filter(([file, content]) => !isCurrent(file,
 if (process.argv.includes('--check')) {
   for (const [file] of stale) console.error(`test/providers/vectors/${file} is out of date`)
   if (stale.length > 0) {
-    console.error('run: npx tsx scripts/make-vectors.ts')
+    console.error('run: node scripts/make-vectors.ts')
     process.exitCode = 1
   }
 } else {

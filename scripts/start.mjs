@@ -2,7 +2,7 @@
 import { fileURLToPath } from 'node:url'
 
 try {
-  for (const name of ['tsx', 'vite', 'pg']) import.meta.resolve(name)
+  for (const name of ['vite', 'pg']) import.meta.resolve(name)
 } catch {
   console.error('The dependencies are not installed. Run: npm ci && npm start')
   process.exit(1)

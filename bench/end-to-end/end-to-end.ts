@@ -1,5 +1,4 @@
 /** `end-to-end` and `workers`: from the first delivery to the last commit of the app's own SQL. */
-import { groupBy } from '../../src/base/core/group-by.ts'
 import { median, rounded } from '../figures.ts'
 import { installPeers } from '../peers.ts'
 import type { BenchContext, Report } from '../report.ts'
@@ -70,7 +69,7 @@ export async function benchEndToEnd(context: BenchContext): Promise<Report> {
   const runs = new Map<string, Measured[]>()
   // The cases of one kind of connection share their warm processes.
   const connectionOf = (name: string): string => `${cases[name]?.delayMs} ${cases[name]?.isPooled}`
-  for (const names of groupBy(caseNames, connectionOf).values())
+  for (const names of Map.groupBy(caseNames, connectionOf).values())
     await takeTurns(context, sides, names, runs)
   const ratios: Record<string, number> = {}
   const results = [...runs].map(([name, turns]) => {

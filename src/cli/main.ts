@@ -3,11 +3,15 @@
  * The program `hookledger`. Ends with the command's exit code as soon as its output is written: what a
  * configuration keeps open (a pool of its own, say) must not hold it.
  */
+import { enableCompileCache } from 'node:module'
 import { installFaultPlanOf } from '../testing/kit/fault-plan.ts'
 import { Environment } from './environment.ts'
 import { tellFailure } from './failure.ts'
 import { runCli } from './run-cli.ts'
 import { loadEnvFiles } from './env-files.ts'
+
+// A command's code loads when it runs, so every start but the first reuses its compiled form.
+enableCompileCache()
 
 /** How this command line is called in a checkout, where a script of it says so. */
 const program = (globalThis as { hookledgerProgram?: string }).hookledgerProgram ?? 'npx hookledger'

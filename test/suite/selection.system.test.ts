@@ -20,8 +20,7 @@ it('runs every test file in exactly one project, and in exactly one hosted job',
 
   const projects = JSON.parse(read('package.json')).scripts.test.split(' ')
   const quick = pathsOf(found.filter(({ projectName }) => projects.includes(projectName)))
-  const listed = (...args) =>
-    node('--import', 'tsx', 'scripts/run-tests.ts', '--list', ...args).match(/.+/g)
+  const listed = (...args) => node('scripts/run-tests.ts', '--list', ...args).match(/.+/g)
   const { part } = parse(read('.github/workflows/ci.yml')).jobs.run.strategy.matrix
   const hosted = part.flatMap((each) =>
     each === '' ? [...quick, ...listed('ci')] : listed('rest', '--shard', each.split(' ')[1]),

@@ -103,7 +103,7 @@ export function smallCheckout(more = {}) {
     const env = { ...process.env, HOOKLEDGER_RESULTS: '', VITEST_MAX_WORKERS: '1' }
     let child
     const ended = new Promise((resolve) => {
-      const argv = ['--import', 'tsx', `scripts/${name}.ts`, ...args]
+      const argv = [`scripts/${name}.ts`, ...args]
       child = execFile(process.execPath, argv, { cwd: dir, env }, (error, stdout, stderr) => {
         const ran = read('.hookledger/ran').match(/.+/g) ?? []
         resolve({ code: error?.code ?? 0, output: stdout + stderr, ran })

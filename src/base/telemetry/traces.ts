@@ -14,7 +14,6 @@ import type {
 } from '../core/tracing.ts'
 import { messaging, own, system } from './trace-names.ts'
 import { requireOptional } from '../runtime/optional-packages.ts'
-import { groupBy } from '../core/group-by.ts'
 
 type Api = typeof opentelemetry
 type SpanName = 'send' | 'receive' | 'process' | 'settle' | 'lookup'
@@ -83,7 +82,7 @@ function traceBatch(api: Api, events: readonly TracedEvent[], moments: BatchMome
   const { SpanKind, trace, ROOT_CONTEXT } = api
   const spans = new Map<bigint, { readonly span: Span; readonly event: TracedEvent }>()
   const settles: Span[] = []
-  for (const [source, of] of groupBy(events, ({ source }) => source)) {
+  for (const [source, of] of Map.groupBy(events, ({ source }) => source)) {
     const attributes = { [messaging.batchCount]: of.length }
     const links = of.flatMap(({ context }) => linkTo(context))
     const receiving = { kind: SpanKind.CLIENT, startTime: moments.claimedAt, attributes, links }

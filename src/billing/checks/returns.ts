@@ -1,5 +1,4 @@
 /** Finds the sales whose buyer is owed a failed refund, or got money back twice. */
-import { groupBy } from '../../base/core/group-by.ts'
 import { isSettledSaleSql } from '../../engine/ledger/hand-deliveries.ts'
 import { readOrders } from '../../engine/ledger/read-orders.ts'
 import type { Executor } from '../../base/postgres/executor.ts'
@@ -58,7 +57,7 @@ export async function checkReturns(
   const { found, doubts, unasked, mayBeOwed } = checked
   const rows = await tx.query<StoredRefund>({ text: refundsSql(s), values: [ids, workflows] })
   if (rows.length === 0) return checked
-  const refunds = groupBy(rows, ({ order }) => order)
+  const refunds = Map.groupBy(rows, ({ order }) => order)
   const orders = await readOrders(s, tx, [...refunds.keys()])
   for (const [order, ledger] of orders)
     doubts.set(order, doubtsOf(ledger, refunds.get(order) ?? []))

@@ -6,7 +6,6 @@ import {
   type RunView,
 } from '../../operator/findings/reconciliation.ts'
 import { columns, duration, plural, relative } from './table.ts'
-import { groupBy } from '../../base/core/group-by.ts'
 
 /** The lines about it; none where nothing was ever reconciled. */
 export function reconciliationText(report: ReconciliationStatus, isVerbose = true): string[] {
@@ -17,20 +16,22 @@ export function reconciliationText(report: ReconciliationStatus, isVerbose = tru
       .filter((run, at) => at === 0 || run.state === 'failed')
       .map(runText)
   if (checkpoints.length === 0 && runs.length === 0) return []
-  const rows = [...groupBy(report.checkpoints, ({ source }) => source)].map(([source, kinds]) => {
-    // Lists that are read once a day would hide how far the frequent ones are.
-    const frequent = kinds.filter((each) => checkpoints.includes(each))
-    const oldest = (frequent.length > 0 ? frequent : kinds).reduce((a, b) =>
-      a.age_ms >= b.age_ms ? a : b,
-    )
-    const inWork = kinds.filter((each) => each.in_work).length
-    return [
-      source,
-      `up to ${duration(oldest.age_ms)} ago`,
-      plural(kinds.length, 'kind'),
-      inWork === 0 ? '' : `${inWork} running`,
-    ]
-  })
+  const rows = [...Map.groupBy(report.checkpoints, ({ source }) => source)].map(
+    ([source, kinds]) => {
+      // Lists that are read once a day would hide how far the frequent ones are.
+      const frequent = kinds.filter((each) => checkpoints.includes(each))
+      const oldest = (frequent.length > 0 ? frequent : kinds).reduce((a, b) =>
+        a.age_ms >= b.age_ms ? a : b,
+      )
+      const inWork = kinds.filter((each) => each.in_work).length
+      return [
+        source,
+        `up to ${duration(oldest.age_ms)} ago`,
+        plural(kinds.length, 'kind'),
+        inWork === 0 ? '' : `${inWork} running`,
+      ]
+    },
+  )
   return [
     '',
     rows.length > 0 && columns([['reconciled', '', '', ''], ...rows]),

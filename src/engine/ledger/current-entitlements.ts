@@ -1,7 +1,6 @@
 /** Reads a subject's current entitlements, as an app does on every request. */
 import type { Database, Executor } from '../../base/postgres/executor.ts'
 import { presentSubject } from '../../base/postgres/present-subject.ts'
-import { groupBy } from '../../base/core/group-by.ts'
 
 /** One entitlement of a subject, combined over its orders by the entitlement's rule. */
 export interface CurrentEntitlement {
@@ -46,6 +45,6 @@ export async function entitlementsOf(
       where subject = any ($1::text[]) order by subject, entitlement`,
     values: [subjects],
   })
-  const bySubject = groupBy(rows, (row) => row.subject)
+  const bySubject = Map.groupBy(rows, (row) => row.subject)
   return new Map([...bySubject].map(([subject, own]) => [subject, own.map(entitlementOf)]))
 }

@@ -3,7 +3,6 @@
  * entry commit together.
  */
 import { HookledgerError } from '../../base/core/errors.ts'
-import { groupBy } from '../../base/core/group-by.ts'
 import { wakeParts } from '../inbox/wake-parts.ts'
 import { columnsOf } from '../../base/postgres/columns.ts'
 import type { Database, Executor } from '../../base/postgres/executor.ts'
@@ -94,7 +93,9 @@ async function requireSame(s: string, tx: Executor, grant: CheckedGrant): Promis
       grant.until?.toISOString() ?? null,
     ],
   })
-  const isSame = [...groupBy(rows, (row) => row.line).values()].every((same) => same.length === 2)
+  const isSame = [...Map.groupBy(rows, (row) => row.line).values()].every(
+    (same) => same.length === 2,
+  )
   if (order?.workflow !== grantWorkflow.name)
     throw invalid(`${JSON.stringify(grant.id)} is an order of another workflow: use another id`)
   if (order.state !== grantedState)

@@ -1,5 +1,4 @@
 /** What a buyer is owed after a refund has failed, and what went back twice. Orders and billing share these rules. Pure. */
-import { groupBy } from '../../base/core/group-by.ts'
 import { formatMoney } from '../../base/core/money.ts'
 import type { Flag } from './decision.ts'
 
@@ -62,7 +61,7 @@ export function debtFlags(debts: readonly Debt[], currency: string, dismissal?: 
   if (debts.length === 0) return []
   // If refunds of 30 and then of all 49 have failed, the buyer is owed 49.
   let amount = 0n
-  for (const same of groupBy(debts, ({ payment }) => payment).values())
+  for (const same of Map.groupBy(debts, ({ payment }) => payment).values())
     amount += same.reduce((total, each) => least(total + each.amount, each.left), 0n)
   const ids = debts.map(({ id }) => id).sort()
   const figures = {

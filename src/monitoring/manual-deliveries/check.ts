@@ -1,7 +1,6 @@
 /** Watches the answers that were given before their sale was recorded, until a payment has matched each. */
 import { dayMs } from '../../base/core/durations.ts'
 import { restSalesSql } from '../../billing/recovery/answered-sales.ts'
-import { groupBy } from '../../base/core/group-by.ts'
 import {
   isBilledDeliveredSql,
   orderScope,
@@ -93,7 +92,7 @@ export async function checkDeliveries(
   await reopenOwed(db)
   const watched = isWatching ? await unmatched(db) : []
   // An id of unknown origin is stored in several scopes.
-  for (const [sale, answer] of groupBy(watched, (each) => each.sale)) {
+  for (const [sale, answer] of Map.groupBy(watched, (each) => each.sale)) {
     const match = await matchOf(config, db, answer)
     if (match === 'paid')
       await db.query({

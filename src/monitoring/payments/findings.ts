@@ -1,5 +1,4 @@
 /** Opens one `unexplained_money` per sale, and closes it when its lines have another outcome. */
-import { groupBy } from '../../base/core/group-by.ts'
 import { formatMoney } from '../../base/core/money.ts'
 import {
   discrepancy,
@@ -46,7 +45,7 @@ export async function readUnexplained(context: TakingsRun): Promise<Unexplained[
     text: `select source_id, finding_id::text as id from ${s}findings where kind = 'unexplained_money' and state in ('open', 'repairing')`,
   })
   const taken = new Map<string, Set<string>>()
-  for (const [sourceId, own] of groupBy(open, (each) => String(each.source_id)))
+  for (const [sourceId, own] of Map.groupBy(open, (each) => String(each.source_id)))
     taken.set(sourceId, new Set(own.map(({ id }) => id)))
   return lines.filter((line) => {
     const ids = taken.get(String(line.source_id)) ?? new Set<string>()
@@ -62,7 +61,10 @@ export async function openFindings(
   wasFetched: (line: Unexplained) => boolean,
 ): Promise<void> {
   const { db, findings, run } = context
-  const sales = groupBy(await readUnexplained(context), (each) => `${each.source_id} ${each.about}`)
+  const sales = Map.groupBy(
+    await readUnexplained(context),
+    (each) => `${each.source_id} ${each.about}`,
+  )
   for (const lines of sales.values()) {
     if (!lines.some(wasFetched) || !lines.every((each) => wasFetched(each) || each.finding_id))
       continue

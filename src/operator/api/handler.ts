@@ -7,7 +7,6 @@ import { Hono } from 'hono'
 import type { z } from 'zod'
 import type { Identity } from '../../library/config/console-options.ts'
 import { HookledgerError } from '../../base/core/errors.ts'
-import { groupBy } from '../../base/core/group-by.ts'
 import { toJson } from '../../base/core/json.ts'
 import { may } from '../shared/access.ts'
 import { encodeAmounts } from '../shared/columns.ts'
@@ -53,7 +52,7 @@ export function createApi(options: ApiOptions): Api {
       answer(options, route, req.raw, req.param()),
     )
   }
-  for (const [path, routes] of groupBy(options.routes, ({ path }) => path)) {
+  for (const [path, routes] of Map.groupBy(options.routes, ({ path }) => path)) {
     const allow = routes.map(({ method }) => method).join(', ')
     app.all(`/api${honoPath(path)}`, () => {
       const message = `this path accepts ${allow} only`

@@ -6,7 +6,6 @@ import { z } from 'zod'
 import type { Database } from '../../base/postgres/executor.ts'
 import { count, time, type View } from '../shared/columns.ts'
 import { counted } from '../shared/row-values.ts'
-import { groupBy } from '../../base/core/group-by.ts'
 
 export const activityFigures = z.strictObject({
   /** New events, from any origin. */
@@ -98,7 +97,7 @@ export async function activityOf(db: Database, window: ActivityWindow): Promise<
     text: activityStatement(db.schema),
     values: [step, new Date(first * 1000).toISOString()],
   })
-  const read = groupBy(rows, ({ at }) => String(at))
+  const read = Map.groupBy(rows, ({ at }) => String(at))
   const figures = (at: number): ActivityFigures =>
     (at < first ? kept?.get(at) : undefined) ?? figuresOf(read.get(String(at)) ?? [])
   const over = starts.filter((at) => (at + step) * 1000 + lateMs < now)

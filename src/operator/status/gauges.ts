@@ -3,7 +3,6 @@
  * whatever the size of inbox, ledger and outbox.
  */
 import type { Gauge } from '../../library/calls/feature.ts'
-import { groupBy } from '../../base/core/group-by.ts'
 import { featureSchemas } from '../../monitoring/registry/schemas.ts'
 import { unprocessedAt } from '../../monitoring/health/signals/inbox.ts'
 import { ageOf, earliest, total } from '../../monitoring/health/signals/signal.ts'
@@ -126,7 +125,7 @@ const ofHealth: Readonly<Record<string, HealthGauge>> = {
     help: 'Open findings by kind.',
     label: 'kind',
     of: ({ findingCounts }) =>
-      [...groupBy(findingCounts, ({ kind }) => kind)].map(([kind, rows]) => [
+      [...Map.groupBy(findingCounts, ({ kind }) => kind)].map(([kind, rows]) => [
         kind,
         total(rows, ({ count }) => count),
       ]),

@@ -1,6 +1,5 @@
 /** The parts of the overview. `status` shares several of them. */
 import { z } from 'zod'
-import { groupBy } from '../../base/core/group-by.ts'
 import { isAliveSql } from '../../monitoring/health/signals/hosts.ts'
 import { ageOf, earliest, total } from '../../monitoring/health/signals/signal.ts'
 import type { Snapshot } from '../../monitoring/health/snapshot.ts'
@@ -65,8 +64,8 @@ export type FindingCounts = View<typeof findingCountsView>
 
 /** Counts open findings by class and kind. */
 export function findingCountsOf({ findingCounts }: Snapshot<'findingCounts'>): FindingCounts {
-  const kinds = [...groupBy(findingCounts, (each) => each.class)].flatMap(([name, ofClass]) =>
-    [...groupBy(ofClass, ({ kind }) => kind)].map(([kind, rows]) => ({
+  const kinds = [...Map.groupBy(findingCounts, (each) => each.class)].flatMap(([name, ofClass]) =>
+    [...Map.groupBy(ofClass, ({ kind }) => kind)].map(([kind, rows]) => ({
       class: name,
       kind,
       open: total(rows, (row) => row.count),

@@ -5,7 +5,6 @@ import { z } from 'zod'
 import { startReviews } from '../../billing/calls/answered-sale.ts'
 import { HookledgerError } from '../../base/core/errors.ts'
 import type { ActReason } from '../../base/core/recorded-text.ts'
-import { groupBy } from '../../base/core/group-by.ts'
 import { injectEvents, type NewEvent } from '../../engine/inbox/inject.ts'
 import {
   isRefundAnswerSql,
@@ -226,7 +225,7 @@ async function outdatedOrders(
       .filter(({ id, byHand, wasPaidLater }) => byHand === true || (wasPaidLater && !told.has(id)))
   }
   const outdated: NamedOrder[] = []
-  for (const [untilMs, alike] of groupBy(deliveries, (each) => String(coveredUntilMs([each]))))
+  for (const [untilMs, alike] of Map.groupBy(deliveries, (each) => String(coveredUntilMs([each]))))
     for (const order of await ordersOf(s, on, alike))
       if (
         order.isPaid &&

@@ -1,6 +1,5 @@
 /** What a drill has found so far, and what it comes to: what was never exercised counts as well as what broke. */
 import type { ResolvedConfig } from '../../library/config/options.ts'
-import { groupBy } from '../../base/core/group-by.ts'
 import {
   caseKinds,
   crashPoints,
@@ -281,7 +280,7 @@ export class DrillFindings {
 
   #recoveries(): readonly RecoveryReport[] {
     const recovered = this.#cases.filter((each) => each.exercised && each.recovery_ms !== null)
-    return [...groupBy(recovered, (each) => each.case.split('/')[0])].map(([kind, cases]) => {
+    return [...Map.groupBy(recovered, (each) => each.case.split('/')[0])].map(([kind, cases]) => {
       const sorted = cases.map((each) => each.recovery_ms!).sort((a, b) => a - b)
       return {
         kind: caseKinds[kind as CaseKind].title,

@@ -27,7 +27,6 @@
  * `simultaneous`, `refund` and `off`. Plain handlers have no `refund` case. A case whose only fault
  * is that it did not finish in 20 seconds is played once more before it counts.
  */
-import { groupBy } from '../../base/core/group-by.ts'
 import { faultActions } from '../kit/fault-plan.ts'
 import { orderings, seededRandom, shuffled } from '../../engine/workflow/play/orderings.ts'
 import { crashPoints, familyOf, userFamilies, type CaseKind, type DrillCase } from './drill-case.ts'
@@ -236,5 +235,5 @@ function coveringArray(
 }
 
 function distinct(cases: readonly PlannedCase[], by: (each: DrillCase) => string): PlannedCase[] {
-  return [...groupBy(cases, ({ drillCase }) => by(drillCase)).values()].map(([first]) => first!)
+  return [...Map.groupBy(cases, ({ drillCase }) => by(drillCase)).values()].map(([first]) => first!)
 }

@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished } from 'vitest'
 import { toJson } from '../../../src/base/core/json.ts'
 
 describe('toJson', () => {
@@ -31,6 +31,12 @@ describe('toJson', () => {
     expect(toJson({ at: new Date(0), amount: 2n ** 60n })).toBe(
       '{"at":"1970-01-01T00:00:00.000Z","amount":1152921504606846976}',
     )
+  })
+
+  it("ignores an app's BigInt.prototype.toJSON", () => {
+    Reflect.set(BigInt.prototype, 'toJSON', () => 'text')
+    onTestFinished(() => void Reflect.deleteProperty(BigInt.prototype, 'toJSON'))
+    expect(toJson({ amount: 4900n, list: [1n] })).toBe('{"amount":4900,"list":[1]}')
   })
 
   it('leaves the value as it was', () => {

@@ -4,6 +4,8 @@
  * here. Integers of 64 bits, numerics and dates are text; times are Dates; JSON is parsed.
  */
 import type pg from 'pg'
+import { parse as parseArray } from 'postgres-array'
+import parseDate from 'postgres-date'
 import { HookledgerError } from '../../core/errors.ts'
 
 type Parser = (text: string) => unknown
@@ -50,22 +52,14 @@ function time(text: string): Date {
 const recentTimes = new Map<string, number>()
 
 function readTime(text: string): number {
-  const found =
-    /^(\d{4,}-\d\d-\d\d) (\d\d:\d\d:\d\d)(\.\d{1,3})?\d*([+-])(\d\d)(?::(\d\d))?(?::(\d\d))?$/.exec(
-      text,
-    )
-  if (found === null) {
-    // Guessing would swap days and months.
-    if (/^\d{4,}-|infinity$/.test(text)) return new Date(text).getTime()
+  const parsed = parseDate(text)
+  // Guessing would swap days and months.
+  if (parsed === null)
     throw new HookledgerError(
       'HKL_DATABASE_UNSAFE',
       "this connection's DateStyle was changed from ISO: use SET LOCAL, or reset it before releasing the connection",
     )
-  }
-  const [, day, clock, fraction = '', sign, hours, minutes = '0', seconds = '0'] = found
-  const offset =
-    (Number(hours) * 3600 + Number(minutes) * 60 + Number(seconds)) * (sign === '-' ? -1000 : 1000)
-  return Date.parse(`${day}T${clock}${fraction}Z`) - offset
+  return Number(parsed)
 }
 
 /** Both forms of bytea_output. */
@@ -79,15 +73,6 @@ function bytes(text: string): Buffer {
   )
 }
 
-/** An array of one dimension, such as `{1,"a b",NULL}`. */
 function elements(parse: Parser): Parser {
-  return (text) => {
-    const found: unknown[] = []
-    const element = /(?<=[{,])(?:"((?:[^"\\]|\\.)*)"|([^,{}]+))/gs
-    for (const [, quoted, bare] of text.matchAll(element)) {
-      if (quoted !== undefined) found.push(parse(quoted.replace(/\\(.)/gs, '$1')))
-      else found.push(bare === 'NULL' || bare === undefined ? null : parse(bare))
-    }
-    return found
-  }
+  return (text) => parseArray(text, parse)
 }

@@ -7,7 +7,6 @@
  * They also do not check who the buyer is, which lines a Stripe credit note names, the seats in a discounted
  * Polar proration, or the paid time after a change that credited unpaid time.
  */
-import { groupBy } from '../../../base/core/group-by.ts'
 import type { Executor } from '../../../base/postgres/executor.ts'
 import { finding, fixes } from './kinds.ts'
 import {
@@ -71,7 +70,7 @@ export async function checkMoney(
     because: 'it matches the payments now',
     idsFor: (tx, ids) => accountIds(schema, tx, ids),
     async judge(tx, ids, open) {
-      const reported = groupBy(open, ({ orderId }) => orderId ?? '')
+      const reported = Map.groupBy(open, ({ orderId }) => orderId ?? '')
       const run = { schema, terms, isLeftBehind, reported, fetched, idOf }
       const verdict = await checkAccounts(tx, run, ids)
       return { ...verdict, unjudged: [...verdict.unjudged, ...standing] }

@@ -1,5 +1,4 @@
 /** Reads subscriptions and purchases with their money, by key, in five statements per batch. */
-import { groupBy } from '../../../base/core/group-by.ts'
 import type { Executor } from '../../../base/postgres/executor.ts'
 import { reversedSuffix } from '../../../engine/workflow/order.ts'
 import type { Account, Line, Lot, Return, Sale, Subscription } from './records.ts'
@@ -67,10 +66,10 @@ export async function readAccounts(
   })
   if (orders.length === 0) return []
   const rows = await readSales(s, tx, orders)
-  const sales = groupBy(rows, (row) => row.account)
+  const sales = Map.groupBy(rows, (row) => row.account)
   const owners = new Map(orders.map(({ orderId }) => [orderId, orderId]))
   for (const { orderId, account } of rows) owners.set(orderId, account)
-  const statements = groupBy(
+  const statements = Map.groupBy(
     detail === 'without statements'
       ? []
       : await readStatements(
@@ -81,7 +80,7 @@ export async function readAccounts(
         ),
     ({ orderId }) => orderId,
   )
-  const lots = groupBy(
+  const lots = Map.groupBy(
     await readLots(s, tx, [...owners.keys()]),
     (lot) => owners.get(lot.orderId) ?? '',
   )

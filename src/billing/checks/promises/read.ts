@@ -1,6 +1,5 @@
 /** Reads purchases and subscriptions together with what their buyers can use. */
 import type { ResolvedBilling } from '../../../library/config/billing.ts'
-import { groupBy } from '../../../base/core/group-by.ts'
 import { isBilledDeliveredSql } from '../../../engine/ledger/hand-deliveries.ts'
 import type { RunDeps } from '../../../recovery/reconciliation/run-deps.ts'
 import { unlimited, type CatalogueProduct } from '../../rules/catalogue.ts'
@@ -71,7 +70,7 @@ export async function readBuyers(
       where (select max(marked_at) from ${s}hand_deliveries) is not null and ${isBilledDeliveredSql(s, 'k.id')}`,
     values: [saleIds],
   })
-  const lots = groupBy(unspent, ({ orderId }) => orderId)
+  const lots = Map.groupBy(unspent, ({ orderId }) => orderId)
   const byOrder = new Map(accounts.map((each) => [each.orderId, each]))
   return access.flatMap(({ account, rows, others, ...order }): Buyer[] => {
     const of = byOrder.get(order.orderId)

@@ -29,8 +29,8 @@ export async function ended<T>(
 }
 
 /**
- * Runs work under a signal that ends with the given one, and after `ms` at the latest. Held by a timer
- * and a listener: combined signals of Node 20 can be collected before they fire.
+ * Runs work under a signal that ends with the given one, and after `ms` at the latest. Unlike
+ * `AbortSignal.timeout`, the timer keeps the process alive, and does not fire once the work has ended.
  */
 export async function withDeadline<T>(
   signal: AbortSignal,

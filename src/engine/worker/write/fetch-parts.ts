@@ -3,7 +3,6 @@
  * request with a higher number than any so far. The targets are locked, so a running request never counts as
  * new.
  */
-import { groupBy } from '../../../base/core/group-by.ts'
 import { priority } from '../../../base/core/priority.ts'
 import { storedPriority } from '../../inbox/wake-parts.ts'
 import type { WritePart } from '../../../base/postgres/write-parts.ts'
@@ -48,7 +47,7 @@ function lastNumber(s: string): string {
 
 /** The first event for each target. */
 function distinct(fetching: readonly Fetching[]): Fetching[] {
-  const byTarget = groupBy(fetching, ({ fetch }) => targetKey(fetch))
+  const byTarget = Map.groupBy(fetching, ({ fetch }) => targetKey(fetch))
   return [...byTarget.values()].flatMap(([first]) => first ?? [])
 }
 

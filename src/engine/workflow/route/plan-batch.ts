@@ -16,7 +16,6 @@ import {
   type Resolved,
 } from './resolve-event.ts'
 import type { Workflow } from '../workflow.ts'
-import { groupBy } from '../../../base/core/group-by.ts'
 
 /** Names bound to orders, by key. */
 export type BoundNames = ReadonlyMap<string, NamedOrder>
@@ -133,7 +132,7 @@ export function foldBatch(input: FoldBatchInput): FoldedBatch {
       return payers.get(key) ?? input.payers.get(key) ?? null
     },
   }
-  for (const [orderId, claims] of groupBy(input.claims, (claim) => claim.orderId)) {
+  for (const [orderId, claims] of Map.groupBy(input.claims, (claim) => claim.orderId)) {
     const [first] = claims
     if (first === undefined) continue
     // an order that does not exist and that no event may open: its events wait for the app to open it

@@ -1,6 +1,5 @@
 /** The open findings that need a person. */
 import { moneyFindingKinds } from '../../../billing/checks/money/kinds.ts'
-import { groupBy } from '../../../base/core/group-by.ts'
 import { allKinds, causeOf } from '../../registry/finding-kinds.ts'
 import { recordOf } from '../../../engine/workflow/kinds/kind.ts'
 import type { FindingGroup } from '../signals/findings.ts'
@@ -35,7 +34,7 @@ export function rankOf({ kind, severity, evidence }: FindingGroup): Rank {
 
 /** Groups with the same title become one cause, because an app can hold each sale with a text of its own. */
 export function findingCauses(groups: readonly FindingGroup[]): FoundCause[] {
-  const byTitle = groupBy(groups, (each) => `${each.kind} ${wordsFor(each).title}`)
+  const byTitle = Map.groupBy(groups, (each) => `${each.kind} ${wordsFor(each).title}`)
   return [...byTitle.values()].map((alike) =>
     findingCause({
       ...(alike[0] as FindingGroup),

@@ -8,7 +8,6 @@
 import { randomUUID } from 'node:crypto'
 import type { Notification } from '../../../library/config/notification-options.ts'
 import type { ResolvedConfig } from '../../../library/config/options.ts'
-import { groupBy } from '../../../base/core/group-by.ts'
 import type { Database, Executor, Statement } from '../../../base/postgres/executor.ts'
 import type { AppOperation } from '../../../engine/workflow/outbox-port.ts'
 import { titleWith, type FoundCause } from '../causes/cause.ts'
@@ -178,7 +177,7 @@ function changesOf(
   const causeOf = (problem: Compared): FoundCause | undefined =>
     causes.find((each) => !problem.isOver && explains(each, problem))
   const keyOf = ({ code, name }: Announced | FoundCause): string => `${code} ${name}`
-  const groups = groupBy(
+  const groups = Map.groupBy(
     found.filter(({ brief }) => brief !== null),
     keyOf,
   )

@@ -1,7 +1,6 @@
 /** The released types of notification: their conditions and links. Their words are those of a cause. */
 import type { Notification } from '../../../library/config/notification-options.ts'
 import type { ResolvedConfig } from '../../../library/config/options.ts'
-import { groupBy } from '../../../base/core/group-by.ts'
 import { wordsOf } from '../../../base/core/labels.ts'
 import { capitalized, titleWith, type FoundCause } from '../causes/cause.ts'
 import type { Facts } from '../causes/facts.ts'
@@ -59,7 +58,7 @@ export function problemsOf(
   const isChannel = (name: string | null): boolean =>
     Object.hasOwn(notifications.channels, name ?? '')
   const open = facts.findingCounts.filter(({ destination }) => !isChannel(destination))
-  const kinds = groupBy(open, ({ kind }) => kind)
+  const kinds = Map.groupBy(open, ({ kind }) => kind)
   for (const [kind, rows] of kinds)
     if (kind !== 'dead_event')
       add(

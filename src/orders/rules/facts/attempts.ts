@@ -26,7 +26,6 @@ import { largestOrZero, sum } from './amounts.ts'
 import type { FactData, PaymentKey } from './fact-data.ts'
 import { isSame, type OrderFacts } from './order-facts.ts'
 import type { OrderPaymentStatus } from '../options/options.ts'
-import { groupBy } from '../../../base/core/group-by.ts'
 
 type Attempt = FactData['attempt']
 
@@ -250,6 +249,6 @@ function authorizationsAmong(attempts: readonly Attempt[]): Authorization[] {
 
 /** Groups the attempts by their payment. */
 function byPayment(attempts: readonly Attempt[]): [Attempt, ...Attempt[]][] {
-  const grouped = groupBy(attempts, ({ source, payment }) => `${source} ${payment}`)
+  const grouped = Map.groupBy(attempts, ({ source, payment }) => `${source} ${payment}`)
   return [...grouped.values()] as [Attempt, ...Attempt[]][]
 }

@@ -6,7 +6,6 @@
  * would look like a second payment. So such sources form a *group*, and the order's facts are read as if the
  * group's lowest source id had reported them all. Sources of different accounts never form a group.
  */
-import { groupBy } from '../../../base/core/group-by.ts'
 import type { Effect, LedgerPayment } from '../../../engine/workflow/order.ts'
 import type { PaymentKey, SameSources } from './fact-data.ts'
 
@@ -40,7 +39,7 @@ export function repeatsOf(
     if (source !== undefined && isAboutSaleOrPayment) keys.push({ source, payment })
   }
 
-  return [...groupBy(keys, ({ payment }) => payment).values()]
+  return [...Map.groupBy(keys, ({ payment }) => payment).values()]
     .map((same) => [...new Set(same.map(({ source }) => source))])
     .filter((sources) => sources.length > 1)
 }

@@ -2,7 +2,6 @@
 import type { Executor } from '../../../base/postgres/executor.ts'
 import type { DecidedMove } from './decided.ts'
 import { isRecord, textsOf } from '../../../base/core/json-values.ts'
-import { groupBy } from '../../../base/core/group-by.ts'
 
 /** How much of an entitlement a decision stated, and until when. */
 export interface StatedFigures {
@@ -40,7 +39,7 @@ export async function decisionsOf(
       order by d.order_id, d.decision_id`,
     values: [orderIds],
   })
-  const byOrder = groupBy(rows, (row) => row.order_id)
+  const byOrder = Map.groupBy(rows, (row) => row.order_id)
   return new Map([...byOrder].map(([id, own]) => [id, own.map(decisionOf)]))
 }
 

@@ -5,7 +5,6 @@
  * The share is 500 orders in a scheduled run, and 5,000 in a deep or manual one. At the default intervals,
  * 100,000 orders come around in about 31 hours, and a million in 13 days.
  */
-import { groupBy } from '../../../base/core/group-by.ts'
 import type { Executor } from '../../../base/postgres/executor.ts'
 import { sqlstateOf } from '../../../base/postgres/sqlstate.ts'
 import { storedValues } from '../../../base/postgres/stored-values.ts'
@@ -61,7 +60,7 @@ export class OrderSweep {
     this.#check = check
     this.#rules = rules
     this.backlog = backlog
-    this.#open = groupBy(open, ({ orderId }) => orderId ?? '')
+    this.#open = Map.groupBy(open, ({ orderId }) => orderId ?? '')
   }
 
   static async start(deps: RunDeps, check: CheckRun, rules: OrderRules): Promise<OrderSweep> {

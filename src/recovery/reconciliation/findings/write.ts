@@ -8,7 +8,6 @@ import type { Database, Executor } from '../../../base/postgres/executor.ts'
 import type { WritePart } from '../../../base/postgres/write-parts.ts'
 import { inSlices } from '../in-slices.ts'
 import type { Discrepancy, Resolution } from './discrepancy.ts'
-import { groupBy } from '../../../base/core/group-by.ts'
 
 export interface FindingChanges {
   readonly found?: readonly Discrepancy[]
@@ -54,7 +53,7 @@ export class FindingsWriter {
     let closed = 0
     for (const batch of inSlices(found, batchSize))
       opened += await commit((tx) => this.found(tx, batch))
-    for (const [because, group] of groupBy(resolved, (each) => each.because)) {
+    for (const [because, group] of Map.groupBy(resolved, (each) => each.because)) {
       const ids = group.map(({ id }) => id)
       for (const batch of inSlices(ids, batchSize))
         closed += await commit((tx) => this.close(tx, batch, because))

@@ -17,7 +17,6 @@ import {
   type HistoricStep,
 } from './dry-run-reads.ts'
 import type { HistoryResolver, DryRunScope, ResolvedEvent } from './dry-run-resolve.ts'
-import { groupBy } from '../../../base/core/group-by.ts'
 
 /** An event that only the current code routes to this order. */
 export interface MovedEvent {
@@ -55,7 +54,7 @@ export async function decideHistories(
 ): Promise<void> {
   const facts = await readFacts(scope, ids)
   const page = await readSteps(scope, ids, '0', stepsAtOnce)
-  const byOrder = groupBy(page.steps, (step) => step.order_id)
+  const byOrder = Map.groupBy(page.steps, (step) => step.order_id)
   const items: Item[] = []
   const long: (() => Promise<void>)[] = []
   for (const [id, recorded] of facts) {

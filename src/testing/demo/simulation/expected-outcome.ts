@@ -5,7 +5,6 @@
 import type Stripe from 'stripe'
 import type { StripeVerbs } from '../../simulators/stripe/verbs.ts'
 import { listPrice } from './simulated-order.ts'
-import { groupBy } from '../../../base/core/group-by.ts'
 
 /** Where an order stands; `pending` also where the shop need not know the order at all. */
 export type OrderState = 'pending' | 'paid' | 'disputed' | 'refunded' | 'lost' | 'canceled'
@@ -46,21 +45,22 @@ export function expectedOutcomes(double: StripeVerbs): Map<string, ExpectedOutco
   const named = sessions.filter((session) => orderOfSession(session) !== undefined)
   const orderOfIntent = new Map(named.map((each) => [each.payment_intent, orderOfSession(each)]))
   const facts: Facts = {
-    sessions: groupBy(sessions, orderOfSession),
-    intents: groupBy(
+    sessions: Map.groupBy(sessions, orderOfSession),
+    intents: Map.groupBy(
       double.all('payment_intent'),
       (intent) => orderOfIntent.get(intent.id) ?? intent.metadata['order_id'],
     ),
-    refunds: groupBy(double.all('refund'), (refund) => refund.payment_intent as string),
-    disputes: groupBy(double.all('dispute'), (dispute) => dispute.payment_intent as string),
+    refunds: Map.groupBy(double.all('refund'), (refund) => refund.payment_intent as string),
+    disputes: Map.groupBy(double.all('dispute'), (dispute) => dispute.payment_intent as string),
   }
   const orders = new Set([...facts.sessions.keys(), ...facts.intents.keys()])
-  return new Map([...orders].map((orderId) => [orderId, judge(orderId, facts)]))
+  const ids = [...orders].filter((orderId) => orderId !== undefined)
+  return new Map(ids.map((orderId) => [orderId, judge(orderId, facts)]))
 }
 
 interface Facts {
-  sessions: Map<string, Stripe.Checkout.Session[]>
-  intents: Map<string, Stripe.PaymentIntent[]>
+  sessions: Map<string | undefined, Stripe.Checkout.Session[]>
+  intents: Map<string | undefined, Stripe.PaymentIntent[]>
   refunds: Map<string, Stripe.Refund[]>
   disputes: Map<string, Stripe.Dispute[]>
 }

@@ -3,7 +3,6 @@
  * share nothing but the key on the wire. No difference means that every email arrived, and once.
  */
 import type { MailKeyRecord, MailLog } from '../mail-double/mail-log.ts'
-import { groupBy } from '../../../base/core/group-by.ts'
 
 /** What the ledger says of one email. */
 export interface EmailOperation {
@@ -17,7 +16,7 @@ export interface EmailOperation {
 /** Where the two say something else, one line each. */
 export function compareMail(operations: readonly EmailOperation[], log: MailLog): string[] {
   // Keys of one operation differ by their generation only: `id`, then `id:2`.
-  const received = groupBy(log.keys(), ({ key }) => key.split(':')[0])
+  const received = Map.groupBy(log.keys(), ({ key }) => key.split(':')[0])
   const differences: string[] = []
   for (const operation of operations) {
     differences.push(...differencesOf(operation, received.get(operation.operationId) ?? []))

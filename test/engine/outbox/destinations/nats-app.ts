@@ -22,7 +22,7 @@ export function natsApp(database, servers) {
   })
 }
 
-if (process.argv[1] === import.meta.filename) {
+if (import.meta.main) {
   const [database, servers, fatal] = process.argv.slice(2)
   installFailpoints((step) => void (step === fatal && process.kill(process.pid, 'SIGKILL')))
   await natsApp(database, servers).start()

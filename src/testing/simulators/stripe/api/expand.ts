@@ -2,7 +2,6 @@
  * `expand[]`: ids in an answer become the objects that they name, and lists that Stripe leaves out by
  * default (a charge's refunds, an invoice's payments, a session's line items) are put in.
  */
-import { groupBy } from '../../../../base/core/group-by.ts'
 import { firstPage, list } from '../builders/stripe-lists.ts'
 import { invalidRequest } from './api-error.ts'
 import type { ObjectKinds } from '../state/object-kinds.ts'
@@ -79,6 +78,6 @@ function belonging<K extends 'refund' | 'invoice_payment'>(
   const kinds = walked.get(context) ?? new Map<string, Map<unknown, object[]>>()
   walked.set(context, kinds)
   const ownerOf = (object: ObjectKinds[K]): string => object[field] as string
-  if (!kinds.has(kind)) kinds.set(kind, groupBy(context.list(kind).toReversed(), ownerOf))
+  if (!kinds.has(kind)) kinds.set(kind, Map.groupBy(context.list(kind).toReversed(), ownerOf))
   return (kinds.get(kind)!.get(id) ?? []) as ObjectKinds[K][]
 }
