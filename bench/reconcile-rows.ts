@@ -38,7 +38,7 @@ async function measure(
     amount: money(4900, 'EUR'),
   }))
   const pay = standardWebhooks({
-    secrets: [`whsec_${randomBytes(32).toString('base64')}`],
+    signingSecrets: [`whsec_${randomBytes(32).toString('base64')}`],
     payments: {
       types: ['payment'],
       read: () => null,

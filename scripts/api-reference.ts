@@ -5,7 +5,7 @@
 import { readdirSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import ts from 'typescript'
-import { everyday, superseded } from '../src/cli/ranks.ts'
+import { everyday } from '../src/cli/ranks.ts'
 import {
   eitherOf,
   exportedNames,
@@ -58,11 +58,7 @@ const isType = (node: ts.Node): boolean =>
 const includesAll = (fields: readonly Field[], wanted: readonly Field[]): boolean =>
   wanted.length > 0 && wanted.every(({ node }) => fields.some((field) => field.node === node))
 
-function describe([name, node]: Entry): string {
-  const comment = paragraphsOf(node).join('\n\n')
-  const successor = superseded.get(name)
-  return successor === undefined ? comment : `**Superseded by ${code(successor)}.** ${comment}`
-}
+const describe = ([, node]: Entry): string => paragraphsOf(node).join('\n\n')
 
 /** The body of each method in api-examples/, by its name. `npm run check:types` compiles them. */
 function readExamples(): Map<string, string> {

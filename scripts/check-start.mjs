@@ -111,7 +111,7 @@ try {
   console.log(ask('reconcile'))
   if (counted() !== before) throw new Error(`reconcile changed something: ${before} ${counted()}`)
   const list = (...filter) =>
-    ask('findings', 'list', '--json', ...filter)
+    ask('problems', 'list', '--json', ...filter)
       .split('\n')
       .filter((line) => line !== '')
       .map((line) => JSON.parse(line))

@@ -2,7 +2,7 @@
 import type { ArgDef, ArgsDef, CommandDef } from 'citty'
 import { sharedArgs } from '../src/cli/command.ts'
 import { commands } from '../src/cli/commands.ts'
-import { commandAliases, commandSections } from '../src/cli/ranks.ts'
+import { commandSections } from '../src/cli/ranks.ts'
 
 /** A command that users can run. A default subcommand has its group's name as `alias`. */
 export interface ListedCommand {
@@ -25,9 +25,7 @@ function listed(name: string, command: CommandDef, alias: string | null): Listed
 export async function listCommands(
   names: readonly string[] = Object.values(commandSections).flat(),
 ): Promise<ListedCommand[]> {
-  const all = names.map(async (name) =>
-    listed(name, await commands[commandAliases.get(name) ?? name]!(), null),
-  )
+  const all = names.map(async (name) => listed(name, await commands[name]!(), null))
   return (await Promise.all(all)).flat()
 }
 
@@ -63,8 +61,5 @@ export async function cliReference(): Promise<string> {
   const parts = [`## Global options\n${table(Object.entries(sharedArgs))}`]
   for (const [title, names] of Object.entries(commandSections))
     parts.push(`\n## ${title}\n`, ...(await listCommands(names)).map(commandText))
-  const older = [...commandAliases].map(
-    ([name, old]) => `- \`${old}\` is the same as \`${name}\`.\n`,
-  )
-  return [...parts, '\n## Superseded names\n\n', ...older].join('')
+  return parts.join('')
 }

@@ -180,7 +180,7 @@ export type {
 } from './billing/calls/purchases/purchases.ts'
 export type { TopUp, TopUpStopped } from './billing/rules/top-ups.ts'
 export type { Account } from './billing/rules/account/account.ts'
-export type { Invoice, UpcomingInvoice, InvoicePage } from './billing/rules/account/statements.ts'
+export type { Invoice, InvoicePage } from './billing/rules/account/statements.ts'
 export type { Quote, QuoteRequest } from './billing/calls/reads/quote.ts'
 export type { Statement, StatementRequest } from './billing/calls/reads/statement.ts'
 export type { BillingOverview } from './billing/rules/overview.ts'
@@ -247,12 +247,7 @@ export type { HandledEvent } from './library/config/handle.ts'
 export type { PlainHandler } from './engine/workflow/define/registry.ts'
 export type { HttpWorld } from './engine/outbox/destinations/http.ts'
 export type { PricesRequest, ListedPrice } from './billing/calls/prices.ts'
-export type {
-  ChangeRequest,
-  ChangePreview,
-  CancelRequest,
-  ResumeRequest,
-} from './billing/calls/actions.ts'
+export type { ChangeRequest, CancelRequest, ResumeRequest } from './billing/calls/actions.ts'
 export type { PlanChange } from './billing/calls/commands/change-request.ts'
 export type { RefundRequest as BillingRefundRequest } from './billing/calls/refunds.ts'
 export type { InvoicesRequest } from './billing/calls/reads/invoices.ts'

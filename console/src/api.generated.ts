@@ -3012,7 +3012,6 @@ interface Responses {
       decided_last_minute: number
       asking: number
       served: 'yes' | 'no'
-      verdict: string
       summary: {
         text: string
         headline: string
@@ -3049,12 +3048,6 @@ interface Responses {
         notes: string[]
         read_through: string | null
       } | null
-      first: {
-        code: string
-        text: string
-        kind: 'order' | 'event' | 'operation' | 'finding' | 'subject' | 'workflow' | null
-        id: string | null
-      } | null
       todo: {
         code: string
         text: string
@@ -3079,7 +3072,6 @@ interface Responses {
         sent: number
         rejected: number
       }
-      duplicates_absorbed: number
       rejections: {
         source: string
         reason: string

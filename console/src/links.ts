@@ -34,11 +34,8 @@ export const pagePaths = Object.freeze({
   sessions: '/sessions',
 } as const)
 
-/** Addresses that earlier releases had, or that the navigation's names suggest, and where they lead. */
+/** Addresses that the navigation's names suggest, and where they lead. */
 export const movedPaths: ReadonlyMap<string, string> = new Map([
-  ['/exports', pagePaths.sales],
-  ['/ledger/effects', pagePaths.ledger],
-  ['/ledger/payments', pagePaths.orders],
   ['/customers', pagePaths.subjects],
   ['/problems', pagePaths.findings],
   ['/events', pagePaths.events],

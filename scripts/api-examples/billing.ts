@@ -90,9 +90,6 @@ export const examples = {
     const action = await billing.change({ subject, key: requestId, product: 'team', quantity: 5 })
     if (action.status === 'needs_payment') console.log('Pay at', action.url)
   },
-  async 'billing.previewChange'() {
-    await billing.previewChange({ subject, product: 'team', quantity: 5 })
-  },
   async 'billing.cancel'() {
     await billing.cancel({ subject, key: requestId, when: 'period_end' })
   },
@@ -113,9 +110,6 @@ export const examples = {
   },
   async 'billing.invoices'() {
     await billing.invoices({ subject })
-  },
-  async 'billing.upcoming'() {
-    await billing.upcoming({ subject })
   },
   async 'billing.quote'() {
     const { dueNow, refusal } = await billing.quote({ subject, product: 'team' })

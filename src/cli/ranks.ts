@@ -1,6 +1,6 @@
 /**
- * Ranks each command and export as everyday, advanced or superseded. The help and the reference follow
- * this list, and a test fails for a name that it lacks. A rank only teaches: everything keeps working.
+ * Ranks each command and export as everyday or advanced. The help and the reference follow
+ * this list, and a test fails for a name that it lacks.
  */
 const words = (text: string): string[] => text.trim().split(/\s+/)
 
@@ -13,19 +13,6 @@ export const commandSections: Readonly<Record<string, readonly string[]>> = {
   'Customers and billing': words('add billing credits grant subject export erase'),
   'Custom workflows': words('graph shadow'),
 }
-
-/** The names that the help lists, each with the superseded name of the same command. */
-export const commandAliases: ReadonlyMap<string, string> = new Map([
-  ['payments', 'takings'],
-  ['problems', 'findings'],
-])
-
-/** Each with its successor. Their results differ in some fields, so they are not deprecated. */
-export const superseded: ReadonlyMap<string, string> = new Map([
-  ['billing.previewChange', 'billing.quote'],
-  ['billing.upcoming', 'billing.statement'],
-  ['ChangePreview', 'Quote'],
-])
 
 /** Members of the main objects, then functions, then types and classes. */
 export const everyday: readonly string[] = words(`
@@ -73,7 +60,7 @@ export const everyday: readonly string[] = words(`
   SellerOptions Sent SetTopUpRequest SettleRequest SettleResult SignIn SignedDelivery
   SignedSourceOptions SimulatedPrice SimulatedPrices SimulatedSeller SimulatedStripe SpendRequest
   SpendResult SquareOptions StandardWebhooksOptions Statement StatementRequest StripeOptions
-  SubjectAccess SubjectMerge TopUp TopUpStopped TransactionClient UnspendRequest UpcomingInvoice
+  SubjectAccess SubjectMerge TopUp TopUpStopped TransactionClient UnspendRequest
   Usage WorkerContext WorkerHandlers WorkerOptions
 `)
 

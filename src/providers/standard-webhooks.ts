@@ -35,17 +35,11 @@ import { noPatterns } from './shared/source/type-forms.ts'
 /** Options of `standardWebhooks()`, which accepts `webhook-*` and `svix-*` headers. */
 export interface StandardWebhooksOptions extends SourceOptions {
   /**
-   * The sender's secrets, copied as it shows them. You must give at least one, and both during a rotation.
+   * The sender's secrets, copied as it shows them. Give both during a rotation.
    * Each is a `whsec_<base64>` of 24 bytes or more, a text of 24 characters or more such as `polar_whs_…`, or
    * a `whpk_<base64>` public key. A `whsec_` secret also works without its prefix, or with `v1,` before it.
    */
-  readonly signingSecrets?: readonly (string | undefined)[] | undefined
-  /**
-   * The former name of `signingSecrets`. If it is set, it is used instead.
-   *
-   * @deprecated Use `signingSecrets`, as on every other source.
-   */
-  readonly secrets?: readonly (string | undefined)[] | undefined
+  readonly signingSecrets: readonly (string | undefined)[]
   /**
    * The top-level field of the body that holds the event type.
    * Default: the first of `type`, `event_type`, `eventType`, `event`, `event_name`, `eventName`.
@@ -82,7 +76,6 @@ export function standardWebhooks<Events = Readonly<Record<string, UntypedBody>>>
 ): StandardWebhooksSource<Events> {
   warnUnknown('standardWebhooks()', options, [
     'signingSecrets',
-    'secrets',
     'typeField',
     'textSecrets',
     ...sourceOptions,
@@ -99,10 +92,9 @@ function makeStandardWebhooks<Events>(
 ): StandardWebhooksSource<Events> {
   const maker = 'standardWebhooks()'
   const { account, environment, toleranceSeconds } = resolveSourceOptions(maker, options)
-  const option = options.secrets === undefined ? 'signingSecrets' : 'secrets'
-  const secrets = requireSecrets(maker, option, options[option])
+  const secrets = requireSecrets(maker, 'signingSecrets', options.signingSecrets)
   const keys = secrets.map((secret, index) =>
-    toKey(secret, `${option}[${index}]`, options.textSecrets === true),
+    toKey(secret, `signingSecrets[${index}]`, options.textSecrets === true),
   )
   const shared = secrets.find((secret) => !secret.startsWith('whpk_'))
   const nameMessage = messageNamer(options.typeField)

@@ -54,7 +54,7 @@ describe('a subscription', () => {
       { destination: 'billing-hooks' },
     ])
     const request = { subject, quantity: 5 }
-    expect(await billing.previewChange(request)).toEqual({ amount: 24_000, currency: 'USD' })
+    expect(await billing.quote(request)).toMatchObject({ dueNow: 24_000, currency: 'USD' })
     expect(store.queued).toEqual([])
     const change = () => billing.change({ ...request, key: 'k' })
     const [first, second] = await Promise.all([change(), change()])

@@ -5,7 +5,7 @@ import { resolveOptions } from '../../src/library/config/resolve-options.ts'
 const signingSecrets = ['whsec_0123456789abcdef']
 const sources = {
   stripe: stripe({ signingSecrets }),
-  mail: standardWebhooks({ secrets: [`whsec_${Buffer.alloc(32).toString('base64')}`] }),
+  mail: standardWebhooks({ signingSecrets: [`whsec_${Buffer.alloc(32).toString('base64')}`] }),
 }
 const ids = { stripe: 'price_1' }
 const resolve = (billing: object) => () =>

@@ -56,7 +56,7 @@ async function buyerOf(shop, subject = 'ada', { seats, ...input } = {}) {
       change: call('change'),
       cancel: call('cancel'),
       resume: call('resume'),
-      preview: call('previewChange'),
+      quote: call('quote'),
     },
     card: (state) => stripe.setCard(customer, state),
     seats: () => billing.limit(subject, 'seats'),

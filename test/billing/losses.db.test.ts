@@ -126,7 +126,7 @@ describe('a schedule', () => {
       { quantity: 5, when },
       { coupon: 'TENTH' },
     ]) {
-      expect(await bob.preview(request)).toMatchObject({
+      expect(await bob.quote(request)).toMatchObject({
         refusal: { code: 'would_lose' },
         ...lost('schedule'),
       })
@@ -388,7 +388,7 @@ describe('racing changes', () => {
     const { ada, release, isHeld } = await held()
     const calls = [2, 3, 4].map((quantity) => ada.change({ quantity }))
     await isHeld
-    await ada.preview({ quantity: 9 })
+    await ada.quote({ quantity: 9 })
     release()
     expect([await Promise.all(calls), await ada.seats()]).toEqual([[done, done, done], 4])
   })

@@ -79,7 +79,7 @@ it.each([
   const { store, billing, subscribe, change, totals } = await shop()
   await subscribe('pro')
   const request = { subject, quantity: 2, prorate }
-  expect((await billing.previewChange(request)).amount).toBe(tokens - 3000)
+  expect((await billing.quote(request)).dueNow).toBe(tokens - 3000)
   expect(await change(request)).toMatchObject(done)
   expect(await store.holdings()).toEqual({ pro: 2, tokens })
   wait(store, 32)
@@ -169,8 +169,8 @@ describe('add-ons', () => {
       'just subscribed',
     )
     expect(await store.settled()).toEqual({ max: 1, support: 1, servers: 2, tokens: 6000 })
-    expect(await billing.previewChange({ subject, addOns: { servers: 3 } })).toMatchObject({
-      amount: 500,
+    expect(await billing.quote({ subject, addOns: { servers: 3 } })).toMatchObject({
+      dueNow: 500,
     })
     for (const [request, expected] of [
       [{ addOns: { servers: 3 } }, { max: 1, support: 1, server: 3 }],
@@ -294,7 +294,8 @@ it('throws for bad input before anything is recorded, and names the field', asyn
     ['change', { addOns: { basic: 1 } }, 'group'],
     ['change', { addOns: { support: 0 } }, 'always comes'],
     ['change', { product: 'pro', qantity: 2 }, '"quantity"'],
-    ['previewChange', { product: 'pro', addons: {} }, '"addOns"'],
+    ['quote', { product: 'pro', addons: {} }, '"addOns"'],
+    ['quote', { product: 'pro', atPeriodEnd: true }, "when: 'period_end'"],
     ['cancel', { wehn: 'now' }, '"when"'],
     ['resume', { subscriptionId: 'sub_1' }, '"subscription"'],
     ['refund', { order, reason: 'asked', actor: 'grace', amout: 10 }, '"amount"'],
@@ -321,7 +322,7 @@ it("keeps a refusal as its key's result, and shows it in the preview", async () 
   await enter('past due')
   const request = { subject, key: 'a', product: 'basic' }
   const refusal = { code: 'unpaid', detail: expect.stringContaining('billing.portal') }
-  expect(await billing.previewChange(request)).toEqual({ amount: 0, currency: 'USD', refusal })
+  expect(await billing.quote(request)).toMatchObject({ dueNow: 0, currency: 'USD', refusal })
   expect(await change(request)).toMatchObject(refusal)
   stripe.payInvoice(current().latest_invoice)
   expect([await change(request), await change({ product: 'basic' })]).toMatchObject([refusal, done])

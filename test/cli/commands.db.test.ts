@@ -149,18 +149,18 @@ describe('hookledger audit', () => {
   })
 })
 
-describe('hookledger findings', () => {
+describe('hookledger problems', () => {
   it('lists open ones, one JSON line each, and shows one by the beginning of its id', async () => {
-    const rows = await jsonRows('findings')
+    const rows = await jsonRows('problems')
     expect(rows.map((row) => row['kind']).sort()).toEqual(['dead_event', 'paid_twice'])
-    const [paidTwice] = await jsonRows('findings', 'list', '--kind', 'paid_twice')
+    const [paidTwice] = await jsonRows('problems', 'list', '--kind', 'paid_twice')
     const id = String(paidTwice?.['finding_id'])
-    expect(await json('findings', 'show', id.slice(0, 8))).toMatchObject({
+    expect(await json('problems', 'show', id.slice(0, 8))).toMatchObject({
       finding_id: id,
       evidence: { payment: 'pi_2' },
     })
-    expect((await hookledger('findings', 'show', id)).stdout).toContain('hookledger explain 1001')
-    for (const line of [['findings', 'show'], ['explain'], ['repair', 'plan']]) {
+    expect((await hookledger('problems', 'show', id)).stdout).toContain('hookledger explain 1001')
+    for (const line of [['problems', 'show'], ['explain'], ['repair', 'plan']]) {
       const { stdout, stderr } = await hookledger(...line, id)
       expect(stdout + stderr).toContain('what to do: Refund or cancel one of the two.')
     }
@@ -171,8 +171,8 @@ describe('hookledger findings', () => {
       expect(stdout).not.toMatch(RegExp(`paid_twice|${id}`))
       expect((await hookledger(...line, '--verbose')).stdout).toContain('paid_twice')
     }
-    expect(await jsonRows('findings', 'list', '--overdue')).toEqual([])
-    expect((await hookledger('findings', 'show', 'ffffff')).code).toBe(1)
+    expect(await jsonRows('problems', 'list', '--overdue')).toEqual([])
+    expect((await hookledger('problems', 'show', 'ffffff')).code).toBe(1)
   })
 })
 

@@ -30,19 +30,19 @@ const acts = (): Promise<object[]> =>
     [id],
   )
 
-describe('hookledger findings assign', () => {
+describe('hookledger problems assign', () => {
   it('wants an owner and a reason', async () => {
-    expect((await hookledger('findings', 'assign', id, '--reason', 'r')).code).toBe(2)
-    expect((await hookledger('findings', 'assign', id, '--owner', 'bob')).code).toBe(2)
+    expect((await hookledger('problems', 'assign', id, '--reason', 'r')).code).toBe(2)
+    expect((await hookledger('problems', 'assign', id, '--owner', 'bob')).code).toBe(2)
     for (const owner of ['bob\u001b[31m', 'bob\neve', 'x'.repeat(201)])
       expect(
-        (await hookledger('findings', 'assign', id, '--owner', owner, '--reason', 'r')).code,
+        (await hookledger('problems', 'assign', id, '--owner', owner, '--reason', 'r')).code,
       ).toBe(2)
     expect(await acts()).toEqual([])
   })
 
   it('gives it to somebody, recorded with who and why', async () => {
-    const line = ['findings', 'assign', id.slice(0, 8), '--owner', 'bob', '--reason', 'knows them']
+    const line = ['problems', 'assign', id.slice(0, 8), '--owner', 'bob', '--reason', 'knows them']
     const { code, stdout } = await hookledger(...line)
     expect([code, stdout]).toEqual([
       0,
@@ -62,7 +62,7 @@ describe('hookledger findings assign', () => {
 
 describe('an unknown filter value', () => {
   it.each([
-    ['findings list --owner', 'operatoins', 'operations'],
+    ['problems list --owner', 'operatoins', 'operations'],
     ['dead list --type', 'refund.craeted', 'refund.created'],
     ['dead replay --type', 'refund.craeted', 'refund.created'],
     ['replay --type', 'refund.craeted', 'refund.created'],
@@ -83,30 +83,30 @@ describe('an unknown filter value', () => {
     expect(types.stderr).toMatch(/^warning: unknown --type "x.*plan\.created.*\n$/)
     expect(types.stderr).not.toContain('\u001b')
     await fixture.finding({ kind: 'underpaid', order: '1001', evidence: {} })
-    expect((await hookledger('findings', 'list', '--owner', 'ops')).stderr).toBe('')
+    expect((await hookledger('problems', 'list', '--owner', 'ops')).stderr).toBe('')
   })
 })
 
-describe('hookledger findings list --kind', () => {
+describe('hookledger problems list --kind', () => {
   it('refuses a kind that there is not, with the nearest that there is', async () => {
-    const { code, stdout, stderr } = await hookledger('findings', 'list', '--kind', 'paid_twise')
+    const { code, stdout, stderr } = await hookledger('problems', 'list', '--kind', 'paid_twise')
     expect([code, stdout]).toEqual([2, ''])
     expect(stderr).toContain('no problem is of kind "paid_twise", did you mean "paid_twice"?')
   })
 
   it('takes a kind of the engine that nothing has, and one that only a workflow makes', async () => {
-    const none = await hookledger('findings', 'list', '--kind', 'over_refunded')
+    const none = await hookledger('problems', 'list', '--kind', 'over_refunded')
     expect([none.code, none.stdout]).toEqual([
       0,
       expect.stringMatching(/^no problems in this list/),
     ])
     await fixture.finding({ kind: 'address_odd', order: '1001', evidence: {} })
-    const own = await hookledger('findings', 'list', '--kind', 'address_odd')
+    const own = await hookledger('problems', 'list', '--kind', 'address_odd')
     expect([own.code, own.stdout]).toEqual([0, expect.stringContaining('Address odd') as string])
   })
 
   it('says what is wrong with a limit below zero', async () => {
-    const { code, stderr } = await hookledger('findings', 'list', '--limit', '-1')
+    const { code, stderr } = await hookledger('problems', 'list', '--limit', '-1')
     expect([code, stderr]).toEqual([
       2,
       'hookledger: --limit must be a positive whole number, not "-1" (HKL_CLI_USAGE)\n',
@@ -115,8 +115,8 @@ describe('hookledger findings list --kind', () => {
 
   it('has one code for an id that no finding has, whichever command is asked', async () => {
     for (const line of [
-      ['findings', 'show'],
-      ['findings', 'assign', '--owner', 'bob', '--reason', 'r'],
+      ['problems', 'show'],
+      ['problems', 'assign', '--owner', 'bob', '--reason', 'r'],
       ['repair', 'plan'],
     ]) {
       const { code, stderr } = await hookledger(...line, 'ffffffff')
@@ -125,10 +125,10 @@ describe('hookledger findings list --kind', () => {
   })
 })
 
-describe('hookledger findings dismiss', () => {
+describe('hookledger problems dismiss', () => {
   it('wants a day to come, and a reason', async () => {
     const dismiss = (...more: string[]): Promise<Ran> =>
-      hookledger('findings', 'dismiss', id, ...more)
+      hookledger('problems', 'dismiss', id, ...more)
     expect((await dismiss('--until', '2001-01-01', '--reason', 'r')).stderr).toMatch(
       /--until.*2001-01-01.*HKL_CLI_USAGE/,
     )
@@ -144,7 +144,7 @@ describe('hookledger findings dismiss', () => {
   })
 
   it('dismisses it until then, and says so where it is shown', async () => {
-    const line = ['findings', 'dismiss', id, '--until', '2100-01-01', '--reason', 'a gift']
+    const line = ['problems', 'dismiss', id, '--until', '2100-01-01', '--reason', 'a gift']
     const { code, stdout } = await hookledger(...line, '--actor', 'eve', '--json')
     expect(code).toBe(0)
     expect(JSON.parse(stdout)).toMatchObject({
@@ -153,15 +153,15 @@ describe('hookledger findings dismiss', () => {
       until: '2100-01-01T00:00:00.000Z',
     })
     expect(await acts()).toMatchObject([{}, { act: 'findings dismiss', actor: 'eve' }])
-    expect((await hookledger('findings', 'show', id)).stdout).toContain(
+    expect((await hookledger('problems', 'show', id)).stdout).toContain(
       'dismissed until 2100-01-01',
     )
-    expect((await hookledger('findings')).stdout).not.toContain('paid_twice')
+    expect((await hookledger('problems')).stdout).not.toContain('paid_twice')
   })
 
   it('leaves one alone that is closed', async () => {
     const closed = await fixture.finding({ kind: 'underpaid', order: '1001', state: 'closed' })
-    const line = ['findings', 'dismiss', closed, '--until', '2100-01-01', '--reason', 'r']
+    const line = ['problems', 'dismiss', closed, '--until', '2100-01-01', '--reason', 'r']
     const { code, stderr } = await hookledger(...line)
     expect(code).toBe(1)
     expect(stderr).toContain('HKL_FINDING_NOT_OPEN')

@@ -83,7 +83,7 @@ it('calls no failed event of a source that takes no money an unserved order', as
   await site.invoke((app) => app.ingest({ source: 'clerk', headers, rawBody: Buffer.from(body) }))
   await site.tick()
   expect(await site.overview()).toMatchObject({
-    verdict: 'Some events have failed.',
+    causes: [{ code: 'hook_fails' }],
     unserved: { count: 0, items: [] },
   })
 })
@@ -101,5 +101,7 @@ it("does not call the failed event of a payment provider's handler an order", as
   const fulfill = () => Promise.reject(new PermanentError('no such user'))
   const site = await open('cron', { shop: 'handlers', fulfill })
   await site.sell()
-  expect((await site.overview()).verdict).toBe('Some paid customers may not be served.')
+  const { served, causes } = await site.overview()
+  expect([served, causes[0].code]).toEqual(['no', 'hook_fails'])
+  expect(causes[0].text).not.toMatch(/\borders?\b/)
 })

@@ -17,9 +17,7 @@ describe('hookledger', () => {
     const help = await run(['--help'])
     expect(help.code).toBe(0)
     for (const name of Object.keys(commands))
-      expect(help.stdout.includes(`\n  ${name} `)).toBe(
-        !/^(?:internal-|takings$|findings$)/.test(name),
-      )
+      expect(help.stdout.includes(`\n  ${name} `)).toBe(!name.startsWith('internal-'))
     expect(help.stdout).not.toContain('\u001b')
   })
 
@@ -50,7 +48,7 @@ describe('hookledger', () => {
     [['status', '--jsn'], 'unknown option --jsn, did you mean --json?'],
     [['status', 'now'], 'unexpected argument "now"'],
     [['explain'], 'ID is missing'],
-    [['findings', 'show', '3c58', '--config', shop], 'at least its first six characters'],
+    [['problems', 'show', '3c58', '--config', shop], 'at least its first six characters'],
     [
       ['start', '--roles', 'receiv'],
       'unknown role "receiv", did you mean receive?; expected one of: receive, work',

@@ -71,11 +71,10 @@ describe('every page, light and dark, wide and narrow', () => {
   })
 
   it.each([
-    ['/exports', '/sales'],
-    ['/ledger/effects?type=license', '/ledger?type=license'],
-    ['/ledger/payments?order_id=1001', '/orders?text=1001'],
-  ])('leads from the released %s to %s', async (old, present) => {
-    await seen.go(old)
+    ['/customers', '/subjects'],
+    ['/problems?kind=paid_twice', '/findings?kind=paid_twice'],
+  ])('leads from %s to %s', async (typed, present) => {
+    await seen.go(typed)
     expect(seen.page.url()).toBe(`${served.address}/console${present}`)
     expect(await seen.page.locator('.side .navigation a').allTextContents()).toEqual([
       'Overview',

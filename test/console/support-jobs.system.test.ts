@@ -212,7 +212,7 @@ it('exports a month of more than 10,000 payments, and fails a download that is c
     await seen.page.getByRole('link', { name: 'payments.csv' }).first().click()
     return started
   }
-  await seen.go('/exports')
+  await seen.go('/sales')
   await seen.page.getByLabel('Until').fill('2020-02-01T00:00')
   await seen.page.locator('a[href*="paid_to=2020"]').waitFor()
   const rows = parse(await readFile(await (await download()).path()), { bom: true, columns: true })

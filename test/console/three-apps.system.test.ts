@@ -69,7 +69,7 @@ it('an app of handlers finds an error, reads the event, replays it, and pauses a
   await act('Pause', /^Resume$/)
   await act('Resume', /^Active$/)
 
-  await go('/exports')
+  await go('/sales')
   await shows('Your configuration does not fill this page')
   await go('/findings/cut-off')
   await page.getByRole('link', { name: 'go to Problems' }).click()

@@ -4,7 +4,6 @@ import { describe, expect, it } from 'vitest'
 import { cliReference, listCommands } from '../../scripts/cli-reference.ts'
 import { sharedArgs } from '../../src/cli/command.ts'
 import { exitCodeOf } from '../../src/cli/exit-codes.ts'
-import { commandAliases } from '../../src/cli/ranks.ts'
 import { errorCodes } from '../../src/base/core/errors.ts'
 import { blocks, page, pages, prose, root, section } from './pages.ts'
 
@@ -43,10 +42,7 @@ const calls = pages().flatMap((document) => {
 })
 
 it.each(calls)('$page calls an existing command: $words', ({ words }) => {
-  const [first, second] = [
-    [...commandAliases].find(([, older]) => older === words[0])?.[0] ?? words[0],
-    words[1],
-  ]
+  const [first, second] = words
   const command =
     commands.find(({ name }) => name === `${first} ${second}`) ??
     commands.find(({ name, alias }) => name === first || alias === first) ??

@@ -3,27 +3,16 @@ import { expect, it } from 'vitest'
 import { resolve, signaturesOf } from '../../scripts/api-declarations.ts'
 import { publicSurface } from '../../scripts/api-reference.ts'
 import { commands } from '../../src/cli/commands.ts'
-import {
-  advanced,
-  commandAliases,
-  commandSections,
-  everyday,
-  superseded,
-} from '../../src/cli/ranks.ts'
+import { advanced, commandSections, everyday } from '../../src/cli/ranks.ts'
 
 const entries = Object.values(publicSurface()).flatMap((page) => Object.values(page).flat())
 
 it('ranks each export once in src/cli/ranks.ts', () => {
-  expect([...everyday, ...advanced, ...superseded.keys()].sort()).toEqual(
-    [...new Map(entries).keys()].sort(),
-  )
-  expect(everyday).toEqual(expect.arrayContaining([...superseded.values()]))
+  expect([...everyday, ...advanced].sort()).toEqual([...new Map(entries).keys()].sort())
 })
 
 it('ranks each command once', () => {
-  const ranked = Object.values(commandSections)
-    .flat()
-    .map((name) => commandAliases.get(name) ?? name)
+  const ranked = Object.values(commandSections).flat()
   expect(ranked.sort()).toEqual(
     Object.keys(commands)
       .filter((name) => !name.startsWith('internal-'))

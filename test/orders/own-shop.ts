@@ -84,7 +84,7 @@ export class Provider {
       },
     }
     for (const member of without) delete payments[member]
-    return { ...standardWebhooks({ secrets: [`whsec_${'c2hvcA'.repeat(8)}`] }), payments }
+    return { ...standardWebhooks({ signingSecrets: [`whsec_${'c2hvcA'.repeat(8)}`] }), payments }
   }
 }
 

@@ -267,7 +267,7 @@ describe('customRecords', () => {
   ])('a wrong option (%s) stops the start of the source, and no import', async (named, wrong) => {
     const made = records(wrong as unknown as Partial<CustomRecordsOptions>)
     const source = standardWebhooks({
-      secrets: ['whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw'],
+      signingSecrets: ['whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw'],
       records: made,
     })
     expect(source.problem).toMatchObject({ code: 'HKL_CONFIG_INVALID' })
@@ -278,7 +278,7 @@ describe('customRecords', () => {
   test('a source of Standard Webhooks has the records that it is given', () => {
     const secrets = ['whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw']
     const made = records()
-    expect(standardWebhooks({ secrets, records: made }).records).toBe(made)
-    expect(standardWebhooks({ secrets }).records).toBeUndefined()
+    expect(standardWebhooks({ signingSecrets: secrets, records: made }).records).toBe(made)
+    expect(standardWebhooks({ signingSecrets: secrets }).records).toBeUndefined()
   })
 })

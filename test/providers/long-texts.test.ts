@@ -37,7 +37,7 @@ const long = parts.flatMap((part) => {
 })
 const sources = [
   stripe({ signingSecrets: ['whsec_long_texts_0123456789'] }),
-  standardWebhooks({ secrets: [sharedSecret] }),
+  standardWebhooks({ signingSecrets: [sharedSecret] }),
 ]
 const headers = ['stripe-signature', 'webhook-id', 'webhook-timestamp', 'webhook-signature']
 

@@ -33,7 +33,7 @@ interface Paid {
   readonly type: 'invoice.paid'
   readonly data: { readonly id: string }
 }
-const typed = standardWebhooks<{ 'invoice.paid': Paid }>({ secrets: ['whsec_'] })
+const typed = standardWebhooks<{ 'invoice.paid': Paid }>({ signingSecrets: ['whsec_'] })
 expectTypeOf<EventNames<typeof typed>>().toEqualTypeOf<'invoice.paid'>()
 expectTypeOf<EventBody<typeof typed, 'invoice.paid'>>().toEqualTypeOf<Paid>()
 expectTypeOf<EventNames<StandardWebhooksSource>>().toEqualTypeOf<string>()
@@ -50,7 +50,7 @@ stripe({
   signingSecrets: [process.env['STRIPE_WEBHOOK_SECRET']],
   apiKey: process.env['STRIPE_API_KEY'],
 })
-standardWebhooks({ secrets: [process.env['WEBHOOK_SECRET']] })
+standardWebhooks({ signingSecrets: [process.env['WEBHOOK_SECRET']] })
 // @ts-expect-error a source cannot do without secrets
 stripe({})
 // @ts-expect-error one secret still is a list

@@ -9,7 +9,7 @@ import { standardWebhooks } from '../../src/providers/standard-webhooks.ts'
 import { signStandardWebhook } from '../../src/testing/simulators/sign.ts'
 import { delivery, now, nowMs, otherSharedSecret, sharedSecret } from './deliveries.ts'
 
-const source = standardWebhooks({ secrets: [sharedSecret] })
+const source = standardWebhooks({ signingSecrets: [sharedSecret] })
 const id = 'msg_2KWPBgLlAfxdpx2AI54pPJ85f4W'
 const body =
   '{"type":"invoice.paid","timestamp":"2023-11-14T22:13:20.123456Z","data":{"id":"in_1"}}'
@@ -94,7 +94,7 @@ describe('standardWebhooks().verify', () => {
   })
 
   it('verifies under every secret of a rotation, and says which one', () => {
-    const rotating = standardWebhooks({ secrets: [sharedSecret, otherSharedSecret] })
+    const rotating = standardWebhooks({ signingSecrets: [sharedSecret, otherSharedSecret] })
     const sentWith = (secrets: string[]): unknown =>
       rotating.verify(
         delivery(body, signStandardWebhook(body, secrets, { id, timestamp: now })),
@@ -128,7 +128,9 @@ describe('standardWebhooks().verify', () => {
   it('verifies v1a under a public key, beside a shared secret', () => {
     const { publicKey, privateKey } = generateKeyPairSync('ed25519')
     const raw = publicKey.export({ format: 'der', type: 'spki' }).subarray(-32)
-    const both = standardWebhooks({ secrets: [sharedSecret, `whpk_${raw.toString('base64')}`] })
+    const both = standardWebhooks({
+      signingSecrets: [sharedSecret, `whpk_${raw.toString('base64')}`],
+    })
     const signature = sign(null, Buffer.from(`${id}.${now}.${body}`), privateKey).toString('base64')
     const judge = (text: string): unknown =>
       both.verify(delivery(body, { ...signed, 'webhook-signature': text }), nowMs)
@@ -311,37 +313,37 @@ describe('standardWebhooks().name', () => {
 
 describe('standardWebhooks() options', () => {
   const messageOf = (secrets: unknown): string => {
-    const { problem } = standardWebhooks({ secrets: secrets as string[] })
+    const { problem } = standardWebhooks({ signingSecrets: secrets as string[] })
     if (problem === undefined) return 'accepted'
     expect(problem).toMatchObject({ code: 'HKL_CONFIG_SECRET' })
     return problem.message
   }
 
   it.each([
-    ['unset', [undefined], 'secrets[0] is not set'],
-    ['empty', [''], 'secrets[0] is not set'],
-    ['with a line end', [`${sharedSecret}\n`], 'secrets[0] contains whitespace'],
-    ['no base64', ['whsec_not*base64'], 'secrets[0] is not base64'],
-    ['only a prefix', ['whsec_'], 'secrets[0] is not base64'],
-    ['short plain text', ['pass*word'], 'secrets[0] is not base64'],
+    ['unset', [undefined], 'signingSecrets[0] is not set'],
+    ['empty', [''], 'signingSecrets[0] is not set'],
+    ['with a line end', [`${sharedSecret}\n`], 'signingSecrets[0] contains whitespace'],
+    ['no base64', ['whsec_not*base64'], 'signingSecrets[0] is not base64'],
+    ['only a prefix', ['whsec_'], 'signingSecrets[0] is not base64'],
+    ['short plain text', ['pass*word'], 'signingSecrets[0] is not base64'],
     [
       '23 bytes',
       [`whsec_${Buffer.alloc(23).toString('base64')}`],
-      'secrets[0] decodes to fewer than 24',
+      'signingSecrets[0] decodes to fewer than 24',
     ],
     [
       'a private key',
       [`whsk_${Buffer.alloc(64).toString('base64')}`],
-      'secrets[0] is a private key',
+      'signingSecrets[0] is a private key',
     ],
     [
       'a public key of 31 bytes',
       [`whpk_${Buffer.alloc(31).toString('base64')}`],
       'not a public key of 32',
     ],
-    ['bad in second place', [sharedSecret, ''], 'secrets[1] is not set'],
-    ['none', [], 'secrets must be an array'],
-    ['no array', sharedSecret, 'secrets must be an array'],
+    ['bad in second place', [sharedSecret, ''], 'signingSecrets[1] is not set'],
+    ['none', [], 'signingSecrets must be an array'],
+    ['no array', sharedSecret, 'signingSecrets must be an array'],
   ])('refuses a secret that is %s', (_, secrets, message) => {
     expect(messageOf(secrets)).toContain(message)
   })
@@ -366,7 +368,11 @@ describe('standardWebhooks() options', () => {
   })
 
   it('lets only its own account act', () => {
-    const own = standardWebhooks({ secrets: [sharedSecret], account: 'org_1', environment: 'test' })
+    const own = standardWebhooks({
+      signingSecrets: [sharedSecret],
+      account: 'org_1',
+      environment: 'test',
+    })
     expect(own).toMatchObject({
       provider: 'standard-webhooks',
       account: 'org_1',
@@ -395,7 +401,7 @@ describe('senders that follow the specification loosely', () => {
     ['unpadded base64', unpadded, raw(Buffer.from(unpadded.replace('whsec_', ''), 'base64'))],
     ['a secret shown with its scheme', `v1,${sharedSecret}`, new Webhook(sharedSecret)],
   ])('may sign with %s', (_, secret, signer) => {
-    const loose = standardWebhooks({ secrets: [otherSharedSecret, secret] })
+    const loose = standardWebhooks({ signingSecrets: [otherSharedSecret, secret] })
     const headers = { ...signed, 'webhook-signature': signer.sign(id, new Date(nowMs), body) }
     expect(loose.verify(delivery(body, headers), nowMs)).toEqual({ ok: true, secret: 1 })
     expect(loose.verify(delivery(`${body} `, headers), nowMs).ok).toBe(false)
@@ -408,12 +414,12 @@ describe('senders that follow the specification loosely', () => {
     [{ event_type: 'other', type: 'order.paid' }, undefined],
     [{ type: 'order', topic: 'order.paid' }, 'topic'],
   ])('may name the type as in %j', (sent, typeField) => {
-    const loose = standardWebhooks({ secrets: [sharedSecret], typeField })
+    const loose = standardWebhooks({ signingSecrets: [sharedSecret], typeField })
     expect(loose.name(delivery(JSON.stringify(sent), signed))[0]?.eventType).toBe('order.paid')
   })
 
   it('need a typeField that is not empty', () => {
-    const { problem } = standardWebhooks({ secrets: [sharedSecret], typeField: '' })
+    const { problem } = standardWebhooks({ signingSecrets: [sharedSecret], typeField: '' })
     expect(problem?.message).toContain('typeField must be')
   })
 })

@@ -32,8 +32,8 @@ const known = new Set([
 
 const makers: Readonly<Record<string, (secrets: readonly string[]) => Source>> = {
   'stripe.json': (signingSecrets) => stripe({ signingSecrets }),
-  'standard-webhooks.json': (secrets) => standardWebhooks({ secrets }),
-  'svix.json': (secrets) => standardWebhooks({ secrets }),
+  'standard-webhooks.json': (secrets) => standardWebhooks({ signingSecrets: secrets }),
+  'svix.json': (secrets) => standardWebhooks({ signingSecrets: secrets }),
 }
 
 describe.each(Object.keys(makers))('our vectors in %s', (file) => {
@@ -81,7 +81,7 @@ function judge(provider: SharedProvider, vector: SharedVector): string {
   const nowMs = vector.now * 1000
   const toleranceSeconds = vector.tolerance
   if (provider !== 'stripe') {
-    const source = standardWebhooks({ secrets: [vector.secret], toleranceSeconds })
+    const source = standardWebhooks({ signingSecrets: [vector.secret], toleranceSeconds })
     return source.verify(request, nowMs).ok ? 'valid' : 'invalid'
   }
   // A secret too short for a source still is a key: the rule about signatures is judged with it.

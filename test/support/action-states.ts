@@ -104,7 +104,7 @@ async function play(driver: Driver, subject: string, [method, options = {}]: Cal
     return { status: 'throws', detail: error.message }
   }
   const preview =
-    method === 'change' && (await billing.previewChange({ subject, ...options }).catch(thrown))
+    method === 'change' && (await billing.quote({ subject, ...options }).catch(thrown))
   const { status, code, detail } = await billing[method]({ subject, key, ...options }).catch(thrown)
   const after = { ...(await driver.money(subject)) }
   return { method, options, preview, status, detail, result: code ?? status, before, after }
@@ -135,7 +135,7 @@ function* faultsOf(
     if (charged !== 0 || credited !== 0 || !same(before.plan, after.plan)) yield 'it had an effect'
     if (before.isEnding !== after.isEnding) yield 'it changed the cancellation'
     if (method === 'cancel' && status === 'refused') yield 'the buyer cannot leave'
-    if (preview?.amount > 0 && ['unpaid', 'ending', 'paused'].includes(result))
+    if (preview?.dueNow > 0 && ['unpaid', 'ending', 'paused'].includes(result))
       yield 'the preview has a price'
     return
   }
@@ -163,7 +163,7 @@ function* faultsOf(
   if (status === 'done' && !same(after.plan, isNow ? wanted : before.plan))
     yield `it has ${JSON.stringify(after.plan)}`
   if (!end.ended && !same(end.plan, wanted)) yield `it ends with ${JSON.stringify(end.plan)}`
-  const isPreviewed = isNow && preview.amount !== undefined && options.prorate === undefined
-  if (isPreviewed && Math.abs(preview.amount - charged) > 10)
-    yield `${charged} charged, ${preview.amount} previewed`
+  const isPreviewed = isNow && typeof preview.dueNow === 'number' && options.prorate === undefined
+  if (isPreviewed && Math.abs(preview.dueNow - charged) > 10)
+    yield `${charged} charged, ${preview.dueNow} previewed`
 }

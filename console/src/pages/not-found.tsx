@@ -7,18 +7,11 @@ import { linkTo, movedPaths } from '../links.ts'
 import { usePath, useUrlQuery } from '../location.ts'
 import { queryText } from '../paths.ts'
 
-/** Leads on to the new place of a page that has moved, or else says where to look. */
+/** Leads on to the page that the address suggests, or else says where to look. */
 export function NotFoundPage(): ReactNode {
   const moved = movedPaths.get(usePath().replace(/\/$/, ''))
   const { values } = useUrlQuery()
-  // The list of orders has another name for this filter, and its own cursors.
-  const renamed = moved === linkTo('orders') && {
-    text: values['order_id'],
-    order_id: null,
-    cursor: null,
-  }
-  if (moved !== undefined)
-    return <Redirect replace to={moved + queryText({ ...values, ...renamed })} />
+  if (moved !== undefined) return <Redirect replace to={moved + queryText(values)} />
   return (
     <Page title="No such page">
       <EmptyState title="This page does not exist">

@@ -1,11 +1,10 @@
 /** Actions ask the provider for a change. Access and credits still follow only the provider's facts. */
 import type { BillingActions, CancelFeedback, Change, Command } from '../rules/actions.ts'
-import type { Loss, When } from '../rules/actions.ts'
+import type { When } from '../rules/actions.ts'
 import type { Refusal } from '../rules/action-endings.ts'
 import { asPlan, isSameItems, itemsOf, targetOf } from '../rules/commands/items.ts'
-import { lossesField } from '../rules/commands/losses.ts'
 import type { Executor } from '../../base/postgres/executor.ts'
-import { actionsOf, perform, refuseUnsupported, unsupported } from './action-operations.ts'
+import { actionsOf, perform, refuseUnsupported } from './action-operations.ts'
 import type { Action, Prepared } from './action-operations.ts'
 import {
   changeFields,
@@ -18,7 +17,6 @@ import { resolveChange, withCataloguePlan, type Resolved } from './commands/chan
 import { commandsOf, detailsOf, isOutdated, queuedBehind } from './commands/command-queue.ts'
 import { readCommand } from './commands/command-reading.ts'
 import type { Reading, SubscriptionRequest } from './commands/command-types.ts'
-import { currencyOf } from './prices.ts'
 import { refund, type RefundRequest } from './refunds.ts'
 import { checkFields } from './request-fields.ts'
 import { checkedSubject, type BillingParts } from './sellers.ts'
@@ -52,17 +50,6 @@ export interface CancelRequest extends ResumeRequest {
 export interface ChangeRequest<Product extends string = string>
   extends ResumeRequest, PlanChange<Product> {}
 
-/** The result of `billing.previewChange`. */
-export interface ChangePreview {
-  /** In minor units. */
-  readonly amount: number
-  readonly currency: string
-  /** Set if `change` would be refused. `amount` is then 0. */
-  readonly refusal?: Refusal
-  /** What the change would lose, whether or not `allowLoss` names it. Set only if there is any. */
-  readonly losses?: readonly Loss[]
-}
-
 /**
  * Each action happens once per key. One that the provider cannot do throws
  * `HKL_BILLING_UNSUPPORTED`.
@@ -94,8 +81,6 @@ export interface Actions<Product extends string = string> {
    * Squeezy, it also applies if the card fails, and the paid time then limits the access.
    */
   change(request: ChangeRequest<Product>): Promise<Action>
-  /** What `change` would charge now, in minor units. It writes nothing. */
-  previewChange(request: PlanChange<Product>): Promise<ChangePreview>
   /**
    * Cancels a subscription. It refunds nothing.
    *
@@ -170,10 +155,6 @@ export function createActions(parts: BillingParts): Actions {
         planChange(parts, await resolveChange(parts, request, options)),
       )
     },
-    async previewChange(request) {
-      checkFields(parts, 'previewChange', request, [...commandFields, ...changeFields])
-      return previewChange(parts, await resolveChange(parts, request, checkedChange(request)))
-    },
     async cancel(request) {
       checkFields(parts, 'cancel', request, [...commandFields, 'when', 'feedback'])
       const when = checkedWhen(request?.when ?? 'period_end')
@@ -247,7 +228,7 @@ async function planChange(parts: BillingParts, resolved: Resolved): Promise<Requ
   return planned
 }
 
-/** What `previewChange` and `quote` both report. `due` is unknown if the provider has no preview. */
+/** What `quote` reports of a change. `due` is unknown if the provider has no preview. */
 export interface PricedChange {
   readonly reading: Reading
   readonly refusal: Refusal | undefined
@@ -272,18 +253,6 @@ export async function priceChange(parts: BillingParts, resolved: Resolved): Prom
       ? await seller.call(async (api) => preview?.(api, current, change.to, change))
       : undefined
   return { reading, refusal, changesItems, isBilled: isNow && isCharged, due }
-}
-
-async function previewChange(parts: BillingParts, resolved: Resolved): Promise<ChangePreview> {
-  const { seller, price } = resolved
-  const { reading, refusal, due } = await priceChange(parts, resolved)
-  if (actionsOf(seller).preview === undefined && refusal?.code !== 'would_lose')
-    throw unsupported(seller, 'the provider has no preview: show billing.prices instead')
-  const charge = {
-    amount: due?.amount ?? 0,
-    currency: currencyOf(due ?? { currency: resolved.current.currency ?? price.currency }),
-  }
-  return { ...charge, ...lossesField(reading.losses), ...(refusal && { refusal }) }
 }
 
 const outdated = { code: 'superseded', detail: 'a change with a higher version is recorded' }

@@ -35,7 +35,7 @@ import { moveSubscription, previewMove } from './move-subscription.ts'
 import { previewTakeBack, takeBackCredits } from './take-back-credits.ts'
 import { cachedPrices, type ListedPrice, type PricesRequest } from './prices.ts'
 import { createPurchases, type Purchases } from './purchases/purchases.ts'
-import { invoices, upcoming } from './reads/invoices.ts'
+import { invoices } from './reads/invoices.ts'
 import { quote } from './reads/quote.ts'
 import { readBuyerAccount, type Reads } from './reads/reads.ts'
 import { statement } from './reads/statement.ts'
@@ -309,7 +309,6 @@ export function createBilling(parts: BillingParts, confirm: Confirm): AsyncBilli
     account: async (subject) => readBuyerAccount(parts.config, ...connection(), subject),
     statement: (request) => statement(parts, request),
     invoices: (request) => invoices(parts, request),
-    upcoming: (request) => upcoming(parts, request),
     quote: (request) => quote(parts, request),
     prices: cachedPrices(parts),
     checkout: ((request: CheckoutRequest) => checkout(parts, request)) as Billing['checkout'],

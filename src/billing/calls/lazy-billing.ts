@@ -19,7 +19,6 @@ export function lazyBilling(parts: BillingParts, confirm: Confirm): Billing {
     isProduct: (value): value is string =>
       billingOf(parts.config).catalogue.products.has(value as string),
     change: call('change'),
-    previewChange: call('previewChange'),
     cancel: call('cancel'),
     resume: call('resume'),
     refund: call('refund'),
@@ -29,7 +28,6 @@ export function lazyBilling(parts: BillingParts, confirm: Confirm): Billing {
     account: call('account'),
     statement: call('statement'),
     invoices: call('invoices'),
-    upcoming: call('upcoming'),
     quote: call('quote'),
     prices: call('prices'),
     checkout: call('checkout'),

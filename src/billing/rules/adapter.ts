@@ -223,7 +223,7 @@ export interface BillingAdapter<Api = unknown> {
   checkSetup?(api: Api, firstIds: readonly string[]): Promise<readonly SetupRemark[]>
   /** For `change`, `cancel`, `resume`, `refund` and `prices`. */
   readonly actions?: BillingActions<Api> | undefined
-  /** For `invoices` and `upcoming`. Without it, the stored sales are the invoices. */
+  /** For `invoices`. Without it, the stored sales are the invoices. */
   readonly statements?: BillingStatements<Api> | undefined
   /** For `statement` and `quote`. Without it, they leave out what a subscriber pays. */
   readonly outlook?: BillingOutlook<Api> | undefined

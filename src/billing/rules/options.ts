@@ -232,8 +232,8 @@ export interface BillingOptions<
    * `dryRun: true` or `preview: true` in a call that changes something, `enabled: false` in
    * `setTopUp`, `atPeriodEnd: true` in an action or move that would take effect now, a misspelled
    * or non-boolean `keepCustomer`, and `cents` or `amountCents` below what `refund` would return.
-   * So does a near spelling of a missing field, such as `amout`, in actions, `checkout`, `buy`,
-   * `setTopUp` and `report`.
+   * So does a near spelling of a missing field, such as `amout`, in actions, `quote`, `checkout`,
+   * `buy`, `setTopUp` and `report`.
    */
   readonly strict?: boolean | undefined
   /**

@@ -89,13 +89,7 @@ export async function diagnoseCauses<Also extends SignalName = never>(
   const host = facts && hostOf(facts)
   const report = {
     causes: found.map(
-      ({
-        brief: _brief,
-        explains: _explains,
-        todoCode: _todoCode,
-        newestAt: _newestAt,
-        ...shown
-      }) => shown,
+      ({ brief: _brief, explains: _explains, newestAt: _newestAt, ...shown }) => shown,
     ),
     host: { kind: host?.kind ?? null, seen_at: isoOf(host?.seenAt ?? null) },
     takings: facts ? await readTakings(db, config) : null,

@@ -84,13 +84,6 @@ export function takingsStanding(summary: TakingsSummary): TakingsStanding | null
   }
 }
 
-/** The overview's verdict if nothing else needs attention. */
-export function quietVerdict(takings: TakingsStanding | null): string {
-  if (takings === null) return 'No problems found.'
-  if (takings.all_served) return 'Every paid customer is served.'
-  return takings.doubtful ? takings.headline : `No problems found. ${takings.headline}`
-}
-
 /** For example, "Stripe took 54 payments: 53 were served, and 1 was skipped by your code." */
 export function takingsHeadline(summary: TakingsSummary): string {
   const { isOn, since, names } = summary

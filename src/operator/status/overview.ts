@@ -4,11 +4,10 @@
  */
 import { z } from 'zod'
 import type { ResolvedConfig } from '../../library/config/options.ts'
-import { diagnoseCauses, type DiagnosisReport } from '../../monitoring/health/diagnose.ts'
+import { diagnoseCauses } from '../../monitoring/health/diagnose.ts'
 import { readSnapshot } from '../../monitoring/health/snapshot.ts'
 import type { Database } from '../../base/postgres/executor.ts'
 import { newestMigration } from '../../base/postgres/schema/migrate.ts'
-import { quietVerdict } from '../../monitoring/payments/headline.ts'
 import { gatheringOf, gatheringView } from '../events/looks.ts'
 import {
   frequentCheckpoints,
@@ -36,7 +35,6 @@ import {
 } from './overview-parts.ts'
 import { preventedIn, preventedView } from './prevented.ts'
 import { shadowStatus, shadowView } from './shadow.ts'
-import type { UnservedSignals } from '../../monitoring/health/signals/unserved.ts'
 import { unservedOf, unservedView } from './unserved.ts'
 
 /** `code` is a stable name, such as `no_worker`. `kind` and `id` name the page to open. */
@@ -88,8 +86,6 @@ export const overviewView = reconciliationView.extend({
   asking: count,
   /** Whether every paying customer is served, as far as the database shows. */
   served: z.enum(['yes', 'no']),
-  /** The same as a sentence. */
-  verdict: text,
   /** The verdict in one line. `headline` adds the number of cases, or the time up to which it holds. */
   summary: z.strictObject({ text, headline: text, tone: z.enum(['good', 'calm', 'warn', 'bad']) }),
   /** What is wrong, the root cause first. */
@@ -106,14 +102,12 @@ export const overviewView = reconciliationView.extend({
       read_through: time.nullable(),
     })
     .nullable(),
-  first: adviceView.nullable(),
   /** The causes with their actions, and then the checks that have never run. */
   todo: z.array(adviceView),
   /** The last complete minute. */
   last_minute: activityFigures,
   last_day: activityFigures,
-  /** This and `rejections` cover the last 24 hours. */
-  duplicates_absorbed: count,
+  /** Of the last 24 hours. */
   rejections: z.array(rejectionCount),
   prevented: preventedView,
   shadow: shadowView.nullable(),
@@ -147,9 +141,8 @@ export async function overview(
     activityOf(db, '24h'),
   ])
   const minute = totalOf(hour.slice(-2, -1))
-  const lastDay = totalOf(day)
   const todo: Advice[] = [
-    ...found.map(({ todoCode: code, text, action, kind, id }) => ({
+    ...found.map(({ code, text, action, kind, id }) => ({
       code,
       text: `${text} ${action}`,
       kind,
@@ -170,16 +163,13 @@ export async function overview(
     decided_last_minute: totalOf(hour.slice(-2)).decided,
     asking: destinations.reduce((sum, each) => sum + each.asking, 0),
     served: unserved.count === 0 ? 'yes' : 'no',
-    verdict: verdictOf(snapshot, todo, report),
     summary: report.summary,
     causes: report.causes,
     host: report.host,
     takings: report.takings,
-    first: todo[0] ?? null,
     todo,
     last_minute: minute,
-    last_day: lastDay,
-    duplicates_absorbed: lastDay.duplicates,
+    last_day: totalOf(day),
     rejections,
     prevented: await preventedIn(db, config, day),
     shadow,
@@ -214,36 +204,4 @@ function allStages(
   }
   const order = [inbox, waiting, gathering, outbox, findings, reconciliation]
   return order.filter((each) => each !== undefined)
-}
-
-function verdictOf(
-  { unserved: { orderCount, failureCount, eventCount: events, hasOthers } }: UnservedSignals,
-  todo: readonly Advice[],
-  { takings, causes }: DiagnosisReport,
-): string {
-  const orders = orderCount - failureCount
-  if (orders + events === 0) {
-    if (failureCount > 0) return 'Some paid customers may not be served.'
-    const has = (...codes: string[]): boolean => todo.some(({ code }) => codes.includes(code))
-    if (has('money_differs') || causes.some(({ name }) => name === 'row_differs'))
-      return 'What some customers have may not match what they paid.'
-    if (hasOthers && has('hook_fails', 'dead_events')) return 'Some events have failed.'
-    const isUnchecked = has('never_reconciled', 'never_checked', 'reconcile_late', 'pass_failed')
-    if (isUnchecked || has('no_cron', 'no_worker'))
-      return 'No paid customer is known to be waiting, but not everything was checked.'
-    if (
-      has('hook_fails', 'dead_events', 'cannot_start', 'schema_older') ||
-      has('buyers_skipped', 'database_read_only', 'database_blocked')
-    )
-      return 'Some paid customers may not be served.'
-    if (todo.length > 0)
-      return 'No paid customer is known to be waiting, but something needs attention.'
-    return quietVerdict(takings)
-  }
-  const parts = [
-    orders !== 0 && `${orders} ${orders === 1 ? 'order' : 'orders'}`,
-    events !== 0 &&
-      `${events} ${events === 1 ? 'event' : 'events'} unprocessed for more than a minute`,
-  ].filter(Boolean)
-  return `Not every paid customer is served: ${parts.join(', ')}.`
 }

@@ -69,8 +69,8 @@ async function checkRefunds(
 async function checkCommands(shop: Shop, act: Act): Promise<void> {
   const { billing } = shop
   const subject = await shop.subscribe()
-  const preview = await billing.previewChange({ subject, quantity: 5 }).catch(unlessUnsupported)
-  ok(Math.abs((preview?.amount ?? 3000) - 3000) <= 10, 'the preview is the prorated difference')
+  const quote = await billing.quote({ subject, quantity: 5 }).catch(unlessUnsupported)
+  ok(Math.abs((quote?.dueNow ?? 3000) - 3000) <= 10, 'the quote is the prorated difference')
   const sales = await shop.countSales()
   if (await act('more seats', (key) => billing.change({ subject, key, quantity: 5 }))) {
     await shop.expect('added seats apply', 5, 0)

@@ -3,7 +3,7 @@ import type { Action } from '../../billing/calls/action-operations.ts'
 import type { Quote } from '../../billing/calls/reads/quote.ts'
 import type { Confirmation } from '../../library/calls/confirm/confirm.ts'
 import type { Account } from '../../billing/rules/account/account.ts'
-import type { InvoicePage, UpcomingInvoice } from '../../billing/rules/account/statements.ts'
+import type { InvoicePage } from '../../billing/rules/account/statements.ts'
 import type { BillingOverview } from '../../billing/rules/overview.ts'
 import type { OfferedPrice, OfferList, PricedProduct } from './offers.ts'
 import type { ChangeChoice, Choice } from './options.ts'
@@ -34,7 +34,6 @@ export interface BillingSnapshot {
   readonly statement?: Sent<PageStatement> | undefined
   /** All pages that were loaded, and the latest one-time purchases. */
   readonly invoices?: Sent<InvoicePage & { readonly purchases?: readonly Purchase[] }> | undefined
-  readonly upcoming?: Sent<UpcomingInvoice> | null | undefined
   /** Set once the buyer has returned from a checkout. */
   readonly checkout?: 'pending' | 'confirmed' | undefined
   /** The error code of each part whose last load failed. */
@@ -47,7 +46,7 @@ type PageAccount = Account & {
   readonly quantities?: Readonly<Record<string, number>>
 }
 type Purchase = BillingOverview['purchases'][number] & { readonly returned?: number }
-type Part = 'account' | 'offers' | 'statement' | 'invoices' | 'upcoming'
+type Part = 'account' | 'offers' | 'statement' | 'invoices'
 type Needs = { readonly [Name in 'statement' | 'invoices']?: boolean }
 type Link = { readonly url: string }
 
@@ -60,7 +59,6 @@ export interface BillingClient {
   account(): Promise<Exclude<BillingSnapshot['account'], undefined>>
   invoices(page?: { readonly cursor?: string | null }): Promise<Sent<InvoicePage>>
   statement(): Promise<Sent<PageStatement>>
-  upcoming(): Promise<Sent<UpcomingInvoice> | null>
   /** Send the buyer to `url`. The client confirms the checkout when they return. */
   checkout(choice: Choice & Seen): Promise<Link>
   confirm(checkout: { readonly id: string }): Promise<Confirmation>
@@ -82,8 +80,7 @@ export interface BillingClient {
   readonly refresh: () => Promise<void>
   /**
    * While it has a listener, the client loads, polls what is pending, and reloads on focus. The statement
-   * and invoices cost provider requests, so it loads them only for a listener that needs them. `upcoming`
-   * comes with the invoices, unless the statement is loaded.
+   * and invoices cost provider requests, so it loads them only for a listener that needs them.
    */
   readonly subscribe: (listener: () => void, needs?: Needs) => () => void
   readonly snapshot: () => BillingSnapshot
@@ -173,7 +170,6 @@ export function createBillingClient(options: { readonly prefix: string }): Billi
       return cursor ? store.moreInvoices(cursor) : store.load('invoices')
     },
     statement: () => store.load('statement'),
-    upcoming: () => store.load('upcoming'),
     async checkout(choice) {
       const checkout = await post<Link & { readonly id: string }>('checkout', choice)
       const { revision: before, balances = {} } = store.state.account ?? {}
@@ -305,7 +301,7 @@ class Store {
     if (isConfirmed) this.#set({ checkout: 'confirmed' })
     const billed = (of: typeof before): string => JSON.stringify([of?.can.pay, of?.plan])
     if (isForced || isConfirmed || billed(account) !== billed(before))
-      this.#newest.statement = this.#newest.invoices = this.#newest.upcoming = undefined
+      this.#newest.statement = this.#newest.invoices = undefined
     this.#loadNeeded()
     this.#poll()
     await Promise.all(loads)
@@ -340,10 +336,8 @@ class Store {
     const { account, errors } = this.state
     if (!account?.canManage || !account.can.portal) return
     const needs = (name: keyof Needs): boolean => [...this.#listeners.values()].some((o) => o[name])
-    const [statement, invoices] = [needs('statement'), needs('invoices')]
-    const needed = { statement, invoices, upcoming: invoices && !statement }
-    for (const part of ['statement', 'invoices', 'upcoming'] as const)
-      if (needed[part] && (this.#newest[part] === undefined || errors[part]))
+    for (const part of ['statement', 'invoices'] as const)
+      if (needs(part) && (this.#newest[part] === undefined || errors[part]))
         void this.load(part).catch(() => {})
   }
 
@@ -374,8 +368,8 @@ class Store {
     const isOther =
       'account' in changed && changed.account?.revision !== this.state.account?.revision
     // What was loaded about another state of the account must not be shown beside this one.
-    const outdated = isOther && { statement: undefined, invoices: undefined, upcoming: undefined }
-    if (isOther) this.#newest.statement = this.#newest.invoices = this.#newest.upcoming = undefined
+    const outdated = isOther && { statement: undefined, invoices: undefined }
+    if (isOther) this.#newest.statement = this.#newest.invoices = undefined
     const state = { ...this.state, ...outdated, ...changed }
     this.state = { ...state, shelf: shelfOf(state) }
     for (const listener of this.#listeners.keys()) listener()

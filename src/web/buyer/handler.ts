@@ -36,8 +36,7 @@ const limits = { bodyBytes: 4096, requestTimeoutMs: deadlines.request }
  * `POST /confirm` with an `id`. The other routes need a manager:
  *
  * - `GET /statement`, which also has `offers` at this buyer's prices
- * - `GET /invoices` with a `cursor`, whose first page also has the latest 20 `purchases`, and
- *   `GET /upcoming`
+ * - `GET /invoices` with a `cursor`, whose first page also has the latest 20 `purchases`
  * - `POST /checkout` with a choice
  * - `POST /quote` with a choice and `promotionCode`, or with `cancel: true`
  * - `POST /change` with a choice, `promotionCode`, `key`, the quote's `dueNow`, and its

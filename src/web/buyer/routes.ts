@@ -1,11 +1,7 @@
 /** The routes of a signed-in buyer. Each body is an allow list, and none names a subject, a URL or a timing. */
 import * as z from 'zod'
 import type { Action } from '../../billing/calls/action-operations.ts'
-import {
-  invoices as invoicesOf,
-  upcoming,
-  withReturns,
-} from '../../billing/calls/reads/invoices.ts'
+import { invoices as invoicesOf, withReturns } from '../../billing/calls/reads/invoices.ts'
 import { topUpCost } from '../../billing/calls/reads/statement.ts'
 import { sellersOf } from '../../billing/calls/sellers.ts'
 import { HookledgerError } from '../../base/core/errors.ts'
@@ -86,10 +82,6 @@ export const routes: Readonly<Record<string, Route | undefined>> = {
   },
   'GET /statement': route(nothing, pageStatement),
   'GET /invoices': route(z.strictObject({ cursor: name.optional() }), invoices),
-  'GET /upcoming': route(nothing, async (visit) => {
-    const { plan } = await managedAccount(visit)
-    return upcoming(visit.parts, { subject: visit.buyer.subject }, plan?.order)
-  }),
   'POST /checkout': route(agreed.extend(choice), checkout),
   'POST /confirm': {
     ...route(agreed.partial().extend({ id: name }), ({ billing, buyer }, { id }) =>

@@ -113,7 +113,7 @@ test('a handler gets the messages of other senders', async () => {
     const sources = ${JSON.stringify(sources)}
     export const hookledger = createHookledger({
       environment: 'test',
-      sources: Object.fromEntries(sources.map(([name, options]) => [name, standardWebhooks(options)])),
+      sources: Object.fromEntries(sources.map(([name, { secrets, ...options }]) => [name, standardWebhooks({ signingSecrets: secrets, ...options })])),
       handlers: sources.map(([name]) => handle(name, 'order.paid', async () => {})),
     })`,
   )

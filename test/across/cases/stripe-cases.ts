@@ -83,12 +83,13 @@ export function playCases(isChosen: (variation: string) => boolean): void {
 
 async function play(createBench, target: string, variation: string, each: Case) {
   const { settings = {} } = each
+  const { secrets = [], ...senderOptions } = settings.source ?? {}
   await using api = await startCaseStripe()
   const source = target === 'sender' ? 'sender' : 'stripe'
   const sources: HookledgerOptions['sources'] = {
     [source]:
       target === 'sender'
-        ? standardWebhooks({ secrets: [], ...settings.source })
+        ? standardWebhooks({ signingSecrets: secrets, ...senderOptions })
         : stripe({
             signingSecrets: [signingSecret],
             apiKey: 'sk_test_cases',

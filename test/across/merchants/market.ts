@@ -4,7 +4,7 @@ import { perAccount } from 'hookledger/providers'
 import { Provider, rowsQuery, shopConfig, shopOrders } from '../../orders/own-shop.ts'
 
 export const merchants = ['m0', 'm1', 'm2']
-export const keysOf = (id: string) => ({ secrets: [`whsec_${btoa(id.padEnd(24, '-'))}`] })
+export const keysOf = (id: string) => ({ signingSecrets: [`whsec_${btoa(id.padEnd(24, '-'))}`] })
 
 export function marketConfig(): HookledgerOptions {
   const provider = new Provider()

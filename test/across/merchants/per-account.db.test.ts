@@ -119,7 +119,7 @@ describe('a merchant', () => {
       square: { url: 'https://shop.example/' },
     }
     const find = (id: string) => ({
-      [name === 'standardWebhooks' ? 'secrets' : 'signingSecrets']: [hex(id)],
+      signingSecrets: [hex(id)],
       ...extra[name],
     })
     const shop = await open(perAccount(make, { find }))

@@ -12,7 +12,7 @@ function platform() {
   const make = ({ apiKey, secrets }: { apiKey: string; secrets: string[] }) => {
     const refund = { contract: { idempotency: 'key' }, call: () => send(apiKey) } as const
     return standardWebhooks({
-      secrets,
+      signingSecrets: secrets,
       payments: { types: ['paid'], read: () => null, refund } as never,
     })
   }

@@ -57,7 +57,7 @@ it.each(Object.entries({ ...sources, stripe: library.stripe }))(
 it.each([
   ['apiKey', () => library.stripe({ signingSecrets, apikey: 'sk_test_a' })],
   ['merchantId', () => providers.paypal({ signingSecrets, merchantID: 'a' })],
-  ['typeField', () => library.standardWebhooks({ secrets: signingSecrets, typefield: 'a' })],
+  ['typeField', () => library.standardWebhooks({ signingSecrets, typefield: 'a' })],
   ['lookup', () => library.custom({ lookUp() {} })],
   ['apiBase', () => library.stripeCalls({ apibase: 'a' })],
   ['stream', () => nats({ steam: 'a' })],

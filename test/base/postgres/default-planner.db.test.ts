@@ -41,13 +41,13 @@ const queries = [
 const by = '--reason test --actor test'
 const commands = [
   ...['status', 'doctor', 'audit', 'explain order-77', 'explain evt_77', 'explain user:76'],
-  ...['takings count', 'takings list', 'findings list --state all', 'findings show {finding_id}'],
+  ...['payments count', 'payments list', 'problems list --state all', 'problems show {finding_id}'],
   ...['dead list', 'dead errors', 'outbox list --state all', 'outbox show {operation_id}'],
   ...exportNames.map((name) => `export ${name} --since 1d`),
   ...['billing import', 'billing sync', 'erase user:76', 'prune', 'migrate', 'reconcile'],
   'replay --dry-run --since 2h',
-  `findings assign {finding_id} --owner ada ${by}`,
-  `findings dismiss {finding_id} --until ${new Date(Date.now() + 7 * 86_400_000).toISOString().slice(0, 10)} ${by}`,
+  `problems assign {finding_id} --owner ada ${by}`,
+  `problems dismiss {finding_id} --until ${new Date(Date.now() + 7 * 86_400_000).toISOString().slice(0, 10)} ${by}`,
   `outbox retry --destination email ${by}`,
   `grant user:76 --entitlement pro ${by}`,
   `credits grant user:76 tokens 5 --key a ${by}`,
@@ -131,7 +131,7 @@ describe.each([
     const config = writeTemporary('export default globalThis.hookledger', 'config.mjs')
     const { code, stderr } = await run([...filled(line).split(' '), '--config', config])
     // With 3, a command has run and found something. The count exits with 1 until Stripe's lists were read.
-    expect(line === 'takings count' ? [0, 1] : [0, 3], stderr).toContain(code)
+    expect(line === 'payments count' ? [0, 1] : [0, 3], stderr).toContain(code)
     expect(plans).not.toEqual([])
     expect(compiled()).toEqual([])
   })

@@ -546,7 +546,7 @@ describe('what is said of a database that went back', () => {
       perhaps: [],
     })
     const { found } = await diagnoseCauses(bench.db, partsOf(bench.hookledger).config)
-    expect(found[0]).toMatchObject({ todoCode: 'database_went_back', kind: 'finding' })
+    expect(found[0]).toMatchObject({ code: 'database_went_back', kind: 'finding' })
     expect(await lostNow()).toBe(1)
   })
 
@@ -561,7 +561,7 @@ describe('what is said of a database that went back', () => {
       perhaps: [expect.stringContaining('the database was promoted or restored')],
     })
     const { found } = await diagnoseCauses(bench.db, partsOf(bench.hookledger).config)
-    expect(found.map(({ todoCode }) => todoCode)).not.toContain('database_went_back')
+    expect(found.map(({ code }) => code)).not.toContain('database_went_back')
     expect(await lostNow()).toBe(0)
   })
 

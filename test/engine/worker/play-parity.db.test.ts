@@ -76,7 +76,7 @@ let runs = 0
 beforeAll(async () => {
   bench = await createBench({
     environment: 'test',
-    sources: { shop: standardWebhooks({ secrets: [secret] }) },
+    sources: { shop: standardWebhooks({ signingSecrets: [secret] }) },
     workflows,
   })
 })

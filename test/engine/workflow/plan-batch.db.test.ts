@@ -55,7 +55,7 @@ describe('names in a batch', () => {
   ])('are not bound by an event whose order nobody opened (%s)', async (_, oneByOne) => {
     bench = await createBench({
       environment: 'test',
-      sources: { shop: standardWebhooks({ secrets: [secret] }) },
+      sources: { shop: standardWebhooks({ signingSecrets: [secret] }) },
       workflows: [sale],
     })
     const { hookledger, pool, rows } = bench

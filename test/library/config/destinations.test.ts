@@ -4,7 +4,7 @@ import { resolveOptions } from '../../../src/library/config/resolve-options.ts'
 
 const email = custom({ contract: { idempotency: 'key' }, call: () => Promise.resolve() })
 const sources = {
-  acme: standardWebhooks({ secrets: ['whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw'] }),
+  acme: standardWebhooks({ signingSecrets: ['whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw'] }),
 }
 const sender = (destinations: readonly string[]) =>
   defineWorkflow('shop', {

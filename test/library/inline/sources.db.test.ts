@@ -33,7 +33,7 @@ const preset =
 
 const cases = {
   stripe: () => caseOf(stripe(ofStripe), { livemode: false }),
-  standardWebhooks: () => caseOf(standardWebhooks({ secrets: signingSecrets })),
+  standardWebhooks: () => caseOf(standardWebhooks({ signingSecrets })),
   adyen: preset({
     notificationItems: [{ NotificationRequestItem: { eventCode: type, pspReference: 'evt_1' } }],
   }),

@@ -160,7 +160,7 @@ it('names the order of an event that died, and ends every alarm when its finding
   expect(purchase.buyer).toContain('@')
   expect(await gauge(site, 'inbox_dead_needing_action')).toBe(findings.length)
   for (const each of findings)
-    expect((await site.cli('findings', 'dismiss', each.finding_id, ...why)).stderr).toBe('')
+    expect((await site.cli('problems', 'dismiss', each.finding_id, ...why)).stderr).toBe('')
   await site.expectOver()
   expect(await gauge(site, 'inbox_dead_needing_action')).toBe(0)
 })

@@ -245,7 +245,7 @@ it('names the next deadline of several disputes, and announces each new one', as
   site.stripe.closeDispute(won.opened.id, 'won')
   await site.deliver()
   await site.keepRunning(16)
-  expect((await site.overview()).first.text).toMatch(/^1 dispute needs a response/)
+  expect((await site.overview()).todo[0].text).toMatch(/^1 dispute needs a response/)
   site.notifications.length = 0
   await dispute()
   const { causes } = await site.expectFirst(
@@ -291,6 +291,6 @@ it.each([
   if (running.length === 0) await site.rows(`update invocations set gaps_ms = '{86400000}'`)
   for (let day = 1; day <= 35; day++) await site.expectQuietDay(day, running)
   expect(await site.rows('select from shop.delivered')).toHaveLength(35)
-  expect(await site.overview()).toMatchObject({ first: null, host: { kind: host } })
+  expect(await site.overview()).toMatchObject({ todo: [], host: { kind: host } })
   expect((await site.cli('status', '--check')).code).toBe(0)
 })

@@ -215,10 +215,10 @@ class Site {
         return busy.length === 0
       })
     const [status, doctor] = [await this.cli('status', '--check'), await this.cli('doctor')]
-    const { causes, first, verdict, summary } = await this.overview()
+    const { causes, todo, summary } = await this.overview()
     expect(causes[0]).toMatchObject({ code, text: expect.stringMatching(text) })
-    expect(first.text).toBe(`${causes[0].text} ${causes[0].action}`)
-    expect(verdict).not.toContain('Every paid customer is served')
+    expect(todo[0]).toMatchObject({ code, text: `${causes[0].text} ${causes[0].action}` })
+    expect(summary.text).not.toContain('Every paid customer is served')
     expect(status.code).toBe(3)
     const { title, reason, action, count, id } = causes[0]
     // The verdict about the setup comes first, unless a lock keeps doctor from checking it.

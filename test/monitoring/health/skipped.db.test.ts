@@ -70,9 +70,9 @@ it('counts a marked price as explained, until the mark is taken back', async () 
   const site = await open('cron')
   await site.sell(true, declined)
   await site.keepRunning(11)
-  expect((await site.cli('takings', 'mark', 'stripe:typo')).stderr).toContain('there is no group')
+  expect((await site.cli('payments', 'mark', 'stripe:typo')).stderr).toContain('there is no group')
   for (let times = 0; times < 2; times++)
-    expect((await site.cli('takings', 'mark', group)).code).toBe(0)
+    expect((await site.cli('payments', 'mark', group)).code).toBe(0)
   await site.sell(true, declined)
   await site.keepRunning(130)
   expect(await site.overview()).toMatchObject({
@@ -81,7 +81,7 @@ it('counts a marked price as explained, until the mark is taken back', async () 
   })
   expect(await site.rows('select distinct outcome from takings')).toEqual([{ outcome: 'declined' }])
   await api(site, (each) => each.post('/takings/mark', { group, as: 'unanswered', reason: 'ours' }))
-  expect((await site.cli('takings', 'skipped')).stdout).toMatch(
+  expect((await site.cli('payments', 'skipped')).stdout).toMatch(
     /stripe:price_ebook +open +2 +98.00 USD/,
   )
   expect(await site.rows(`select from operator_acts where act = 'takings mark'`)).toHaveLength(2)
@@ -160,12 +160,12 @@ it('names a dropped tag, and claims nothing once untagged payments are marked', 
   await site.sell(true, untagged)
   await readLists(site)
   await site.expectFirst('buyers_skipped', /^1 buyer paid, and no code served them.+no tag/)
-  await site.cli('takings', 'mark', 'stripe:unclaimed', '--as', 'handled')
+  await site.cli('payments', 'mark', 'stripe:unclaimed', '--as', 'handled')
   await site.expectOver()
   await site.sell(true, untagged)
   await readLists(site)
   expect(await groups(site)).toMatchObject([{ state: 'open', count: 1, may_confirm: false }])
-  await site.cli('takings', 'mark', 'stripe:unclaimed')
+  await site.cli('payments', 'mark', 'stripe:unclaimed')
   expect(await site.overview()).toMatchObject({ causes: [], takings: { all_served: false } })
 })
 
@@ -190,7 +190,7 @@ it('asks once about the payments that only a handler processed', async () => {
   await site.sell(true, untagged)
   await readLists(site)
   await site.expectFirst('buyers_skipped', /^1 buyer paid, and only a handler ran for them/)
-  await site.cli('takings', 'mark', 'stripe:unclaimed', '--as', 'handler')
+  await site.cli('payments', 'mark', 'stripe:unclaimed', '--as', 'handler')
   await site.expectOver()
   await site.sell(true, untagged)
   await readLists(site)
@@ -198,7 +198,7 @@ it('asks once about the payments that only a handler processed', async () => {
     [{ state: 'processed', count: 2 }],
     [],
   ])
-  await site.cli('takings', 'mark', 'stripe:unclaimed', '--as', 'unanswered')
+  await site.cli('payments', 'mark', 'stripe:unclaimed', '--as', 'unanswered')
   expect(await groups(site)).toMatchObject([{ state: 'open', count: 2 }])
 })
 
@@ -249,7 +249,7 @@ it('stays silent for 35 days on a shared account whose owner has answered', asyn
   const site = await open('cron')
   await site.sell(true, declined)
   await site.keepRunning(11)
-  await site.cli('takings', 'mark', group)
+  await site.cli('payments', 'mark', group)
   await site.expectOver()
   site.notifications.length = 0
   for (let day = 1; day <= 35; day++)

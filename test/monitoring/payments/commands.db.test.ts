@@ -26,13 +26,13 @@ it('finds declined sales, explains them, and serves one or all', async () => {
   await shop.deliver()
   const story = `Sale ${first.id} was paid, but creates declined it.\n  bought: 2 × `
   expect((await cli('explain', first.payment_intent)).stdout).toContain(story)
-  expect(await cli('takings')).toMatchObject({
+  expect(await cli('payments')).toMatchObject({
     code: 1,
     stdout: expect.stringContaining('have not run yet'),
   })
 
   await shop.takings()
-  expect(await cli('takings')).toMatchObject({
+  expect(await cli('payments')).toMatchObject({
     code: 0,
     stdout: expect.stringContaining(
       'Stripe took 4 payments: 1 was served, and 3 were skipped by your code.',
@@ -41,14 +41,14 @@ it('finds declined sales, explains them, and serves one or all', async () => {
   for (const command of ['count', 'list'])
     expect((await cli('payments', command)).stdout).toMatch(/49.00 USD +served +\w+ +\S.* +\S+@/)
   const limit = /(Payments after .+|The newest payments) are not counted yet/
-  expect((await cli('takings', 'count')).stdout.split('\n')[1]).toMatch(limit)
-  expect((await cli('takings', 'list')).stderr).toMatch(limit)
+  expect((await cli('payments', 'count')).stdout.split('\n')[1]).toMatch(limit)
+  expect((await cli('payments', 'list')).stderr).toMatch(limit)
   const [{ event_id: completed }] = await shop.rows(
     `select event_id from hookledger.webhook_inbox where event_type = 'checkout.session.completed'`,
   )
   expect((await cli('explain', completed, '--verbose')).stdout).toContain('a sale needs none')
   expect((await cli('explain', first.id)).stdout).toContain(story)
-  const listed = await cli('takings', 'list', '--outcome', 'declined', '--kind', 'sale')
+  const listed = await cli('payments', 'list', '--outcome', 'declined', '--kind', 'sale')
   expect(listed.stdout).toMatch(new RegExp(`98.00 USD +declined +${first.id} +2 × .+price_ebook`))
   for (const bad of [
     ['list', '--outcome', 'lost'],
@@ -56,15 +56,17 @@ it('finds declined sales, explains them, and serves one or all', async () => {
     ['confirm'],
     ['confirm', first.id, '--all'],
   ])
-    expect((await cli('takings', ...bad)).stderr).toContain('HKL_CLI_USAGE')
-  expect((await cli('takings', 'confirm', `${first.id},cs_none`)).stderr).toContain('HKL_NOT_FOUND')
+    expect((await cli('payments', ...bad)).stderr).toContain('HKL_CLI_USAGE')
+  expect((await cli('payments', 'confirm', `${first.id},cs_none`)).stderr).toContain(
+    'HKL_NOT_FOUND',
+  )
   expect(await shop.summary()).toBe('paid delivered')
 
-  expect(await cli('takings', 'confirm', first.payment_intent)).toMatchObject({
+  expect(await cli('payments', 'confirm', first.payment_intent)).toMatchObject({
     code: 0,
     stdout: expect.stringContaining('1 of 1 sale fulfilled'),
   })
-  const all = await cli('takings', 'confirm', '--all', '--json')
+  const all = await cli('payments', 'confirm', '--all', '--json')
   const results = all.stdout
     .trim()
     .split('\n')
@@ -91,7 +93,7 @@ it('finds declined sales, explains them, and serves one or all', async () => {
   await shop.takings()
   expect(await shop.outcomes(renewal)).toContain('sale reported')
   expect((await cli('explain', renewal)).stdout).toContain('but creates declined it')
-  expect((await cli('takings', 'confirm', '--all')).stdout).toMatch(
+  expect((await cli('payments', 'confirm', '--all')).stdout).toMatch(
     new RegExp(`${renewal} +fulfilled`),
   )
 })

@@ -2,15 +2,11 @@ import { stripe } from 'hookledger'
 import { perAccount } from 'hookledger/providers'
 import { describe, expect, it } from 'vitest'
 import { countPayments } from '../../../src/cli/dev/count-payments.ts'
-import {
-  notCountedAfter,
-  quietVerdict,
-  takingsStanding,
-} from '../../../src/monitoring/payments/headline.ts'
+import { notCountedAfter, takingsStanding } from '../../../src/monitoring/payments/headline.ts'
 import { useTakingsShop } from './scene.ts'
 
 const open = useTakingsShop()
-const verdict = async (shop) => quietVerdict(takingsStanding(await shop.stored()))
+const standing = async (shop) => takingsStanding(await shop.stored())
 
 describe('the headline', () => {
   it('does not end the count in the minute in which it begins', () => {
@@ -21,14 +17,18 @@ describe('the headline', () => {
 
   it('claims nothing until the first payments are counted, which dev does at once', async () => {
     const shop = await open({}, { reconcile: {} })
-    const uncounted = "No problems found. Stripe's payments have not been counted yet."
-    expect(await verdict(shop)).toBe(uncounted)
+    const uncounted = {
+      headline: "Stripe's payments have not been counted yet.",
+      all_served: false,
+      doubtful: false,
+    }
+    expect(await standing(shop)).toMatchObject(uncounted)
     await shop.takings()
     shop.buy()
     await shop.deliver()
-    expect(await verdict(shop)).toBe(uncounted)
+    expect(await standing(shop)).toMatchObject(uncounted)
     await countPayments(shop.parts, 'stripe', new AbortController().signal)
-    expect(await verdict(shop)).toBe('Every paid customer is served.')
+    expect(await standing(shop)).toMatchObject({ all_served: true })
     expect(await shop.column('select count(*) from reconciliation_runs')).toEqual(['1'])
   })
 
@@ -37,7 +37,11 @@ describe('the headline', () => {
     const unlisted = perAccount(stripe, { find: async () => shop.access })
     await shop.deploy({ accounts: true }, { sources: { stripe: stripe(shop.access), unlisted } })
     await shop.takings()
-    expect(await verdict(shop)).toMatch(/^No problems found.+unlisted's payments are not counted/)
+    expect(await standing(shop)).toMatchObject({
+      headline: expect.stringContaining("unlisted's payments are not counted"),
+      all_served: false,
+      doubtful: false,
+    })
   })
 })
 

@@ -110,7 +110,7 @@ it('gives each recorded sale the outcome of its order', async () => {
   await cli('migrate')
   await project.run([process.execPath, 'deliver.js'], env)
   await cli('reconcile')
-  const lines = (await cli('takings', 'list', '--json'))
+  const lines = (await cli('payments', 'list', '--json'))
     .trim()
     .split('\n')
     .map((line) => JSON.parse(line))
@@ -125,7 +125,7 @@ it('gives each recorded sale the outcome of its order', async () => {
   expect(recordings.map(({ name }) => [name, outcomesOf(name)])).toEqual(
     recordings.map(({ name, expected }) => [name, [outcomes[expected.state]]]),
   )
-  expect(await cli('takings')).toContain(
+  expect(await cli('payments')).toContain(
     'Stripe took 14 payments: 11 were served, 1 was returned, and 2 have an open problem.',
   )
 })

@@ -54,7 +54,7 @@ describe('a signed delivery of Stripe', () => {
 
 describe('a signed delivery of Standard Webhooks', () => {
   const event = standardWebhookEvent('invoice.paid', { id: 'inv_1', order: '1001' })
-  const source = standardWebhooks({ secrets: [standardSecret] })
+  const source = standardWebhooks({ signingSecrets: [standardSecret] })
 
   it.each(['webhook', 'svix'] as const)('is what the source accepts under %s names', (names) => {
     const delivery = standardWebhookDelivery(event, {

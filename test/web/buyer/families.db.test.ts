@@ -112,7 +112,7 @@ it.each([
   const { buy, read, change, act, ending } = await withSideProduct(groups, names)
   for (const product of bought) await buy(product)
   expect((await read('account')).plan.product).toBe('base')
-  expect((await read('upcoming')).amount).toBe(1000)
+  expect((await read('statement')).next.amount).toBe(1000)
   await change(subject, { product: 'secret' })
   await act(subject, 'cancel')
   expect(await ending()).toEqual(['secret'])

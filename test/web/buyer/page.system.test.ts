@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { listen } from '../../across/cases/case-stripe.ts'
 import { barriersOf, overhangOf } from '../../support/barriers.ts'
 import { launchBrowser } from '../../support/browser.ts'
-import { installPacked, pinned, root } from '../../support/packed.ts'
+import { installPacked, pinned } from '../../support/packed.ts'
 import { offers, products, useShop } from './shop.ts'
 
 const open = useShop()
@@ -26,20 +26,9 @@ beforeAll(async () => {
   project.write('package.json', { type: 'module', dependencies: { next: '16' } })
   await project.run([add[0], 'init'])
   await project.run(add)
-  const earlier = ['git', '-C', root, 'show', '7705db48:examples/nextjs/app/billing/billing.tsx']
-  project.write('earlier.tsx', await project.run(earlier))
-  const git = (...args) => project.run(['git', '-C', root, ...args])
-  const folder = 'd5324275:examples/nextjs/app/billing'
-  for (const file of (await git('ls-tree', '-r', '--name-only', folder)).trim().split('\n'))
-    project.write(
-      `previous/${file}`,
-      file === 'page.tsx' ? '' : await git('show', `${folder}/${file}`),
-    )
   script = await bundle(`import { createRoot } from 'react-dom/client'
     import Page from './app/billing/page'
     import { Billing } from './app/billing/billing'
-    import { Billing as Earlier } from './earlier'
-    import { Billing as Previous } from './previous/billing'
     const products = {
       base: { description: 'For side projects.' },
       plus: { description: 'For teams that ship every week.', recommended: true },
@@ -50,8 +39,6 @@ beforeAll(async () => {
         <Billing products={products} labels={{ exports: 'CSV exports' }} /></main>,
       '?public': <main style={{ maxWidth: '76rem', margin: '0 auto', padding: '1rem' }}><h1>Billing</h1>
         <Billing labels={{ exports: 'CSV exports' }} products={{ ...products, enterprise: { features: ['Single sign-on'], contactUrl: '/sales' } }} /></main>,
-      '?previous': <main><Previous /></main>,
-      '?earlier': <main><Earlier /></main>,
     }
     createRoot(document.getElementById('app')).render(pages[location.search] ?? <Page />)`)
   browser = await launchBrowser()
@@ -196,11 +183,6 @@ it("names the server's seats, and sells another product beside the plan", async 
   })
   await visit('ada', /\$70\.00 for 7 seats/)
   await subscribe('ada')
-  for (const search of ['?earlier', '?previous']) {
-    await visit('ada', /2 seats/, search)
-    await button('to Servers').click()
-    await see(/cannot replace your plan/)
-  }
   await visit('ada', /in addition to your plan/)
   await button('Add Servers').click()
   await button(/^Pay$/).click()
@@ -348,19 +330,6 @@ it('names a retired plan, and leads from a decline to a new card', async () => {
   await visit('bob', /payment of \$60\.00 failed/)
   expect(await portalFlow(button('Pay now'))).toBe('payment_method_update')
 }, 400_000)
-
-it.each([
-  ['0.5.0', '?earlier'],
-  ['0.6.0', '?previous'],
-])('still serves the page that release %s wrote', async (_, search) => {
-  const { subscribe, visit, see, button, charges } = await serve()
-  await subscribe('ada')
-  await visit('ada', /next charge is \$60\.00.*Invoices/s, search)
-  await button('to Scale').click()
-  await button('Confirm and pay').click()
-  await see(/next charge is \$199\.00/)
-  expect(charges('ada')).toHaveLength(2)
-})
 
 it('renders the account during an outage, without amounts', async () => {
   const { subscribe, outage, visit, page, ask } = await serve()

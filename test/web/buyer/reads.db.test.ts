@@ -84,9 +84,12 @@ it('shows an unpaid change with its invoice, and a scheduled one with its price'
     at: plan.periodEnd,
     items: [{ price: 'plus_yearly', interval: 'year' }],
   })
-  expect(await billing.upcoming({ subject })).toMatchObject({ at: plan.periodEnd, amount: 150_000 })
+  expect((await billing.statement({ subject })).next).toMatchObject({
+    at: plan.periodEnd,
+    amount: 150_000,
+  })
   await billing.cancel({ subject, key: 'c' })
-  expect(await billing.upcoming({ subject })).toBeNull()
+  expect((await billing.statement({ subject })).next).toBeNull()
 })
 
 it('shows a dispute, also under the name of a merged subject', async () => {
@@ -141,9 +144,6 @@ it('pages through invoices, and shows none of a customer that only a tag names',
   store.subscribe('solo', { price: items.data[0].price.id, metadata: { hookledger: 'app:tagged' } })
   await store.deliver()
   expect(await billing.invoices({ subject: 'tagged' })).toEqual({ invoices: [], cursor: null })
-  await expect(billing.upcoming({ subject: 'tagged' })).rejects.toMatchObject({
-    code: 'HKL_BILLING_NO_CUSTOMER',
-  })
   expect(offered(await billing.account('tagged'))).toBe('cancel')
   for (let month = 0; month < 21; month++) stripe.renewSubscription(id)
   const first = await billing.invoices({ subject })
@@ -174,7 +174,6 @@ it.each([
     invoices: [{ state: 'paid', url: null }],
     cursor: null,
   })
-  expect((await ask(who, 'upcoming')).body).toBeNull()
   expect((await post(who, 'quote', { cancel: true })).body).toMatchObject({
     dueNow: 0,
     effectiveAt: account.plan.periodEnd,

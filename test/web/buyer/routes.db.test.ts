@@ -122,9 +122,7 @@ it('gives 400 for a malformed value or query, and records nothing', async () => 
     ['portal', { flow: 'subscription_cancel' }],
     ['top-up', { on: 'true' }],
   ].map(([path, bad]) => [path, { ...bodies[path], revision, ...bad }])
-  const reads = ['account', 'statement', 'invoices', 'upcoming'].map(
-    (path) => `${path}?subject=bob`,
-  )
+  const reads = ['account', 'statement', 'invoices'].map((path) => `${path}?subject=bob`)
   const cursors = ['', '%00', 'in_none'].map((cursor) => `invoices?cursor=${cursor}`)
   for (const [path, body] of [...posts, ...[...reads, ...cursors].map((path) => [path])]) {
     const { status, body: answer } = await mount(shop.store.hookledger).ask('ada', path, body)
@@ -187,7 +185,7 @@ it.each([
   const { quote, result } = await change('ada', choice)
   expect([quote.when, result.status]).toEqual([when, 'done'])
   expect(charges('ada')[1] ?? 0).toBe(quote.dueNow)
-  expect(await billing.upcoming({ subject: 'ada' })).toMatchObject(quote.next)
+  expect((await billing.statement({ subject: 'ada' })).next).toMatchObject(quote.next)
   expect((await billing.account('ada')).scheduled === null).toBe(when === 'now')
   if (when === 'now') return
   expect(await act('ada', 'keep')).toMatchObject({ status: 'done' })
@@ -297,7 +295,7 @@ it("applies the app's quantity, refusal and return address, and switches top-up"
 it("limits a subject's provider requests, and withholds the provider's words", async () => {
   const { ask, post, enter, outage } = await open()
   for (let count = 0; count < 20; count++) expect((await ask('bob', 'invoices')).status).toBe(200)
-  expect((await ask('bob', 'upcoming')).status).toBe(429)
+  expect((await ask('bob', 'statement')).status).toBe(429)
   expect((await ask('bob', 'account')).status).toBe(200)
   await enter.past_due('ada')
   expect((await post('ada', 'quote', bodies.quote)).body.refusal).toEqual({ code: 'unpaid' })

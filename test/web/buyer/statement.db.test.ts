@@ -175,10 +175,7 @@ it('promises no money while collection is paused, although access continues', as
     plan: { isCollectionPaused: true },
     can: { change: false, cancel: true },
   })
-  expect([
-    (await billing.statement({ subject })).next,
-    await billing.upcoming({ subject }),
-  ]).toEqual([null, null])
+  expect((await billing.statement({ subject })).next).toBeNull()
   const refused = { status: 'refused', code: 'paused' }
   expect(await billing.resume({ subject, key: 'a' })).toMatchObject(refused)
   expect(await billing.change({ subject, key: 'b', quantity: 9 })).toMatchObject(refused)

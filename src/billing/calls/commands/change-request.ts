@@ -1,4 +1,4 @@
-/** The argument of `change` and `previewChange`, and the checks that need no subscription. */
+/** The argument of `change` and `quote`, and the checks that need no subscription. */
 import type { CancelFeedback, Change, LossKind, When } from '../../rules/actions.ts'
 import { lossKinds } from '../../rules/commands/losses.ts'
 import { checkedName } from '../../rules/credits/input.ts'
@@ -8,7 +8,7 @@ import { checkedSubject } from '../sellers.ts'
 import type { SubscriptionChoice } from './subscription-commands.ts'
 
 /**
- * The argument of `billing.previewChange`. What is omitted stays as it is.
+ * A change, as `billing.change` and `billing.quote` take it. What is omitted stays as it is.
  *
  * `prorate`, `endTrial`, `coupon` and `promotionCode` apply only to a change now. Access follows
  * the items at once, and credits follow paid invoices.

@@ -1,19 +1,16 @@
-/** `billing.invoices` and `billing.upcoming`. Buyers can edit tags, so the provider is asked only about a linked customer. */
+/** `billing.invoices`. Buyers can edit tags, so the provider is asked only about a linked customer. */
 import { deadlines } from '../../../base/core/deadlines.ts'
 import { phrases } from '../../../base/core/stored-phrases.ts'
-import type { Invoice, InvoicePage, UpcomingInvoice } from '../../rules/account/statements.ts'
-import { isOver } from '../../rules/commands/conditions.ts'
+import type { Invoice, InvoicePage } from '../../rules/account/statements.ts'
 import { checkedName } from '../../rules/credits/input.ts'
 import { mergedSubjectsSql } from '../../rules/overview.ts'
 import { billingOrderId } from '../../rules/routing.ts'
 import { recordOf, standingOfSale } from '../../rules/sale/record.ts'
 import { readOrders } from '../../../engine/ledger/read-orders.ts'
-import { invalid, sellerOfOrder } from '../action-operations.ts'
+import { invalid } from '../action-operations.ts'
 import { payingSubscription, portalCustomer } from '../checkout/checkout.ts'
-import { unlessLeft } from './former-source.ts'
 import { checkFields } from '../request-fields.ts'
 import { billingOf, checkedSubject, ownSellerFirst, type BillingParts } from '../sellers.ts'
-import { findSubscription, requireChargeable } from '../commands/subscription-commands.ts'
 
 /** The argument of `billing.invoices`. */
 export interface InvoicesRequest {
@@ -110,32 +107,4 @@ async function storedSales(
 
 function unknownCursor(): never {
   throw invalid('the cursor is unknown: request the first page again')
-}
-
-/** The next invoice of the subject's plan. */
-export async function upcoming(
-  parts: BillingParts,
-  request: { readonly subject: string },
-  planOrder?: string,
-): Promise<UpcomingInvoice | null> {
-  checkFields(parts, 'upcoming', request, ['subject'])
-  const subject = checkedSubject(request?.subject)
-  const plan = await payingSubscription(parts, subject, planOrder)
-  if (plan === null || plan.state === 'paused') return null
-  return upcomingOf(parts, subject, plan.order).catch((error: unknown) =>
-    unlessLeft(plan, error, null),
-  )
-}
-
-async function upcomingOf(
-  parts: BillingParts,
-  subject: string,
-  order: string,
-): Promise<UpcomingInvoice | null> {
-  const { statements } = (await sellerOfOrder(parts, order)).adapter
-  if (statements === undefined) return null
-  const found = await findSubscription(parts, { subject, subscription: order })
-  if (isOver(found.current)) return null
-  await requireChargeable(parts, subject, found)
-  return found.seller.call((api) => statements.upcoming(api, found.current), deadlines.promptRead)
 }

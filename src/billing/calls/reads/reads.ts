@@ -1,6 +1,6 @@
 /** The reads behind a billing page. */
 import { accountOf, type Account, type PlanChooser } from '../../rules/account/account.ts'
-import type { InvoicePage, UpcomingInvoice } from '../../rules/account/statements.ts'
+import type { InvoicePage } from '../../rules/account/statements.ts'
 import type { Queryable } from '../../rules/credits/call.ts'
 import { billingOf, checkedSubject, type BillingParts } from '../sellers.ts'
 import type { InvoicesRequest } from './invoices.ts'
@@ -50,8 +50,6 @@ export interface Reads<
    * with `invoice_creation`. Elsewhere, they are the stored sales.
    */
   invoices(request: InvoicesRequest): Promise<InvoicePage>
-  /** The plan's next invoice, without unsent usage. Null if there is none, or the provider is not Stripe. */
-  upcoming(request: { readonly subject: string }): Promise<UpcomingInvoice | null>
   /** What a change, or a cancellation with `cancel: true`, would cost and when it would apply. */
   quote(request: QuoteRequest<Product>): Promise<Quote<Credit>>
 }

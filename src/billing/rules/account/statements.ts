@@ -27,21 +27,6 @@ export interface InvoicePage {
   readonly cursor: string | null
 }
 
-/** The result of `billing.upcoming`. */
-export interface UpcomingInvoice {
-  readonly at: string
-  /** What the buyer will be charged, after the customer's balance. */
-  readonly amount: number
-  readonly currency: string
-  readonly lines: readonly {
-    readonly description: string | null
-    readonly quantity: number | null
-    readonly amount: number
-  }[]
-  /** True if `lines` has only the first ten, so that they do not add up to `amount`. */
-  readonly hasMoreLines: boolean
-}
-
 /** A saved payment method. */
 export interface SavedPaymentMethod {
   /** The provider's word, such as `card` or `sepa_debit`. */
@@ -51,15 +36,13 @@ export interface SavedPaymentMethod {
   readonly last4: string | null
 }
 
-/** What an adapter implements for `invoices` and `upcoming`. */
-export interface BillingStatements<Api = unknown, Subscribed = unknown> {
+/** What an adapter implements for `invoices`. */
+export interface BillingStatements<Api = unknown> {
   /** The customer's issued invoices. Null if the provider does not know the cursor. */
   invoices(
     api: Api,
     page: { readonly customer: string; readonly cursor: string | undefined; readonly size: number },
   ): Promise<InvoicePage | null>
-  /** Null if the subscription will bill nothing more. */
-  upcoming(api: Api, current: CurrentSubscription<Subscribed>): Promise<UpcomingInvoice | null>
 }
 
 /** What an adapter knows of a subscriber's own charges. */

@@ -1,5 +1,5 @@
 /**
- * `hookledger findings list|show|assign|dismiss`: what differs, since when, who answers for it, until when.
+ * `hookledger problems list|show|assign|dismiss`: what differs, since when, who answers for it, until when.
  */
 import type { CommandDef } from 'citty'
 import { suggestion } from '../../../base/core/unknown-options.ts'

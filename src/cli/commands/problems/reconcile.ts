@@ -1,6 +1,6 @@
 /**
  * `hookledger reconcile`: one pass now. It ends with 0 when the pass is complete, whatever it found;
- * `hookledger findings` tells that.
+ * `hookledger problems` tells that.
  */
 import type { CommandDef } from 'citty'
 import { decideGathering, type RunOnceParts } from '../../../engine/worker/run-once.ts'

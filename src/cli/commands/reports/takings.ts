@@ -1,4 +1,4 @@
-/** `hookledger takings`: what your providers took, and what became of it. */
+/** `hookledger payments`: what your providers took, and what became of it. */
 import type { CommandDef } from 'citty'
 import { readPurchases } from '../../../operator/orders/purchases.ts'
 import {

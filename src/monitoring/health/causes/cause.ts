@@ -39,8 +39,6 @@ export interface FoundCause extends Cause {
   readonly brief: string | null
   /** The older notifications that it explains, as `type name`. */
   readonly explains: readonly string[]
-  /** Its `code` in the overview's `todo`, which had other names first. */
-  readonly todoCode: string
   /** When the last of the things that it counts came about, or 0. A new one is announced even if the count has not grown. */
   readonly newestAt: number
 }
@@ -53,7 +51,7 @@ type Draft = Partial<Omit<FoundCause, 'since'>> &
   Advice & { readonly since?: number | null }
 
 export function cause({ since = null, ...draft }: Draft): FoundCause {
-  const { code, title, reason, action, money = [] } = draft
+  const { title, reason, action, money = [] } = draft
   return {
     ...{
       name: '',
@@ -65,7 +63,7 @@ export function cause({ since = null, ...draft }: Draft): FoundCause {
       order_id: null,
       link: null,
     },
-    ...{ explains: [], todoCode: code, newestAt: 0 },
+    ...{ explains: [], newestAt: 0 },
     text: `${title}. ${reason}`,
     brief: `${titleWith(title, [moneyText(money)])}. ${reason} ${action}`,
     ...draft,

@@ -113,11 +113,10 @@ export function destinationCause(
   failed: Facts['failingOperations'][number],
   { config }: Facts,
 ): FoundCause {
-  const { destination: name, dead, unknown, error, order, ...about } = failed
+  const { destination: name, dead: _dead, unknown: _unknown, error, order, ...about } = failed
   return quoting(error, {
     ...about,
     ...failedWords(failed, config.orders?.options.resend !== undefined),
-    todoCode: dead + unknown > 0 ? 'operations_ask' : 'destination_fails',
     kind: 'operation',
     order_id: order,
     link: `/outbox?destination=${encodeURIComponent(name)}`,

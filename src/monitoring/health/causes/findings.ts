@@ -59,7 +59,6 @@ function findingCause(found: FindingGroup): FoundCause {
   return cause({
     ...{ title, count, since, newestAt, money, id },
     code: kind === 'database_went_back' || kind === 'unexplained_money' ? kind : 'finding_open',
-    todoCode: todoCodeOf(found),
     name: kind,
     severity: rankOf(found) === 'other' && !recordOf(allKinds, kind)?.unserved ? 'warn' : 'bad',
     kind: 'finding',
@@ -71,12 +70,4 @@ function findingCause(found: FindingGroup): FoundCause {
     brief: `${head}. ${reason} ${notifiedAdvice(found)}`,
     explains: [`findings ${kind}`],
   })
-}
-
-function todoCodeOf(found: FindingGroup): string {
-  const { kind, overdue } = found
-  if (rankOf(found) === 'lost commits') return kind
-  if (isAboutMoney(kind)) return 'money_differs'
-  if (recordOf(allKinds, kind)?.unserved !== undefined) return 'unserved'
-  return overdue > 0 ? 'findings_overdue' : 'contradictions'
 }

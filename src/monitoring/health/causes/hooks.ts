@@ -127,14 +127,13 @@ function eventCause(
   replayable: Facts['replayable'],
   others: number,
 ): FoundCause {
-  const { hook, dead, orders, order, error, account, accounts: _, ...about } = group
+  const { hook, dead: _dead, orders, order, error, account, accounts: _, ...about } = group
   const failure = eventFailureOf(error)
   const { action: step, ...words } = failedWords(error, hook, about.count, orders)
   const ofAccount = replayable.find((each) => each.account === account)
   const found = quoting(error, {
     ...about,
     ...words,
-    todoCode: dead > 0 ? 'dead_events' : 'hook_fails',
     action: failure === 'gone' ? step : `${step} ${replayAdvice(group, ofAccount)}`,
     kind: 'event',
     order_id: order,

@@ -66,9 +66,6 @@ export function cannotStart(
 ): FoundCause {
   return quoting(error, {
     code: 'cannot_start',
-    todoCode: ['HKL_SCHEMA_MISSING', 'HKL_SCHEMA_OLDER'].includes(errorCode)
-      ? 'schema_older'
-      : 'cannot_start',
     title: 'Nothing is processed',
     reason: `The startup check of ${optionIn(error) ?? 'the configuration'} fails.`,
     action: 'Correct what hookledger status quotes, and deploy.',

@@ -8,7 +8,7 @@ import type { DeclinedRenewal, SaleParts, Terms } from './events.ts'
 
 /**
  * Whose a sale is. Only `order` can create one, unless `taken-payments.ts` or `open.ts` refuses it. For the others,
- * the announcement's decision has the reason, and `hookledger takings` lists a sale that took money.
+ * the announcement's decision has the reason, and `hookledger payments` lists a sale that took money.
  */
 export type SaleVerdict =
   /** `creates` accepted it. If the terms have a refusal or a doubt, the order is held. */

@@ -17,7 +17,7 @@ import type { Current, Subscribed } from './schedules.ts'
 import { payer } from './renewal-card.ts'
 
 /** The statements of every Stripe source. */
-export const stripeStatements: BillingStatements<Stripe, Subscribed> = {
+export const stripeStatements: BillingStatements<Stripe> = {
   async invoices(api, { customer, cursor, size: limit }) {
     const page = await api.invoices
       .list({ customer, limit, ...(cursor !== undefined && { starting_after: cursor }) })
@@ -41,20 +41,6 @@ export const stripeStatements: BillingStatements<Stripe, Subscribed> = {
           pdf: invoice.invoice_pdf ?? null,
         })),
       cursor: page.has_more ? required(page.data.at(-1), 'data').id : null,
-    }
-  },
-  async upcoming(api, current) {
-    const found = await previewNext(api, current)
-    if (!found) return null
-    const { amount_due: amount, currency, lines } = found.invoice
-    return {
-      ...{ at: found.at, amount, currency: currency.toUpperCase() },
-      lines: lines.data.map(({ description, quantity, amount }) => ({
-        description,
-        quantity,
-        amount,
-      })),
-      hasMoreLines: lines.has_more,
     }
   },
 }

@@ -38,7 +38,6 @@ const {
 } = providers
 const secrets = ['ab'.repeat(24)]
 const valid = {
-  secrets,
   signingSecrets: secrets,
   apiKey: 'test_id:secret',
   header: 'x-signature',

@@ -76,10 +76,10 @@ async function driverOf(name) {
     billing: {
       ...billing,
       // Paddle refuses the preview of a change that it would refuse.
-      previewChange: (request) =>
-        billing.previewChange(request).catch((error) => {
+      quote: (request) =>
+        billing.quote(request).catch((error) => {
           if (error.code !== 'HKL_BILLING_REFUSED') throw error
-          return { amount: 0 }
+          return { dueNow: 0 }
         }),
       // An upgrade's credits come with its webhook, and must not count for the call that follows it.
       async change(request) {

@@ -58,7 +58,7 @@ it.each([
 ])('Paddle refuses a plan outside the %s of a discount', async (_, only) => {
   const { billing, subscribe, change, expectNoLoss, money, findings } = await paddleShop(only)
   await subscribe('ada')
-  expect(await billing.previewChange({ subject: 'ada', product: 'max' })).toMatchObject({ losses })
+  expect(await billing.quote({ subject: 'ada', product: 'max' })).toMatchObject({ losses })
   expect(await change('ada', { product: 'max' })).toMatchObject({ code: 'would_lose', losses })
   expect(money('ada').plan.product).toBe('pro')
   await expectNoLoss('ada', { quantity: 3 })

@@ -37,7 +37,7 @@ describe('Paddle', () => {
     ])
 
     const request = { subject, product: 'max', addOns: { servers: 3 } }
-    const { amount } = await billing.previewChange(request)
+    const { dueNow: amount } = await billing.quote(request)
     expect(amount).toBeCloseTo(1000 + 1000 + 500, -1)
     expect(await billing.change({ ...request, key: 'a' })).toMatchObject(done)
     expect(money(subject).paid - 3000).toBeCloseTo(amount, -1)

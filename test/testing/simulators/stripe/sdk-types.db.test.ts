@@ -90,7 +90,7 @@ const scenes: Record<string, (store: Store) => unknown> = {
     const { customer, invoice } = stripe.completeSession(id)
     await store.deliver()
     await billing.prices()
-    await billing.previewChange({ subject, product: 'team' })
+    await billing.quote({ subject, product: 'team' })
     const actions = [await billing.change({ subject, key: 'a', product: 'team' })]
     stripe.setCard(customer as string, 'declines')
     actions.push(
