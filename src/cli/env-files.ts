@@ -5,6 +5,8 @@
 import { readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { parse } from 'dotenv'
+import { NotUtf8, utf8Text } from '../library/import/text-file.ts'
+import { usageError } from './command.ts'
 import { findOwnDev } from './dev/dev-file.ts'
 import { Environment } from './environment.ts'
 
@@ -42,6 +44,8 @@ export function loadEnvFiles(
       Object.assign(found, readEnvFile(join(cwd, name)))
       return `loaded ${name}`
     } catch (error) {
+      // Without this file's values, the command might use another database.
+      if (error instanceof NotUtf8) throw usageError(`${name} cannot be read: ${error.message}`)
       return `could not read ${name} (${(error as NodeJS.ErrnoException).code})`
     }
   })
@@ -69,7 +73,7 @@ export function loadEnvFiles(
 
 /** The variables of one file. */
 export function readEnvFile(path: string): Record<string, string> {
-  return parse(decode(readFileSync(path)))
+  return parse(utf8Text(readFileSync(path)))
 }
 
 function mayBeReal(name: string, value: string): boolean {
@@ -91,10 +95,4 @@ function expandReferences(found: Record<string, string>, variables: NodeJS.Proce
     })
   const written = new Map(Object.entries(found))
   for (const [name, value] of written) found[name] = expand(value, [name])
-}
-
-/** Windows PowerShell writes UTF-16. */
-function decode(bytes: Buffer): string {
-  const encoding = bytes[0] === 0xff ? 'utf-16le' : bytes[0] === 0xfe ? 'utf-16be' : 'utf-8'
-  return new TextDecoder(encoding).decode(bytes)
 }

@@ -15,6 +15,15 @@ const units: readonly (readonly [name: RegExp, ms: number])[] = [
   [/^(?:w|weeks?)$/i, 7 * dayMs],
 ]
 
+/** The milliseconds of a duration such as `45s`, `1h30m` or `2 days`, or NaN. */
+export function durationMs(text: string): number {
+  if (!/^(?: ?\d{1,9} ?[a-z]{1,7}){1,4}$/i.test(text)) return NaN
+  let ms = 0
+  for (const [, count, unit = ''] of text.matchAll(/(\d{1,9}) ?([a-z]+)/gi))
+    ms += Number(count) * (units.find(([name]) => name.test(unit))?.[1] ?? NaN)
+  return ms
+}
+
 /** Milliseconds since 1970, or NaN. */
 function informalTime(text: string, direction: Direction): number {
   const now = Date.now()
@@ -22,12 +31,8 @@ function informalTime(text: string, direction: Direction): number {
   if (day !== -1) return (Math.floor(now / dayMs) + day - 1) * dayMs
   if (text === 'now') return now
   if (/^\d{10}$/.test(text)) return Number(text) * 1000
-  const [, ahead, duration, ago] =
-    /^(in )?((?: ?\d{1,9} ?[a-z]{1,7}){1,4})( ago)?$/i.exec(text) ?? []
-  if (duration === undefined || (ahead && ago)) return NaN
-  let ms = 0
-  for (const [, count, unit = ''] of duration.matchAll(/(\d{1,9}) ?([a-z]+)/gi))
-    ms += Number(count) * (units.find(([name]) => name.test(unit))?.[1] ?? NaN)
+  const [, ahead, duration = '', ago] = /^(in )?(.*?)( ago)?$/i.exec(text) ?? []
+  const ms = ahead && ago ? NaN : durationMs(duration)
   return ahead || (!ago && direction === 'future') ? now + ms : now - ms
 }
 

@@ -29,11 +29,10 @@ it('runs the output of pg_dump, and names the place of an error', async () => {
   }
   await run(dump('CREATE TABLE public.carts (id integer);'))
   expect((await pool.query('table public.carts')).rows).toEqual([])
-  for (const encoding of ['utf8', 'utf16le', 'latin1']) {
-    const text = dump(`CREATE TABLE public.in_${encoding} (); -- Zoë`).replaceAll('\n', '\r\n')
-    await run(Buffer.from(encoding === 'latin1' ? text : `\uFEFF${text}`, encoding))
-    expect((await pool.query(`table public.in_${encoding}`)).rows).toEqual([])
-  }
+  const saved = `\uFEFF${dump('CREATE TABLE public.saved (); -- Zoë').replaceAll('\n', '\r\n')}`
+  await run(saved)
+  expect((await pool.query('table public.saved')).rows).toEqual([])
+  await expect(async () => run(Buffer.from(saved, 'utf16le'))).rejects.toThrow('save it as UTF-8')
   await expect(run(`-- ${'🎫'.repeat(20)}\nselect 1;\ncreat table t ()`)).rejects.toMatchObject({
     code: 'HKL_CLI_USAGE',
     message: '--setup: schema.sql:3: syntax error at or near "creat"',

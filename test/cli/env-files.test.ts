@@ -26,9 +26,20 @@ it('prefers set variables, then .env.local, then .env', () => {
   })
 })
 
-it.each(['utf8', 'utf16le'])('reads %s with a byte order mark, CRLF and quotes', (encoding) => {
-  const file = Buffer.from('\ufeffA="é#$1" # note\r\nexport B = 2\r\n', encoding)
-  expect(load('status', { '.env': file }).variables).toEqual({ A: 'é#$1', B: '2' })
+it('reads a byte order mark, CRLF, quotes and quoted JSON', () => {
+  const file = '\ufeffA="é#$1" # note\r\nexport B = 2\r\nC="{"a":"b"}"\r\n'
+  expect(load('status', { '.env': file }).variables).toEqual({ A: 'é#$1', B: '2', C: '{"a":"b"}' })
+})
+
+it.each([
+  ['\ufeffA=1', 'utf16le'],
+  ['A=1', 'utf16le'],
+  ['A=é', 'latin1'],
+])('refuses %j in %s, and does not fall back on the other file', (text, encoding) => {
+  const variables = {}
+  const files = { '.env': 'A=0', '.env.local': Buffer.from(text, encoding) }
+  expect(() => load('status', files, variables)).toThrow(/^\.env\.local cannot .* save it as UTF-8/)
+  expect(variables).toEqual({})
 })
 
 it.each(['dev', 'drill'])('gives %s no database and no live key', (command) => {

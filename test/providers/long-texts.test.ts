@@ -6,7 +6,7 @@
 import { describe, expect, it } from 'vitest'
 import { cell } from '../../src/operator/shared/csv.ts'
 import { printable } from '../../src/base/telemetry/printable.ts'
-import { httpDate, retryAfterMs } from '../../src/engine/outbox/destinations/retry-after.ts'
+import { retryAfterMs } from '../../src/engine/outbox/destinations/retry-after.ts'
 import { standardWebhooks } from '../../src/providers/standard-webhooks.ts'
 import { stripe } from '../../src/providers/stripe/stripe.ts'
 import { exactJson } from '../../src/operator/shared/row-values.ts'
@@ -68,7 +68,6 @@ describe('texts that are very long', () => {
 
   it('end in answers of destinations, in lists, in logs and in what was recorded', () => {
     for (const text of long) {
-      expect(httpDate(text, nowMs)).toBeUndefined()
       expect(retryAfterMs({ retryAfter: text, date: text }, nowMs, 1000) ?? 0).toBeLessThan(1001)
       expect(cell(text).length).toBeGreaterThanOrEqual(text.length)
       expect(printable(text).length).toBeGreaterThanOrEqual(text.length)

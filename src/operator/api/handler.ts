@@ -8,6 +8,7 @@ import type { z } from 'zod'
 import type { Identity } from '../../library/config/console-options.ts'
 import { HookledgerError } from '../../base/core/errors.ts'
 import { toJson } from '../../base/core/json.ts'
+import { readBody } from '../../engine/inbox/receive-request.ts'
 import { may } from '../shared/access.ts'
 import { encodeAmounts } from '../shared/columns.ts'
 import type { Door, Visitor } from '../shared/door.ts'
@@ -138,7 +139,7 @@ async function readInput(
   if (shape.query === undefined && first !== undefined)
     throw invalidInput(`unknown query "${first.slice(0, 60)}"`)
   const query = shape.query === undefined ? {} : parsed(shape.query, given)
-  const body = method === 'POST' ? await readBody(request) : undefined
+  const body = method === 'POST' ? await readJson(request) : undefined
   return {
     params: shape.params === undefined ? {} : parsed(shape.params, params),
     query,
@@ -163,18 +164,14 @@ class TooLarge extends HookledgerError {
   }
 }
 
-async function readBody(request: Request): Promise<unknown> {
+async function readJson(request: Request): Promise<unknown> {
   if (Number(request.headers.get('content-length') ?? 0) > maxBodyBytes) throw new TooLarge()
-  const chunks: Uint8Array[] = []
-  let bytes = 0
-  for await (const chunk of request.body ?? []) {
-    bytes += (chunk as Uint8Array).byteLength
-    if (bytes > maxBodyBytes) throw new TooLarge()
-    chunks.push(chunk as Uint8Array)
-  }
-  if (bytes === 0) return {}
+  const bytes = await readBody(request, { bodyBytes: maxBodyBytes, requestTimeoutMs: 60_000 })
+  if (Array.isArray(bytes))
+    throw bytes[0] === 'too_large' ? new TooLarge() : invalidInput('the body did not arrive whole')
+  if (bytes.length === 0) return {}
   try {
-    return JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(Buffer.concat(chunks)))
+    return JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(bytes))
   } catch {
     throw invalidInput('the body is not valid JSON')
   }

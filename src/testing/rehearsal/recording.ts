@@ -2,7 +2,7 @@
 import { createHmac, randomUUID } from 'node:crypto'
 import { z } from 'zod'
 import { HookledgerError } from '../../base/core/errors.ts'
-import { decoderFor } from '../../library/import/text-file.ts'
+import { NotUtf8, utf8Text } from '../../library/import/text-file.ts'
 import { lives } from './lives.ts'
 import { orderLives, ownCheckout } from './order-lives.ts'
 import type { Played } from './play-life.ts'
@@ -159,10 +159,11 @@ export function parseRecording(bytes: Uint8Array): Recording {
   let text: string
   let parsed: unknown
   try {
-    text = decoderFor(bytes).decode(bytes)
+    text = utf8Text(bytes)
     parsed = JSON.parse(text)
-  } catch {
-    throw refuse('it is empty, cut short, or not plain JSON in UTF-8 or UTF-16')
+  } catch (error) {
+    if (error instanceof NotUtf8) throw refusal(`--replay cannot be read: ${error.message}`)
+    throw refuse('it is empty, cut short, or not plain JSON')
   }
   const [issue] = shape.safeParse(parsed).error?.issues ?? []
   if (issue) throw refuse(`${issue.path.join('.') || 'its contents'}: ${issue.message}`)

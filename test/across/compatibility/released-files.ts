@@ -107,11 +107,9 @@ export function testFilesOf(version) {
       'orders.jsonl': `${JSON.stringify(records('1'))}\n${JSON.stringify(event)}\n`,
       ...(version !== '0.1.0' && {
         'orders.json': JSON.stringify([records('2')]),
-        'orders.csv': Buffer.from(
+        'orders.csv':
           '\uFEFForder;workflow;state;subject;payment;amount;currency;effect;entitlement\r\n' +
-            '3;license;paid;"user:3";pi_3;4900;USD;license;pro\r\n',
-          'utf16le',
-        ),
+          '3;license;paid;"user:3";pi_3;4900;USD;license;pro\r\n',
       }),
     }
     for (const [name, content] of Object.entries(contents))

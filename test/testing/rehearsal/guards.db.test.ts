@@ -86,10 +86,10 @@ const recorded = JSON.stringify({
   lives: [{ name: 'purchase', product: 'pack', exchanges: [exchange] }],
 })
 
-test.each(['utf8', 'utf16le'] as const)('a recording in %s with a BOM is read', (encoding) => {
-  expect(parseRecording(Buffer.from(`\uFEFF${recorded}\r\n`, encoding))).toEqual(
-    parseRecording(Buffer.from(recorded)),
-  )
+test('a recording with a BOM is read, and one in UTF-16 is refused', () => {
+  const saved = `\uFEFF${recorded}\r\n`
+  expect(parseRecording(Buffer.from(saved))).toEqual(parseRecording(Buffer.from(recorded)))
+  expect(() => parseRecording(Buffer.from(saved, 'utf16le'))).toThrow('save it as UTF-8')
 })
 
 test.each([

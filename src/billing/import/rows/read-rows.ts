@@ -1,7 +1,7 @@
 /**
  * Reads the app's rows from a query, a CSV file or a JSON file.
  *
- * A data file is CSV, JSON or JSON Lines, in UTF-8 or UTF-16. One from a spreadsheet or `psql` may
+ * A data file is CSV, JSON or JSON Lines, in UTF-8. One from a spreadsheet or `psql` may
  * have a title line, empty rows, semicolons, `t` and `f`, or thousands separators. A number or date
  * that can be read in two ways, such as `1.000` or `01/02/2027`, is refused. Dates such as
  * `30 Jun 2027`, `30.06.2027` and `2027/06/30` have one meaning, and are accepted.

@@ -22,7 +22,7 @@ import { adviceText } from '../../format/advice-text.ts'
 import type { Output } from '../../format/output.ts'
 import { withDatabase } from '../../project.ts'
 import { offersText, planJson, planText, reportJson, reportText } from '../../format/repair-text.ts'
-import { decoderFor } from '../../../library/import/text-file.ts'
+import { NotUtf8, utf8Text } from '../../../library/import/text-file.ts'
 import { paymentLine } from '../../payment-lines.ts'
 import { byArgs, requireBy } from '../../actor.ts'
 import { ChoiceNeeded } from '../../../recovery/repair/findings/choices.ts'
@@ -131,9 +131,9 @@ async function withRepairs(
 function readPlan(file: string): GivenPlan & { readonly findingId: string } {
   let read: unknown
   try {
-    const bytes = readFileSync(file)
-    read = JSON.parse(decoderFor(bytes).decode(bytes))
+    read = JSON.parse(utf8Text(readFileSync(file)))
   } catch (error) {
+    if (error instanceof NotUtf8) throw usageError(`${file} cannot be read: ${error.message}`)
     const { code } = error as NodeJS.ErrnoException
     const cause =
       code === 'ENOENT'

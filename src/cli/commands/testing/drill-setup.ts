@@ -1,7 +1,7 @@
 /** The file of `drill --setup`, which is often the output of `pg_dump`. */
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { decoderFor } from '../../../library/import/text-file.ts'
+import { utf8Text } from '../../../library/import/text-file.ts'
 import type { Database } from '../../../base/postgres/executor.ts'
 import { sqlstateOf } from '../../../base/postgres/sqlstate.ts'
 import { usageError } from '../../command.ts'
@@ -31,10 +31,9 @@ export function readSetup(cwd: string, file: string): (db: Database) => Promise<
 
 function readText(cwd: string, file: string): string {
   try {
-    const bytes = readFileSync(resolve(cwd, file))
-    // Invalid bytes are tolerated, because a dump of a Latin-1 database can have them in its comments.
-    return new TextDecoder(decoderFor(bytes).encoding).decode(bytes)
+    return utf8Text(readFileSync(resolve(cwd, file)))
   } catch (error) {
-    throw usageError(`--setup: ${file} cannot be read (${(error as NodeJS.ErrnoException).code})`)
+    const { code, message } = error as NodeJS.ErrnoException
+    throw usageError(`--setup: ${file} cannot be read (${code ?? message})`)
   }
 }

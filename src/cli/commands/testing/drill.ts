@@ -14,6 +14,7 @@ import { partsOf } from '../../../hookledger.ts'
 import { migrate } from '../../../base/postgres/schema/migrate.ts'
 import { flag, option } from '../../args.ts'
 import { command, requireAmong, usageError, type CommandWorld } from '../../command.ts'
+import { durationMs } from '../../time-option.ts'
 import { withPool } from '../../project.ts'
 import { readSetup } from './drill-setup.ts'
 import { findConfigFile, loadConfig } from '../../config-file.ts'
@@ -151,9 +152,7 @@ export async function withInterruption(
 }
 
 function milliseconds(text: string): number {
-  const match = /^(\d{1,6})(ms|s|m|h)?$/.exec(text)
-  const unit = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 }[match?.[2] ?? 's'] ?? 1000
-  const value = Number(match?.[1] ?? 'none') * unit
+  const value = durationMs(/^\d+$/.test(text) ? `${text}s` : text)
   if (!Number.isFinite(value) || value === 0)
     throw usageError(`--budget must be a time such as 45s or 10m, not "${text}"`)
   return value

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { configuredSources } from '../../../library/config/sources.ts'
-import { decoderFor } from '../../../library/import/text-file.ts'
+import { utf8Text } from '../../../library/import/text-file.ts'
 import { requireKnown } from '../../../base/core/config-problem.ts'
 import { HookledgerError } from '../../../base/core/errors.ts'
 import { fingerprint } from '../../../base/core/fingerprint.ts'
@@ -91,8 +91,7 @@ export async function fileEvent(
     throw usageError(`only the provider can sign for "${args.provider}": use its test deliveries`)
   let body: string
   try {
-    const bytes = readFileSync(resolve(world.cwd, args.body))
-    body = decoderFor(bytes).decode(bytes)
+    body = utf8Text(readFileSync(resolve(world.cwd, args.body)))
   } catch (error) {
     throw usageError(`--body cannot be read: ${(error as Error).message}`)
   }

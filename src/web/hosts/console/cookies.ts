@@ -1,4 +1,5 @@
 /** The console's cookies. Scripts cannot read them, and other sites' pages cannot send them. */
+import { serialize } from 'hono/utils/cookie'
 
 /** The name and attributes of one cookie. */
 export interface CookieKind {
@@ -14,18 +15,15 @@ export function cookieName({ isSecure, name }: Pick<CookieKind, 'isSecure' | 'na
   return isSecure ? `__Host-${name}` : name
 }
 
-/** The header that sets a cookie. A null value deletes it. */
-export function setCookie(kind: CookieKind, value: string | null, maxAgeSeconds?: number): string {
-  const parts = [
-    `${cookieName(kind)}=${value ?? ''}`,
-    'Path=/',
-    'HttpOnly',
-    `SameSite=${kind.sameSite}`,
-    ...(kind.isSecure ? ['Secure'] : []),
-  ]
-  if (value === null) parts.push('Max-Age=0')
-  else if (maxAgeSeconds !== undefined) parts.push(`Max-Age=${Math.trunc(maxAgeSeconds)}`)
-  return parts.join('; ')
+/** The header that sets a cookie. Without a value and an age, it deletes the cookie. */
+export function setCookie(kind: CookieKind, value: string | null, maxAgeSeconds = 0): string {
+  return serialize(cookieName(kind), value ?? '', {
+    path: '/',
+    httpOnly: true,
+    sameSite: kind.sameSite,
+    secure: kind.isSecure,
+    maxAge: maxAgeSeconds,
+  })
 }
 
 /** Null if the cookie is missing, repeated, or not in the form of our tokens. */

@@ -41,8 +41,7 @@ it.each([
   ['CSV with JSON cells', `${Object.keys(order)}\n${Object.values(order).map(cell)}`, 2],
   ['CSV with paths', csv.replace('payment,amount', 'payments[0].id,payments.amount'), 2],
   ['semicolons, a BOM and CRLF', `\ufeff${csv.replaceAll(',', ';').replaceAll('\n', '\r\n')}`, 2],
-  ['tabs in UTF-16', Buffer.from(`\ufeff${csv.replaceAll(',', '\t')}`, 'utf16le'), 2],
-  ['big-endian UTF-16', Buffer.from(json, 'utf16le').swap16(), 1],
+  ['tabs', csv.replaceAll(',', '\t'), 2],
   ['a title with a quote', `Orders of 5" disks\n${csv}`, 3],
   ['a date with the year first', csv.replace('2027-03-04', '2027/03/04'), 2],
   ['a quantity as text', json.replace('"pro"', '"pro","quantity":"1"'), 1],
@@ -112,6 +111,11 @@ it.each([
   ['did you mean "occurredAt"', 'event,occured_at\nevt_1,2026-01-01'],
   ['more cells than the header', `${header},quantity,notes\n${row},1,000,`],
   ['neither JSON nor CSV', row],
+  ['save it as UTF-8', Buffer.from(`\ufeff${csv}`, 'utf16le')],
+  ['save it as UTF-8', Buffer.from(header, 'utf16le')],
+  ['save it as UTF-8', Buffer.from(header, 'utf16le').swap16()],
+  ['save it as UTF-8', Buffer.from(csv, 'latin1')],
+  ['save it as UTF-8', Buffer.from(`${header}\në`).subarray(0, -1)],
 ])('refuses a file and names %s', async (cause, content) => {
   await expect(read(content)).rejects.toThrow(cause)
 })

@@ -127,7 +127,7 @@ describe('signing in', () => {
     })
     const [cookie] = browser.given
     expect(cookie).toMatch(
-      /^__Host-hookledger-sign-in=[\w-]{43}; Path=\/; HttpOnly; SameSite=Lax; Secure; Max-Age=600$/,
+      /^__Host-hookledger-sign-in=[\w-]{43}; Max-Age=600; Path=\/; HttpOnly; Secure; SameSite=Lax$/,
     )
     expect(response.headers.get('cache-control')).toBe('no-store')
   })
@@ -143,7 +143,7 @@ describe('signing in', () => {
     await signIn()
     const cookie = browser.given.find((text) => text.startsWith(sessionCookie))
     expect(cookie).toMatch(
-      /^__Host-hookledger-session=[\w-]{43}; Path=\/; HttpOnly; SameSite=Strict; Secure; Max-Age=43200$/,
+      /^__Host-hookledger-session=[\w-]{43}; Max-Age=43200; Path=\/; HttpOnly; Secure; SameSite=Strict$/,
     )
     expect(browser.cookie(wayCookie)).toBeUndefined()
   })
