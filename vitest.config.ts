@@ -48,6 +48,8 @@ export default defineConfig({
     env: {
       // A killed process loses no more in memory than on a disk, where only a power failure loses writes.
       TMPDIR: fastestTmpdir(),
+      // Child processes start in much less time with it.
+      NODE_COMPILE_CACHE: local('.build/compile-cache'),
       // Node parses these at every start, and only installs need them. See `userEnvironment`.
       NODE_EXTRA_CA_CERTS: '',
       INSTALL_CA_CERTS: process.env['NODE_EXTRA_CA_CERTS'] ?? '',

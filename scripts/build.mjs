@@ -45,17 +45,17 @@ function write(path, text) {
   fs.writeFileSync(join(dist, path), text)
 }
 
-/** The files are compressed, because both module formats hold a copy. */
-async function embeddedConsole() {
+/** The console's files, which both module formats share. Compression keeps an application's bundle small. */
+async function packedConsole() {
   const folder = await buildConsoleIfOlder()
   const assets = fs.readdirSync(join(folder, 'assets')).map((name) => `assets/${name}`)
-  const files = ['index.html', ...assets].map((name) => {
-    const packed = gzipSync(fs.readFileSync(join(folder, name))).toString('base64')
-    return `['${name}', gunzipSync(Buffer.from('${packed}', 'base64'))]`
-  })
-  return `import { gunzipSync } from 'node:zlib'
-export const pageFiles = () => new Map([${files.join(', ')}])`
+  const pack = (name) => [name, gzipSync(fs.readFileSync(join(folder, name))).toString('base64')]
+  return `exports.packed = ${JSON.stringify(['index.html', ...assets].map(pack))}\n`
 }
+
+const embeddedConsole = () => `import { gunzipSync } from 'node:zlib'
+import { packed } from '#page-files'
+export const pageFiles = () => new Map(packed.map(([name, text]) => [name, gunzipSync(Buffer.from(text, 'base64'))]))`
 
 const migrations = source('base/postgres/schema/migrations')
 
@@ -121,6 +121,7 @@ function bundle(format, dir, inputs) {
       paths: {
         '#optional': '../optional-packages.cjs',
         '#http-client': `${format === 'cjs' ? '../' : ''}../http-client.cjs`,
+        '#page-files': `${format === 'cjs' ? '../' : ''}../page-files.cjs`,
       },
       codeSplitting: {
         groups: Object.keys(roots).map((name) => ({ name, test: (id) => eager.get(id) === name })),
@@ -136,7 +137,10 @@ function bundle(format, dir, inputs) {
 const needsStripe =
   /^(?!\s*\/?\*).*(?: from "stripe";|Stripe\.Invoice(?:Payment|\.Parent)|StripeEvents\[["']).*$/gm
 
-/** Writes the declarations that the entry points refer to, for both formats. */
+/**
+ * Writes the declarations that the entry points refer to. Each format needs its own copy, because
+ * the types that stripe gives to `import` and to `require` do not accept each other.
+ */
 function declare() {
   const names = new Set(entries)
   for (const name of names) {
@@ -159,6 +163,7 @@ const { output } = await bundle('esm', dist, [...entries, 'cli/main'])
 await bundle('cjs', join(dist, 'cjs'), entries)
 write('cjs/package.json', '{ "type": "commonjs" }\n')
 for (const folder of ['.', 'cjs']) write(`${folder}/optional-packages.cjs`, optionalPackages)
+write('page-files.cjs', await packedConsole())
 // Both formats share this file. It is CommonJS, because undici requires Node's modules lazily.
 const { output: httpClient } = await build({
   input: source('engine/outbox/destinations/http-client'),

@@ -73,8 +73,7 @@ export const optionsOfInline: WeakMap<object, InlineOptions> = processWide(
  * pg, an event takes two round trips beside your statements, and a key adds one, or two on postgres.js and five on
  * Prisma.
  *
- * On a large machine, Node 24 lets its young heap grow to 128 MB in a long burst. `--max-semi-space-size=16` keeps
- * it at 32 MB.
+ * On a large machine, Node lets its young heap grow in a long burst. `--max-semi-space-size=16` keeps it at 32 MB.
  */
 export function createInline(options: InlineOptions): Inline {
   const { limits } = checkOptions(options)
