@@ -42,7 +42,7 @@ describe('with the newest pg and stripe', () => {
   beforeAll(async () => {
     const nest = ['common', 'core', 'platform-express'].map((name) => `@nestjs/${name}@11.1.6`)
     const packages = [
-      ...['pg', 'stripe', '@types/node', '@types/express'].map(pinned),
+      ...['pg', 'stripe', 'hono', '@types/node', '@types/express'].map(pinned),
       'typescript@5.9.3',
       ...nest,
     ]
