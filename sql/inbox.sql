@@ -85,38 +85,6 @@ begin
     offset 0) e on true;
 end $$;
 
--- What a worker reads of the events that it has locked, with their bodies, in one answer: all columns as
--- text beside the bytes, since they come in binary form. In a language that keeps its plan for as long
--- as the connection lives: the partitions that the future holds are not planned for at every call. A
--- body is given for unfinished events only.
-create or replace function /* schema */claimed_events(keys bigint[])
-returns table (event_key text, source_id text, event_id text, event_type text, via text, received_ms text,
-  occurred_ms text, finished text, decision_id text, body bytea)
-language plpgsql volatile security definer set search_path = pg_catalog, pg_temp
-set enable_seqscan = off set enable_hashjoin = off set enable_mergejoin = off
-set plan_cache_mode = force_generic_plan rows 500 as $$
-#variable_conflict use_column
-begin
-  return query
-  select e.event_key::text, e.source_id::text, e.event_id, e.event_type, e.via,
-    floor(extract(epoch from e.received_at) * 1000)::bigint::text,
-    floor(extract(epoch from e.occurred_at) * 1000)::bigint::text,
-    e.finished::text, nextval('/* schema */ledger_decisions_decision_id_seq'::regclass)::text,
-    case when e.finished or e.received_on is null then null else coalesce(
-      (select p.body from /* schema */payloads p where p.event_key = e.event_key and p.received_on = e.received_on),
-      (select h.body from /* schema */payloads_held h where h.event_key = e.event_key)) end
-  from unnest(keys) as k(event_key)
-  cross join lateral (
-    select i.event_key, i.source_id, i.event_id, i.event_type, i.via, i.received_at, i.occurred_at,
-      coalesce((select true from /* schema */ledger_decisions d where d.event_key = k.event_key and d.final), false) as finished,
-      coalesce(
-        (select r.received_on from /* schema */inbox_ready r where r.event_key = k.event_key),
-        (select u.received_on from /* schema */inbox_suspects u where u.event_key = k.event_key)) as received_on
-    from /* schema */inbox_events i
-    where i.event_key = k.event_key
-    offset 0) e;
-end $$;
-
 -- The bodies of events that are in work: the engine's own way, for unfinished events only. Each one's
 -- day leads to its partition; a list of days would be looked for in all of them.
 create or replace function /* schema */claimed_payloads(keys bigint[])
@@ -245,40 +213,6 @@ begin
     select ctid from /* schema */handler_turns where started_at < now() - interval '10 minutes'
     order by started_at desc limit 100 for update skip locked));
   return 'taken';
-end $$;
-
--- Like `open_batch`, for only the first of the marked events that follows this key and is not locked. Only 0.10.0 calls it.
-create or replace function /* schema */open_event(batch uuid, after_key bigint)
-returns table (event_key text, received_on text, attempts text, deadline_ms text, waits_for text, overdue text,
-  source_id text, event_id text, event_type text, via text, received_ms text, occurred_ms text, finished text,
-  decision_id text, body text)
-language plpgsql volatile security definer set search_path = pg_catalog, pg_temp
-set enable_seqscan = off set enable_bitmapscan = off set plan_cache_mode = force_generic_plan rows 1 as $$
-#variable_conflict use_column
-declare
-  keys bigint[];
-  k /* schema */inbox_ready;
-begin
-  delete from /* schema */inbox_batches where batch_id = batch returning event_keys into keys;
-  -- The keys are sorted. One range costs less than a descent of the index for each key.
-  select * into k from /* schema */inbox_ready
-  where event_key between greatest(after_key + 1, keys[1]) and keys[cardinality(keys)] and array_position(keys, event_key) > 0
-  order by event_key limit 1 for update skip locked;
-  if not found then
-    return;
-  end if;
-  return query
-  select k.event_key::text, k.received_on::text, k.attempts::text, floor(extract(epoch from k.deadline_at) * 1000)::text,
-    k.waits_for, k.overdue::text, e.source_id::text, e.event_id, e.event_type, e.via,
-    floor(extract(epoch from e.received_at) * 1000)::bigint::text,
-    floor(extract(epoch from e.occurred_at) * 1000)::bigint::text,
-    e.finished::text, nextval('/* schema */ledger_decisions_decision_id_seq'::regclass)::text,
-    case when not e.finished then (select encode(p.body, 'hex') from /* schema */payloads p
-      where p.event_key = k.event_key and p.received_on = k.received_on and octet_length(p.body) <= 16384) end
-  from (select) one left join (
-    select i.source_id, i.event_id, i.event_type, i.via, i.received_at, i.occurred_at,
-      exists (select from /* schema */ledger_decisions d where d.event_key = k.event_key and d.final) as finished
-    from /* schema */inbox_events i where i.event_key = k.event_key offset 0) e on true;
 end $$;
 
 -- The next ready events, for the chains of a worker. It locks nothing, so `take_event` decides whether a row still

@@ -67,30 +67,6 @@ begin
   order by r.at, r.decision_id, r.kind, r.name, r.other;
 end $$;
 
--- Detects whether user SQL read the tables that a batch writes, also through a view, function, trigger or foreign key.
--- The first call in a transaction records how often they and their indexes have been scanned. A call with `verify`
--- raises HK001 if that number has changed, or if the server does not count scans. It returns no rows.
--- Only workers up to 0.9.0 call it.
-create or replace function /* schema */watch_ledger(verify boolean) returns setof boolean
-language plpgsql set search_path = pg_catalog, pg_temp set enable_seqscan = off set plan_cache_mode = force_generic_plan as $$
-declare
-  tables constant oid[] := array[
-    '/* schema */orders', '/* schema */order_names', '/* schema */ledger_decisions', '/* schema */ledger_payments',
-    '/* schema */fulfillment_effects', '/* schema */entitlements', '/* schema */findings',
-    case when current_setting('hookledger_watch.outbox', true) is distinct from 'off' then '/* schema */outbox_operations' end,
-    '/* schema */inbox_ready', '/* schema */credit_accounts', '/* schema */credit_lots', '/* schema */credit_entries']::regclass[];
-  scans constant text := (
-    select sum(pg_stat_get_xact_numscans(relation))
-    from unnest(tables || array(select indexrelid from pg_index where indrelid = any (tables))) relation
-    where current_setting('track_counts')::boolean);
-begin
-  if not verify then
-    perform set_config('hookledger_watch.scans', scans, true);
-  elsif (scans = current_setting('hookledger_watch.scans', true)) is not true then
-    raise exception 'user SQL read the ledger before it was written' using errcode = 'HK001';
-  end if;
-end $$;
-
 -- Numbers that were told to somebody are not given again, though this database does not know that it gave them: leases and
 -- attempts of calls that are still under way, and the order in which subscribers read what changed. They go on far
 -- behind whatever was lost. A role that may call this can take numbers away, and bring none back.
@@ -130,27 +106,6 @@ begin
     and not exists (select from /* schema */incarnations i, /* schema */database_identity() d
       where (i.system_identifier, i.timeline, i.storage) <> (d.system_identifier, d.timeline, d.storage)
         and not exists (select from /* schema */incarnations n where n.follows = i.incarnation_id));
-end $$;
-
--- The same check for workers before 0.10.0. They cannot record a change of `storage`, so it would stop them for good.
-create or replace function /* schema */is_same_database(mark uuid, confirmed bigint) returns boolean
-language plpgsql volatile set search_path = pg_catalog, pg_temp as $$
-declare
-  known text;
-begin
-  if confirmed > 0 and not exists (select from /* schema */fence_marks where mark_id = mark and beat >= confirmed) then
-    return false;
-  end if;
-  select i.system_identifier || '/' || i.timeline into known from /* schema */incarnations i
-  where not exists (select from /* schema */incarnations n where n.follows = i.incarnation_id);
-  if known is null then return true; end if;
-  begin
-    return known = (select system_identifier || '/' || ('x' || lpad(substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8), 16, '0'))::bit(64)::bigint
-      from pg_control_system());
-  -- Some hosted servers do not tell who they are.
-  exception when syntax_error_or_access_rule_violation or feature_not_supported or object_not_in_prerequisite_state then
-    return true;
-  end;
 end $$;
 
 -- Fails a transaction whose condition is false, for a write that nobody waits for.

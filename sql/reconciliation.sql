@@ -35,12 +35,6 @@ language sql stable security definer set search_path = pg_catalog, pg_temp as $$
   where recipient is not null group by 1
 $$;
 
--- For workers of 0.9.0.
-create or replace function /* schema */delivered_recipients(source integer) returns setof text
-language sql stable security definer set search_path = pg_catalog, pg_temp as $$
-  select digest from /* schema */first_deliveries(source)
-$$;
-
 -- The id under which to store a copy of an object. If a recovery is involved, the first claim of the state wins. Two
 -- webhooks keep their own ids. A claim lasts while its webhook can still arrive: Mollie retries for 26 hours.
 create or replace function /* schema */claim_copy(source integer, own_id text, state_hash text, is_recovery boolean) returns text

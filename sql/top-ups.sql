@@ -19,11 +19,10 @@ cross join lateral (select
     limit 1) as operation_id offset 0) p;
 
 -- Adds an operation to the purchases of a source. False if the id is taken.
--- A worker of 0.4.0 would charge without the add-ons. It cannot parse a request that begins with `v2`, and so leaves it.
 create or replace function /* schema */add_purchase_operation(operation uuid, source text, operation_name text, body jsonb) returns boolean
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  bytes constant bytea := convert_to(case when body ? 'addOns' then 'v2 ' else '' end || body::text, 'UTF8');
+  bytes constant bytea := convert_to(body::text, 'UTF8');
   target constant text := 'billing:' || source || ':purchases';
 begin
   insert into /* schema */outbox_operations (operation_id, destination, name, request_sha256, request_bytes, promise, window_ms)

@@ -114,7 +114,7 @@ begin
 end $$;
 
 -- Makes the lots of each sale match its present state. The caller holds the locks of the orders.
--- Older workers give neither `balance` nor `lines`. What is stored then stays, and their new refunds add to it.
+-- If a sale has neither `balance` nor `lines`, what is stored stays, and its new refunds add to it.
 create or replace function /* schema */state_sale_credits(sales jsonb) returns void
 language plpgsql security definer set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan as $$

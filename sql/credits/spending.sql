@@ -1,8 +1,6 @@
 -- Spends, their reversal and manual grants.
 --
 -- The functions for apps return a refusal as an outcome, because an exception would abort the app's transaction.
--- Versions 0.2.0 and 0.3.0 take an outcome that they do not know for success, so a function that they call must never
--- return a new one. Both know used, unspent, unknown, expired and overflow.
 
 -- Spends from an account that the caller has locked, earliest expiry first.
 create or replace function /* schema */book_spend(account /* schema */credit_accounts, credit_name text, wanted bigint, spend_key text,

@@ -338,7 +338,7 @@ begin
     'subjects', to_jsonb(pseudonyms[1:how_many]), 'unfinished', '[]'::jsonb, 'sought', to_jsonb(sought));
 end $$;
 
--- For releases up to 0.6.0, which expect the final scan in the same call.
+-- Erases a subject and runs the final scan in the same call, for callers in SQL (docs/reference/database.md).
 create or replace function /* schema */erase_subject(asked text, also text[], reason text, actor text, give_up boolean, apply boolean)
 returns jsonb language plpgsql volatile security definer set search_path = pg_catalog, pg_temp as $$
 declare

@@ -1,8 +1,8 @@
 // @module-tag long
 // @module-tag crash
-/** Actions of several requests, with the process killed or the response dropped at each one, and beside a 0.3.0 worker. */
+/** Actions of several requests, with the process killed or the response dropped at each one. */
 import { expect, it } from 'vitest'
-import { checkOutRelease, current } from '../across/compatibility/released.ts'
+import { current } from '../across/compatibility/released.ts'
 import { remoteEnv, startRemoteApp } from '../across/compatibility/remote-app.ts'
 import { sampled } from '../support/size.ts'
 import { later } from './later.ts'
@@ -106,51 +106,4 @@ it.each(scenes)('ends as without a fault: %s, %s %j', async (state, method, opti
   expect(
     await store.column(`select kind from findings where kind ~ '^(action|operation)_'`),
   ).toEqual([])
-})
-
-it('leaves commands with new options, steps or refusals to a new worker, in sequence', async () => {
-  const { store, driver, start, watch } = await shop()
-  const { billing, stripe } = store
-  const requests = [
-    ['paid', { product: 'basic', when: 'period_end' }],
-    ['half price', { quantity: 3, prorate: 'none' }],
-    ['set to cancel', { product: 'max', resume: true }],
-    ['refunded', { product: 'basic' }],
-    ['a scheduled change', { product: 'max' }],
-    ['slightly refunded', { quantity: 3 }],
-  ].map(([subject, options]) => ({ subject, key: subject, ...options }))
-  for (const { subject } of requests) await driver.states[subject](subject)
-  await driver.settle()
-  const respond = {
-    status: 429,
-    headers: { 'retry-after': '600' },
-    body: { error: { message: 'no' } },
-  }
-  const outage = stripe.fault({ match: { method: 'POST', path: /^\/v1\/subscription/ }, respond })
-  for (const request of requests)
-    expect(await billing.change(request)).toMatchObject({ status: 'pending' })
-  await billing.cancel({ subject: 'half price', key: 'behind' })
-  outage.remove()
-
-  const old = start((await checkOutRelease('0.3.0')).released)
-  const seen = watch()
-  await store.bench.rows(
-    `update outbox_operations set next_attempt_at = now() where next_attempt_at is not null`,
-  )
-  await old.call('runOnce')
-  await old.kill()
-  const column = (where) =>
-    store.column(`select count(*)::integer from outbox_operations where ${where}`)
-  // It has tried all but the cancellation, and has sent only the plain change.
-  expect([await column('attempts > 1'), await column(`state = 'sent' and attempts > 1`)]).toEqual([
-    [6],
-    [1],
-  ])
-  expect(seen.filter((method) => method !== 'GET')).toHaveLength(1)
-
-  await later(store)
-  for (const request of requests)
-    expect(await billing.change(request)).toMatchObject({ status: 'done' })
-  expect(driver.money('half price')).toMatchObject({ plan: { quantity: 3 }, isEnding: true })
-  expect(driver.money('refunded')).toMatchObject({ plan: { product: 'basic' }, balance: -0 })
 })

@@ -118,10 +118,6 @@ describe('a sale', () => {
       'with its group',
       (shop) => list(shop).then(() => markGroup(shop.parts, 'stripe:price_ebook', 'handled', by)),
     ],
-    [
-      'by release 0.9.0',
-      (shop) => list(shop).then(() => shop.rows(`update skipped_sales set state = 'handled'`)),
-    ],
   ])('that was marked %s is not delivered by its success page', async (_, mark) => {
     const shop = await open(declining)
     const sale = shop.buy()
@@ -140,17 +136,6 @@ describe('a sale', () => {
     await list(shop)
     expect([await shop.summary(), await groups(shop)]).toEqual(['paid delivered', []])
     await shop.expectAudited()
-  })
-
-  it('cannot be fulfilled by a release that does not read the mark', async () => {
-    const shop = await open(declining)
-    const { id } = shop.buy()
-    await shop.deliver().then(() => markDelivered(shop.parts, [id], by))
-    await shop.deploy().then(() => reload(shop, id))
-    await expect(
-      shop.rows(`insert into fulfillment_effects (order_id, effect_type, decision_id, data)
-        select order_id, effect_type, decision_id, data - 'byHand' from fulfillment_effects where effect_type = 'fulfillment'`),
-    ).rejects.toThrow(`sale ${id} was delivered by hand`)
   })
 
   it('does not cover its renewals', async () => {

@@ -282,9 +282,9 @@ function command(
       const { seller, order, request, reading } = await plan()
       const decide = async (tx: Executor): ReturnType<Prepared['decide']> => {
         const details = detailsOf(request)
-        const { subscription: id, version } = request
+        const { version } = request
         if (version !== undefined && (await isOutdated(db.schema, tx, order, version)))
-          return { request: { subscription: id, v2: { ...request, refusal: outdated } }, details }
+          return { request: { ...request, refusal: outdated }, details }
         const earlier = await commandsOf(db.schema, tx, order, start?.at)
         return { request: queuedBehind(earlier, request, reading), details }
       }

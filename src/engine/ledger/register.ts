@@ -71,7 +71,7 @@ export async function registerWorkflows(
     await refuseRetired(db, tx, workflow)
     await registerStates(db, tx, workflow)
     const types = [...workflow.handlers.keys()].sort()
-    const effects = [...(workflow.builtIn?.registeredEffects ?? workflow.effects.keys())].sort()
+    const effects = [...workflow.effects.keys()].sort()
     const added = await register(db, tx, workflow.name, workflow.version, types, effects)
     warnings.push(...(await replayable(db, tx, added, `workflow "${workflow.name}"`)))
   }

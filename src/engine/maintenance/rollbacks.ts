@@ -36,15 +36,10 @@ export function newerVersions(running: Running): string {
     where ${isMine(running, 'm')} and m.workflow = v.workflow and m.first_registered_at < v.first_registered_at)`
 }
 
-/**
- * Releases before 0.5.0 do not set `seen_at`, so their workers are recognized by when they started. An
- * import that ran ahead of its deploy keeps its version, or the old catalogue would decide its events.
- */
+/** An import that ran ahead of its deploy keeps its version, or the old catalogue would decide its events. */
 function silentVersions(running: Running): string {
   const s = running.db.schema
   return `${newerVersions(running)} and greatest(v.seen_at, v.last_registered_at) < now() - ${silence}
-    and not exists (select from ${s}processes p where v.seen_at is null and p.seen_at > now() - ${silence}
-      and p.started_at between v.first_registered_at and v.last_registered_at + interval '1 minute')
     and not exists (select from ${s}command_events r where split_part(r.catalogue, ' ', 1) = v.version
       and not exists (select from ${s}ledger_decisions d where d.event_key = r.event_key and d.final)
       and not exists (select from ${s}inbox_ignored i where i.event_key = r.event_key))`

@@ -320,8 +320,6 @@ export interface Workflow {
 /** What a built-in workflow has beside the members of any other. */
 interface BuiltIn {
   readonly feature: 'billing' | 'orders' | 'handlers'
-  /** The effect types that a start registers. An earlier release refuses to start beside one that it lacks. Default: all. */
-  readonly registeredEffects?: readonly string[]
   readonly followUps?: FollowUps
   readonly sharedNames?: SharedNames
   /** The kinds that the `flags` of its decisions' extras can name. */

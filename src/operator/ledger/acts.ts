@@ -43,9 +43,9 @@ const letters = ['a', 'p', 'o', 'r'] as const
 const orNothing = ({ source }: RegExp): RegExp => new RegExp(`^$|${source}`, 'u')
 const number = orNothing(cursorForms.bigint)
 const unanchored = ({ source }: RegExp): string => source.slice(1, -1)
-/** A repair's time and id. Cursors from before 0.7.0 have only the time. */
+/** A repair's time and id. */
 const repair = new RegExp(
-  `^${unanchored(cursorForms.timestamptz)}(/${unanchored(cursorForms.uuid)})?$`,
+  `^${unanchored(cursorForms.timestamptz)}/${unanchored(cursorForms.uuid)}$`,
 )
 /** The position in each table. It is empty until a row of that table was shown. */
 const positions = [number, number, number, orNothing(repair)]

@@ -16,7 +16,6 @@ import { notOurs } from '../../engine/workflow/route/resolution.ts'
 import type { AnyEvent, AnyHandler, Workflow } from '../../engine/workflow/workflow.ts'
 import { decideOrder, type OrderInput } from './decide/decide.ts'
 import { defineOrders } from './definition.ts'
-import { registeredEffects } from './facts/older-facts.ts'
 import { orderFindingKinds } from './finding-kinds.ts'
 import type { OrdersSetup } from './options/setup.ts'
 import { decideForAccount, otherAccount, requireDistinct } from './route/accounts.ts'
@@ -53,7 +52,6 @@ export function ordersWorkflow(setup: OrdersSetup): Workflow {
     builtIn: {
       feature: 'orders',
       findingKinds: orderFindingKinds,
-      registeredEffects,
       followUps: announcer(setup),
       sharedNames: { kinds: nameKinds, groupsSql: twinsSql(setup) },
     } as const,

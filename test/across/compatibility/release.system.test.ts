@@ -5,7 +5,14 @@ import { describe, it, vi } from 'vitest'
 import { createTestDatabase } from '../../support/test-database.ts'
 import { createApp, secret } from './app.ts'
 import { sample, testFilesOf } from './released-files.ts'
-import { checkOutRelease, releases, rowReader, runIn, runShopCli } from './released.ts'
+import {
+  checkOutRelease,
+  outliveHeartbeats,
+  releases,
+  rowReader,
+  runIn,
+  runShopCli,
+} from './released.ts'
 
 // These mostly wait for the releases' retries, so they run side by side.
 it.concurrent.for(Object.keys(releases))(
@@ -45,6 +52,7 @@ it.concurrent.for(Object.keys(releases))(
       expect(await column(`select 1 from hookledger.inbox_${table} limit 1`), table).toEqual([1])
     expect(await states('outbox')).toEqual(['dead', 'pending', 'sending', 'sent', 'uncertain'])
 
+    await outliveHeartbeats(pool)
     const everyRow = await rowReader(pool)
     const before = await everyRow()
     await runShopCli(upgraded, database.url, 'migrate')

@@ -100,6 +100,11 @@ export const runShopCli = (directory, url, ...args) =>
     DATABASE_URL: url,
   })
 
+/** A killed process counts as running for 30 seconds, during which `migrate` refuses. This skips them. */
+export async function outliveHeartbeats(pool: pg.Pool) {
+  await pool.query(`update hookledger.processes set seen_at = seen_at - interval '30 seconds'`)
+}
+
 /** Returns a function that reads every row of the tables and views that exist now, in today's columns. */
 export async function rowReader(pool: pg.Pool) {
   const column = async (text: string) => (await pool.query({ text, rowMode: 'array' })).rows.flat()

@@ -132,12 +132,6 @@ describe('a rollback', () => {
   it.each([
     ['still runs', () => tick(next)],
     [
-      'runs on an earlier release',
-      () =>
-        bench.rows(`with old as (update workflow_versions set seen_at = null)
-        insert into processes select gen_random_uuid(), 'a', 1, '{work}', '0.4.0', max(last_registered_at) from workflow_versions`),
-    ],
-    [
       'has an unfinished import',
       () =>
         bench.rows(`insert into command_events (event_key, catalogue) values (-1, $1)`, [
@@ -148,7 +142,6 @@ describe('a rollback', () => {
     await pass(10)
     await keep()
     await pass(10)
-    await bench.rows(`update processes set started_at = started_at - interval '10 minutes'`)
     await bench.deliver(probe('unknown'))
     await cold()
     expect((await states()).at(-1)).toBe('pending')

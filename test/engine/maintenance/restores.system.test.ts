@@ -58,8 +58,6 @@ it.each(Object.keys(backups))('holds the lost sale after %s', async (name) => {
   await shop.hookledger.stop()
   await restore()
   await shop.deploy()
-  // An earlier release cannot record these restores, and must not wait for that.
-  expect(await shop.column('select is_same_database(null, 0)')).toEqual(['true'])
   await shop.deliver()
   expect(await shop.summary()).toBe('held database_went_back payment_held')
 })

@@ -1,10 +1,10 @@
 // @module-tag isolated
-/** An answer meets a worker that is running the sale's code again, also one of release 0.11.0. */
+/** An answer meets a worker that is running the sale's code again, also one of release 0.12.0. */
 import { describe, expect, it } from 'vitest'
 import { day, hour, minute } from '../../across/advice/shop.ts'
 import { useTable } from '../../across/advice/table.ts'
 import { loadRelease } from '../../across/lives/owner/release.ts'
-import { alarms, broken, fix, give, openBilling, withHandler } from './apps.ts'
+import { alarms, broken, fix, openBilling, withHandler } from './apps.ts'
 
 const { open } = useTable()
 const limits = { partitionsAheadDays: 1, maxAttempts: 10, firstRetryMs: 30_000 }
@@ -30,7 +30,7 @@ const answers = [
   ],
 ]
 
-describe.each([undefined, '0.11.0'])('with a worker of release %s', (version) => {
+describe.each([undefined, '0.12.0'])('with a worker of release %s', (version) => {
   const workerOf = async (shop) => {
     const worker = shop.instance(version && (await loadRelease(version)))
     return () => worker.runOnce({ budgetMs: 120_000, checks: false }).finally(() => worker.stop())
@@ -76,22 +76,4 @@ describe.each([undefined, '0.11.0'])('with a worker of release %s', (version) =>
       },
     )
   })
-})
-
-it('grants the rest that a worker of 0.11.0 has withheld', async () => {
-  const shop = await openBilling(open)
-  const { id } = await shop.buy('ada', 'pack')
-  await give(shop, 200)
-  await shop.cli(`payments delivered ${id} --rest --given tokens=200`)
-  await shop.receive()
-  const older = shop.instance(await loadRelease('0.11.0'))
-  await older.runOnce({ budgetMs: 120_000 }).finally(() => older.stop())
-  expect([await shop.money(), await shop.rows('select state from hookledger.orders')]).toEqual([
-    { ada: { tokens: 200 } },
-    [{ state: 'paid' }],
-  ])
-  await shop.cli('reconcile')
-  expect(await shop.money()).toEqual({ ada: { tokens: 500 } })
-  await shop.pass(day + hour)
-  expect([await shop.money(), await alarms(shop)]).toEqual([{ ada: { tokens: 500 } }, []])
 })

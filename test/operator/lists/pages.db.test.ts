@@ -1,7 +1,6 @@
 // @module-tag slow
 /** Lists page by page at the API: nothing is left out or shown twice, whatever the size of a page. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { writeCursor } from '../../../src/operator/shared/pager.ts'
 import { createConsoleHistory, type ConsoleHistory } from '../../support/console-history.ts'
 import { startApi, type TestApi } from '../../support/console-api.ts'
 
@@ -222,11 +221,6 @@ describe('repairs of one microsecond in the audit log', () => {
     expect(items).toHaveLength(5)
     expect(items).toEqual(await whole('/acts', query))
     for (const item of items) expect(item['act_id']).toMatch(/^r2026-[-+:\d ]+$/)
-  })
-
-  it('continue from a cursor of 0.6.0, which has only a time', async () => {
-    const cursor = writeCursor(['', '', '', '2026-01-03 00:00:00+00'])
-    expect((await api.get<Page>('/acts', { ...query, cursor })).items).toHaveLength(2)
   })
 })
 

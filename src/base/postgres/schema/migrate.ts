@@ -8,6 +8,7 @@ import type { Environment } from '../../core/environment.ts'
 import type { Database, Executor } from '../executor.ts'
 import { retryOnLocks } from '../lock-retry.ts'
 import { lastMigration } from './last-migration.generated.ts'
+import { explainRefusal, refusalSql, runsFrom } from './older-releases.ts'
 import { closeFunctionsSql, hasOpenFunctions } from './open-functions.ts'
 import { describeSchema, schemaPrefix } from '../schema-name.ts'
 import { sqlstateOf } from '../sqlstate.ts'
@@ -36,6 +37,7 @@ export const newestMigration: number = lastMigration
  * processes may do this at once, beside running ones: what is applied already is not touched.
  *
  * @throws HookledgerError HKL_SCHEMA_NEWER when the schema has left this code behind,
+ * HKL_SCHEMA_IN_USE while a release is running that cannot run on the new schema,
  * HKL_CONFIG_ENVIRONMENT when it holds the other environment
  */
 export async function migrate(
@@ -53,8 +55,9 @@ export async function migrate(
   // If another process was first, the loop applies what that one did not know.
   if (version === 0 && (await retryOnLocks(() => apply(db, pending))))
     applied.push(...pending.splice(0).map(({ name }) => name))
+  const refusal = refusalSql(db.schema, pending)
   for (const migration of pending)
-    if (await retryOnLocks(() => apply(db, [migration]))) applied.push(migration.name)
+    if (await retryOnLocks(() => apply(db, [migration], refusal))) applied.push(migration.name)
   await fixEnvironment(db, options.environment)
   if (await hasOpenFunctions(db)) await retryOnLocks(() => closeFunctions(db))
   if (applied.length > 0 && (await rolesExist(db))) await renewRights(db)
@@ -69,7 +72,11 @@ export async function migrate(
  * Applies migrations in one transaction. It waits for another starter, whose work it then finds
  * done; for the tables themselves it waits a moment only, because inserts wait behind it meanwhile.
  */
-async function apply(db: Database, batch: readonly Migration[]): Promise<boolean> {
+async function apply(
+  db: Database,
+  batch: readonly Migration[],
+  checks: readonly string[] = [],
+): Promise<boolean> {
   return db.transaction(
     async (tx) => {
       await createBase(tx, db)
@@ -80,6 +87,7 @@ async function apply(db: Database, batch: readonly Migration[]): Promise<boolean
         values: [batch[0]!.id],
       })
       if (done.length > 0) return false
+      for (const text of checks) await tx.query({ text }).catch(explainRefusal)
       await tx.query({ text: `set local lock_timeout = '200ms'` })
       // The script has no values: the driver sends it whole, as one simple message.
       await tx.query({ text: migrationSql(batch.map(({ sql }) => sql).join('\n'), db.schemaName) })
@@ -135,13 +143,8 @@ async function becomeOwner(tx: Executor, schemaName: string): Promise<void> {
   if (owner !== undefined) await tx.query({ text: `set local role ${owner.name}` })
 }
 
-/** A migration says in a comment of its own when code older than it can no longer run. */
-function runsFrom(migration: Migration): number {
-  return /^-- older code cannot run on this$/m.test(migration.sql) ? migration.id : 0
-}
-
 function recordSql(schema: string, migration: Migration): string {
-  return `insert into ${schema}migrations (migration_id, name, runs_from) values (${migration.id}, '${migration.name}', ${runsFrom(migration)})`
+  return `insert into ${schema}migrations (migration_id, name, runs_from) values (${migration.id}, '${migration.name}', ${runsFrom(migration.sql)?.migration ?? 0})`
 }
 
 /** A migration's statements for one schema. */
@@ -165,6 +168,7 @@ export async function pendingMigrations(
     name: migration.name,
     sql: [
       'begin;',
+      ...refusalSql(db.schema, pending),
       ...(migration.id === 1 ? baseSql(db.schema).map((statement) => `${statement};`) : []),
       migrationSql(migration.sql, db.schemaName).trim(),
       `${recordSql(db.schema, migration)};`,

@@ -123,7 +123,7 @@ const worker: readonly Right[] = [
     incarnations:
       'insert (follows, system_identifier, timeline, storage, lost, known_until), update (lost, system_identifier, timeline, storage)',
   }),
-  ...execute('is_same_database(uuid, bigint)', 'is_known_database(uuid, bigint)'),
+  ...execute('is_known_database(uuid, bigint)'),
   ...execute('database_identity()'),
   ...execute('skip_told_numbers()', 'require_sequences()', 'sequences_behind()'),
   ...onTables({
@@ -143,7 +143,7 @@ const worker: readonly Right[] = [
   ...execute('newest_answers(bigint[], bigint)', 'gathered_payloads(bigint[])'),
   ...execute('is_change_stored(integer, text, text, text, timestamptz)'),
   ...execute('first_deliveries(integer)', 'has_sale_event(integer, text, text, timestamptz)'),
-  ...execute('delivered_recipients(integer)', 'claim_copy(integer, text, text, boolean)'),
+  ...execute('claim_copy(integer, text, text, boolean)'),
   ...onTables({
     rejections: 'delete',
     command_events: 'select, insert, update, delete',
@@ -243,12 +243,12 @@ const worker: readonly Right[] = [
     invocations: 'insert, update',
   }),
   ...execute('index_customers(integer)', 'resend_operation(uuid, uuid, text, text)'),
-  ...execute('watch_ledger(boolean)', 'open_batch(uuid)', 'require_same_row(boolean)'),
-  ...execute('take_handler_key(bigint[])', 'open_event(uuid, bigint)'),
+  ...execute('open_batch(uuid)', 'require_same_row(boolean)'),
+  ...execute('take_handler_key(bigint[])'),
   ...execute('peek_events(bigint, integer)', 'take_event(uuid, bigint[], bigint[])'),
   ...execute('finish_event(bigint, bigint, text, smallint, text)'),
   ...execute('wake_events(text[], integer[], text[])'),
-  ...execute('claimed_events(bigint[])', 'claimed_payloads(bigint[])', 'locked_orders(text[])'),
+  ...execute('claimed_payloads(bigint[])', 'locked_orders(text[])'),
   ...onTables({
     // events that did not come as a delivery: made from a provider's records, or acts of persons
     sources: 'insert (provider, provider_account, environment), update (family)',

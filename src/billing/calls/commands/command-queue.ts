@@ -20,7 +20,7 @@ import { actionOf, ruleOf } from '../../rules/commands/rules.ts'
 import type { Executor } from '../../../base/postgres/executor.ts'
 import type { Forecast, Reading, SubscriptionRequest } from './command-types.ts'
 
-/** A worker of 0.3.0 fails on `v2` before it sends, one of 0.4.0 on `v3`, and one of 0.5.0 on `v4`. They so leave it to a newer one. */
+/** Releases up to 0.12.0 stored some requests inside `v2`, `v3` or `v4`. */
 export type StoredRequest =
   | SubscriptionRequest
   | { readonly subscription: string; readonly v2: SubscriptionRequest }
@@ -109,8 +109,8 @@ export function queuedBehind(
   open: readonly Open[],
   given: SubscriptionRequest,
   reading: Reading | undefined,
-): StoredRequest {
-  const { command, subscription, named, version, forecast } = given
+): SubscriptionRequest {
+  const { command, named, version, forecast } = given
   const earlier = open.map((each) => each.command)
   const follows = earlier.flatMap((each) =>
     each.kind === 'change' &&
@@ -120,7 +120,7 @@ export function queuedBehind(
       ? [{ ...each.to, items: each.items }]
       : [],
   )
-  const request: SubscriptionRequest = {
+  return {
     ...given,
     follows,
     forecast: open.length === 0 ? forecast : forecast && withoutStakes(forecast),
@@ -130,17 +130,6 @@ export function queuedBehind(
     }),
     isBehindCancellation: earlier.some(({ kind }) => kind === 'cancel'),
   }
-  const hasOption =
-    command.kind === 'change' &&
-    (command.when === 'period_end' ||
-      follows.some(({ items }) => items !== undefined) ||
-      [command.items, command.prorate, command.resume, command.endTrial, command.coupon].some(
-        Boolean,
-      ))
-  // A worker of 0.5.0 would apply the coupon without its code's limits.
-  if (command.kind === 'change' && command.promotion) return { subscription, v4: request }
-  if (reading !== undefined && needsLossRule(reading)) return { subscription, v3: request }
-  return hasOption || reading?.isNew === true ? { subscription, v2: request } : request
 }
 
 /** The earlier commands may use up these stakes, and that would look like a loss. */
@@ -152,17 +141,6 @@ function withoutStakes(forecast: Forecast): Forecast {
 /** Whether the step charges a bill. */
 export function isCollection(step: string | undefined): step is 'collect' | 'collectArrears' {
   return step === 'collect' || step === 'collectArrears'
-}
-
-/** Whether a worker of 0.4.0 could lose something with this command. */
-function needsLossRule({ current, command, losses = [], preparations }: Reading): boolean {
-  return (
-    losses.length > 0 ||
-    preparations.some(isCollection) ||
-    itemsOf(current).some(({ period }) => period !== undefined) ||
-    (command.kind !== 'cancel' && current.scheduled !== undefined) ||
-    (command.kind === 'change' && Boolean(command.keptCoupons?.length))
-  )
 }
 
 /** Why a command that was not accepted must not be sent any more. */

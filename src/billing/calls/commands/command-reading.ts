@@ -69,7 +69,6 @@ async function readCancelOrResume(
     ...{ current, command, preparations, refusal, bills },
     held: holds ? { status: 'done' } : undefined,
     resumes: undefined,
-    isNew: refusal !== undefined,
   }
 }
 
@@ -105,17 +104,8 @@ async function readChange(
       isAccepted || current.coupons?.includes(change.coupon ?? '') ? undefined : change.coupon,
   }
   const held = heldBy(actions, request, command, current)
-  const isNarrowed = change !== asked || current !== fetched
   const keepsSchedule = fate === 'kept' || (fate !== undefined && current.scheduled === undefined)
-  const reading = {
-    current: fetched,
-    command,
-    held,
-    resumes,
-    fate,
-    keepsSchedule,
-    isNew: isNarrowed,
-  }
+  const reading = { current: fetched, command, held, resumes, fate, keepsSchedule }
   if (isAccepted || held?.status === 'needs_payment') {
     const mayDrop =
       fate === 'own' ||
@@ -149,7 +139,6 @@ async function readChange(
       .filter(isPreparation)
       .filter((each) => each !== 'dropChange' || !dropsLast || held),
     refusal: refusal ?? (harm === undefined ? undefined : { code: 'provider', detail: harm }),
-    isNew: isNarrowed || refusal !== undefined || harm !== undefined || steps.length > 0,
   }
 }
 

@@ -61,8 +61,6 @@ export interface Reading {
   readonly bills?: readonly CurrentBill[] | undefined
   readonly unbilled?: UnbilledChange | undefined
   readonly price?: CurrentPrice | undefined
-  /** True if a worker of 0.3.0 would send something else. */
-  readonly isNew: boolean
 }
 
 /** What was known before a command was sent. */

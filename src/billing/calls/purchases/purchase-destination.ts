@@ -38,7 +38,7 @@ export function purchaseDestinations(parts: AttemptParts): [string, Destination]
     if (!billing?.catalogue.byId.has(name) || !calls || !actions || !adapter) return []
     const call: Destination['call'] = async ({ operationId: operation, request }, signal) => {
       try {
-        // See add_purchase_operation for the prefix.
+        // Releases up to 0.12.0 stored a request with add-ons behind this prefix.
         const body = Buffer.from(request).toString().replace(/^v2 /, '')
         const { stopped } = JSON.parse(body) as { stopped?: Stopped }
         if (stopped !== undefined) return await queueHook(parts, operation, stopped)

@@ -182,9 +182,7 @@ export function createPurchases(
         seller.adapter.purchases?.cannotCharge?.(api, offer.customer),
       )
       if (obstacle !== undefined) throw invalid(obstacle)
-      // A worker of 0.4.0 would stop a rule that grants exactly `below`. It leaves one that lists add-ons, even none.
-      const addOns = offer.addOns ?? (granted === below ? {} : undefined)
-      const rule = JSON.stringify({ ...offer, addOns, below, maxPerMonth })
+      const rule = JSON.stringify({ ...offer, below, maxPerMonth })
       const call = 'set_top_up($1, $2, $3::text::jsonb, $4::text::jsonb, $5, $6)'
       await write(parts, call, [item.subject, credit, rule, allowance, ...by])
     },

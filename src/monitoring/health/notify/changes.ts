@@ -311,8 +311,7 @@ function problemChange(
       values: [kind, name],
     },
     !isOver && {
-      // A signal's time is rounded down, and release 0.8.0 compares microseconds.
-      text: `insert into ${s}notified_problems (kind, name, total, newest_at) values ($1, $2, $3::bigint, to_timestamp($4::float8 / 1000) + interval '999 microseconds')`,
+      text: `insert into ${s}notified_problems (kind, name, total, newest_at) values ($1, $2, $3::bigint, to_timestamp($4::float8 / 1000))`,
       values: [kind, name, cases, newestAt],
     },
     isForPrograms && !isOver

@@ -19,7 +19,7 @@ import { isApprovedAgain, requestAutomatically, wantedRequest } from '../request
 import { requestFindings } from '../requests/findings.ts'
 import { noHistory } from '../requests/history.ts'
 import { hasReturns, type Command, type Report } from '../route/read-report.ts'
-import { holdForOlderWorkers, recordExclusions } from './exclusions.ts'
+import { recordExclusions } from './exclusions.ts'
 import type { FactData, Snapshot } from '../facts/fact-data.ts'
 import { numbered, OrderFacts, statusOf } from '../facts/order-facts.ts'
 import { aboutOf } from '../hooks/hold.ts'
@@ -229,7 +229,6 @@ function change(
   const why = isPaused ? pause : (problems[0]?.figures?.['reason'] ?? refusal)
   if (refusal !== undefined) flags.push({ kind: 'row_differs', figures: { reason: refusal } })
   const requests = requestFindings(facts, row, context?.history)
-  holdForOlderWorkers(facts, row)
   const subject = row?.subject ?? ''
   const decision: Decision = {
     kind: isFulfilling ? 'fulfill' : 'move',

@@ -1,11 +1,10 @@
 /** Payments that are recorded for an order and must not pay it, until an operator accepts them. */
-import { authorizations } from '../facts/attempts.ts'
 import type { PaymentKey } from '../facts/fact-data.ts'
 import { isSame, type Capture, type OrderFacts } from '../facts/order-facts.ts'
-import { doubtedTimes, isFromLostPeriod } from '../facts/lost-periods.ts'
+import { isFromLostPeriod } from '../facts/lost-periods.ts'
 import { heldPhrases } from '../held-reasons.ts'
 import type { AppRow } from '../rows/app-rows.ts'
-import { anyRow, derivedHash } from '../sales/row.ts'
+import { derivedHash } from '../sales/row.ts'
 
 /** An app may insert its row this long after the payment. */
 const lateRowMs = 60_000
@@ -53,23 +52,6 @@ function againstRow(facts: OrderFacts, row: AppRow | undefined, key: PaymentKey)
     return `${heldPhrases.olderThanRow}, so it may be for an earlier order with this id`
   // A sale without a row has a hold of its own, from `sales/doubts.ts`.
   return row.hash !== derivedHash && isFromLostPeriod(facts, key) ? fromLostPeriod : null
-}
-
-/**
- * Release 0.9.0 counts a lost period's payment if it was a debit or its row has `notBefore`, and would ship again after
- * a rollback. It respects a hold, which `older-facts.ts` hides from today's rules. So call this after those rules.
- */
-export function holdForOlderWorkers(facts: OrderFacts, row: AppRow | undefined): void {
-  const last = facts.last('hold')
-  if (facts.fulfillment || row?.hash === derivedHash || last?.reason || last?.isForOlderWorkers)
-    return
-  if ([...facts.captures, ...authorizations(facts)].some((each) => isFromLostPeriod(facts, each)))
-    facts.append('hold', {
-      reason: fromLostPeriod,
-      rowHash: anyRow,
-      doubtedTimes: doubtedTimes(facts),
-      isForOlderWorkers: true,
-    })
 }
 
 /** The payments that were made after everything before them had been refunded. */

@@ -204,8 +204,8 @@ export interface FactData extends RequestFacts {
     /** Set if the only reason is that the order may have been fulfilled in a lost period. One time for each period. */
     readonly doubtedTimes?: readonly number[]
     /**
-     * Today's rules ignore a hold with this mark, and use an `exclusion` of the one doubtful payment instead. Workers
-     * of earlier releases know neither, so the hold keeps them from fulfilling the order during a deploy.
+     * Releases 0.10.0 to 0.12.0 wrote such a hold to stop workers of 0.9.0. Today's rules ignore it, and use an
+     * `exclusion` of the one doubtful payment instead.
      */
     readonly isForOlderWorkers?: true
   }

@@ -2,24 +2,13 @@
  * Upgrades the stored facts of an order as they are read, because facts are never rewritten in the database. For
  * example, release 0.5.0 stored a pending refund without its currency, so `inPresentForm` adds the payment's.
  *
- * After a rollback, an older worker reads today's facts too, and skips the types and members that it does not
- * know. So when you change a fact:
+ * Keep writing the members whose absence marks an old fact: `captured` in a request, and `needsRetry` in a failure.
  *
- * - Never remove a member, or change its meaning.
- * - To stop a fulfillment, write a `hold`, because older workers know that type.
- * - Keep writing the members whose absence marks an old fact: `captured` in a request, and `needsRetry` in a failure.
+ * The previous release reads today's facts during a deploy. It skips a member that it does not know, but can refuse
+ * to start once an order has a type that it does not know.
  */
 import type { Effect, LedgerPayment } from '../../../engine/workflow/order.ts'
 import type { Fact, FactData, PaymentKey } from './fact-data.ts'
-
-/**
- * The types of fact that the workflow declares in the database. They must stay those of 0.5.0, which refuses to
- * start if it finds others. Later types are written without being declared.
- */
-export const registeredEffects: readonly (keyof FactData)[] = [
-  ...(['attempt', 'refund', 'earlyRefund', 'pendingRefund', 'dispute', 'latePayment'] as const),
-  ...(['refundRequest', 'acceptance', 'fulfillment', 'change'] as const),
-]
 
 /**
  * A stored fact (`effect`), with all of its order's facts and payments. The facts are in the order of their decisions.
