@@ -1,7 +1,6 @@
 /** `erasure`: the database's CPU time for erasing a buyer of the busy shop, beside the SQL of 0.9.0. */
 import { execFileSync } from 'node:child_process'
 import type pg from 'pg'
-import { commits } from '../end-to-end/releases.ts'
 import { median, rounded } from '../figures.ts'
 import type { BenchContext, Report } from '../report.ts'
 import { fillShop } from './data.ts'
@@ -10,10 +9,11 @@ import { withDatabase } from './server.ts'
 
 const otherNames = { id: [], address: ['ada@example.com'] }
 
+/** The commit of release 0.9.0. */
+const baseline = 'eb8f5e95'
+
 function releasedSql(): string {
-  const files = ['matching', 'scope', 'erase'].map(
-    (name) => `${commits['0.9.0']}:sql/erasure/${name}.sql`,
-  )
+  const files = ['matching', 'scope', 'erase'].map((name) => `${baseline}:sql/erasure/${name}.sql`)
   return execFileSync('git', ['show', ...files], { encoding: 'utf8' }).replaceAll(
     '/* schema */',
     'hookledger.',

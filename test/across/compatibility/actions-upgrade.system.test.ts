@@ -1,14 +1,10 @@
-/** Holds, allowances and actions that release 0.3.0 left open are finished once, by new workers or by its own. */
+/** Holds, allowances and actions that release 0.3.0 left open are finished once by the current source. */
 import { createStripeDouble, serveStripeDouble } from 'hookledger/testing'
 import { expect, it, onTestFinished } from 'vitest'
 import { createTestDatabase } from '../../support/test-database.ts'
 import { secret } from './app.ts'
 import { checkOutRelease, current, rowReader, runCliIn } from './released.ts'
 import { remoteEnv, startRemoteApp } from './remote-app.ts'
-import { changedReads, readCopy, reworded } from './stopped-reads.ts'
-
-/** Results that were wrong in release 0.3.0. Each correction belongs in the changelog. */
-const corrected: RegExp[] = [...reworded]
 
 const billing = {
   products: {
@@ -179,17 +175,9 @@ async function finish({ database, stripe, cli, events, sold, act }, app) {
   expect(JSON.parse(await cli(current, 'audit', '--json'))).toMatchObject({ holds: true })
 }
 
-it('migrates every row, returns the same JSON, and the current source finishes the work', async () => {
+it('migrates every row, and the current source finishes the work', async () => {
   const shop = await openShop()
   await leaveWork(shop)
-  const source = { ...shop, configName: 'remote.config.js', now: Date.now() + 1000 }
-  // This app has no shadow workflow, its one finding has no repair, and the free user has no order.
-  const answered = Object.entries(await readCopy(shop.released, source)).filter(
-    ([name]) => !/^shadow list|^repair plan|\/plan$|subjects\/user%3Afree$/.test(name),
-  )
-  const now = await readCopy(current, source)
-  expect.soft(changedReads(Object.fromEntries(answered), now, corrected)).toEqual([])
-
   const everyRow = await rowReader(shop.database.pool())
   const before = await everyRow()
   await shop.cli(current, 'migrate')
@@ -197,19 +185,5 @@ it('migrates every row, returns the same JSON, and the current source finishes t
   expect(before.filter((row) => !after.has(row))).toEqual([])
   const app = shop.start(current)
   await app.call('start')
-  await finish(shop, app)
-})
-
-it("migrates under the release's running worker, which then finishes the work", async () => {
-  const shop = await openShop()
-  await leaveWork(shop)
-  const app = shop.start(shop.released)
-  await app.call('start')
-  // The app prepares its statements on the old schema.
-  await app.call('spend', tokens('other', 'a', 1))
-  await app.call('reserve', tokens('other', 'b', 1))
-  await app.call('settle', tokens('other', 'b', 1))
-  await app.call('access', 'user:other')
-  await shop.cli(current, 'migrate')
   await finish(shop, app)
 })

@@ -1,4 +1,4 @@
-/** Billing work that release 0.2.0 left unfinished is finished once, by new workers or by its own. */
+/** Billing work that release 0.2.0 left unfinished is finished once by the current source. */
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { createTestDatabase } from '../../support/test-database.ts'
 import { config, createBillingFixture } from './billing-fixture.ts'
@@ -136,14 +136,4 @@ it('migrates every row, and the current source finishes the work', async () => {
   const worker = await copy.startWorker(current)
   worker.send([], 10)
   await finish(copy, worker, current)
-})
-
-it("migrates under the release's running worker, which then finishes the work", async () => {
-  const copy = await openCopy()
-  const worker = await copy.startWorker(fixture.released)
-  worker.send([], 10)
-  // The worker has prepared its statements once it has granted and spent credits.
-  await expect.poll(copy.balances, { interval: 200 }).toMatchObject({ ready: 500, paid: 377 })
-  await copy.cli(current, 'migrate')
-  await finish(copy, worker, fixture.released)
 })

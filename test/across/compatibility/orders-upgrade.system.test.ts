@@ -1,4 +1,4 @@
-/** Orders, shipments and refunds that release 0.5.0 left open are finished once, by new workers or by its own. */
+/** Orders, shipments and refunds that release 0.5.0 left open are finished once by the current source. */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -157,15 +157,4 @@ it('migrates every row, and the current source finishes the work', async () => {
   const app = shop.start(current)
   await app.call('start')
   await finish(shop, current, app)
-  // A rollback: the release must start beside the facts that the current source has recorded.
-  await shop.start(shop.released).call('start')
-})
-
-it("migrates under the release's running worker, which then finishes the work", async () => {
-  const shop = await openShop()
-  await leaveWork(shop)
-  const app = shop.start(shop.released)
-  await app.call('start')
-  await shop.cli(current, 'migrate')
-  await finish(shop, shop.released, app)
 })

@@ -91,7 +91,7 @@ async function run(...args) {
   }
 }
 
-const commands = `status, audit, doctor, graph, findings list --state all, dead list, dead errors,
+const commands = `status, audit, doctor, graph, problems list --state all, dead list, dead errors,
   outbox list, outbox list --state sent, outbox list --state dead, shadow list, erase ${subject},
   billing sync, billing import, replay --dry-run --since 1d, migrate --dry-run`
 for (const command of commands.split(/,\s+/)) await run(...command.split(' '))
@@ -101,11 +101,10 @@ for (const id of [...ids.order_id, ...ids.subject, ...ids.operation_id, ...searc
   await run('explain', id)
 for (const id of ids.operation_id) await run('outbox', 'show', id)
 for (const id of ids.finding_id) {
-  await run('findings', 'show', id)
+  await run('problems', 'show', id)
   await run('repair', 'plan', id)
 }
-// Release 0.2.0 has only the first of these.
-for (const method of ['overview', 'access', 'history'].filter((name) => hookledger.billing[name]))
+for (const method of ['overview', 'access', 'history'])
   for (const subject of ids.subject) {
     const output = await hookledger.billing[method](method === 'history' ? { subject } : subject)
     results[`billing.${method} ${subject}`] = { status: 0, output }

@@ -25,6 +25,9 @@ export const releases = {
   '0.12.0': 'dafde21e',
 }
 
+/** The only release that may run on today's schema, during a deploy or after a rollback. */
+export const previous = '0.12.0'
+
 /** The compiled checkout, in which `hookledger` means the current source. */
 export const current = join(root, '.build')
 

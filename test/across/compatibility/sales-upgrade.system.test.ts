@@ -4,7 +4,7 @@ import { expect, it, onTestFinished } from 'vitest'
 import { createTestDatabase } from '../../support/test-database.ts'
 import { secret } from './app.ts'
 import { checkoutTables } from './checkout-shop.ts'
-import { checkOutRelease, current, rowReader, runCliIn } from './released.ts'
+import { checkOutRelease, current, outliveHeartbeats, rowReader, runCliIn } from './released.ts'
 import { remoteEnv, startRemoteApp } from './remote-app.ts'
 import { shopTables } from './shop.ts'
 
@@ -53,10 +53,10 @@ async function leaveSales(version) {
   return { stripe, env, pool, column }
 }
 
-async function finishSales({ stripe, env, pool, column }, held, directory = current) {
+async function finishSales({ stripe, env, pool, column }, held) {
   await pool.query(`update outbox_operations set next_attempt_at = now()
     where next_attempt_at is not null`)
-  const app = startRemoteApp(directory, env({ checkout: {} }))
+  const app = startRemoteApp(current, env({ checkout: {} }))
   await app.call('start')
   const unfinished = `${unfinishedEvents} union all select state from outbox where state <> 'sent'`
   const settle = () => expect.poll(() => column(unfinished), { interval: 200 }).toEqual([])
@@ -88,26 +88,19 @@ it.each(sellers)('migrates %s whole, and finishes each sale once', async (versio
   await finishSales(shop, ['held'])
 })
 
-it.each([
-  ['0.8.0', '0.7.0'],
-  ['0.9.0', '0.8.0'],
-  ['0.10.0', '0.9.0'],
-  ['0.11.0', '0.10.0'],
-  ['0.12.0', '0.11.0'],
-])('finishes the sales of %s once after a rollback to %s', async (from, to) => {
-  const { released } = await checkOutRelease(to)
-  await finishSales(await leaveSales(from), ['held'], released)
-})
-
-it.each(['with', 'without'])('loses none in a rollback to 0.6.0 %s orders', async (word) => {
-  const shop = await leaveSales('0.7.0')
-  await shop.pool.query(shopTables)
-  const { released } = await checkOutRelease('0.6.0')
-  const old = startRemoteApp(released, shop.env({ hasShop: word === 'with' }))
-  await old.call('start')
-  await expect.poll(() => shop.column(unfinishedEvents), { interval: 200 }).toEqual([])
-  await old.kill()
-  await runCliIn(current, migrate, shop.env({ checkout: {} }))
-  // Only 0.6.0 has processed the webhooks of `stored`, so its app may have delivered that sale.
-  await finishSales(shop, ['held', 'stored'])
-})
+it.each(['with', 'without'])(
+  'loses none that an earlier rollback left to 0.6.0 %s orders',
+  async (word) => {
+    const shop = await leaveSales('0.7.0')
+    await shop.pool.query(shopTables)
+    const { released } = await checkOutRelease('0.6.0')
+    const old = startRemoteApp(released, shop.env({ hasShop: word === 'with' }))
+    await old.call('start')
+    await expect.poll(() => shop.column(unfinishedEvents), { interval: 200 }).toEqual([])
+    await old.kill()
+    await outliveHeartbeats(shop.pool)
+    await runCliIn(current, migrate, shop.env({ checkout: {} }))
+    // Only 0.6.0 has processed the webhooks of `stored`, so its app may have delivered that sale.
+    await finishSales(shop, ['held', 'stored'])
+  },
+)

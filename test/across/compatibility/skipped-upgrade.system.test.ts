@@ -60,15 +60,13 @@ it.each([
       expect.stringMatching(`^takings(_verdicts)?\\(.+${marked[0].sale}`),
     ),
   )
-  await runCliIn(current, ['takings', 'confirm', '--all', ...config], selling)
+  await runCliIn(current, ['payments', 'confirm', '--all', ...config], selling)
   await expect(
-    runCliIn(current, ['takings', 'confirm', marked[0].sale, ...config], selling),
+    runCliIn(current, ['payments', 'confirm', marked[0].sale, ...config], selling),
   ).rejects.toMatchObject({
     code: 1,
     stdout: expect.stringContaining('marked as served by hand'),
   })
-  // The earlier release finds nothing to offer either.
-  await runCliIn(released, ['takings', 'confirm', '--all', ...config], selling)
   expect(await startRemoteApp(current, selling).call('reconcile')).toEqual([null])
   const { rows } = await pool.query('select email from public.sold')
   expect(rows).toEqual([{ email: 'price_open@example.com' }])

@@ -15,40 +15,6 @@ const varying = [
   /^shadow list \S+_seen_at: "\S+" became "\S+"$/,
 ]
 
-/** Until release 0.7.0, the overview listed symptoms instead of causes, and a finding's advice ignored its evidence. */
-export const reworded = [
-  /^(GET \/api\/overview|status|doctor) \S+\.causes\[\d+\]\.(text|action): /,
-  /^GET \/api\/overview \S+\.(todo\[\d+\]|first|verdict)/,
-  /^GET \/api\/findings\/\S+ \S+\.summary\.(action|happened): /,
-  // Takings claimed what they had not counted, and their sentences knew only Stripe.
-  /^(GET \/api\/overview|status|doctor) \S+\.takings\.(headline|all_served): /,
-  /^(GET \/api\/takings\/summary|takings) \S+\.(headline|all_served|means|notes\[0\]): /,
-]
-
-/** What release 0.10.0 corrected in all earlier ones. */
-const correctedInAll = [
-  // A failed event without an order was counted as an unserved order.
-  /^GET \/api\/overview \S+\.verdict: "Not every paid customer is served: /,
-  // A retry was offered for an operation whose content the service had rejected.
-  /\.problems\[\d+\]\.fix: "retry" became null$/,
-  // The plan that repeats a request names its amount.
-  /\.summary\[\d+\]: "makes the .* again" became "makes the .* again, for /,
-  /: "takings need orders or billing.* became "payments are listed only with /,
-  // A cause has one text, and texts call a finding a problem.
-  /\.(causes\[\d+\]|todo\[\d+\]|first)\.(title|text|action): /,
-  /\.open\[\d+\]\.text: ".* (\(\w+ severity, owner: \w+\))" became ".* \1"$/,
-  /\.(next|open\[\d+\])\.text: ".*fix the cause, then: hookledger outbox retry .* became "/,
-  /\.(timeline\[\d+\]\.(text|details\[\d+\])|headline|means|says|action|happened|reason|message): ".*finding.* became ".*problem/,
-  /\.summary\.action: .*(billing sync|grantCredits)/,
-  /\.summary\.action: .* became ".*hookledger (outbox retry|replay) --/,
-  // A restored dump is now noticed without the file, so this note names only disk snapshots.
-  /^doctor \S+: "HOOKLEDGER_FENCE_FILE is not set: .* became "HOOKLEDGER_FENCE_FILE is not set: /,
-  // A repair was offered for kinds that have none.
-  /^GET \/api\/findings\/\S+ \S+\.allowed/,
-  // Billing's sales lacked these columns.
-  / (items|tax|tax_decimal|buyer_email|buyer_name|country|invoice_number): "" became /,
-]
-
 /** Stops the database's clock, by putting functions of the same names before the built-in ones. */
 async function stopClock(database, now) {
   const pool = database.pool()
@@ -80,8 +46,5 @@ export function changedReads(before, after, corrected: RegExp[]): string[] {
   expect(names.filter((name) => ![0, 3, 200].includes(before[name].status))).toEqual([])
   return names
     .flatMap((name) => differences(before[name], after[name], `${name} `))
-    .filter(
-      (line) =>
-        ![...varying, ...correctedInAll, ...corrected].some((pattern) => pattern.test(line)),
-    )
+    .filter((line) => ![...varying, ...corrected].some((pattern) => pattern.test(line)))
 }

@@ -201,7 +201,7 @@ function onEachOf35Days(play) {
 }
 
 it(
-  'upgrades 35 days of trade on three providers without a finding, hook or email, and rolls back',
+  'upgrades 35 days of trade on three providers without a finding, hook or email',
   { timeout: 600_000 },
   async () => {
     const { released } = await checkOutRelease('0.8.0')
@@ -259,18 +259,5 @@ it(
       complete: true,
       counts: { payment: { served: 129, returned: 25, waiting: 0, unexplained: 0 } },
     })
-
-    // The earlier release refunds what this one has sold and counted.
-    sell(36)
-    await trade(hookledger, webhooks(), [{}])
-    giveBack(37)
-    await endGrace()
-    await onRelease({ deep: true })
-    await trade(hookledger, [], [{}])
-    expect(await findings()).toEqual([])
-    expect(await calls()).toMatchObject({ fulfill: 144, email: 144, paid: 44 })
-    expect(await rows('select distinct outcome from takings order by 1')).toEqual(
-      ['recorded', 'returned', 'served'].map((outcome) => ({ outcome })),
-    )
   },
 )

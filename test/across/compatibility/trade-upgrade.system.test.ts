@@ -1,5 +1,5 @@
 // @module-tag isolated
-/** A shop with rows trades on release 0.8.0 with all three providers. It then upgrades, rolls back and returns. */
+/** A shop with rows trades on release 0.8.0 with all three providers. It then upgrades. */
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import * as library from 'hookledger'
@@ -120,19 +120,4 @@ it('adds no finding, hook or email to 35 days, and recovers only what is lost af
   expect.soft(await standing()).toEqual(before)
   await shop.renew(true).then(() => shop.reconcile())
   expect(renewals).toHaveLength(12)
-
-  await shop.deploy(true)
-  await shop.renew(false).then(() => shop.renew(true))
-  await shop.pass(5 * 24 * hour).then(() => shop.renew(false))
-  await shop.reconcile()
-  expect.soft([renewals.length, await column(open)]).toEqual([16, []])
-
-  await shop.deploy(false)
-  for (let run = 0; run < 2; run++) await shop.reconcile()
-  expect(await column(open)).toEqual([])
-  expect(await standing()).toMatchObject({
-    states: before.states,
-    hooks: before.hooks,
-    counts: [15, 18],
-  })
 })

@@ -1,4 +1,4 @@
-/** An old database of release 0.6.0, moved without its sequences, is upgraded beside that release's worker. */
+/** An old database of release 0.6.0, moved without its sequences, is upgraded. */
 import { expect, it, onTestFinished } from 'vitest'
 import { page } from '../../docs/pages.ts'
 import { createTestDatabase } from '../../support/test-database.ts'
@@ -44,7 +44,9 @@ it('finds and recovers swallowed events, drops leftovers and finishes an erasure
     )
   expect([await shipped(), await leftovers()]).toEqual(['1,2', ['ignored', 'response']])
 
+  await app.kill()
   await cli(current, 'migrate')
+  app = startRemoteApp(current, env)
   await cli(current, 'prune')
   expect(await leftovers()).toEqual([])
   const reused = async () =>
@@ -61,11 +63,11 @@ it('finds and recovers swallowed events, drops leftovers and finishes an erasure
   expect([await shipped(), await reused()]).toEqual(['1,2,3,4,5', 0])
 
   await app.kill()
-  app = startRemoteApp(released, env)
+  app = startRemoteApp(current, env)
   await app.call('start')
   await expect
     .poll(() => column('select count(*)::int from erasures'), { timeout: 90_000 })
     .toEqual([1])
   const erase = ['erase', 'user:1', '--apply', '--confirm', 'user:1', '--reason', 'asked', '--json']
-  expect(JSON.parse(await cli(released, ...erase))).toMatchObject({ applied: true, remaining: [] })
+  expect(JSON.parse(await cli(current, ...erase))).toMatchObject({ applied: true, remaining: [] })
 }, 300_000)

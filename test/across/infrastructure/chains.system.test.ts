@@ -6,7 +6,6 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createHookledger } from 'hookledger'
 import { expect, it } from 'vitest'
-import { checkOutRelease, startIn } from '../compatibility/released.ts'
 import { createRoleBench } from '../../base/postgres/schema/role-logins.ts'
 import { startScript } from '../../support/failpoint-process.ts'
 import { userEnvironment } from '../../support/packed.ts'
@@ -63,30 +62,16 @@ const places = {
     execFileSync('npm', args, { env: userEnvironment() })
     return { pg: join(folder, 'node_modules/pg') }
   },
-  async 'beside 0.10.0'({ bench, schema, rows, deliver }) {
-    const { released } = await checkOutRelease('0.10.0')
-    const args = ['test/across/compatibility/slow-worker.js', schema]
-    const running = startIn(released, args, { DATABASE_URL: bench.database.url })
-    running.catch(({ signal, stderr }) => expect(signal, stderr).toBe('SIGKILL'))
-    add(async () => void running.child.kill('SIGKILL'))
-    await deliver(1)
-    await until(
-      () => rows('table public.runs'),
-      (runs) => runs.length === 1,
-    )
-    return { hasOrders: false }
-  },
 }
 
 it.each(Object.keys(places))('commits each event once %s', async (place) => {
   const scene = await openScene()
   const { rows, start, isDone, deliver } = scene
-  const { hasOrders = true, ...settings } = await places[place](scene)
+  const settings = await places[place](scene)
   let orders = 0
-  const event = (at) =>
-    hasOrders && at % 3 === 0 ? probe('pay', { order: `o${orders++}` }) : probe('plain')
+  const event = (at) => (at % 3 === 0 ? probe('pay', { order: `o${orders++}` }) : probe('plain'))
   for (const step of steps) {
-    const starting = start({ ...settings, step, hasOrders })
+    const starting = start({ ...settings, step, hasOrders: true })
     let driver
     void starting.then((started) => (driver = started))
     // Each fault makes suspects of a marker's events, and those do not run in a chain.
@@ -96,7 +81,7 @@ it.each(Object.keys(places))('commits each event once %s', async (place) => {
     }, Boolean)
     expect((await starting).faults).toEqual([`${step} cut`, `${step} kill`])
   }
-  await start({ ...settings, hasOrders })
+  await start({ ...settings, hasOrders: true })
   await until(isDone, Boolean)
   const [{ events }] = await rows('select count(*) as events from inbox_events')
   expect(await rows('select distinct state from webhook_inbox')).toEqual([{ state: 'processed' }])

@@ -13,7 +13,7 @@ import { processes, type ProcessName } from '../../../campaign/schedule.ts'
 import { createCluster } from './support/cluster.ts'
 import { openings } from './support/scene.ts'
 import { makeTables, openShopOn, prepare } from './support/shop-on.ts'
-import { releases } from '../compatibility/released.ts'
+import { previous, releases } from '../compatibility/released.ts'
 import { until } from '../../support/until.ts'
 
 const { add, keep } = openings()
@@ -25,7 +25,7 @@ function olderVersion(): { readonly directory: string; readonly migration: strin
   // The whole commit is needed, because its own campaign code starts its processes.
   const directory = mkdtempSync(join(tmpdir(), 'hookledger-released-'))
   add(() => rmSync(directory, { recursive: true, force: true }))
-  const archive = execFileSync('git', ['archive', releases['0.1.0']], { maxBuffer: 1 << 28 })
+  const archive = execFileSync('git', ['archive', releases[previous]], { maxBuffer: 1 << 28 })
   execFileSync('tar', ['-x', '-C', directory], { input: archive })
   symlinkSync(join(root, 'node_modules'), join(directory, 'node_modules'))
   return { directory, migration: newest }

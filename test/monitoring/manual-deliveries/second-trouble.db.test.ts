@@ -197,7 +197,7 @@ it('undoes an answer for a subscription checkout that was given while Stripe was
 it.each([
   [[], -300],
   [['--undo'], -100],
-])('lets 0.11.0 start after a rest and %j, serve and refund', async (later, tokens) => {
+])('lets 0.12.0 start after a rest and %j, serve and refund', async (later, tokens) => {
   const { shop, id, paymentIntent } = await failing()
   await give(shop, 200)
   await say(shop, `payments delivered ${id} --rest --given tokens=200`)
@@ -207,7 +207,7 @@ it.each([
   await shop.buy('bob', 'pack')
   shop.stripe.refund({ paymentIntent })
   await shop.receive()
-  const older = shop.instance(await loadRelease('0.11.0'))
+  const older = shop.instance(await loadRelease('0.12.0'))
   await older.runOnce({ budgetMs: 60_000 }).finally(() => older.stop())
   expect(await shop.money()).toMatchObject({ ada: { tokens }, bob: { tokens: 500, served: 1 } })
 })

@@ -194,9 +194,7 @@ export class BillingShop extends Shop {
       )
     for (const purchase of named) await this.edit(purchase)
     await this.count()
-    // Release 0.9.0 can mark only skipped sales.
-    const canMark = problem.kind === 'buyers_skipped' || this.release.version !== '0.9.0'
-    const served = byHand && canMark ? named.filter(({ received }) => received.length === 0) : []
+    const served = byHand ? named.filter(({ received }) => received.length === 0) : []
     for (const purchase of served) await this.serveByHand(purchase)
     if (served.length > 0) await this.markDelivered(problem, served)
     if (served.length === 0 || problem.kind === 'unknown_price') await this.sync()

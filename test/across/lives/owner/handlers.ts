@@ -57,15 +57,6 @@ export class HandlersShop extends Shop {
     this.expected.add('handler_removed')
   }
 
-  /** On Mollie, release 0.9.0 would run the handler for payments that were served without it. The manual warns of that. */
-  async downgrade(step) {
-    const isUnsafe =
-      this.drawn.provider === 'mollie' &&
-      this.config.server === 'handler' &&
-      this.purchases.some(({ parcels }) => parcels.length > 0)
-    if (!isUnsafe) await super.downgrade(step)
-  }
-
   /** The handler is dropped on purpose, and the owner says so when asked. */
   async moveOut() {
     if (this.config.server !== 'handler') return

@@ -177,7 +177,7 @@ export const known = {
     'rollBack',
   ),
   'a dump has a debit that was under way': life('rows', {}, { do: 'restore', debit: true }),
-  'release 0.9.0 finds a row that is held after a restore': life(
+  'the previous release finds a row that is held after a restore': life(
     'rows',
     { notBefore: true },
     { do: 'restore', debit: true },

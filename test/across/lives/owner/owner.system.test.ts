@@ -29,7 +29,7 @@ function scriptsOf(word) {
 let server, world, release, lastRelease
 beforeAll(async () => {
   release = await loadRelease(OWNER_RELEASE)
-  lastRelease = await loadRelease('0.9.0')
+  lastRelease = await loadRelease('0.12.0')
   server = await startServer()
   // The certificate of the PayPal mock is valid for a year from today.
   const firstDay = Math.ceil(Date.now() / day) * day + 9 * hour

@@ -104,12 +104,6 @@ export class RowsShop extends Shop {
     await super.restore(step)
   }
 
-  /** Release 0.9.0 would ship a debit of a lost period that is not held yet, so the manual says to reconcile first. */
-  async downgrade(step) {
-    if (this.expected.has('database_went_back')) await this.wait({ hours: 1 })
-    await super.downgrade(step)
-  }
-
   /** With `early`, a buyer has paid before the dump, and the webhook comes after it. */
   async beforeDump({ early }) {
     if (!early) return

@@ -77,12 +77,6 @@ export class SalesShop extends Shop {
     await super.rollBack()
   }
 
-  /** Release 0.9.0 would fulfill an inline handler's sale that is not held yet, so the manual says to reconcile first. */
-  async downgrade(step) {
-    if (this.drawn.from === 'inline') await this.wait({ hours: 1 })
-    await super.downgrade(step)
-  }
-
   /** Every buyer opens the success page again. */
   async reload() {
     for (const [id] of this.purchases.map(({ ids }) => ids))

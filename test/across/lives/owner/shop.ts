@@ -153,15 +153,13 @@ export class Shop {
     return this.run(line)
   }
 
-  /** Says that these buyers of a problem were served by hand. Release 0.9.0 has no answer that names a sale. */
+  /** Says that these buyers of a problem were served by hand. */
   markDelivered(problem, purchases) {
     const { action = '' } = problem
     const printed = this.namedBy({ about: action })
     if (action.includes('payments delivered') && isDeepStrictEqual(printed, purchases))
       return this.runAdvised(problem, /^payments delivered/)
-    const isOld = this.release.version === '0.9.0'
-    if (problem.kind === 'payment_held') return this.repair(problem, isOld ? 'keep' : 'delivered')
-    if (isOld) return this.run(`payments mark ${problem.name} --as handled`)
+    if (problem.kind === 'payment_held') return this.repair(problem, 'delivered')
     return this.run(`payments delivered ${purchases.map(({ ids }) => ids[0]).join()}`)
   }
 
@@ -312,7 +310,7 @@ export class Shop {
       ({ kind }) => kind === 'payment_held' || kind === 'buyers_skipped',
     )
     const named = problem ? this.namedBy(problem) : []
-    if (named[0]?.received.length !== 0 || this.release.version === '0.9.0') return false
+    if (named[0]?.received.length !== 0) return false
     await this.markDelivered(problem, [named[0]])
     await this.step({ do: 'repeatAll' })
     await this.wait()

@@ -1,0 +1,29 @@
+/**
+ * What differs from the previous release on purpose. Each pattern matches a line that its test would otherwise
+ * report. A documented name needs its step in the changelog. Empty these lists when a release becomes `previous`.
+ */
+
+/** For `surface.system.test.ts`: lines of `print-surface.ts` that are gone. */
+export const changedSurface: RegExp[] = [
+  // `quote` and `statement` replace these.
+  /^method billing\.(previewChange|upcoming)$/,
+  // These commands are named `payments` and `problems`.
+  /^flag (takings|findings)( |$)/,
+  // The overview has `summary`, `todo[0]` and `last_day.duplicates` instead.
+  /^field get \/api\/overview 200 \S+ \.(verdict|first|duplicates_absorbed)\b/,
+]
+
+/** For `surface.system.test.ts`: the compiler's errors in that release's programs and lists of exports. */
+export const changedTypes: RegExp[] = [
+  // `quote` and `statement` replace these.
+  /has no exported member (named )?'(ChangePreview|UpcomingInvoice)'/,
+  /Property '(previewChange|upcoming)' does not exist/,
+]
+
+/** For `reads.system.test.ts`: lines of `differences.ts`, in the form `READ PATH: BEFORE became AFTER`. */
+export const changedResults: RegExp[] = [
+  // The overview has `summary`, `todo[0]` and `last_day.duplicates` instead.
+  /^GET \/api\/overview \.output\.(verdict|first|duplicates_absorbed): .* became undefined$/,
+  // The list has the same codes as the causes of `status`.
+  /^GET \/api\/overview \.output\.todo\[\d+\]\.code: /,
+]
