@@ -1893,6 +1893,7 @@ interface Responses {
         leased_until: string | null
         leased_by: string | null
         last_error: string | null
+        error_code: string | null
         receipt: unknown
         while_states: string[] | null
         request_sha256: string
@@ -2296,6 +2297,7 @@ interface Responses {
         leased_until: string | null
         leased_by: string | null
         last_error: string | null
+        error_code: string | null
         receipt: unknown
         while_states: string[] | null
         request_sha256: string
@@ -2338,6 +2340,7 @@ interface Responses {
         leased_until: string | null
         leased_by: string | null
         last_error: string | null
+        error_code: string | null
         receipt: unknown
         while_states: string[] | null
         request_sha256: string
@@ -2570,6 +2573,7 @@ interface Responses {
         leased_until: string | null
         leased_by: string | null
         last_error: string | null
+        error_code: string | null
         receipt: unknown
         while_states: string[] | null
         request_sha256: string

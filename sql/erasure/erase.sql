@@ -101,7 +101,8 @@ begin
       /* schema */erased_text(o.closed_because, names, pseudonyms, subjects, false) as closed_because
     from /* schema */findings o where o.finding_id = any ((mentions ->> 'findings')::uuid[]) or o.order_id = any (own)) n
   where n.finding_id = f.finding_id and (f.evidence, f.dismissed_evidence, f.closed_because) is distinct from (n.evidence, n.dismissed_evidence, n.closed_because);
-  update /* schema */outbox_operations p set receipt = n.receipt, last_error = n.last_error
+  update /* schema */outbox_operations p set receipt = n.receipt, last_error = n.last_error,
+    error_code = /* schema */rebound_code(p.error_code, p.last_error, n.last_error)
   from (
     select o.operation_id, /* schema */erased_receipt(o.receipt, o, names, pseudonyms, subjects, distinctive, mentions, own) as receipt,
       /* schema */erased_text(o.last_error, names, pseudonyms, subjects, false) as last_error
@@ -132,20 +133,26 @@ begin
     from /* schema */inbox_ignored o
     where o.event_key = any ((mentions ->> 'ignored')::bigint[] || array(select event_key from /* schema */ledger_decisions where decision_id = any (decisions)))) n
   where n.event_key = i.event_key and i.reason is distinct from n.reason;
-  update /* schema */inbox_dead x set reason = n.reason
+  update /* schema */inbox_dead x set reason = n.reason,
+    error_code = /* schema */rebound_code(x.error_code, x.reason, n.reason)
   from (
     select o.event_key, /* schema */erased_text(o.reason, names, pseudonyms, subjects, false) as reason
     from /* schema */inbox_dead o where o.reason like any (patterns)) n
   where n.event_key = x.event_key and x.reason is distinct from n.reason;
-  update /* schema */inbox_delayed d set last_error = n.last_error
+  update /* schema */inbox_delayed d set last_error = n.last_error,
+    error_code = /* schema */rebound_code(d.error_code, d.last_error, n.last_error)
   from (
     select o.event_key, /* schema */erased_text(o.last_error, names, pseudonyms, subjects, false) as last_error
     from /* schema */inbox_delayed o where o.last_error like any (patterns)) n
   where n.event_key = d.event_key and d.last_error is distinct from n.last_error;
   -- texts of errors that the provider or a workflow wrote
-  update /* schema */fetches f set last_error = /* schema */erased_text(f.last_error, names, pseudonyms, subjects, false) where f.last_error like any (patterns);
+  update /* schema */fetches f set last_error = /* schema */erased_text(f.last_error, names, pseudonyms, subjects, false),
+    error_code = /* schema */rebound_code(f.error_code, f.last_error, /* schema */erased_text(f.last_error, names, pseudonyms, subjects, false))
+  where f.last_error like any (patterns);
   update /* schema */fetch_budgets f set last_error = /* schema */erased_text(f.last_error, names, pseudonyms, subjects, false) where f.last_error like any (patterns);
-  update /* schema */reconciliation_runs r set error = /* schema */erased_text(r.error, names, pseudonyms, subjects, false) where r.error like any (patterns);
+  update /* schema */reconciliation_runs r set error = /* schema */erased_text(r.error, names, pseudonyms, subjects, false),
+    error_code = /* schema */rebound_code(r.error_code, r.error, /* schema */erased_text(r.error, names, pseudonyms, subjects, false))
+  where r.error like any (patterns);
 end $$;
 
 create or replace function /* schema */erase_step_terms(names text[], pseudonyms text[], subjects integer) returns void

@@ -212,3 +212,10 @@ begin
   end loop;
   return false;
 end $$;
+
+-- An `error_code` ends in the hash of its text. This keeps it valid for the erased text, and drops the earlier hash.
+create or replace function /* schema */rebound_code(stored text, earlier text, erased text) returns text
+language sql immutable set search_path = pg_catalog, pg_temp as $$
+  select split_part(stored, ':', 1) || ':' || hashtext(erased collate "C")
+  where split_part(stored, ':', 2) = hashtext(earlier collate "C")::text
+$$;

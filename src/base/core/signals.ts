@@ -186,6 +186,8 @@ export interface FailedRequest {
   readonly kind: 'later' | 'refused' | 'unknown'
   readonly attempts: number
   readonly error: string
+  /** What kind of error it is, such as `outage` or `postponed`. Unlike the text, it is never reworded. */
+  readonly errorCode: string
   /** Milliseconds until the next attempt. */
   readonly nextInMs: number
 }

@@ -16,6 +16,7 @@
  *
  * A call is sent again at most five times after such a wait, and then `operation_uncertain` opens.
  */
+import type { FailureCode } from '../../base/core/failure-codes.ts'
 import type { BillingActions, Loss } from '../rules/actions.ts'
 import type { Refusal } from '../rules/action-endings.ts'
 import { lossesAsFields } from '../rules/commands/losses.ts'
@@ -86,10 +87,18 @@ export async function historyOf(parts: AttemptParts, operation: string): Promise
 export function failureOf(
   calls: ProviderApi,
   cause: unknown,
-): { readonly error: string; readonly retryAfterMs?: number } {
+): {
+  readonly error: string
+  readonly errorCode: FailureCode | undefined
+  readonly retryAfterMs?: number
+} {
   const found = calls.failureOf(cause)
   const retryAfterMs = found.kind === 'later' ? found.retryAfterMs : null
-  return { error: explained(found), ...(retryAfterMs !== null && { retryAfterMs }) }
+  return {
+    error: explained(found),
+    errorCode: found.errorCode,
+    ...(retryAfterMs !== null && { retryAfterMs }),
+  }
 }
 
 /** What the error of a write means for its operation. */

@@ -1,4 +1,5 @@
 /** The sources that sell the catalogue, and calls to their APIs. */
+import { coded } from '../../base/core/failure-codes.ts'
 import { deadlines } from '../../base/core/deadlines.ts'
 import type { BillingAdapter } from '../rules/adapter.ts'
 import { checkedName } from '../rules/credits/input.ts'
@@ -92,7 +93,10 @@ function sellerOf(configured: ConfiguredSource): Seller {
           cause instanceof RetryAfter
             ? 'the provider has not listed its checkout yet: try again in five minutes'
             : explained(failure)
-        throw new HookledgerError(code, `source "${name}": ${text}`, { cause })
+        throw coded(
+          failure.errorCode,
+          new HookledgerError(code, `source "${name}": ${text}`, { cause }),
+        )
       }
     },
   }

@@ -46,10 +46,10 @@ export async function checkForfeits(deps: BillingCheckDeps, check: CheckRun): Pr
         return { found: await judge(deps, actions, api, suspect), save }
       } catch (error) {
         check.run.signal.throwIfAborted()
-        const { kind, text } = calls.failureOf(error)
+        const { kind, text, errorCode } = calls.failureOf(error)
         // Another source of the provider may have what this one lacks.
         if (kind !== 'refused' && kind !== 'gone')
-          check.run.leaveFetch(`fetching ${order}: ${text}`)
+          check.run.leaveFetch(`fetching ${order}: ${text}`, errorCode)
         isDown = kind === 'later'
       }
     }

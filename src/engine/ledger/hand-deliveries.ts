@@ -1,6 +1,6 @@
 /** The sales that a person has delivered. Orders and billing look here before they deliver anything. */
+import { coded } from '../../base/core/failure-codes.ts'
 import { toJson } from '../../base/core/json.ts'
-import { phrases } from '../../base/core/stored-phrases.ts'
 import type { Executor } from '../../base/postgres/executor.ts'
 import { NotYet } from '../workflow/define/built-in.ts'
 
@@ -94,10 +94,9 @@ export function untracedMsSql(s: string, scope: string): string {
  */
 export function awaitTracing(untraced: Untraced | null | undefined, paidMs: number): void {
   if (!untraced || paidMs > untraced.answeredMs) return
-  throw new NotYet(tracingWait, Math.min(250 + untraced.eventAgeMs / 2, 60_000))
+  const text = 'waits for the payment of a checkout that was delivered by hand to be known'
+  throw coded('tracing', new NotYet(text, Math.min(250 + untraced.eventAgeMs / 2, 60_000)))
 }
-
-export const tracingWait: string = `${phrases.waiting} the payment of a checkout that was delivered by hand to be known`
 
 export type Untraced = Readonly<Record<'answeredMs' | 'eventAgeMs', number>>
 

@@ -1,4 +1,6 @@
 /** Classifies the errors of a batch and of its events. */
+import { eventCodeIn } from '../../base/core/codes-in-text.ts'
+import { carriedCode, codeOfSqlstate, type FailureCode } from '../../base/core/failure-codes.ts'
 import { phrases } from '../../base/core/stored-phrases.ts'
 import { isLockWait, isMarkedAsBusy, isMarkedAsOwn } from '../../base/postgres/busy-lock.ts'
 import { isRefusedCommit } from '../../base/postgres/connection/held-connection.ts'
@@ -70,7 +72,7 @@ function isFailureAtCommit(error: unknown): boolean {
 }
 
 /** What becomes of an event whose own function or SQL failed. */
-export type EventVerdict =
+type Verdict =
   /** `poison`: only an operator may retry it, because a redelivery brings the same input. */
   | { readonly dead: true; readonly reason: string; readonly poison?: true }
   | {
@@ -80,13 +82,23 @@ export type EventVerdict =
       readonly isWait?: true
     }
 
+export type EventVerdict = Verdict & { readonly errorCode: FailureCode }
+
 /** Judges the failure of one event, given how often it failed before. */
 export function judgeEventFailure(
   thrown: unknown,
   failures: number,
   limits: Pick<Limits, 'maxAttempts' | 'firstRetryMs' | 'maxRetryMs'>,
 ): EventVerdict {
-  const { error, message } = readable(thrown)
+  const { errorCode, ...failure } = readable(thrown)
+  return { ...verdictOn(failure, failures, limits), errorCode }
+}
+
+function verdictOn(
+  { error, message }: Omit<Failure, 'errorCode'>,
+  failures: number,
+  limits: Pick<Limits, 'maxAttempts' | 'firstRetryMs' | 'maxRetryMs'>,
+): Verdict {
   if (error instanceof NotYet)
     return { dead: false, delayMs: error.delayMs, error: message, isWait: true }
   if (isPermanent(error)) return { dead: true, reason: message }
@@ -137,23 +149,43 @@ export function judgeLockWait(
   thrown: unknown,
   ageMs: number,
   { firstRetryMs, maxRetryMs }: Pick<Limits, 'firstRetryMs' | 'maxRetryMs'>,
-): { readonly delayMs: number; readonly error: string } | undefined {
-  const { error, message } = readable(thrown)
+):
+  | { readonly delayMs: number; readonly error: string; readonly errorCode: FailureCode }
+  | undefined {
+  const { error, message, errorCode } = readable(thrown)
   const original = error instanceof CaughtSqlError ? error.cause : error
   const hasWaited = isMarkedAsOwn(original) && isLockWait(original)
   if (!hasWaited && !(error instanceof LockWait)) return undefined
   const firstMs = Math.max(firstRetryMs, Math.min(ageMs / 4, maxLockPauseMs))
-  return { delayMs: backoffMs(1, Math.random(), { firstMs, maxMs: maxRetryMs }), error: message }
+  const delayMs = backoffMs(1, Math.random(), { firstMs, maxMs: maxRetryMs })
+  return { delayMs, error: message, errorCode }
+}
+
+interface Failure {
+  readonly error: unknown
+  readonly message: string
+  readonly errorCode: FailureCode
 }
 
 /** Even reading a thrown value can throw, and that must not fail the batch. */
-function readable(thrown: unknown): { readonly error: unknown; readonly message: string } {
+function readable(thrown: unknown): Failure {
   try {
     isPermanent(thrown)
-    return { error: thrown, message: describe(thrown) }
+    const message = describe(thrown)
+    return { error: thrown, message, errorCode: codeOf(thrown) ?? eventCodeIn(message) }
   } catch {
-    return { error: null, message: 'an unreadable error was thrown' }
+    return { error: null, message: 'an unreadable error was thrown', errorCode: 'unknown' }
   }
+}
+
+/** Undefined for an error that says nothing but its message, as the app's own do. */
+function codeOf(error: unknown): FailureCode | undefined {
+  const code = carriedCode(error) ?? codeOfSqlstate(sqlstateOf(error))
+  if (code !== undefined) return code
+  if (error instanceof NotYet) return 'wait'
+  // With a message of its own, `RetryAfter` reports a failure.
+  const isPlain = error instanceof RetryAfter && error.message === new RetryAfter(0).message
+  return isPlain ? 'postponed' : undefined
 }
 
 /** The delay of a valid `RetryAfter`, or null. */

@@ -1,6 +1,7 @@
 /**
  * What the engine decided about an event: everything that one commit writes for it.
  */
+import type { FailureCode } from '../../base/core/failure-codes.ts'
 import type { Figures } from './decision.ts'
 import type { InboxEvent } from './events/event.ts'
 import type { LedgerEffect, Name, Payment } from './order.ts'
@@ -70,6 +71,8 @@ export interface Outcome {
   readonly event: InboxEvent
   readonly kind: OutcomeKind
   readonly reason: string
+  /** Why a dead event failed. */
+  readonly errorCode?: FailureCode | undefined
   readonly orderId: string | null
   readonly workflow: string | null
   readonly workflowVersion: string | null

@@ -3,7 +3,6 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { deadlines } from '../../base/core/deadlines.ts'
 import { invalid } from '../../base/core/config-problem.ts'
 import type { Signals } from '../../base/core/signals.ts'
-import { phrases } from '../../base/core/stored-phrases.ts'
 import { checkAction } from '../../base/core/unknown-options.ts'
 import {
   decideGathering,
@@ -99,9 +98,12 @@ export class Invocations {
       const stopListening = this.#parts.signals.on('outbox.attempt.failed', ({ nextInMs }) => {
         if (nextInMs !== null) retries.push(performance.now() + nextInMs)
       })
-      const stopFetches = this.#parts.signals.on('gather.request.failed', ({ error, nextInMs }) => {
-        if (error === phrases.retryRequested) retries.push(performance.now() + nextInMs)
-      })
+      const stopFetches = this.#parts.signals.on(
+        'gather.request.failed',
+        ({ errorCode, nextInMs }) => {
+          if (errorCode === 'postponed') retries.push(performance.now() + nextInMs)
+        },
+      )
       try {
         const isLocked = await drainReceived(await this.#parts.runOnceParts(), keys, until)
         // The invocation that holds the event's `oneAtATime` key may end without processing it, so this one retries.

@@ -1,33 +1,22 @@
-/**
- * Turns stored errors into codes, by their HTTP status, SQLSTATE, option names and `phrases`. The rest of health
- * branches only on its results.
- */
-import { hasPhrase, phrases, startsWithPhrase } from '../../base/core/stored-phrases.ts'
-import { outOfTime } from '../../recovery/reconciliation/schedule/due.ts'
-import { isBodyGone } from '../../engine/workflow/kinds/operation.ts'
-
-const statusPattern = `(?:HTTP|status|${phrases.returnedStatus}|${phrases.answeredStatus}) ([1-5][0-9][0-9])(?![0-9])`
-
-function isTimeout(error: string): boolean {
-  return (
-    /TimeoutError|ETIMEDOUT/.test(error) ||
-    hasPhrase(error, 'timedOut', 'incompleteResponse', 'functionHung')
-  )
-}
-
-/** Node's `fetch` gives its error no code, so that one is known only by its message. */
-function hasNoConnection(error: string): boolean {
-  return (
-    /fetch failed|\bE(?:CONN[A-Z]+|NOTFOUND)\b/.test(error) ||
-    hasPhrase(error, 'noResponse', 'noConnection', 'unresolved', 'unreachable') ||
-    hasPhrase(error, 'connectionFailed', 'connectionRefused', 'connectionReset') ||
-    hasPhrase(error, 'connectionBroke', 'closedInRequest', 'closedInResponse')
-  )
-}
-
-export function statusIn(error: string): number | undefined {
-  return Number(RegExp(statusPattern).exec(error)?.[1]) || undefined
-}
+/** What a stored error means. The rest of health branches only on these results, and never on a message. */
+import {
+  anyCodeSql,
+  callCodeIn,
+  eventCodeIn,
+  fetchCodeIn,
+  runCodeIn,
+  statusPattern,
+} from '../../base/core/codes-in-text.ts'
+import {
+  callFailures,
+  eventFailures,
+  goneFailures,
+  type CallFailure,
+  type EventFailure,
+  type FailureCode,
+  type StoredError,
+} from '../../base/core/failure-codes.ts'
+import { hasPhrase, phrases } from '../../base/core/stored-phrases.ts'
 
 export const statusSql = (error: string): string => `substring(${error} from '${statusPattern}')`
 
@@ -36,12 +25,19 @@ export const lastErrorSql = (reason: string): string =>
   `regexp_replace(${reason}, '^\\w+ \\d+ ${phrases.lastError} ', '')`
 
 /** An event waits for its row, or a purchase for the buyer's bank. Neither is a failure. */
-export const isWaitSql = (error: string): string =>
-  `(${error} like '${phrases.waiting} %' or ${error} like '% ${phrases.paymentPending}')`
+export const isWaitSql = (error: string, stored?: string): string =>
+  `(${anyCodeSql(error, stored)} in ('wait', 'tracing'))`
+
+/** The column `error_code` of whichever row has the last error of the event with this key. */
+export const eventCodeSql = (s: string, key: string): string =>
+  `(select error_code from ${s}inbox_delayed where event_key = ${key}
+    union all select error_code from ${s}inbox_dead where event_key = ${key}
+    union all select f.error_code from ${s}inbox_gathers g join ${s}fetches f using (order_id, source_id, kind, object_id)
+      where g.event_key = ${key} and g.waiting limit 1)`
 
 /** Whether an unfinished event's last error is a failure, and not a wait or a delay that the provider asked for. */
-export const hasFailedSql = (attempts: string, error: string): string =>
-  `(${error} <> '${phrases.retryRequested}' and (${attempts} > 0 or not ${isWaitSql(error)}))`
+export const hasFailedSql = (attempts: string, error: string, stored: string): string =>
+  `(${anyCodeSql(error, stored)} <> 'postponed' and (${attempts} > 0 or not ${isWaitSql(error, stored)}))`
 
 /** The error's class, SQLSTATE or Hookledger's code. None of them can name a buyer. */
 export function classIn(error: string): string | undefined {
@@ -55,70 +51,35 @@ export function optionIn(error: string): string | undefined {
   return /\borders\.(?:rows|creates)\b|\b(?:destination|source) "[\w-]+"/.exec(error)?.[0]
 }
 
-export type CallFailure =
-  | 'other_account'
-  | 'other_mode'
-  | 'wrong_server'
-  | 'unauthorized'
-  | 'forbidden'
-  | 'not_found'
-  | 'rate_limit'
-  | 'outage'
-  | 'refused'
-  | 'no_response'
-  | 'threw'
-  | 'unknown'
-
-/** Why a call to a provider or a destination failed. */
-export function callFailureOf(error: string): CallFailure {
-  const status = statusIn(error) ?? 0
-  if (hasPhrase(error, 'keyOfAccount', 'keyMayBeForeign', 'checkKeyAccount')) return 'other_account'
-  if (hasPhrase(error, 'keyOfOtherMode', 'schemaOfOtherMode')) return 'other_mode'
-  if (status === 429) return 'rate_limit'
-  if (status >= 500 || status === 408) return 'outage'
-  if (hasPhrase(error, 'wrongServer') || (status >= 300 && status < 400)) return 'wrong_server'
-  if (status === 401) return 'unauthorized'
-  if (status === 403 || hasPhrase(error, 'keyLacksPermission')) return 'forbidden'
-  if (status === 404 || status === 410) return 'not_found'
-  if (status >= 400) return 'refused'
-  if (isTimeout(error) || hasNoConnection(error)) return 'no_response'
-  return hasPhrase(error, 'functionThrew') ? 'threw' : 'unknown'
+/** A code of another kind of work, or of a later release, is `unknown`. */
+export function callFailureOf({ error, errorCode }: StoredError): CallFailure {
+  const code = errorCode?.replace(/^left_/, '') ?? callCodeIn(error)
+  return callFailures.find((each) => each === code) ?? 'unknown'
 }
 
-export type EventFailure =
-  | 'gone'
-  | 'unreadable'
-  | 'crash'
-  | 'missing_table'
-  | 'privilege'
-  | 'locked'
-  | 'constraint'
-  | 'database_full'
-  | 'slow'
-  | 'no_connection'
-  | 'unknown'
+export function eventCodeOf({ error, errorCode }: StoredError): FailureCode {
+  return errorCode ?? eventCodeIn(error)
+}
 
-/** Why an event's processing failed. */
-export function eventFailureOf(error: string): EventFailure {
-  const state = /SQLSTATE (\w{5})/.exec(error)?.[1] ?? ''
-  if (isBodyGone(error)) return 'gone'
-  if (startsWithPhrase(error, 'unreadableBody')) return 'unreadable'
-  if (startsWithPhrase(error, 'crashed')) return 'crash'
-  if (['42P01', '42703', '42883', '3F000'].includes(state)) return 'missing_table'
-  if (state === '42501') return 'privilege'
-  if (state === '55P03' || state === '40P01') return 'locked'
-  if (state.startsWith('23')) return 'constraint'
-  if (state.startsWith('53')) return 'database_full'
-  if (state === '57014' || error.includes('watchdogMs') || isTimeout(error)) return 'slow'
-  return hasNoConnection(error) ? 'no_connection' : 'unknown'
+export function eventFailureOf(stored: StoredError): EventFailure {
+  const code = eventCodeOf(stored)
+  if (goneFailures.some((each) => each === code)) return 'gone'
+  if (code === 'no_response') return 'no_connection'
+  return eventFailures.find((each) => each === code) ?? 'unknown'
+}
+
+export function fetchCodeOf({ error, errorCode }: StoredError): FailureCode {
+  return errorCode ?? fetchCodeIn(error)
 }
 
 /** Why a reconciliation run did not complete. */
-export function runFailureOf(error: string): 'out_of_time' | 'provider' | 'unknown' {
-  if (error === outOfTime) return 'out_of_time'
-  return callFailureOf(error) !== 'unknown' && !hasPhrase(error, 'recoveredEvents')
-    ? 'provider'
-    : 'unknown'
+export function runFailureOf({
+  error,
+  errorCode,
+}: StoredError): 'out_of_time' | 'provider' | 'unknown' {
+  const code = errorCode ?? runCodeIn(error)
+  if (code === 'out_of_time') return code
+  return callFailureOf({ error, errorCode: code }) === 'unknown' ? 'unknown' : 'provider'
 }
 
 /** Why the provider's endpoint does not fit, with the event types that it lacks. */

@@ -1,11 +1,11 @@
 /** Watches the answers that were given before their sale was recorded, until a payment has matched each. */
+import { anyCodeSql } from '../../base/core/codes-in-text.ts'
 import { dayMs } from '../../base/core/durations.ts'
 import { restSalesSql } from '../../billing/recovery/answered-sales.ts'
 import {
   isBilledDeliveredSql,
   orderScope,
   storeDeliveries,
-  tracingWait,
   type HandDelivery,
 } from '../../engine/ledger/hand-deliveries.ts'
 import type { Database } from '../../base/postgres/executor.ts'
@@ -163,8 +163,7 @@ async function stillWithheld(db: Database): Promise<{ sale: string }[]> {
 async function hasLongWait(db: Database): Promise<boolean> {
   const rows = await db.query({
     text: `select from ${db.schema}inbox_delayed d join ${db.schema}inbox_events e using (event_key)
-      where d.last_error = $1 and e.received_at < now() - interval '1 hour' limit 1`,
-    values: [tracingWait],
+      where ${anyCodeSql('d.last_error')} = 'tracing' and e.received_at < now() - interval '1 hour' limit 1`,
   })
   return rows.length > 0
 }

@@ -206,7 +206,7 @@ export async function settleEvents(
     }
     if (!dead.hasProblem) {
       const letters = (await readHeads(ctx, tx, [event.key])).map((head) => ({
-        outcome: deadOutcome(head.event, head.decisionId, dead.reason),
+        outcome: deadOutcome(head.event, head.decisionId, dead),
         attempts: dead.attempts,
       }))
       await ctx.ledger.apply(tx, deadBatch(letters, by.actor, ctx.ledger), [])
@@ -242,9 +242,9 @@ interface Stopped {
 
 /** A statement misses an event that moves between two of these tables meanwhile, so it is repeated while the event is in one. */
 async function stop(s: string, tx: Executor, key: string): Promise<Stopped | undefined> {
-  const failure = 'order_id, workflow, hook, amount, currency'
+  const failure = 'order_id, workflow, hook, amount, currency, error_code'
   const common = 'event_key, received_on, attempts'
-  const unfailed = `${common}, 'its work was done by hand', 'redelivery', now(), null::text, null::text, null::text, null::bigint, null::text`
+  const unfailed = `${common}, 'its work was done by hand', 'redelivery', now(), null::text, null::text, null::text, null::bigint, null::text, null::text`
   for (;;) {
     const [stopped] = await tx.query<Stopped>({
       text: `with dead as (delete from ${s}inbox_dead where event_key = $1::bigint returning ${common}, reason, rearmed_by, died_at, ${failure}),

@@ -1,9 +1,10 @@
 /** A customer's open problems, each with its cause in one sentence and the action that fixes it. */
+import { codeSql, type FailureCode } from '../../base/core/failure-codes.ts'
 import { z } from 'zod'
 import { isSettledEventSql } from '../../base/core/settled.ts'
 import { canRetryHelp } from '../../monitoring/health/causes/destinations.ts'
 import { failingEventProblem, type Problem } from '../../monitoring/health/causes/problem-words.ts'
-import { hasFailedSql } from '../../monitoring/health/stored-errors.ts'
+import { hasFailedSql, eventCodeSql } from '../../monitoring/health/stored-errors.ts'
 import { ordersIn, unservedSales } from '../../monitoring/manual-deliveries/unserved.ts'
 import { eventFailureSql } from '../findings/findings.ts'
 import type { WordsOf } from '../findings/present-words.ts'
@@ -107,6 +108,7 @@ interface EventRow extends Record<
 > {
   readonly id: string
   readonly event_type: string
+  readonly error_code: FailureCode | null
   readonly state: string
   readonly failure: Problem['failure']
   readonly is_overdue: boolean
@@ -123,7 +125,8 @@ async function events(db: Database, { orderIds, eventKeys }: CustomerMatch): Pro
         order by order_id, decision_id desc)
       select concat_ws(':', v.provider, v.provider_account, v.environment) || '/' || v.event_id as id,
         v.event_type, v.state, v.order_id, v.waits_for, skipped.reason as skipped,
-        case when v.state = 'dead' or ${hasFailedSql('v.attempts', 'v.last_error')} then v.last_error end as last_error,
+        case when v.state = 'dead' or ${hasFailedSql('v.attempts', 'v.last_error', 'c.error_code')} then v.last_error end as last_error,
+        ${codeSql('v.last_error', 'c.error_code')} as error_code,
         ${eventFailureSql(s, 'k.event_key')} as failure,
         (select jsonb_object_agg(event_key, finding_id) from ${s}findings
           where state = 'open' and kind in ('dead_event', 'wait_overdue') and event_key is not null) ->> k.event_key::text as finding_id,
@@ -131,6 +134,7 @@ async function events(db: Database, { orderIds, eventKeys }: CustomerMatch): Pro
       from (select unnest($2::bigint[]) union select event_key from decided where not final union select event_key from skipped) k(event_key)
       left join skipped using (event_key)
       cross join lateral (select * from ${s}webhook_inbox v where v.event_key = k.event_key offset 0) v
+      left join lateral ${eventCodeSql(s, 'k.event_key')} c on true
       where (v.state not in ('processed', 'ignored') or skipped.reason is not null)
         and not exists (select from ${s}inbox_deferred w where w.event_key = k.event_key and w.at_deadline = 'ignore')
         and not (v.state = 'dead' and ${isSettledEventSql(s, 'k.event_key')})
@@ -156,13 +160,14 @@ async function events(db: Database, { orderIds, eventKeys }: CustomerMatch): Pro
 
 function problemOf({
   last_error: error,
+  error_code: errorCode,
   failure,
   waits_for,
   skipped,
   is_overdue,
 }: EventRow): Problem | null {
   if (skipped !== null) return null
-  if (error !== null) return failingEventProblem(error, failure)
+  if (error !== null) return failingEventProblem({ error, errorCode }, failure)
   const evidence = { waits_for }
   return is_overdue || unlinkedCustomer(evidence) !== undefined
     ? { kind: 'wait_overdue', evidence }
@@ -199,6 +204,7 @@ function diagnoseEvent({
 interface OperationRow extends Record<'id' | 'cause' | 'destination' | 'state', string> {
   readonly order_id: string | null
   readonly error: string | null
+  readonly error_code: FailureCode | null
   readonly is_retried: boolean
   readonly is_paused: boolean
 }
@@ -206,6 +212,7 @@ interface OperationRow extends Record<'id' | 'cause' | 'destination' | 'state', 
 async function operations(db: Database, { orderIds, eventKeys }: CustomerMatch): Promise<Found[]> {
   const rows = await db.query<OperationRow>({
     text: `select o.operation_id::text as id, o.order_id, o.destination, o.state, o.last_error as error,
+        ${codeSql('o.last_error', 'o.error_code')} as error_code,
         o.state <> 'dead' and (o.state <> 'uncertain' or o.next_attempt_at is not null) as is_retried, d.paused_at is not null as is_paused,
         format('%s: %s.', case when o.destination like 'billing:%'
             then format('The provider has not confirmed the %s, which %s',
@@ -227,13 +234,14 @@ async function operations(db: Database, { orderIds, eventKeys }: CustomerMatch):
       destination,
       state,
       error,
+      error_code: errorCode,
       is_retried: isRetried,
       is_paused: isPaused,
     }) => ({
       kind: 'operation',
       id,
       order_id,
-      fix: state === 'dead' && canRetryHelp(error ?? '') ? 'retry' : null,
+      fix: state === 'dead' && canRetryHelp({ error: error ?? '', errorCode }) ? 'retry' : null,
       cause,
       problem:
         error === null || (isPaused && isRetried)
@@ -241,7 +249,7 @@ async function operations(db: Database, { orderIds, eventKeys }: CustomerMatch):
           : {
               kind: state === 'dead' ? 'operation_dead' : 'operation_uncertain',
               evidence: { destination },
-              failure: { error, isRetried },
+              failure: { error, errorCode, isRetried },
             },
     }),
   )

@@ -1,7 +1,8 @@
 /** The page of one event. Its body is read only through `read_payload`, which is audited. */
+import { codeSql, type FailureCode } from '../../base/core/failure-codes.ts'
 import { z } from 'zod'
 import { failingEventProblem, type Problem } from '../../monitoring/health/causes/problem-words.ts'
-import { hasFailedSql } from '../../monitoring/health/stored-errors.ts'
+import { hasFailedSql, eventCodeSql } from '../../monitoring/health/stored-errors.ts'
 import type { Database } from '../../base/postgres/executor.ts'
 import { supersedingOf } from '../../recovery/repair/redecide/redecide-target.ts'
 import { eventFailureSql, handlerFails } from '../findings/findings.ts'
@@ -129,13 +130,14 @@ async function readRetrying(
   wordsOf: WordsOf,
 ): Promise<EventDetail['retrying']> {
   if (error === null || state === 'dead') return null
-  const [row] = await db.query<Pick<Problem, 'failure'>>({
-    text: `select ${eventFailureSql(db.schema, '$1::bigint')} as failure
-      where ${hasFailedSql('$2::integer', '$3::text')}`,
+  const [row] = await db.query<Pick<Problem, 'failure'> & { code: FailureCode | null }>({
+    text: `select ${eventFailureSql(db.schema, '$1::bigint')} as failure, ${codeSql('$3::text')} as code
+      from (select ${eventCodeSql(db.schema, '$1::bigint')} as error_code) c
+      where ${hasFailedSql('$2::integer', '$3::text', 'error_code')}`,
     values: [key, attempts, error],
   })
   if (row === undefined) return null
-  const words = await wordsOf(failingEventProblem(error, row.failure))
+  const words = await wordsOf(failingEventProblem({ error, errorCode: row.code }, row.failure))
   return { ...words, order_id: row.failure?.order ?? null }
 }
 

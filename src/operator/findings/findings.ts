@@ -1,4 +1,5 @@
 /** Reads findings by id, or by what they are about. */
+import { codeSql } from '../../base/core/failure-codes.ts'
 import { z } from 'zod'
 import { phrases } from '../../base/core/stored-phrases.ts'
 import { HookledgerError } from '../../base/core/errors.ts'
@@ -122,8 +123,8 @@ export function findingWords({
 
 /** The `failure` of the event with this key. */
 export function eventFailureSql(s: string, key: string): string {
-  return `(select json_build_object('error', ${lastErrorSql('x.reason')}, 'hook', x.hook, 'order', x.order_id)
-    from (select event_key, reason, hook, order_id from ${s}inbox_dead union all select event_key, last_error, hook, order_id from ${s}inbox_delayed) x
+  return `(select json_build_object('error', ${lastErrorSql('x.reason')}, 'errorCode', ${codeSql('x.reason', 'x.error_code')}, 'hook', x.hook, 'order', x.order_id)
+    from (select event_key, reason, error_code, hook, order_id from ${s}inbox_dead union all select event_key, last_error, error_code, hook, order_id from ${s}inbox_delayed) x
     where x.event_key = ${key} limit 1)`
 }
 
@@ -138,7 +139,7 @@ export function handlerFails(db: Database, key: string | null): Promise<boolean>
 export function failureSql(s: string): string {
   return `case when t.kind = 'dead_event' then ${eventFailureSql(s, 't.event_key')}
     when t.kind in ('operation_dead', 'operation_uncertain') and t.evidence ->> 'operation' ~ '^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$' then (
-      select json_build_object('error', coalesce(o.last_error, '')) from ${s}outbox_operations o
+      select json_build_object('error', coalesce(o.last_error, ''), 'errorCode', ${codeSql('o.last_error', 'o.error_code')}) from ${s}outbox_operations o
       where o.operation_id = (t.evidence ->> 'operation')::uuid and o.state in ('dead', 'uncertain')) end`
 }
 

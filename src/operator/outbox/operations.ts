@@ -1,4 +1,5 @@
 /** Reads operations, their attempts, what blocks them and what they caused. */
+import { codeSql } from '../../base/core/failure-codes.ts'
 import { z } from 'zod'
 import type { Database } from '../../base/postgres/executor.ts'
 import { appOperationId } from '../../base/postgres/permanent-id.ts'
@@ -132,7 +133,7 @@ export function operationColumns(s: string): string {
     t.decision_id, t.state, t.promise, t.key_generation, t.attempts, t.created_at, t.next_attempt_at, t.first_attempt_at,
     t.operation_id || case when t.key_generation > 1 then ':' || t.key_generation else '' end as key,
     case when t.promise = 'once' then t.first_attempt_at + t.window_ms * interval '1 millisecond' end as key_until,
-    t.uncertain_since, t.leased_until, t.leased_by, t.last_error, t.receipt::text, t.while_states,
+    t.uncertain_since, t.leased_until, t.leased_by, t.last_error, ${codeSql('t.last_error', 't.error_code')} as error_code, t.receipt::text, t.while_states,
     encode(t.request_sha256, 'hex') as request_sha256, t.request_bytes, t.finished_at, null as blocked_by,
     exists (select 1 from ${s}outbox_requests r where r.operation_id = t.operation_id) as has_request`
 }

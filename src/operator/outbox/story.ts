@@ -1,6 +1,7 @@
 /**
  * Operations in words: how one is called, what each attempt came to, what happens next and when. Pure.
  */
+import type { FailureCode } from '../../base/core/failure-codes.ts'
 import { canRetryHelp, operationWords } from '../../monitoring/health/causes/destinations.ts'
 import { isActionDestination } from '../../billing/calls/action-destinations.ts'
 import { entriesAbout, type TimelineEntry } from '../explain/timeline-entry.ts'
@@ -111,7 +112,10 @@ export function nextStep(operation: OperationView): NextStep {
       `check at ${operation.destination} whether it was done, then: hookledger outbox resolve ${id} --as sent (or --as not-done) --reason …`,
     )
   if (state === 'dead') {
-    const error = operation.last_error ?? ''
+    const error = {
+      error: operation.last_error ?? '',
+      errorCode: operation.error_code as FailureCode | null,
+    }
     const { title, action } = operationWords(operation.destination, error, true)
     return manual(
       `${title}. ${action} For this one alone: hookledger outbox ${canRetryHelp(error) ? 'retry' : 'discard'} ${id} --reason …`,

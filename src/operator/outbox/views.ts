@@ -57,6 +57,7 @@ export const operationView = z.strictObject({
   leased_until: time.nullable(),
   leased_by: text.nullable(),
   last_error: text.nullable(),
+  error_code: text.nullable(),
   receipt: json,
   while_states: z.array(text).nullable(),
   request_sha256: text,

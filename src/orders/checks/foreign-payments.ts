@@ -1,4 +1,5 @@
 /** Records the payments that were refused for their account, once the app has put that account into the row. */
+import { carriedCode } from '../../base/core/failure-codes.ts'
 import { readOrders } from '../../engine/ledger/read-orders.ts'
 import { readPayments } from '../../recovery/reconciliation/compare/judge-records.ts'
 import { openFindings, type OpenFinding } from '../../recovery/reconciliation/findings/read.ts'
@@ -55,7 +56,10 @@ export async function checkForeignPayments(deps: OrdersCheckSetup, check: CheckR
         accounts.delete(sourceId)
         // A revoked merchant key must not fail every run. `account_unreadable` reports it.
         if (account !== undefined && error instanceof KeyRefused) return
-        run.steps.problems.push(`fetching the payment of order ${order}: ${error.message}`)
+        run.steps.report(
+          `fetching the payment of order ${order}: ${error.message}`,
+          carriedCode(error),
+        )
       },
     )
     if (!payment) return {}

@@ -2,6 +2,7 @@
  * Fetches the payments that can still change. Most providers list by creation time, so no list shows that an old
  * refund has succeeded or an old dispute was lost, and that webhook can be lost like any other.
  */
+import { carriedCode } from '../../base/core/failure-codes.ts'
 import { readOrders } from '../../engine/ledger/read-orders.ts'
 import { MalformedRecord, type RecordsError } from '../../engine/workflow/provider-reads/records.ts'
 import { paymentStatus, replacedBy } from '../rules/facts/attempts.ts'
@@ -60,7 +61,10 @@ export class UnsettledOrders {
         const failure = await fetch(payment)
         signal.throwIfAborted()
         if (failure === null) continue
-        steps.problems.push(`fetching the payment of order ${id}: ${failure.message}`)
+        steps.report(
+          `fetching the payment of order ${id}: ${failure.message}`,
+          carriedCode(failure),
+        )
         if (!(failure instanceof MalformedRecord)) unreachable.add(payment.source)
       }
       // An order that is decided meanwhile is tracked again by the next run.

@@ -2,6 +2,7 @@
  * Orders that no webhook may ever move: a held order whose row the app corrects, or a bank debit whose result
  * was lost. This only inserts events. A worker decides them under the row's lock.
  */
+import { carriedCode } from '../../base/core/failure-codes.ts'
 import { underWay } from '../rules/facts/attempts.ts'
 import { wantedRequest } from '../rules/requests/automatic.ts'
 import { commandEvent, fetchedEvent, type Command } from '../rules/route/read-report.ts'
@@ -208,7 +209,11 @@ export class WaitingOrders {
       if (failure !== null) return 'stop'
       failure = await this.#fetch(this.#underWay.get(id) ?? [], true)
       signal.throwIfAborted()
-      if (failure !== null) steps.report(`fetching the payment of order ${id}: ${failure.message}`)
+      if (failure !== null)
+        steps.report(
+          `fetching the payment of order ${id}: ${failure.message}`,
+          carriedCode(failure),
+        )
       return { save: (tx) => tx.query({ text, values: [id] }) }
     })
   }

@@ -1,4 +1,5 @@
 /** PayPal's access token, and the downloads that a delivery needs. */
+import { coded } from '../../base/core/failure-codes.ts'
 import { Buffer } from 'node:buffer'
 import { phrases } from '../../base/core/stored-phrases.ts'
 import { VerificationFailure } from '../../engine/inbox/source.ts'
@@ -58,7 +59,10 @@ export async function download(
     if (response.ok) return bytes
     status = response.status
   } catch {
-    throw new VerificationFailure('verify_failed', `${request} got ${phrases.noResponse}`)
+    throw coded(
+      'no_response',
+      new VerificationFailure('verify_failed', `${request} got no response`),
+    )
   }
   if (status === 401 || status === 403) onRefused?.()
   const text = `${request} ${phrases.returnedStatus} ${status}`

@@ -1,4 +1,5 @@
 /** PayPal's `payments` and `records`: its reads and requests, behind one login. */
+import { carriedCode, coded } from '../../base/core/failure-codes.ts'
 import { VerificationFailure } from '../../engine/inbox/source.ts'
 import type { PaymentRequest, Payments } from '../../orders/rules/options/payments.ts'
 import { NotDone } from '../../engine/outbox/destinations/not-done.ts'
@@ -67,7 +68,7 @@ export function paypalApi(
     if (!(error instanceof VerificationFailure)) throw readFailure(failures, error)
     if (error.reason === 'api_key_refused')
       throw new KeyRefused('request', 'the login failed', error.message)
-    throw new RecordsError('unavailable', error.message)
+    throw coded(carriedCode(error), new RecordsError('unavailable', error.message))
   }
   const payments: Payments<PayPalEvent> = {
     ...paypalPaymentEvents(merchantId),

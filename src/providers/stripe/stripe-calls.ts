@@ -3,8 +3,8 @@
  * and are repeated by nobody. Stripe also answers 404 to a key of another account, so an object that it never
  * deletes counts as `gone` only if the key's account is verified.
  */
+import { carriedCode, codeOfStatus, type FailureCode } from '../../base/core/failure-codes.ts'
 import type Stripe from 'stripe'
-import { phrases } from '../../base/core/stored-phrases.ts'
 import { requestedWaitMs } from '../../engine/outbox/destinations/retry-after.ts'
 import type { Priority } from '../../base/core/priority.ts'
 import { HookledgerError } from '../../base/core/errors.ts'
@@ -45,22 +45,26 @@ export function stripeCallsApi(options: StripeCallsApiOptions): ProviderApi {
 
 /** What a failed call means; never throws, and its `text` says nothing of any body, header or key. */
 export function stripeFailure(error: unknown, isKeyVerified = false): Failure {
-  if (error instanceof RecordsError) return ofTrouble(error)
+  if (error instanceof RecordsError) return { ...ofTrouble(error), errorCode: carriedCode(error) }
   const given = (typeof error === 'object' && error !== null ? error : {}) as StripeErrorLike
   const { exception } = (given.raw ?? {}) as { readonly exception?: unknown }
   if (exception instanceof NotStripes) return ofOther(exception)
-  if (typeof given.statusCode === 'number') return ofStatus(given, given.statusCode, isKeyVerified)
+  if (typeof given.statusCode === 'number')
+    return {
+      errorCode: codeOfStatus(given.statusCode),
+      ...ofStatus(given, given.statusCode, isKeyVerified),
+    }
   if (given.type === 'StripeConnectionError') {
-    return later(`Stripe's API: the connection failed or ${phrases.timedOut}`)
+    return later("Stripe's API: the connection failed or timed out", 'no_response')
   }
   if (given.name === 'AbortError' || given.name === 'TimeoutError') {
-    return later(`Stripe's API: the request ${phrases.timedOut}`)
+    return later("Stripe's API: the request timed out", 'no_response')
   }
   if (error instanceof HookledgerError) return { kind: 'unknown', text: error.message }
   // what other code says of its failure may quote what it was given
   const name =
     typeof given.name === 'string' && /^\w{1,60}$/.test(given.name) ? given.name : 'error'
-  return { kind: 'unknown', text: `${name} ${phrases.inStripeCall}` }
+  return { kind: 'unknown', text: `${name} in the code that calls Stripe`, errorCode: 'app' }
 }
 
 /** An error of the SDK, whose fields have not been checked. */
@@ -106,15 +110,21 @@ function ofMissing(error: StripeErrorLike, line: string, isKeyVerified: boolean)
   const message = typeof error.message === 'string' ? error.message : ''
   const mode = /exists in (live|test) mode/i.exec(message)?.[1]
   if (mode !== undefined)
-    return { kind: 'refused', text: `${line}: ${phrases.keyOfOtherMode}; use a ${mode} key` }
+    return {
+      kind: 'refused',
+      text: `${line}: apiKey is of the other mode; use a ${mode} key`,
+      errorCode: 'other_mode',
+    }
   if (isKeyVerified || deletable.test(message)) return { kind: 'gone', text: line }
-  const text = `${line}: ${phrases.keyMayBeForeign}; use a key of the account that sends the webhooks (for deleted test data, set the account option), then run "hookledger reconcile"`
-  return { kind: 'refused', isObjectMissing: true, text }
+  const text = `${line}: apiKey may be of another account; use a key of the account that sends the webhooks (for deleted test data, set the account option), then run "hookledger reconcile"`
+  return { kind: 'refused', isObjectMissing: true, text, errorCode: 'other_account' }
 }
 
 function ofOther({ status }: NotStripes): Failure {
-  const text = `HTTP ${status} is not a Stripe response; ${phrases.wrongServer} and any proxy`
-  return status >= 500 || status === 429 || status === 408 ? later(text) : { kind: 'unknown', text }
+  const text = `HTTP ${status} is not a Stripe response; check apiBase and any proxy`
+  return status >= 500 || status === 429 || status === 408
+    ? later(text, codeOfStatus(status))
+    : { kind: 'unknown', text, errorCode: 'wrong_server' }
 }
 
 function ofTrouble({ trouble, message: text, retryAfterMs }: RecordsError): Failure {
@@ -123,8 +133,8 @@ function ofTrouble({ trouble, message: text, retryAfterMs }: RecordsError): Fail
   return { kind: trouble === 'refused' ? 'refused' : 'unknown', text }
 }
 
-function later(text: string): Extract<Failure, { kind: 'later' }> {
-  return { kind: 'later', isRateLimit: false, retryAfterMs: null, text }
+function later(text: string, errorCode?: FailureCode): Extract<Failure, { kind: 'later' }> {
+  return { kind: 'later', isRateLimit: false, retryAfterMs: null, text, errorCode }
 }
 
 function textsOf(headers: unknown): Readonly<Record<string, string>> {

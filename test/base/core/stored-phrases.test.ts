@@ -26,13 +26,11 @@ it('leaves no search for our own wording in the code', () => {
 
 it('agrees with the writers that do not import it', () => {
   expect(read('sql/search.sql')).toContain(phrases.buyerRead)
-  expect(read('src/engine/worker/shared/stored-events.ts')).toContain(phrases.unreadableBody)
-  expect(read('src/engine/worker/run/user-functions.ts')).toContain(phrases.functionHung)
 })
 
 it.each(['ECONNREFUSED', 'ECONNRESET', 'EPIPE', 'EAI_AGAIN', 'ETIMEDOUT', 'ENETUNREACH', 'OTHER'])(
-  'reads what is stored for %s as no response',
-  (code) => expect(callFailureOf(failureText({ code }))).toBe('no_response'),
+  'reads what earlier releases stored for %s as no response',
+  (code) => expect(callFailureOf({ error: failureText({ code }), errorCode: null })).toBe('no_response'),
 )
 
 it.each([
@@ -41,4 +39,4 @@ it.each([
   ['order: GET /v1/orders got no response', 'provider'],
   ['recovered events are waiting for a retry: HTTP 500', 'unknown'],
   ['the limit of 500 calls was reached', 'unknown'],
-])('finds whose fault a run is: %s', (error, code) => expect(runFailureOf(error)).toBe(code))
+])('finds whose fault a run is: %s', (error, code) => expect(runFailureOf({ error, errorCode: null })).toBe(code))

@@ -24,6 +24,7 @@ describe('judgeEventFailure', () => {
     expect(judgeEventFailure(new PermanentError('never'), 0, limits)).toEqual({
       dead: true,
       reason: expect.stringContaining('never') as string,
+      errorCode: 'unknown',
     })
     expect(judgeEventFailure(new Error('again'), 9, limits)).toMatchObject({ dead: true })
   })

@@ -135,7 +135,7 @@ const worker: readonly Right[] = [
     looked_at:
       'insert, delete, update (sent, answered, applied, evidence_id, answered_at, applied_by, checked_at, suspected_at)',
     fetches:
-      'insert, delete, update (workflow, event_type, event_key, wanted, asked_at, due_at, leased_until, attempts, last_error, told, priority)',
+      'insert, delete, update (workflow, event_type, event_key, wanted, asked_at, due_at, leased_until, attempts, last_error, error_code, told, priority)',
     fetch_budgets: 'insert, update, delete',
     evidence:
       'insert (order_id, source_id, kind, object_id, number, workflow, event_key, order_version, is_found, is_late, requested_at, fetched_at, body_sha256, body_bytes, body), update (is_late)',
@@ -208,7 +208,7 @@ const worker: readonly Right[] = [
     reconciliation_checkpoints:
       'insert (source_id, kind, through), update (through, version, window_from, window_to, slice_from, slice_to, cursor, run_id, deep_at, moved_at)',
     reconciliation_runs:
-      'insert (run_id, source, how, actor), update (state, coverage, calls, injected, opened, closed, repaired, error, seen_at, compared_at, finished_at), delete',
+      'insert (run_id, source, how, actor), update (state, coverage, calls, injected, opened, closed, repaired, error, error_code, seen_at, compared_at, finished_at), delete',
     reconciliation_continuations: 'select, insert, update (progress), delete',
     check_rotations: 'select, insert, update (after_order)',
     catch_ups: 'select, insert, update (listed_at, replayed_at, checkpoints)',
@@ -227,7 +227,7 @@ const worker: readonly Right[] = [
   }),
   ...onTables({
     outbox_operations:
-      'update (state, key_generation, attempts, calls, lookups, flagged, next_attempt_at, first_attempt_at, uncertain_since, lease, leased_until, leased_by, receipt, last_error, finished_at)',
+      'update (state, key_generation, attempts, calls, lookups, flagged, next_attempt_at, first_attempt_at, uncertain_since, lease, leased_until, leased_by, receipt, last_error, error_code, finished_at)',
     outbox_requests: 'insert (operation_id, request)',
     operation_events: 'insert',
     outbox_attempts: 'insert (operation_id, number, kind, key_generation, lease, dispatcher)',

@@ -1,5 +1,4 @@
 /** One attempt at a purchase with a saved card. It continues from what the earlier attempts left. */
-import { phrases } from '../../../base/core/stored-phrases.ts'
 import type { Ending, RefusalCode } from '../../rules/action-endings.ts'
 import type { Catalogue } from '../../rules/catalogue.ts'
 import { findNewerCatalogue } from '../../rules/context.ts'
@@ -123,7 +122,11 @@ export async function attemptPurchase(attempt: PurchaseAttempt): Promise<CallOut
       return { kind: 'sent', receipt: { status: 'done', id: invoice.id, record: 'invoice' } }
     }
     if (invoice?.state === 'processing')
-      return { kind: 'retry', error: `the payment of ${invoice.id} ${phrases.paymentPending}` }
+      return {
+        kind: 'retry',
+        error: `the payment of ${invoice.id} is still being processed`,
+        errorCode: 'wait',
+      }
     stop ??= stopOf(attempt, stored, invoice)
     // If no newer worker takes it within the hour, it expires, and its rule stays on.
     if (stop?.isOfCatalogue === true && (await leaveToNewer(attempt, stored, stop)))

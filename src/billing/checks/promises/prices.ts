@@ -135,9 +135,9 @@ async function ask<T>(
     return await call(adapter, calls.client(source.account, limited, priority.background))
   } catch (error) {
     signal.throwIfAborted()
-    const { kind, text } = calls.failureOf(error)
+    const { kind, text, errorCode } = calls.failureOf(error)
     if (kind === 'refused') return undefined
-    steps.report(`checking prices: ${text}`)
+    steps.report(`checking prices: ${text}`, errorCode)
     return 'down'
   }
 }

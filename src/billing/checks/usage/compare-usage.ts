@@ -48,8 +48,8 @@ export async function compareUsage(deps: BillingCheckDeps, check: CheckRun): Pro
         hasReopened = true
     } catch (error) {
       run.signal.throwIfAborted()
-      const { kind, text } = calls.failureOf(error)
-      run.steps.report(`comparing usage: ${text}`)
+      const { kind, text, errorCode } = calls.failureOf(error)
+      run.steps.report(`comparing usage: ${text}`, errorCode)
       if (kind === 'later') return 'stop'
     }
     return record(deps, period, result)

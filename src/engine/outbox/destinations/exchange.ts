@@ -16,6 +16,7 @@ export interface Unanswered {
   readonly kind: 'unanswered'
   readonly isWritten: boolean
   readonly error: string
+  readonly errorCode: 'no_response' | 'unknown'
 }
 
 /** What an exchange came to. */

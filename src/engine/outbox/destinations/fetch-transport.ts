@@ -5,7 +5,6 @@
  */
 import { isIP } from 'node:net'
 import { invalid } from '../../../base/core/config-problem.ts'
-import { phrases } from '../../../base/core/stored-phrases.ts'
 import { withDeadline } from './ended.ts'
 import type { Answered, ExchangeRequest, ExchangeResult, Transport } from './exchange.ts'
 import type { ClientsOptions } from './kept-clients.ts'
@@ -37,7 +36,8 @@ async function exchange(
   { url, method, headers, body, maxAnswerBytes }: ExchangeRequest,
   signal: AbortSignal,
 ): Promise<ExchangeResult> {
-  if (signal.aborted) return { kind: 'unanswered', isWritten: false, error: 'not sent in time' }
+  if (signal.aborted)
+    return { kind: 'unanswered', isWritten: false, error: 'not sent in time', errorCode: 'unknown' }
   try {
     const response = await fetch(`${origin}${url.pathname}${url.search}`, {
       method,
@@ -53,8 +53,8 @@ async function exchange(
       ...(await readBody(response, maxAnswerBytes)),
     }
   } catch {
-    const error = signal.aborted ? phrases.timedOut : `fetch got ${phrases.noResponse}`
-    return { kind: 'unanswered', isWritten: true, error }
+    const error = signal.aborted ? 'timed out' : 'fetch got no response'
+    return { kind: 'unanswered', isWritten: true, error, errorCode: 'no_response' }
   }
 }
 

@@ -2,7 +2,6 @@
  * Runs a person's lookup: it is over at the signal, and whatever is not clearly present or absent is no
  * answer. Absence is what lets an operation be done again, so nothing but the word itself means it.
  */
-import { phrases } from '../../../base/core/stored-phrases.ts'
 import type { LookupOutcome } from '../destination.ts'
 import { early, ended, withDeadline } from './ended.ts'
 import { keptReceipt } from './receipt.ts'
@@ -19,7 +18,7 @@ export async function checkedLookup(
     const result = await withDeadline(signal, callMs, (until) =>
       ended(until, async () => look(until)),
     )
-    if (result === early) return { kind: 'no_answer', error: phrases.timedOut }
+    if (result === early) return { kind: 'no_answer', error: 'timed out', errorCode: 'no_response' }
     return readOutcome(result, redactor)
   } catch {
     return { kind: 'no_answer', error: 'the lookup failed' }

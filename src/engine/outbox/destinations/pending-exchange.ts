@@ -5,9 +5,8 @@
  */
 import type { Dispatcher } from 'undici'
 import { areStepsPlanned, reach } from '../../../base/core/failpoints.ts'
-import { phrases } from '../../../base/core/stored-phrases.ts'
 import type { ExchangeResult } from './exchange.ts'
-import { failureText } from './failure-text.ts'
+import { failureText, isNoResponse } from './failure-text.ts'
 
 type Controller = Dispatcher.DispatchController
 
@@ -36,17 +35,18 @@ export class PendingExchange implements Dispatcher.DispatchHandler {
 
   /** The deadline, or the signal: what is known by now is the result. */
   end(): void {
-    this.#break(this.#isWritten ? phrases.timedOut : 'not sent in time')
+    if (this.#isWritten) this.#break('timed out')
+    else this.#break('not sent in time', 'unknown')
   }
 
   /** Something threw: as if the connection had broken. */
   fail(error: unknown): void {
-    this.#break(failureText(error))
+    this.#break(failureText(error), isNoResponse(error) ? 'no_response' : 'unknown')
   }
 
   onRequestStart(controller: Controller): void {
     if (this.#isOver || this.#isWritten) {
-      this.#break(`the ${phrases.connectionBroke}`)
+      this.#break('the connection broke')
       controller.abort(new Error('over'))
       return
     }
@@ -85,10 +85,10 @@ export class PendingExchange implements Dispatcher.DispatchHandler {
       .then(then, (error: unknown) => this.fail(error))
   }
 
-  #break(error: string): void {
+  #break(error: string, errorCode: 'no_response' | 'unknown' = 'no_response'): void {
     if (this.#isOver) return
     if (this.#head === undefined)
-      this.#over({ kind: 'unanswered', isWritten: this.#isWritten, error })
+      this.#over({ kind: 'unanswered', isWritten: this.#isWritten, error, errorCode })
     else this.#settle('broken')
   }
 

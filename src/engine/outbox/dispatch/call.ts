@@ -2,6 +2,7 @@
  * One call of a destination, with an end: whatever the destination does, an outcome comes back by the
  * deadline. What went wrong before anything was sent is told apart from what nobody knows.
  */
+import { carriedCode, coded, type FailureCode } from '../../../base/core/failure-codes.ts'
 import { phrases } from '../../../base/core/stored-phrases.ts'
 import { checkedOutcome } from './checked-outcome.ts'
 import type { Destination, OutgoingRequest } from '../destination.ts'
@@ -33,7 +34,7 @@ export class CallsUnderWay {
   /** Ends what is under way, and lets nothing more begin. */
   stop(): void {
     this.#stopped = true
-    for (const end of this.#ends) end(`${phrases.noResponse} before the dispatcher stopped`)
+    for (const end of this.#ends) end('no response before the dispatcher stopped')
   }
 }
 
@@ -70,7 +71,7 @@ export async function callDestination(
   try {
     return checkedOutcome(kind, await withDeadline(destination, outgoing, kind, calls))
   } catch (error) {
-    return unknown(kind, textOf(error))
+    return unknown(kind, textOf(error), carriedCode(error))
   }
 }
 
@@ -81,8 +82,8 @@ export function notCalled(kind: 'call' | 'lookup', error: string): AttemptOutcom
     : { kind: 'retry', error: `${phrases.notCalled} ${error}`, called: false }
 }
 
-function unknown(kind: 'call' | 'lookup', error: string): AttemptOutcome {
-  return kind === 'lookup' ? { kind: 'no_answer', error } : { kind: 'uncertain', error }
+function unknown(kind: 'call' | 'lookup', error: string, errorCode?: FailureCode): AttemptOutcome {
+  return { kind: kind === 'lookup' ? 'no_answer' : 'uncertain', error, errorCode }
 }
 
 /** The destination's own outcome, or what a call without one is. */
@@ -98,14 +99,14 @@ async function withDeadline(
   let resolveLate: (outcome: AttemptOutcome) => void = () => {}
   const late = new Promise<AttemptOutcome>((resolve) => (resolveLate = resolve))
   const end = (why: string): void => {
-    controller.abort(new Error(why))
+    controller.abort(coded('no_response', new Error(why)))
     hard ??= setTimeout(() => {
-      resolveLate(unknown(kind, why))
+      resolveLate(unknown(kind, why, 'no_response'))
     }, graceMs)
   }
   calls.add(end)
   const soft = setTimeout(() => {
-    end(`${phrases.timedOut} after ${callMs} ms`)
+    end(`timed out after ${callMs} ms`)
   }, callMs)
   try {
     const call =

@@ -25,7 +25,7 @@ export function checkedOutcome(kind: 'call' | 'lookup', given: unknown): Attempt
     const error = 'the destination returned an invalid outcome'
     return kind === 'call' ? { kind: 'uncertain', error } : { kind: 'no_answer', error }
   }
-  const { status, answer, retryAfterMs, logOnly } = fields
+  const { status, answer, retryAfterMs, logOnly, errorCode } = fields
   return {
     kind: fields['kind'],
     ...('receipt' in fields || fields['kind'] === 'sent' || fields['kind'] === 'present'
@@ -33,6 +33,7 @@ export function checkedOutcome(kind: 'call' | 'lookup', given: unknown): Attempt
       : {}),
     ...(fields['kind'] === 'refused' ? { settlesEarlier: fields['settlesEarlier'] === true } : {}),
     ...('error' in fields ? { error: String(fields['error']) } : {}),
+    ...(typeof errorCode === 'string' && /^\w{1,40}$/.test(errorCode) ? { errorCode } : {}),
     ...(fields['needsOperator'] === true ? { needsOperator: true } : {}),
     ...(typeof logOnly === 'string' && logOnly !== '' ? { logOnly } : {}),
     ...(isStatus(status) ? { status } : {}),

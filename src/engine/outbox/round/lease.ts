@@ -3,6 +3,7 @@
  * of its attempt is written in the same commit, before anything is sent. Whoever lost a lease can never
  * write its result.
  */
+import { codeSql, storedCodeSql } from '../../../base/core/failure-codes.ts'
 import type { Executor, Value } from '../../../base/postgres/executor.ts'
 import { storable } from '../../../base/postgres/storable-text.ts'
 import { runParts, type WritePart } from '../../../base/postgres/write-parts.ts'
@@ -142,11 +143,12 @@ function postponedParts(s: string, postponed: readonly Postponed[]): WritePart[]
       name: 'postponed',
       sql: `postponed_steps as materialized (select :1::text::jsonb as all_steps),
       postponed as (
-        update ${s}outbox_operations o set (next_attempt_at, last_error, flagged) = (
-          select clock_timestamp() + n.next_ms * interval '1 millisecond',
-            nullif(left(concat_ws(': ', n.reason, o.last_error), 500), ''),
+        update ${s}outbox_operations o set (next_attempt_at, last_error, error_code, flagged) = (
+          select clock_timestamp() + n.next_ms * interval '1 millisecond', e.error,
+            ${storedCodeSql(codeSql('o.last_error', 'o.error_code'), 'e.error')},
             o.flagged or n.next_ms is null
-          from jsonb_to_record((select all_steps from postponed_steps) -> o.operation_id::text) as n(next_ms double precision, reason text))
+          from jsonb_to_record((select all_steps from postponed_steps) -> o.operation_id::text) as n(next_ms double precision, reason text),
+            lateral (select nullif(left(concat_ws(': ', n.reason, o.last_error), 500), '') as error) e)
         where o.operation_id = any (:2::uuid[]) returning 1)`,
       values: [JSON.stringify(byId), Object.keys(byId)],
     },

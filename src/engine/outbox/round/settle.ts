@@ -3,6 +3,8 @@
  * whose lease is lost is recorded as late and moves nothing, except that the proof of a call having been
  * done ends an operation of which nobody knew.
  */
+import { callCodeIn } from '../../../base/core/codes-in-text.ts'
+import { codeOfStatus, storedCodeSql, type FailureCode } from '../../../base/core/failure-codes.ts'
 import type { Executor } from '../../../base/postgres/executor.ts'
 import { storable } from '../../../base/postgres/storable-text.ts'
 import { runParts } from '../../../base/postgres/write-parts.ts'
@@ -107,15 +109,15 @@ async function writeSteps(
       settled as (
         update ${s}outbox_operations o set
           (state, next_attempt_at, receipt, last_error, first_attempt_at, key_generation, lookups, flagged, finished_at,
-            uncertain_since, calls) = (
+            uncertain_since, calls, error_code) = (
             select n.state, clock_timestamp() + n.next_ms * interval '1 millisecond', n.receipt, n.error,
               case when n.new_window then null else o.first_attempt_at end,
               o.key_generation + case when n.new_generation then 1 else 0 end, n.lookups, n.flagged,
               case when n.state = 'sent' then now() end,
               case when n.state = 'uncertain' then coalesce(o.uncertain_since, clock_timestamp()) end,
-              greatest(0, o.calls - coalesce(n.uncalled, 0))
+              greatest(0, o.calls - coalesce(n.uncalled, 0)), ${storedCodeSql('n.code', 'n.error')}
             from jsonb_to_record((select all_steps from steps) -> ${holdingSql('o')}) as n(state text, next_ms double precision,
-              receipt jsonb, error text, new_window boolean, new_generation boolean, lookups integer, flagged boolean, uncalled integer)),
+              receipt jsonb, error text, code text, new_window boolean, new_generation boolean, lookups integer, flagged boolean, uncalled integer)),
           lease = null, leased_until = null, leased_by = null
         where o.operation_id = any (array(select operation_id from held)) and (select all_steps from steps) ? ${holdingSql('o')}
         returning o.order_id, o.state),
@@ -153,7 +155,11 @@ function holdingSql(row: string): string {
   return `(${row}.operation_id::text || ' ' || ${row}.lease::text)`
 }
 
-function stepEntry({ operation, step }: SteppedAttempt): [string, Record<string, unknown>] {
+function stepEntry({
+  operation,
+  outcome,
+  step,
+}: SteppedAttempt): [string, Record<string, unknown>] {
   return [
     holding(operation),
     {
@@ -161,6 +167,7 @@ function stepEntry({ operation, step }: SteppedAttempt): [string, Record<string,
       next_ms: step.nextInMs,
       receipt: step.receipt === null ? null : JSON.parse(receiptJson(step.receipt)),
       error: step.error === null ? null : storable(step.error.slice(0, errorLength)),
+      code: step.error === null ? null : codeOf(outcome),
       new_window: step.newWindow,
       new_generation: step.newGeneration,
       lookups: step.lookups,
@@ -168,6 +175,12 @@ function stepEntry({ operation, step }: SteppedAttempt): [string, Record<string,
       flagged: step.finding !== null || (operation.flagged && step.state === 'uncertain'),
     },
   ]
+}
+
+/** An outcome with neither a code nor a status has only the words of the app's own destination, or says nothing. */
+function codeOf(outcome: AttemptOutcome): FailureCode {
+  const own = 'errorCode' in outcome ? outcome.errorCode : undefined
+  return own ?? codeOfStatus(statusOf(outcome)) ?? callCodeIn(errorOf(outcome) ?? '')
 }
 
 /** The HTTP status that an outcome came with. */

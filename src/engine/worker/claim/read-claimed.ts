@@ -1,5 +1,4 @@
 /** Turns the rows that `open_batch` locked and returned into events. */
-import { phrases } from '../../../base/core/stored-phrases.ts'
 import type { SourceNamespace } from '../../inbox/source.ts'
 import type { Database, Executor, Row } from '../../../base/postgres/executor.ts'
 import type { KnownSource, SourceLookup } from '../../inbox/known-source.ts'
@@ -79,7 +78,11 @@ export async function readClaimed(
   return { open: claimed, unread }
 }
 
-const expired: EventContent = Object.freeze({ readable: false, reason: phrases.payloadExpired })
+const expired: EventContent = Object.freeze({
+  readable: false,
+  reason: 'payload expired',
+  errorCode: 'gone',
+})
 
 const sourceRows = new WeakMap<SourceLookup, Map<number, KnownSource>>()
 

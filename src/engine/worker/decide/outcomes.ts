@@ -79,7 +79,8 @@ export function sortResults(
     else {
       const error = `the fetched data became stale ${maxRefetches + 1} times: order ${claim.orderId} changes faster than the provider responds`
       const delays = { firstMs: limits.firstRetryMs, maxMs: limits.maxRetryMs }
-      retried.push({ row, delayMs: backoffMs(row.attempts + 1, Math.random(), delays), error })
+      const delayMs = backoffMs(row.attempts + 1, Math.random(), delays)
+      retried.push({ row, delayMs, error, errorCode: 'unknown' })
     }
   }
 
@@ -87,7 +88,7 @@ export function sortResults(
   const retryOrGiveUp = (event: InboxEvent, error: unknown): void => {
     const { row, decisionId } = claimedOf(event)
     const verdict = judgeEventFailure(error, row.attempts, limits)
-    if (verdict.dead) outcomes.push(deadOutcome(event, decisionId, verdict.reason))
+    if (verdict.dead) outcomes.push(deadOutcome(event, decisionId, verdict))
     else retried.push({ row, ...verdict })
   }
   for (const { claim, error } of [...loaded.failures, ...folded.failures])

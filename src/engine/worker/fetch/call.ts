@@ -2,9 +2,10 @@
  * Makes one request to the provider, without locks or retries. It returns by the deadline, even if the
  * workflow's code hangs.
  */
+import { fetchCodeIn } from '../../../base/core/codes-in-text.ts'
+import { carriedCode, type FailureCode } from '../../../base/core/failure-codes.ts'
 import { HookledgerError, type RetryAfter } from '../../../base/core/errors.ts'
 import { toJson } from '../../../base/core/json.ts'
-import { phrases } from '../../../base/core/stored-phrases.ts'
 import { inCallersContext, inOwnContext } from '../../../base/runtime/own-context.ts'
 import { areAllAnswered, wasShared } from '../../../base/runtime/provider-requests.ts'
 import type { FetchFailure, ProviderApi } from '../../workflow/provider-reads/provider-api.ts'
@@ -12,7 +13,10 @@ import { FetchBudget } from '../shared/body-budget.ts'
 import type { FetchOutcome, GatherContext, LeasedFetch } from './context.ts'
 import { RecordsError } from '../../workflow/provider-reads/records.ts'
 
-type DescribedFailure = FetchFailure & { readonly text: string }
+type DescribedFailure = FetchFailure & {
+  readonly text: string
+  readonly errorCode?: FailureCode | undefined
+}
 
 /** How long a request that ignores its signal is awaited after the abort, in milliseconds. */
 const graceMs = 250
@@ -86,9 +90,9 @@ async function withDeadline(
   const tooLate = (): Error =>
     areAllAnswered(signal)
       ? new AppTooLate(
-          `${phrases.timedOut} after ${callMs} ms ${phrases.inAppCode}, after the provider had responded`,
+          `timed out after ${callMs} ms in your code, after the provider had responded`,
         )
-      : new TooLate(`${phrases.timedOut} after ${callMs} ms`)
+      : new TooLate(`timed out after ${callMs} ms`)
   let grace: NodeJS.Timeout | undefined
   let abandon: () => void
   const abandoned = new Promise<never>((_, reject) => (abandon = reject))
@@ -147,21 +151,25 @@ function answeredWith(ctx: GatherContext, fetch: LeasedFetch, value: unknown): F
   const isMirror = fetch.handler.mirror !== undefined
   // A missing object ends access, so a forgotten `return` must not look like one.
   if (isMirror && value === undefined)
-    return failed(
-      `${phrases.fetchReturned} undefined: return the object, or null if it does not exist`,
-    )
+    return failed('fetch returned undefined: return the object, or null if it does not exist')
   let body: Uint8Array
   try {
     body = Buffer.from(toJson({ value }))
   } catch {
-    return failed(`${phrases.fetchResult} is not plain data: return a JSON-serializable value`)
+    return failed('the result is not plain data: return a JSON-serializable value')
   }
   if (body.length > ctx.answerBytes) {
-    const text = `${phrases.fetchResult} has ${body.length} bytes, more than ${ctx.answerBytes} bytes (limits.fetchedBytes)`
-    return { kind: 'failed', failure: { kind: 'unknown' }, text, isTooLarge: true }
+    const text = `the result has ${body.length} bytes, more than ${ctx.answerBytes} bytes (limits.fetchedBytes)`
+    return {
+      kind: 'failed',
+      failure: { kind: 'unknown' },
+      text,
+      errorCode: 'too_large',
+      isTooLarge: true,
+    }
   }
   const content = ctx.reading.parse(body, 'fetch')
-  if (!content.readable) return failed(`${phrases.fetchResult} is ${content.reason}`)
+  if (!content.readable) return failed(`the result is ${content.reason}`)
   const lost = lostIn(value, content.value['value'], isMirror)
   if (lost !== null) return failed(lost)
   return { kind: 'answered', isFound: !isMirror || value !== null, body }
@@ -170,7 +178,7 @@ function answeredWith(ctx: GatherContext, fetch: LeasedFetch, value: unknown): F
 /** Describes what serializing has lost, or returns null. A lost value must not look like a deleted object. */
 function lostIn(value: unknown, kept: unknown, isMirror: boolean): string | null {
   if (value === null || value === undefined) return null
-  const returned = isMirror ? phrases.fetchReturned : phrases.gatherReturned
+  const returned = isMirror ? 'fetch returned' : 'gather returned'
   const wanted = isMirror ? 'the object as plain data, or null if it does not exist' : 'plain data'
   const isHollow =
     typeof kept === 'object' &&
@@ -181,7 +189,7 @@ function lostIn(value: unknown, kept: unknown, isMirror: boolean): string | null
   if (kept === undefined || kept === null || isHollow)
     return `${returned} ${wordFor(value)}, which JSON cannot represent: return ${wanted}`
   if (isMirror && typeof kept !== 'object')
-    return `${phrases.fetchReturned} ${wordFor(value)}: return ${wanted}`
+    return `fetch returned ${wordFor(value)}: return ${wanted}`
   return null
 }
 
@@ -198,30 +206,41 @@ function wordFor(value: unknown): string {
 }
 
 function failed(text: string): FetchOutcome {
-  return { kind: 'failed', failure: { kind: 'unknown' }, text }
+  return { kind: 'failed', failure: { kind: 'unknown' }, text, errorCode: 'app' }
 }
 
 function outcomeOf(fetch: LeasedFetch, failure: DescribedFailure, longestMs: number): FetchOutcome {
-  const { text } = failure
+  const { text, errorCode = fetchCodeIn(text) } = failure
   if (failure.kind === 'later') {
     const asked: unknown = failure.retryAfterMs
     // No response may delay a retry beyond the longest pause.
     const retryAfterMs = typeof asked === 'number' && asked >= 0 ? Math.min(asked, longestMs) : null
-    return { kind: 'failed', failure: { ...failure, retryAfterMs }, text: text.slice(0, 300) }
+    return {
+      kind: 'failed',
+      failure: { ...failure, retryAfterMs },
+      text: text.slice(0, 300),
+      errorCode,
+    }
   }
-  if (failure.kind !== 'gone') return { kind: 'failed', failure, text: text.slice(0, 300) }
+  if (failure.kind !== 'gone')
+    return { kind: 'failed', failure, text: text.slice(0, 300), errorCode }
   if (fetch.handler.mirror !== undefined)
     return { kind: 'answered', isFound: false, body: Buffer.from('{"value":null}') }
   // The type of `gather`'s result may not allow null, so its own code must decide what a missing object means.
-  return failed(
-    `${text.slice(0, 200)}: catch this in gather, and return a value that decide can handle`,
-  )
+  const advice = 'catch this in gather, and return a value that decide can handle'
+  return {
+    kind: 'failed',
+    failure: { kind: 'unknown' },
+    text: `${text.slice(0, 200)}: ${advice}`,
+    errorCode,
+  }
 }
 
 /** Classifies an error, through the source if it has an API. Never throws. */
 export function failureOf(error: unknown, api: ProviderApi | undefined): DescribedFailure {
   try {
-    return meaningOf(error, api)
+    const failure = meaningOf(error, api)
+    return { ...failure, errorCode: carriedCode(error) ?? failure.errorCode }
   } catch {
     // The workflow's code threw this value, and even reading its fields can throw.
     return unreadable
@@ -231,9 +250,10 @@ export function failureOf(error: unknown, api: ProviderApi | undefined): Describ
 const unreadable = { kind: 'unknown', text: 'the source could not classify the error' } as const
 
 function meaningOf(error: unknown, api: ProviderApi | undefined): DescribedFailure {
-  if (error instanceof TooLate) return later(error.message)
-  if (error instanceof AppTooLate) return { kind: 'unknown', text: error.message }
-  if (isRetryAfter(error)) return { ...later(phrases.retryRequested), retryAfterMs: error.delayMs }
+  if (error instanceof TooLate) return later(error.message, 'no_response')
+  if (error instanceof AppTooLate) return { kind: 'unknown', text: error.message, errorCode: 'app' }
+  if (isRetryAfter(error))
+    return { ...later('retry requested', 'postponed'), retryAfterMs: error.delayMs }
   if (api !== undefined) {
     const failure: unknown = api.failureOf(error)
     return isFailure(failure) ? failure : unreadable
@@ -244,9 +264,9 @@ function meaningOf(error: unknown, api: ProviderApi | undefined): DescribedFailu
   const name = error instanceof Error && /^\w{1,60}$/.test(error.name) ? error.name : 'error'
   // Node's `fetch` reports every failed connection in this way.
   if (error instanceof TypeError && error.message === 'fetch failed')
-    return later(phrases.noConnection)
-  if (name === 'AbortError' || name === 'TimeoutError') return later(phrases.timedOut)
-  return { kind: 'unknown', text: `${name} ${phrases.inFetch}` }
+    return later('no connection', 'no_response')
+  if (name === 'AbortError' || name === 'TimeoutError') return later('timed out', 'no_response')
+  return { kind: 'unknown', text: `${name} in fetch or gather`, errorCode: 'app' }
 }
 
 const failureKinds: ReadonlySet<string> = new Set(['gone', 'later', 'refused', 'unknown'])
@@ -265,6 +285,9 @@ function isRetryAfter(error: unknown): error is RetryAfter {
   )
 }
 
-function later(text: string): Extract<DescribedFailure, { kind: 'later' }> {
-  return { kind: 'later', retryAfterMs: null, isRateLimit: false, text }
+function later(
+  text: string,
+  errorCode?: FailureCode,
+): Extract<DescribedFailure, { kind: 'later' }> {
+  return { kind: 'later', retryAfterMs: null, isRateLimit: false, text, errorCode }
 }

@@ -1,4 +1,5 @@
 /** What fetching needs, and what its steps pass to each other. */
+import type { FailureCode } from '../../../base/core/failure-codes.ts'
 import type { Priority } from '../../../base/core/priority.ts'
 import type { Signals } from '../../../base/core/signals.ts'
 import type { FindingPolicy } from '../../ledger/findings.ts'
@@ -70,7 +71,7 @@ export type FetchOutcome =
       /** It used another fetch's response, and made no request. */
       readonly isShared?: true
     }
-  | ({ readonly kind: 'failed'; readonly text: string } & {
+  | ({ readonly kind: 'failed'; readonly text: string; readonly errorCode: FailureCode } & {
       readonly failure: Exclude<FetchFailure, { kind: 'gone' }>
       /** The adapter or the app has postponed the fetch, although the provider is healthy. */
       readonly isWait?: true

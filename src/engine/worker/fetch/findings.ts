@@ -1,4 +1,5 @@
 /** The finding `fetch_overdue`. Its id is derived from the fetch's target, so each target has at most one. */
+import type { FailureCode } from '../../../base/core/failure-codes.ts'
 import { closedPart, findingId, findingsPart } from '../../ledger/findings.ts'
 import type { WritePart } from '../../../base/postgres/write-parts.ts'
 import { finding } from '../../workflow/finding-kinds.ts'
@@ -12,6 +13,7 @@ interface OverdueFetch {
   readonly attempts: number
   readonly waitingSince: string
   readonly error: string
+  readonly errorCode: FailureCode
 }
 
 const source = 'gather'
@@ -20,7 +22,7 @@ const about = ({ orderId, sourceId, kind, objectId }: FetchTarget): string =>
   `fetch:${sourceId}:${kind}:${objectId}:${orderId}`
 
 export function openOverdue(ctx: GatherContext, fetches: readonly OverdueFetch[]): WritePart[] {
-  const found = fetches.map(({ target, account, attempts, waitingSince, error }) => ({
+  const found = fetches.map(({ target, account, attempts, waitingSince, error, errorCode }) => ({
     draft: finding('fetch_overdue', about(target), {
       order: target.orderId,
       about: `${target.kind} ${target.objectId}`,
@@ -28,7 +30,7 @@ export function openOverdue(ctx: GatherContext, fetches: readonly OverdueFetch[]
       attempts,
       waiting_since: waitingSince,
       error,
-      origin: originOf(error),
+      origin: originOf(errorCode),
     }),
     source,
     orderId: target.orderId,

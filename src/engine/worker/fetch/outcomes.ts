@@ -67,6 +67,8 @@ export class Outcomes {
     if (finished.outcome.kind !== 'answered') return []
     const text = `the response could not be stored: ${describeDatabaseError(error)}`.slice(0, 300)
     const failure = { kind: 'unknown' } as const
-    return [{ fetch: finished.fetch, outcome: { kind: 'failed', failure, text } }]
+    return [
+      { fetch: finished.fetch, outcome: { kind: 'failed', failure, text, errorCode: 'unknown' } },
+    ]
   }
 }

@@ -1,4 +1,6 @@
 /** Opens one finding for each fetch that has not succeeded in time. */
+import { fetchCodeIn } from '../../../base/core/codes-in-text.ts'
+import { codeSql, type FailureCode } from '../../../base/core/failure-codes.ts'
 import type { Executor } from '../../../base/postgres/executor.ts'
 import { runParts } from '../../../base/postgres/write-parts.ts'
 import { sameTarget, targetColumns, targetOfRow, type TargetRow } from '../shared/fetch-targets.ts'
@@ -11,6 +13,7 @@ interface OverdueRow extends TargetRow, SourceColumns {
   readonly attempts: number
   readonly asked_at: Date | string
   readonly last_error: string | null
+  readonly error_code: FailureCode | null
 }
 
 /** Returns how many findings it opened. */
@@ -23,6 +26,7 @@ async function report(ctx: GatherContext, tx: Executor): Promise<number> {
   // The targets are locked, so a response that arrives meanwhile is written later and closes the finding.
   const rows = await tx.query<OverdueRow>({
     text: `select f.order_id, f.source_id, f.kind, f.object_id, f.attempts, f.asked_at, f.last_error,
+        ${codeSql('f.last_error', 'f.error_code')} as error_code,
         s.provider, s.provider_account, s.environment
       from ${s}fetches f join ${s}sources s on s.source_id = f.source_id join ${s}looked_at l on ${sameTarget('l', 'f')}
       where not f.told and f.asked_at <= statement_timestamp() - $1::double precision * interval '1 millisecond'
@@ -39,6 +43,7 @@ async function report(ctx: GatherContext, tx: Executor): Promise<number> {
     error:
       row.last_error ??
       (row.attempts === 0 ? 'nothing was asked yet: is a gatherer running?' : 'no answer'),
+    errorCode: row.error_code ?? fetchCodeIn(row.last_error ?? ''),
   }))
   const marked = {
     name: 'told_fetches',

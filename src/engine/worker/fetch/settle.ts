@@ -2,6 +2,7 @@
  * Stores the results of requests. A response becomes the newest only if none with a higher number exists. A late
  * one is kept as evidence and changes nothing.
  */
+import { storedCodeSql, type FailureCode } from '../../../base/core/failure-codes.ts'
 import { createHash } from 'node:crypto'
 import { backoffMs } from '../../../base/core/backoff.ts'
 import { reach } from '../../../base/core/failpoints.ts'
@@ -24,6 +25,7 @@ export interface FailedFetch {
   readonly fetch: LeasedFetch
   readonly kind: 'later' | 'refused' | 'unknown'
   readonly text: string
+  readonly errorCode: FailureCode
   readonly nextInMs: number
   /** A person must act, so its finding opens at once. */
   readonly needsAction: boolean
@@ -39,7 +41,7 @@ export interface SettleReport {
 }
 
 /** A request that counts as no attempt, and is due again at once. */
-type ReleasedFetch = Omit<FailedFetch, 'kind' | 'text'> & { readonly text: null }
+type ReleasedFetch = Omit<FailedFetch, 'kind' | 'text' | 'errorCode'> & { readonly text: null }
 
 type Answered = FinishedFetch & { readonly outcome: { readonly kind: 'answered' } }
 
@@ -160,12 +162,13 @@ async function settleIn(
   const refused = failed.filter(
     ({ needsAction, fetch }) => needsAction && sent.get(targetKey(fetch)) === fetch.number,
   )
-  const overdue = refused.map(({ fetch, text }) => ({
+  const overdue = refused.map(({ fetch, text, errorCode }) => ({
     target: fetch,
     account: fetch.source.account,
     attempts: fetch.attempts + 1,
     waitingSince: fetch.askedAt,
     error: text,
+    errorCode,
   }))
   const reported = answered.flatMap(({ fetch }) =>
     mayBeReported(fetch, ctx.settings) ? fetch : [],
@@ -273,9 +276,9 @@ function failedPart(s: string, rows: readonly (FailedFetch | ReleasedFetch)[]): 
     sql: `failed_fetches as (
       update ${s}fetches f set leased_until = null, attempts = f.attempts + case when n.is_failure then 1 else 0 end,
         due_at = statement_timestamp() + n.next_ms * interval '1 millisecond', last_error = coalesce(n.error, f.last_error),
-        told = f.told or n.tells
-      from unnest(:1::text[], :2::integer[], :3::text[], :4::text[], :5::bigint[], :6::boolean[], :7::double precision[], :8::text[], :9::boolean[])
-        as n(order_id, source_id, kind, object_id, number, is_failure, next_ms, error, tells)
+        error_code = coalesce(${storedCodeSql('n.code', 'n.error')}, f.error_code), told = f.told or n.tells
+      from unnest(:1::text[], :2::integer[], :3::text[], :4::text[], :5::bigint[], :6::boolean[], :7::double precision[], :8::text[], :9::boolean[], :10::text[])
+        as n(order_id, source_id, kind, object_id, number, is_failure, next_ms, error, tells, code)
       join ${s}looked_at l on ${sameTarget('l', 'n')}
       where ${sameTarget('f', 'n')} and l.sent = n.number
       returning 1)`,
@@ -286,6 +289,7 @@ function failedPart(s: string, rows: readonly (FailedFetch | ReleasedFetch)[]): 
       rows.map(({ nextInMs }) => nextInMs),
       rows.map(({ text }) => (text === null ? null : storable(text))),
       rows.map(({ needsAction }) => needsAction),
+      rows.map((row) => (row.text === null ? null : row.errorCode)),
     ],
   }
 }
@@ -295,7 +299,7 @@ function failedFetch(
   { settings, random }: GatherContext,
 ): FailedFetch[] {
   if (outcome.kind !== 'failed') return []
-  const { failure, text, isTooLarge = false } = outcome
+  const { failure, text, errorCode, isTooLarge = false } = outcome
   const pauses = { firstMs: settings.firstRetryMs, maxMs: settings.maxRetryMs }
   const pauseMs = backoffMs(fetch.attempts + 1, random(), pauses)
   const asked = failure.kind === 'later' ? (failure.retryAfterMs ?? 0) : 0
@@ -304,5 +308,5 @@ function failedFetch(
   const agedMs = isMissing || isTooLarge ? Math.min(Math.round(fetch.ageMs / 24), 86_400_000) : 0
   const nextInMs = Math.max(pauseMs, Math.min(asked, settings.maxRetryMs), agedMs)
   const needsAction = failure.kind === 'refused' || isTooLarge
-  return [{ fetch, kind: failure.kind, text, nextInMs, needsAction }]
+  return [{ fetch, kind: failure.kind, text, errorCode, nextInMs, needsAction }]
 }

@@ -8,7 +8,7 @@ export function emitSettled(
   { readied, answered, failed, breakers }: SettleReport,
 ): void {
   if (answered > 0) signals.emit('gather.answers.stored', { answers: answered, events: readied })
-  for (const { fetch, kind, text, nextInMs } of failed) {
+  for (const { fetch, kind, text, errorCode, nextInMs } of failed) {
     signals.emit('gather.request.failed', {
       source: fetch.source.name,
       account: fetch.source.account,
@@ -17,6 +17,7 @@ export function emitSettled(
       kind,
       attempts: fetch.attempts + 1,
       error: text,
+      errorCode,
       nextInMs,
     })
   }

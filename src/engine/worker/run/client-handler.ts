@@ -1,4 +1,5 @@
 /** Runs a handler once, in a transaction that the app's own client opens and in which the event's id is inserted. */
+import { coded } from '../../../base/core/failure-codes.ts'
 import { deadlines } from '../../../base/core/deadlines.ts'
 import type { OwnClient } from '../../../base/transaction/own-client/own-client.ts'
 import { phrases } from '../../../base/core/stored-phrases.ts'
@@ -135,7 +136,7 @@ function secondConnection(lockTimeoutMs: number): { overdue: Promise<never>; sto
       warnOnce(
         'An event was postponed, because the client in the option client got no connection in time. Each stored event needs two connections at once, so check that its pool and your pooler have room (docs/operations/deployment.md#connections).',
       )
-      reject(new NotYet(`${phrases.waiting} a connection of the option client`, lockTimeoutMs))
+      reject(new NotYet('waits for a connection of the option client', lockTimeoutMs))
     }
     timer = setTimeout(giveUp, Math.min(4 * lockTimeoutMs * (1 + Math.random()), 2 ** 31 - 1))
   })
@@ -181,7 +182,7 @@ async function callHandler(
     const running = inOwnContext(() => call.run(() => handler.run(input)), event.key)
     return await withTimeout(limits.watchdogMs, running, () => {
       isOverdue = true
-      throw new Error(`its function did not return within ${limits.watchdogMs} ms`)
+      throw coded('slow', new Error(`its function did not return within ${limits.watchdogMs} ms`))
     })
   } catch (error) {
     call.close()

@@ -40,6 +40,6 @@ export function failedEvent(
     return { retried: [{ row, ...retry, undone, hook }] }
   }
   const evidence = evidenceOfDead(undone)
-  const outcome = linkedOutcome({ ...deadOutcome(event, decisionId, verdict.reason), evidence })
+  const outcome = linkedOutcome({ ...deadOutcome(event, decisionId, verdict), evidence })
   return { settled: [{ row, outcome, waits: [], poison: verdict.poison === true, undone, hook }] }
 }

@@ -1,4 +1,5 @@
 /** Calls one user function inside the engine's transaction. Every handler and hook goes through `callFunction`. */
+import { coded } from '../../../base/core/failure-codes.ts'
 import { phrases } from '../../../base/core/stored-phrases.ts'
 import type { OwnClient } from '../../../base/transaction/own-client/own-client.ts'
 import { deadlines } from '../../../base/core/deadlines.ts'
@@ -96,7 +97,7 @@ export async function callFunction<T>(
     db.close(
       `this query was refused, because ${name} timed out after ${watchdogMs} ms: move slow work out of it, or raise limits.watchdogMs`,
     )
-    throw await overdueError(tx, db, watchdogMs)
+    throw coded('slow', await overdueError(tx, db, watchdogMs))
   } catch (error) {
     throw new EventFailure(key, db.failure.causeOf(error), name)
   } finally {

@@ -1,4 +1,5 @@
 /** What the stages of a batch pass to each other. */
+import type { FailureCode } from '../../../base/core/failure-codes.ts'
 import type { Priority } from '../../../base/core/priority.ts'
 import type { TraceContext } from '../../../base/core/tracing.ts'
 import type { Executor, Statement } from '../../../base/postgres/executor.ts'
@@ -65,6 +66,7 @@ export interface Retried extends FunctionFailure {
   readonly row: ClaimedRow
   readonly delayMs: number
   readonly error: string
+  readonly errorCode: FailureCode
   /** Nothing failed, so no attempt is counted. */
   readonly isWait?: true
   /** Its function has timed out on a lock. That is reported like a failure, but no attempt is counted. */

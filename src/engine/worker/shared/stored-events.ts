@@ -25,7 +25,7 @@ export function contentOf(
 ): EventContent {
   const keys = via === 'webhook' || via === 'app' ? limits.jsonKeys : Infinity
   const read = readStoredBody(bytes, { depth: limits.jsonDepth, keys })
-  if (!read.ok) return { readable: false, reason: unreadable[read.reason] }
+  if (!read.ok) return { readable: false, reason: unreadable[read.reason], errorCode: 'unreadable' }
   return { readable: true, value: read.value }
 }
 

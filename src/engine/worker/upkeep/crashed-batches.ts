@@ -8,7 +8,7 @@
  * A marker counts as a crash only after a short grace period. A worker that starts within it can claim the events
  * again, and that crash is then not counted.
  */
-import { phrases } from '../../../base/core/stored-phrases.ts'
+import { storedCodeSql } from '../../../base/core/failure-codes.ts'
 import { withKeyedPlans } from '../../../base/postgres/transactions.ts'
 import type { Limits } from '../../../base/core/limits.ts'
 import { storedPriority } from '../../inbox/wake-parts.ts'
@@ -109,19 +109,19 @@ async function countLoneCrashes(
   const finished = counted.filter((row) => row.starts >= loneStarts).map((row) => row.event_key)
   if (finished.length === 0) return
   const events = await readHeads(ctx, tx, finished)
-  const reason = `${phrases.crashed} ${loneStarts} times when run in isolation`
+  const reason = `it crashed its worker ${loneStarts} times when run in isolation`
   const dead = events.map(({ event, decisionId, attempts }) => ({
-    outcome: deadOutcome(event, decisionId, reason),
+    outcome: deadOutcome(event, decisionId, { reason, errorCode: 'crash' }),
     attempts,
   }))
   await ctx.ledger.apply(tx, deadBatch(dead, ctx.worker, ctx.ledger), [
     {
       name: 'died',
       sql: `gone_suspects as (delete from ${s}inbox_suspects where event_key = any (:1::bigint[]) returning event_key, received_on, attempts),
-          died as (insert into ${s}inbox_dead (event_key, received_on, reason, attempts, rearmed_by)
-            select event_key, received_on, '${phrases.crashed} when run in isolation', attempts, 'operator'
+          died as (insert into ${s}inbox_dead (event_key, received_on, reason, error_code, attempts, rearmed_by)
+            select event_key, received_on, :2::text, ${storedCodeSql("'crash'", ':2::text')}, attempts, 'operator'
             from gone_suspects order by event_key returning 1)`,
-      values: [finished],
+      values: [finished, 'it crashed its worker when run in isolation'],
     },
     stopFetchingPart(s, finished),
   ])

@@ -1,4 +1,5 @@
 /** The inbox's parts of the write: it deletes the ready rows, and moves each unfinished event to its next table. */
+import { storedCodeSql } from '../../../base/core/failure-codes.ts'
 import { customerName } from '../../ledger/link-customer.ts'
 import { columnsOf } from '../../../base/postgres/columns.ts'
 import type { WritePart } from '../../../base/postgres/write-parts.ts'
@@ -109,8 +110,11 @@ function deadPart(s: string, settled: readonly Settled[]): WritePart | null {
   return {
     name: 'died',
     sql: `died as (
-      insert into ${s}inbox_dead (event_key, received_on, reason, attempts, rearmed_by, order_id, workflow, hook, amount, currency)
-      select * from unnest(:1::bigint[], :2::date[], :3::text[], :4::smallint[], :5::text[], :6::text[], :7::text[], :8::text[], :9::bigint[], :10::text[]) returning 1)`,
+      insert into ${s}inbox_dead (event_key, received_on, reason, attempts, rearmed_by, order_id, workflow, hook, amount, currency, error_code)
+      select event_key, received_on, reason, attempts, rearmed_by, order_id, workflow, hook, amount, currency, ${storedCodeSql('code', 'reason')}
+      from unnest(:1::bigint[], :2::date[], :3::text[], :4::smallint[], :5::text[], :6::text[], :7::text[], :8::text[], :9::bigint[], :10::text[], :11::text[])
+        as n(event_key, received_on, reason, attempts, rearmed_by, order_id, workflow, hook, amount, currency, code)
+      returning 1)`,
     values: [
       settled.map((each) => each.row.key.toString()),
       settled.map((each) => each.row.receivedOn),
@@ -120,6 +124,7 @@ function deadPart(s: string, settled: readonly Settled[]): WritePart | null {
         poison === true || !outcome.event.content.readable ? 'operator' : 'redelivery',
       ),
       ...failureColumns(settled),
+      settled.map((each) => each.outcome.errorCode ?? 'unknown'),
     ],
     expected: settled.length,
   }
@@ -130,10 +135,11 @@ function delayedPart(s: string, retried: readonly Retried[]): WritePart | null {
   return {
     name: 'delayed',
     sql: `delayed as (
-      insert into ${s}inbox_delayed (event_key, received_on, attempts, due_at, last_error, deadline_at, waits_for, overdue, order_id, workflow, hook, amount, currency)
-      select event_key, received_on, attempts, now() + delay_ms * interval '1 millisecond', last_error, deadline_at, waits_for, overdue, order_id, workflow, hook, amount, currency
-      from unnest(:1::bigint[], :2::date[], :3::smallint[], :4::bigint[], :5::text[], :6::timestamptz[], :7::text[], :8::boolean[], :9::text[], :10::text[], :11::text[], :12::bigint[], :13::text[])
-        as n(event_key, received_on, attempts, delay_ms, last_error, deadline_at, waits_for, overdue, order_id, workflow, hook, amount, currency)
+      insert into ${s}inbox_delayed (event_key, received_on, attempts, due_at, last_error, deadline_at, waits_for, overdue, order_id, workflow, hook, amount, currency, error_code)
+      select event_key, received_on, attempts, now() + delay_ms * interval '1 millisecond', last_error, deadline_at, waits_for, overdue, order_id, workflow, hook, amount, currency,
+        ${storedCodeSql('code', 'last_error')}
+      from unnest(:1::bigint[], :2::date[], :3::smallint[], :4::bigint[], :5::text[], :6::timestamptz[], :7::text[], :8::boolean[], :9::text[], :10::text[], :11::text[], :12::bigint[], :13::text[], :14::text[])
+        as n(event_key, received_on, attempts, delay_ms, last_error, deadline_at, waits_for, overdue, order_id, workflow, hook, amount, currency, code)
       returning 1)`,
     values: [
       retried.map((each) => each.row.key.toString()),
@@ -145,6 +151,7 @@ function delayedPart(s: string, retried: readonly Retried[]): WritePart | null {
       retried.map((each) => each.row.waitsFor),
       retried.map((each) => each.row.overdue),
       ...failureColumns(retried),
+      retried.map((each) => each.errorCode),
     ],
     expected: retried.length,
   }

@@ -121,9 +121,16 @@ export async function writeFailure(
   const retried: Retried[] = []
   if (verdict.dead) {
     const evidence = evidenceOfDead(undone)
-    const outcome = linkedOutcome({ ...deadOutcome(event, decisionId, verdict.reason), evidence })
+    const outcome = linkedOutcome({ ...deadOutcome(event, decisionId, verdict), evidence })
     settled.push({ row, outcome, waits: [], poison: verdict.poison === true, undone })
-  } else retried.push({ row, delayMs: verdict.delayMs, error: verdict.error, undone })
+  } else
+    retried.push({
+      row,
+      delayMs: verdict.delayMs,
+      error: verdict.error,
+      errorCode: verdict.errorCode,
+      undone,
+    })
   const writes = { selection, taken: [row], settled, retried, defaultDeferralMs: limits.deferralMs }
   const parts = inboxParts(db.schema, writes)
   if (verdict.dead) parts.push(stopFetchingPart(db.schema, [row.key.toString()]))

@@ -54,7 +54,11 @@ export interface InboxEvent {
 /** The parsed body, or the reason that it has none. */
 export type EventContent =
   | { readonly readable: true; readonly value: Readonly<Record<string, unknown>> }
-  | { readonly readable: false; readonly reason: string }
+  | {
+      readonly readable: false
+      readonly reason: string
+      readonly errorCode?: 'gone' | 'unreadable'
+    }
 
 /** Ends the id of a recovered copy that only workflows get, because the app lacked its handler when it occurred. */
 export const withoutHandler = ':without-handler'

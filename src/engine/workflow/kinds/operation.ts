@@ -1,5 +1,7 @@
 /** The kinds of finding about work that does not finish, and about a setup that keeps it from starting. */
-import { hasPhrase, phrases, startsWithPhrase } from '../../../base/core/stored-phrases.ts'
+import { eventCodeIn, fetchCodeIn } from '../../../base/core/codes-in-text.ts'
+import type { FailureCode } from '../../../base/core/failure-codes.ts'
+import { phrases } from '../../../base/core/stored-phrases.ts'
 import { contradiction, lag, thenDismiss, type Evidence, type KindTable } from './kind.ts'
 
 type OperationKind =
@@ -53,9 +55,9 @@ export const operationKinds: KindTable<OperationKind> = {
     isCondition: true,
     meaning:
       'A fetch was rejected, returned an unconfirmed 404, exceeded `limits.fetchedBytes` or has failed for an hour.',
-    cause: (evidence) => fetchTexts[originOf(evidence['error'])].cause,
+    cause: (evidence) => fetchTexts[originIn(evidence)].cause,
     plainCause: 'Your code fails during a fetch, or the fetched data is too large.',
-    advice: (evidence) => fetchTexts[originOf(evidence['error'])].advice,
+    advice: (evidence) => fetchTexts[originIn(evidence)].advice,
     remedy: 'grant',
     unserved: 'the fetch from the provider keeps failing',
   },
@@ -180,21 +182,18 @@ const fetchTexts = {
   },
 }
 
-/** Who caused a fetch's stored error. `app` is the code of `creates`, `fetch` or `gather`. */
-export function originOf(error: unknown): keyof typeof fetchTexts {
-  const text = String(error)
-  if (text === phrases.retryRequested) return 'wait'
-  if (text.includes('(limits.fetchedBytes)')) return 'limit'
-  const isApps =
-    text.includes('orders.creates ') ||
-    hasPhrase(text, 'inFetch', 'inAppCode', 'inStripeCall') ||
-    startsWithPhrase(text, 'fetchReturned', 'gatherReturned', 'fetchResult')
-  return isApps ? 'app' : 'provider'
+/** Who caused a fetch's error. `app` is the code of `creates`, `fetch` or `gather`. */
+export function originOf(code: FailureCode): keyof typeof fetchTexts {
+  if (code === 'postponed') return 'wait'
+  if (code === 'too_large') return 'limit'
+  return code === 'app' || code === 'creates' ? 'app' : 'provider'
 }
 
-/** Whether a dead event's reason says that its body is gone, so that no replay can succeed. */
-export function isBodyGone(reason: unknown): boolean {
-  return startsWithPhrase(reason, 'payloadExpired') || hasPhrase(reason, 'eventGone')
+/** The origin in the evidence of `fetch_overdue`. Older findings have only the error. */
+export function originIn({ origin, error }: Evidence): keyof typeof fetchTexts {
+  return Object.hasOwn(fetchTexts, String(origin))
+    ? (origin as keyof typeof fetchTexts)
+    : originOf(fetchCodeIn(String(error)))
 }
 
 /** The customer for whose link an event waits, if it does. */
@@ -208,9 +207,15 @@ function waitCause(evidence: Evidence): string {
   return `An event has waited too long for ${missing === undefined ? 'something that it needs' : '{waits_for}'}.`
 }
 
-function deadAdvice({ reason }: Evidence): string {
-  if (!isBodyGone(reason))
+const goneSteps: Partial<Record<FailureCode, string>> = {
+  gone: 'check at the provider what it reported. For a sale of orders or billing, first run hookledger payments delivered SALE, and serve the buyer only if that succeeds and nobody has done so. Do any other event’s work by hand',
+  gone_sale: 'if its sale was not delivered, call orders.confirm for it',
+  gone_return: 'run hookledger reconcile --from with a time before its refund or dispute began',
+}
+
+function deadAdvice({ reason, cause_code: code }: Evidence): string {
+  const step = goneSteps[(code as FailureCode | undefined) ?? eventCodeIn(String(reason))]
+  if (step === undefined)
     return 'Have a developer fix the error, and then replay the event. If you have served a sale of orders or billing by hand, first run hookledger payments delivered SALE, so that the replay only records its payment. If you do any other event’s work by hand, dismiss this, so that no replay runs it.'
-  const step = RegExp(`${phrases.eventGone} \\S+: (.+)$`).exec(String(reason))?.[1]
-  return `The event is gone, so no replay can succeed. Instead, ${step ?? 'check at the provider what it reported. For a sale of orders or billing, first run hookledger payments delivered SALE, and serve the buyer only if that succeeds and nobody has done so. Do any other event’s work by hand'}. Then dismiss this.`
+  return `The event is gone, so no replay can succeed. Instead, ${step}. Then dismiss this.`
 }

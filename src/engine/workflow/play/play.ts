@@ -174,7 +174,7 @@ export class PlayRun {
       if (held !== undefined) this.#settle(held, outcome, now)
     }
     const fail = (event: InboxEvent, error: unknown): void => {
-      settle(deadOutcome(event, this.#allocate(), failureText(error)))
+      settle(deadOutcome(event, this.#allocate(), { reason: failureText(error) }))
       const held = heldOf.get(event)
       if (held !== undefined) held.error = error
     }

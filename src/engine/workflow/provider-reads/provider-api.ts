@@ -2,6 +2,7 @@
  * A provider's API as `fetch` and `gather` use it, and what a failed call through it means. A source that has
  * one gives it; nothing here knows a provider.
  */
+import type { FailureCode } from '../../../base/core/failure-codes.ts'
 import type { Priority } from '../../../base/core/priority.ts'
 
 /** What a failed call means. */
@@ -39,6 +40,8 @@ export interface ProviderApi {
   /** What a failure of a call through `client` means; never throws. The text is without payload and key. */
   failureOf(error: unknown): FetchFailure & {
     readonly text: string
+    /** What is stored beside the text. Without it, an HTTP status in the text decides. */
+    readonly errorCode?: FailureCode | undefined
     /** The provider's own words for a rejection, without secrets. Only billing calls show them. */
     readonly reason?: string | undefined
     /** True if the request was rejected because the customer has no payment method. */

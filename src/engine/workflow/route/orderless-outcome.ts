@@ -2,6 +2,7 @@
  * Outcomes of events that belong to no order, as far as is known now: ignored, unreadable, claimed
  * twice, or waiting for the names of all that wait for it.
  */
+import type { FailureCode } from '../../../base/core/failure-codes.ts'
 import { phrases } from '../../../base/core/stored-phrases.ts'
 import type { InboxEvent } from '../events/event.ts'
 import { finding } from '../finding-kinds.ts'
@@ -22,7 +23,7 @@ export function orderlessOutcome(resolved: Orderless, decisionId: bigint): Outco
     case 'left':
       return { ...base, kind: 'ignored', reason: `${phrases.unhandled} ${event.eventType}` }
     case 'dead':
-      return deadOutcome(event, decisionId, resolved.reason)
+      return deadOutcome(event, decisionId, resolved)
     case 'plain':
       return { ...base, kind: 'handled', reason: 'taken by a plain handler' }
     case 'waiting':
@@ -42,10 +43,14 @@ export function orderlessOutcome(resolved: Orderless, decisionId: bigint): Outco
 }
 
 /** The outcome of an event that can never be decided as it is. */
-export function deadOutcome(event: InboxEvent, decisionId: bigint, reason: string): Outcome {
+export function deadOutcome(
+  event: InboxEvent,
+  decisionId: bigint,
+  { reason, errorCode }: { readonly reason: string; readonly errorCode?: FailureCode | undefined },
+): Outcome {
   const figures = { event: event.eventId, type: event.eventType, reason }
   const findings = [finding('dead_event', `event:${event.key}`, figures)]
-  return { ...emptyOutcome, decisionId, event, kind: 'dead', reason, findings }
+  return { ...emptyOutcome, decisionId, event, kind: 'dead', reason, errorCode, findings }
 }
 
 /** The outcome of an event that is ignored at the deadline of its wait. */

@@ -2,6 +2,7 @@
  * Finds which order an event belongs to. Waiting is no claim; two claims are a
  * contradiction; a name leads to an order only for the workflow that the order belongs to.
  */
+import type { FailureCode } from '../../../base/core/failure-codes.ts'
 import { phrases } from '../../../base/core/stored-phrases.ts'
 import { anyEvent } from '../events/any-event.ts'
 import type { Environment } from '../../../base/core/environment.ts'
@@ -23,7 +24,12 @@ export type Resolved =
       readonly reason: string
       readonly companion?: Companion | undefined
     }
-  | { readonly kind: 'dead'; readonly event: InboxEvent; readonly reason: string }
+  | {
+      readonly kind: 'dead'
+      readonly event: InboxEvent
+      readonly reason: string
+      readonly errorCode?: FailureCode | undefined
+    }
   | { readonly kind: 'failed'; readonly event: InboxEvent; readonly error: unknown }
   | Companion
   | {
@@ -104,7 +110,8 @@ export function resolveEvent(event: InboxEvent, context: ResolveContext): Resolv
       reason: `${phrases.unknownSource} has its provider and account`,
     }
   }
-  if (!event.content.readable) return { kind: 'dead', event, reason: event.content.reason }
+  if (!event.content.readable)
+    return { kind: 'dead', event, reason: event.content.reason, errorCode: event.content.errorCode }
   const candidates = context.registry.candidates(event.source.name, event.eventType)
   if (candidates === null) {
     if (!context.mayIgnore) return { kind: 'left', event }

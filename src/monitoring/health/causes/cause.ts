@@ -1,8 +1,9 @@
 /** One thing that is wrong: a short title, its reason and one next step. */
+import { statusIn } from '../../../base/core/codes-in-text.ts'
 import { minuteMs } from '../../../base/core/durations.ts'
 import { formatMoney } from '../../../base/core/money.ts'
 import { isoOf, type Amount } from '../signals/signal.ts'
-import { classIn, statusIn } from '../stored-errors.ts'
+import { classIn } from '../stored-errors.ts'
 
 export interface Cause {
   /** A stable name, such as `hook_fails`. */

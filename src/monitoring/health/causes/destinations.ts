@@ -1,6 +1,7 @@
 /** Emails, messages and requests that their destination does not take. */
+import type { CallFailure, StoredError } from '../../../base/core/failure-codes.ts'
 import { hookDestinationName } from '../../../billing/rules/hooks.ts'
-import { callFailureOf, type CallFailure } from '../stored-errors.ts'
+import { callFailureOf } from '../stored-errors.ts'
 import { plural, quoting, type Cause, type FoundCause } from './cause.ts'
 import type { Facts } from './facts.ts'
 
@@ -59,33 +60,40 @@ function wordsOf(name: string, failure: CallFailure): Words {
 
 type Failed = Pick<
   Facts['failingOperations'][number],
-  'destination' | 'error' | 'count' | 'dead' | 'unknown'
+  'destination' | 'error' | 'errorCode' | 'count' | 'dead' | 'unknown'
 >
 type FailedWords = Pick<Cause, 'code' | 'name' | 'title' | 'reason' | 'action'>
 
 /** A retry sends the same bytes, so it cannot help after the service has rejected them. */
-export function canRetryHelp(error: string): boolean {
-  return callFailureOf(error) !== 'refused'
+export function canRetryHelp(stored: StoredError): boolean {
+  return callFailureOf(stored) !== 'refused'
 }
 
 /** For one operation that is dead, or will be retried, or else is uncertain with nothing left to try. */
 export function operationWords(
   destination: string,
-  error: string,
+  { error, errorCode }: StoredError,
   isDead: boolean,
   isRetried: boolean = false,
 ): FailedWords {
   return failedWords(
-    { destination, error, count: 1, dead: Number(isDead), unknown: Number(!isDead && !isRetried) },
+    {
+      destination,
+      error,
+      errorCode,
+      count: 1,
+      dead: Number(isDead),
+      unknown: Number(!isDead && !isRetried),
+    },
     false,
   )
 }
 
 function failedWords(
-  { destination: name, error, count, dead, unknown }: Failed,
+  { destination: name, count, dead, unknown, ...stored }: Failed,
   canResend: boolean,
 ): FailedWords {
-  const failure = callFailureOf(error)
+  const failure = callFailureOf(stored)
   const [reason, step] = wordsOf(name, failure)
   const isEmail = /^e?mails?$/i.test(name)
   const things = isEmail
@@ -96,7 +104,7 @@ function failedWords(
     unknown > 0 &&
       `check there whether ${count === 1 ? 'it' : `${unknown} of them`} arrived, and record that with hookledger outbox resolve`,
     dead > 0 &&
-      (canRetryHelp(error)
+      (canRetryHelp(stored)
         ? retry
         : `${isEmail && canResend ? 'use Send again on the order with the right address' : 'send a corrected one'}, or discard it`),
   ].filter(Boolean)
@@ -113,7 +121,15 @@ export function destinationCause(
   failed: Facts['failingOperations'][number],
   { config }: Facts,
 ): FoundCause {
-  const { destination: name, dead: _dead, unknown: _unknown, error, order, ...about } = failed
+  const {
+    destination: name,
+    dead: _dead,
+    unknown: _unknown,
+    error,
+    errorCode: _,
+    order,
+    ...about
+  } = failed
   return quoting(error, {
     ...about,
     ...failedWords(failed, config.orders?.options.resend !== undefined),

@@ -1,9 +1,10 @@
 /** What may be said about a finding anywhere, also in a notification. Its evidence chooses the words, but is not quoted. */
+import { statusIn } from '../../../base/core/codes-in-text.ts'
 import { allKinds, labelOf } from '../../registry/finding-kinds.ts'
 import { heldReasonOf } from '../../../orders/rules/held-reasons.ts'
 import { adviceOf, chosenBy, recordOf, type Evidence } from '../../../engine/workflow/kinds/kind.ts'
 import { unlinkedCustomer } from '../../../engine/workflow/kinds/operation.ts'
-import { callFailureOf, endpointFailureOf } from '../stored-errors.ts'
+import { endpointFailureOf } from '../stored-errors.ts'
 import { capitalized, type Advice } from './cause.ts'
 
 interface Words extends Advice {
@@ -68,7 +69,7 @@ function waitWords(evidence: Evidence): Partial<Words> {
 
 function requestWords({ request, reason }: Evidence): Partial<Words> {
   const title = `A ${request === 'cancel' ? 'cancellation' : request === 'capture' ? request : 'refund'} was not made`
-  if (callFailureOf(String(reason)) !== 'forbidden')
+  if (statusIn(String(reason)) !== 403)
     return { title, reason: 'It was refused, or it failed at the provider.' }
   return {
     title,

@@ -1,9 +1,10 @@
 /** The app's own code fails. */
+import type { EventFailure, StoredError } from '../../../base/core/failure-codes.ts'
 import { phrases } from '../../../base/core/stored-phrases.ts'
 import { adviceFor } from '../../registry/finding-kinds.ts'
 import { originOf } from '../../../engine/workflow/kinds/operation.ts'
 import { total } from '../signals/signal.ts'
-import { eventFailureOf, hookNameOf, optionIn, type EventFailure } from '../stored-errors.ts'
+import { eventFailureOf, hookNameOf, optionIn, eventCodeOf, fetchCodeOf } from '../stored-errors.ts'
 import { failingMs, plural, quoting, type Cause, type FoundCause } from './cause.ts'
 import type { Facts } from './facts.ts'
 
@@ -61,10 +62,10 @@ export function hookCauses({
     .slice(0, mostErrors)
     .map((each, at) => eventCause(each, replayable, at === mostErrors - 1 ? others : 0))
   const ofFetches = failingFetches
-    .filter(({ error, since }) => originOf(error) === 'app' && now - since > failingMs)
+    .filter((each) => originOf(fetchCodeOf(each)) === 'app' && now - each.since > failingMs)
     .slice(0, mostErrors)
-    .map(({ error, count, since }) => {
-      const name = optionIn(error) === 'orders.creates' ? 'creates' : 'fetch or gather'
+    .map(({ error, errorCode, count, since }) => {
+      const name = fetchCodeOf({ error, errorCode }) === 'creates' ? 'creates' : 'fetch or gather'
       return quoting(error, {
         ...{ name, count, since },
         code: 'hook_fails',
@@ -82,31 +83,35 @@ type FailedWords = Pick<Cause, 'code' | 'name' | 'title' | 'reason' | 'action'>
 
 /** `action` is the fix, without the replay. */
 function failedWords(
-  error: string,
+  stored: StoredError,
   hook: string | null,
   events: number,
   orders: number,
 ): FailedWords {
   const name =
-    hook !== null ? hookNameOf(hook) : optionIn(error) === 'orders.rows' ? 'orders.rows' : ''
+    hook !== null ? hookNameOf(hook) : optionIn(stored.error) === 'orders.rows' ? 'orders.rows' : ''
   const affected =
     orders > 0 ? plural(orders, name === 'fulfill' ? 'sale' : 'order') : plural(events, 'event')
-  const [reason, action] = failures[eventFailureOf(error)]
+  const [reason, action] = failures[eventFailureOf(stored)]
   const title = `${name.replace(/^the /, 'The ') || 'Processing'} fails for ${affected}`
   return { code: 'hook_fails', name, title, reason, action }
 }
 
 export function deadEventWords(
-  error: string,
+  stored: StoredError,
   hook: string | null,
   order: string | null,
 ): FailedWords {
-  const words = failedWords(error, hook, 1, Number(order !== null))
+  const words = failedWords(stored, hook, 1, Number(order !== null))
   const action =
-    eventFailureOf(error) === 'gone'
-      ? adviceFor({ kind: 'dead_event', evidence: { reason: error } })
+    eventFailureOf(stored) === 'gone'
+      ? goneAdvice(stored)
       : `${words.action} Then replay the event. ${byHandAdvice(order !== null, hook)}`
   return { ...words, action }
+}
+
+function goneAdvice(stored: StoredError): string {
+  return adviceFor({ kind: 'dead_event', evidence: { cause_code: eventCodeOf(stored) } })
 }
 
 /**
@@ -127,9 +132,19 @@ function eventCause(
   replayable: Facts['replayable'],
   others: number,
 ): FoundCause {
-  const { hook, dead: _dead, orders, order, error, account, accounts: _, ...about } = group
-  const failure = eventFailureOf(error)
-  const { action: step, ...words } = failedWords(error, hook, about.count, orders)
+  const {
+    hook,
+    dead: _dead,
+    orders,
+    order,
+    error,
+    errorCode: _code,
+    account,
+    accounts: _,
+    ...about
+  } = group
+  const failure = eventFailureOf(group)
+  const { action: step, ...words } = failedWords(group, hook, about.count, orders)
   const ofAccount = replayable.find((each) => each.account === account)
   const found = quoting(error, {
     ...about,
@@ -142,9 +157,7 @@ function eventCause(
   })
   // A notification has no ids.
   const action = [
-    failure === 'gone'
-      ? adviceFor({ kind: 'dead_event', evidence: { reason: error } })
-      : found.action,
+    failure === 'gone' ? goneAdvice(group) : found.action,
     failure !== 'gone' &&
       ofAccount?.ids &&
       `Dismissed until a date: ${ofAccount.ids.join(', ')}${ofAccount.postponed > ofAccount.ids.length ? ' and others' : ''}.`,

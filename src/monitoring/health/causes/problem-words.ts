@@ -1,7 +1,9 @@
 /** One problem in the words of its cause, so that no page or command gives it another name or other advice. */
+import { fetchCodeOf } from '../stored-errors.ts'
+import type { StoredError } from '../../../base/core/failure-codes.ts'
 import { adviceFor, allKinds } from '../../registry/finding-kinds.ts'
 import { recordOf, type Evidence } from '../../../engine/workflow/kinds/kind.ts'
-import { originOf } from '../../../engine/workflow/kinds/operation.ts'
+import { originOf, originIn } from '../../../engine/workflow/kinds/operation.ts'
 import type { Cause, FoundCause } from './cause.ts'
 import { operationWords } from './destinations.ts'
 import type { Facts } from './facts.ts'
@@ -13,22 +15,24 @@ export interface Problem {
   readonly evidence: unknown
   /** The stored failure of its event or unfinished operation. */
   readonly failure?:
-    | {
-        readonly error: string
+    | (StoredError & {
         readonly hook?: string | null
         readonly order?: string | null
         /** The operation has another attempt. */
         readonly isRetried?: boolean
-      }
+      })
     | null
     | undefined
 }
 
 /** An event with an error but no stored failure is waiting for a fetch that fails. */
-export function failingEventProblem(error: string, failure: Problem['failure']): Problem {
+export function failingEventProblem(stored: StoredError, failure: Problem['failure']): Problem {
   return failure
     ? { kind: 'dead_event', evidence: {}, failure }
-    : { kind: 'fetch_overdue', evidence: { error } }
+    : {
+        kind: 'fetch_overdue',
+        evidence: { error: stored.error, origin: originOf(fetchCodeOf(stored)) },
+      }
 }
 
 export type ProblemWords = Pick<Cause, 'title' | 'action'> &
@@ -38,11 +42,11 @@ export type ProblemWords = Pick<Cause, 'title' | 'action'> &
 export function problemWords({ kind, evidence: stored, failure }: Problem): ProblemWords {
   const evidence = Object(stored) as Evidence
   if (failure && kind === 'dead_event')
-    return deadEventWords(failure.error, failure.hook ?? null, failure.order ?? null)
+    return deadEventWords(failure, failure.hook ?? null, failure.order ?? null)
   if (failure)
     return operationWords(
       String(evidence['destination']),
-      failure.error,
+      failure,
       kind === 'operation_dead',
       failure.isRetried,
     )
@@ -100,7 +104,9 @@ function isCauseOf(cause: FoundCause, { kind, evidence }: Problem, own: ProblemW
     return cause.code === own.code && cause.name === own.name && cause.reason.startsWith(own.reason)
   if (!cause.explains.includes(`findings ${kind}`)) return false
   if (cause.name === kind) return true
-  const { source = cause.name, error } = Object(evidence) as Evidence
+  const { source = cause.name } = Object(evidence) as Evidence
   if (kind !== 'fetch_overdue') return source === cause.name
-  return originOf(error) === (cause.code === 'hook_fails' ? 'app' : 'provider')
+  return (
+    originIn(Object(evidence) as Evidence) === (cause.code === 'hook_fails' ? 'app' : 'provider')
+  )
 }

@@ -1,8 +1,9 @@
 /** A provider that does not respond, or that refuses the API key. */
+import type { CallFailure, StoredError } from '../../../base/core/failure-codes.ts'
 import { adviceFor } from '../../registry/finding-kinds.ts'
 import { originOf } from '../../../engine/workflow/kinds/operation.ts'
 import type { SourceRuns } from '../signals/reconciliation.ts'
-import { callFailureOf, runFailureOf, type CallFailure } from '../stored-errors.ts'
+import { callFailureOf, runFailureOf, fetchCodeOf } from '../stored-errors.ts'
 import { capitalized, failingMs, quoting, type Advice, type FoundCause } from './cause.ts'
 import type { Facts } from './facts.ts'
 
@@ -16,30 +17,31 @@ export function providerCauses({
 }: Facts): FoundCause[] {
   const key = findings.find(({ kind }) => kind === 'key_refused')
   const failing = failingFetches.filter(
-    ({ error, isTold, since }) =>
-      originOf(error) === 'provider' && (isTold || now - since > failingMs),
+    (each) =>
+      originOf(fetchCodeOf(each)) === 'provider' && (each.isTold || now - each.since > failingMs),
   )
   const ofSources = sources.map((source) => {
     const { name, run } = source
     const fetch = failing.find((each) => each.source === name && each.merchant === null)
     if (key?.evidence['source'] === name) {
-      const error = run?.error ?? fetch?.error ?? String(key.evidence['fix'])
+      const stored = errorOf(run) ??
+        fetch ?? { error: String(key.evidence['fix']), errorCode: null }
       return {
-        ...providerCause(name, error, key.since, true),
+        ...providerCause(name, stored, key.since, true),
         // The finding's own advice is more exact, unless the reason has just quoted it.
-        ...(!error.includes(String(key.evidence['fix'])) && { action: adviceFor(key) }),
+        ...(!stored.error.includes(String(key.evidence['fix'])) && { action: adviceFor(key) }),
         kind: 'finding',
         id: key.id,
       } as const
     }
-    if (fetch !== undefined) return providerCause(name, fetch.error, fetch.since)
+    if (fetch !== undefined) return providerCause(name, fetch, fetch.since)
     const rejected = webhooks
       .find((each) => each.name === name)
       ?.missed.rejections.find(({ reason }) => reason === 'api_key_refused')
     if (rejected === undefined) return failingRuns(source)
     return providerCause(
       name,
-      'its webhooks cannot be verified, and are not stored',
+      { error: 'its webhooks cannot be verified, and are not stored', errorCode: 'unauthorized' },
       rejected.since,
       true,
     )
@@ -47,18 +49,23 @@ export function providerCauses({
   const ofMerchants = failing
     .filter(({ merchant }) => merchant !== null)
     .slice(0, 3)
-    .map(({ source, merchant, error, since }) =>
-      providerCause(source, `account ${merchant}: ${error}`, since),
+    .map(({ source, merchant, error, errorCode, since }) =>
+      providerCause(source, { error: `account ${merchant}: ${error}`, errorCode }, since),
     )
   return [...ofSources.filter((each) => each !== undefined), ...ofMerchants]
 }
 
+function errorOf(run: SourceRuns['run']): StoredError | undefined {
+  return run?.error ? { error: run.error, errorCode: run.errorCode } : undefined
+}
+
 function failingRuns({ name, run }: SourceRuns): FoundCause | undefined {
-  if (!run?.error || runFailureOf(run.error) !== 'provider') return undefined
+  const stored = errorOf(run)
+  if (!run || !stored || runFailureOf(stored) !== 'provider') return undefined
   // A silent provider only leaves a run incomplete. A failed one has lost another connection, such as the database's.
-  if (run.state === 'failed' && callFailureOf(run.error) === 'no_response') return undefined
+  if (run.state === 'failed' && callFailureOf(stored) === 'no_response') return undefined
   const since = run.since ?? run.startedAt
-  return run.startedAt - since >= failingMs ? providerCause(name, run.error, since) : undefined
+  return run.startedAt - since >= failingMs ? providerCause(name, stored, since) : undefined
 }
 
 const invalidKey: Advice = {
@@ -103,8 +110,13 @@ const outageAdvice: Partial<Record<CallFailure, Advice>> = {
   },
 }
 
-function providerCause(name: string, error: string, since: number, isKey = false): FoundCause {
-  const failure = callFailureOf(error)
+function providerCause(
+  name: string,
+  stored: StoredError,
+  since: number,
+  isKey = false,
+): FoundCause {
+  const failure = callFailureOf(stored)
   const provider = capitalized(name)
   const explains = [
     'findings fetch_overdue',
@@ -115,13 +127,13 @@ function providerCause(name: string, error: string, since: number, isKey = false
   const about = { name, since, explains }
   const ofKey = keyAdvice[failure] ?? (isKey ? invalidKey : undefined)
   if (ofKey)
-    return quoting(error, {
+    return quoting(stored.error, {
       ...about,
       ...ofKey,
       code: 'api_key_refused',
       title: `${provider} refuses the API key`,
     })
-  return quoting(error, {
+  return quoting(stored.error, {
     ...about,
     code: 'provider_fails',
     title:

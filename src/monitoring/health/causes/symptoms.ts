@@ -112,7 +112,7 @@ function lateRuns({ sources, now, config }: Facts, host: Host, action: string): 
       link: '/reconciliation',
       explains: [`reconciliation_stalled ${name}`],
     } as const
-    if (run?.error && runFailureOf(run.error) !== 'out_of_time')
+    if (run?.error && runFailureOf({ ...run, error: run.error }) !== 'out_of_time')
       return quoting(run.error, {
         ...about,
         code: 'pass_failed',

@@ -1,4 +1,5 @@
 /** The reads from providers that decisions wait for. */
+import { codeSql } from '../../../base/core/failure-codes.ts'
 import { errorGroupSql } from '../../../recovery/repair/replay/replay-lookup.ts'
 import { first, list, ms, one, type Failing, type SignalSql } from './signal.ts'
 
@@ -33,7 +34,8 @@ export const fetchSignals: SignalSql<FetchSignals> = {
       from ${s}fetches`),
   failingFetches: (s) =>
     list(`select coalesce(c.name, n.provider) as source, nullif(n.provider_account, c.own) as merchant, count(*), bool_or(told) as "isTold",
-        ${ms('min(asked_at)')} as since, ${first('last_error', 'asked_at')} as error, ${first('order_id', 'asked_at')} as id
+        ${ms('min(asked_at)')} as since, ${first('last_error', 'asked_at')} as error,
+        ${first(codeSql('last_error'), 'asked_at')} as "errorCode", ${first('order_id', 'asked_at')} as id
       from ${s}fetches join ${s}sources n using (source_id)
       left join configured c on c.provider = n.provider and n.provider_account = coalesce(c.account, n.provider_account)
       where attempts > 0 and last_error is not null

@@ -1,4 +1,5 @@
 /** The events that are not finished. */
+import { codeSql } from '../../../base/core/failure-codes.ts'
 import { isSettledEventSql } from '../../../base/core/settled.ts'
 import { errorGroupSql } from '../../../recovery/repair/replay/replay-lookup.ts'
 import { isWaitSql, lastErrorSql } from '../stored-errors.ts'
@@ -39,7 +40,7 @@ export interface InboxSignals {
     readonly id: string | null
   } | null
   /** Events that are ready for their first attempt, or that were in a batch that crashed. */
-  readonly waiting: Omit<Failing, 'error'> | null
+  readonly waiting: Omit<Failing, 'error' | 'errorCode'> | null
   readonly failingEvents: readonly (Failing & {
     readonly hook: string | null
     readonly dead: number
@@ -117,17 +118,18 @@ export const inboxSignals: SignalSql<InboxSignals> = {
         select event_key from ${s}inbox_ready where attempts = 0
         union all select event_key from ${s}inbox_suspects) w) w, ${eventSql(s, 'w.key')}`),
   failingEvents: (s) =>
-    list(`select hook, count, dead, orders, cases, since, "newestAt", error, id, "order", account, accounts,
+    list(`select hook, count, dead, orders, cases, since, "newestAt", error, "errorCode", id, "order", account, accounts,
         ${paidSql(s, 'g.ids', 'g.amounts', 'g.currencies')} as money
       from (select hook, count(*), count(*) filter (where is_dead) as dead, count(distinct order_id) as orders,
         ${ms('min(e.received_at)')} as since, count(*) filter (where is_first) as cases,
         coalesce(${ms('max(e.received_at) filter (where is_first)')}, 0) as "newestAt",
-        ${first('error', 'event_key')} as error, ${first('e.id', 'event_key')} as id, ${first('order_id', 'event_key')} as "order",
+        ${first('error', 'event_key')} as error, ${first('code', 'event_key')} as "errorCode",
+        ${first('e.id', 'event_key')} as id, ${first('order_id', 'event_key')} as "order",
         ${first('e.account', 'event_key')} as account, count(distinct e.account) as accounts,
         array_agg(order_id) as ids, array_agg(amount) as amounts, array_agg(currency) as currencies
       from (select *, row_number() over (partition by ${caseSql('event_key')} order by event_key) = 1 as is_first from (
-        select event_key, hook, order_id, amount, currency, ${lastErrorSql('reason')} as error, attempts, true as is_dead from ${deadNeedingAction(s)}
-        union all select event_key, hook, order_id, amount, currency, last_error, attempts, false from ${s}inbox_delayed
+        select event_key, hook, order_id, amount, currency, ${lastErrorSql('reason')} as error, ${codeSql('reason')} as code, attempts, true as is_dead from ${deadNeedingAction(s)}
+        union all select event_key, hook, order_id, amount, currency, last_error, ${codeSql('last_error')}, attempts, false from ${s}inbox_delayed
           -- A broken rows query uses no attempt. Neither does a short wait for a row, which is no failure.
           where attempts > 0 or not ${isWaitSql('last_error')}) x) f,
         ${eventSql(s, 'f.event_key')}

@@ -1,4 +1,5 @@
 /** The operations that are not finished, and the circuit breakers of their destinations. */
+import { codeSql } from '../../../base/core/failure-codes.ts'
 import { errorGroupSql } from '../../../recovery/repair/replay/replay-lookup.ts'
 import { isWaitSql, statusSql } from '../stored-errors.ts'
 import { first, list, ms, paidSql, type Amount, type Failing, type SignalSql } from './signal.ts'
@@ -42,7 +43,7 @@ export interface OutboxSignals {
 
 function unfinished(s: string): string {
   const columns =
-    'operation_id, sequence, destination, state, next_attempt_at, created_at, last_error, order_id'
+    'operation_id, sequence, destination, state, next_attempt_at, created_at, last_error, error_code, order_id'
   return `(select ${columns}, false as is_asking from ${s}outbox_operations where next_attempt_at is not null
     union all select ${columns}, false from ${s}outbox_operations where state = 'sending'
     union all select ${columns}, true from ${s}outbox_operations where state in ('dead', 'uncertain') and next_attempt_at is null)`
@@ -65,10 +66,11 @@ export const outboxSignals: SignalSql<OutboxSignals> = {
         bool_or(closed_until > now() and paused_at is null) is true as "isBreakerOpen"
       from ${s}outbox_destinations full join ${unfinished(s)} o using (destination) group by destination order by destination`),
   failingOperations: (s) =>
-    list(`select destination, count, dead, unknown, since, "newestAt", error, id, "order", ${paidSql(s, 'g.orders')} as money
+    list(`select destination, count, dead, unknown, since, "newestAt", error, "errorCode", id, "order", ${paidSql(s, 'g.orders')} as money
       from (select destination, array_agg(order_id) as orders, count(*), count(*) filter (where state = 'dead') as dead,
         count(*) filter (where is_asking and state = 'uncertain') as unknown, ${ms('min(created_at)')} as since, ${ms('max(created_at)')} as "newestAt",
-        coalesce(${oldest('last_error')}, 'no error was recorded') as error, ${oldest('operation_id')} as id, ${oldest('order_id')} as "order"
+        coalesce(${oldest('last_error')}, 'no error was recorded') as error, ${oldest(codeSql('last_error'))} as "errorCode",
+        ${oldest('operation_id')} as id, ${oldest('order_id')} as "order"
       from ${unfinished(s)} o left join ${s}outbox_destinations d using (destination)
       where is_asking or d.paused_at is null and not ${isWaitSql('last_error')}
       group by destination, coalesce(${statusSql('last_error')}, ${errorGroupSql('last_error')})

@@ -1,4 +1,5 @@
 /** Whether reconciliation keeps up. */
+import { codeSql, type FailureCode } from '../../../base/core/failure-codes.ts'
 import { list, ms, one, type SignalSql } from './signal.ts'
 
 export interface SourceRuns {
@@ -9,6 +10,7 @@ export interface SourceRuns {
   readonly run: {
     readonly state: string
     readonly error: string | null
+    readonly errorCode: FailureCode | null
     readonly startedAt: number
     readonly seenAt: number
     readonly since: number | null
@@ -42,7 +44,7 @@ const uncheckedSince = (s: string, otherwise = 'null'): string =>
 export const reconciliationSignals: SignalSql<ReconciliationSignals> = {
   sources: (s) =>
     list(`select c.name, c."hasRecords", ${ms('done.finished_at')} as "completedAt", ${uncheckedSince(s, `(select created_at from ${s}installation)`)},
-        ${one(`select state, error, ${ms('started_at')} as "startedAt", ${ms('seen_at')} as "seenAt",
+        ${one(`select state, error, ${codeSql('error')} as "errorCode", ${ms('started_at')} as "startedAt", ${ms('seen_at')} as "seenAt",
             case when state <> 'complete' or error is not null then (select ${ms('min(started_at)')} from ${s}reconciliation_runs
               where source = c.name and started_at > coalesce(done.started_at, '-infinity')) end as since
           from ${s}reconciliation_runs where source = c.name and (state <> 'running' or seen_at < now() - interval '5 minutes')

@@ -3,6 +3,7 @@
  * partial indexes, so its cost does not grow with the history. Times are milliseconds by the database's clock.
  * `offset 0` keeps a lookup by key from becoming a scan of a table that grows.
  */
+import type { StoredError } from '../../../base/core/failure-codes.ts'
 
 /** For each signal, the expression in a schema. It may read the configured sources from `configured`. */
 export type SignalSql<Signals> = { readonly [Name in keyof Signals]: (s: string) => string }
@@ -14,10 +15,9 @@ export interface Amount {
 }
 
 /** Things that fail alike. `error` and `id` are those of the oldest. */
-export interface Failing {
+export interface Failing extends StoredError {
   readonly count: number
   readonly since: number
-  readonly error: string
   readonly id: string
 }
 

@@ -1,7 +1,6 @@
 /** Decides one event about an order, from its facts and its locked row. Pure. */
 import { PermanentError } from '../../../base/core/errors.ts'
 import { formatMoney } from '../../../base/core/money.ts'
-import { phrases } from '../../../base/core/stored-phrases.ts'
 import { NotYet } from '../../../engine/workflow/define/built-in.ts'
 import { maxKeyBytes } from '../../../engine/workflow/fold/checked-text.ts'
 import {
@@ -102,7 +101,7 @@ export function decideOrder(input: OrderInput, report: Report, setup: OrdersSetu
       return unopened('the order was settled before Hookledger took over')
     if (row === undefined && ageMs < rowWaitMs)
       throw new NotYet(
-        `${phrases.waiting} the row of order ${order.id}`,
+        `waits for the row of order ${order.id}`,
         Math.min(250 + ageMs / 2, 10_000, rowWaitMs - ageMs),
       )
   }

@@ -1,7 +1,8 @@
 /** Locks and reads the rows of a batch's orders, before anything is decided about them. */
+import { coded, codeOfSqlstate } from '../../../base/core/failure-codes.ts'
 import type { Untraced } from '../../../engine/ledger/hand-deliveries.ts'
 import { isHeldFor } from '../held-reasons.ts'
-import { describeDatabaseError } from '../../../base/postgres/sqlstate.ts'
+import { describeDatabaseError, sqlstateOf } from '../../../base/postgres/sqlstate.ts'
 import { blockedNote, NotYet, type Lookup } from '../../../engine/workflow/define/built-in.ts'
 import type { AnyEvent } from '../../../engine/workflow/workflow.ts'
 import { noHistory, type RequestHistory } from '../requests/history.ts'
@@ -135,7 +136,8 @@ export function rowLookup(
       if (purpose !== 'batch' || !isBrokenQuery(error)) throw error
       // The first failure may be a new type of the id, which the next attempt reads.
       const message = `orders.rows failed, so orders wait: ${describeDatabaseError(error)}`
-      throw new NotYet(message, wasReadable ? 0 : brokenQueryMs)
+      const code = codeOfSqlstate(sqlstateOf(error)) ?? 'unknown'
+      throw coded(code, new NotYet(message, wasReadable ? 0 : brokenQueryMs))
     })
   }
 }

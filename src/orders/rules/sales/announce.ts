@@ -1,7 +1,7 @@
 /** Announces the sales that a provider's events complete, and handles those announcements. */
+import { coded } from '../../../base/core/failure-codes.ts'
 import { RetryAfter } from '../../../base/core/errors.ts'
 import { priority } from '../../../base/core/priority.ts'
-import { phrases } from '../../../base/core/stored-phrases.ts'
 import type { FollowUp, FollowUps } from '../../../engine/workflow/define/built-in.ts'
 import { skip } from '../../../engine/workflow/decision.ts'
 import { RecordsError } from '../../../engine/workflow/provider-reads/records.ts'
@@ -132,14 +132,17 @@ const eventLifeMs = 30 * 86_400_000
 function notFound(event: AnyEvent): SaleParts {
   const { object: id, isLate, isReturn } = bodyOf(event)
   if (!isLate || Date.now() - Number(event.occurredAt ?? event.receivedAt) < eventLifeMs)
-    throw new RecordsError(
-      'garbage',
-      `the provider does not know ${id}: ${phrases.checkKeyAccount} that sent the event`,
+    throw coded(
+      'other_account',
+      new RecordsError(
+        'garbage',
+        `the provider does not know ${id}: check that the API key is of the account that sent the event`,
+      ),
     )
   const action = isReturn
     ? 'run hookledger reconcile --from with a time before its refund or dispute began'
     : 'if its sale was not delivered, call orders.confirm for it'
-  return { reason: `${phrases.eventGone} ${id}: ${action}`, isGone: true, parts: [] }
+  return { reason: `the provider no longer has event ${id}: ${action}`, isGone: true, parts: [] }
 }
 
 async function gatherSale(

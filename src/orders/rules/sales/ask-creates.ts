@@ -1,4 +1,5 @@
 /** Calls the app's `creates`, and checks its result. */
+import { coded } from '../../../base/core/failure-codes.ts'
 import { HookledgerError } from '../../../base/core/errors.ts'
 import { money } from '../../../base/core/money.ts'
 import { phrases } from '../../../base/core/stored-phrases.ts'
@@ -11,7 +12,10 @@ export async function askCreates(
   sale: Sale,
 ): Promise<SaleConditions | null> {
   const failed = (problem: string, cause?: unknown): HookledgerError =>
-    new HookledgerError('HKL_ORDER_CREATES_FAILED', `orders.creates ${problem}`, { cause })
+    coded(
+      'creates',
+      new HookledgerError('HKL_ORDER_CREATES_FAILED', `orders.creates ${problem}`, { cause }),
+    )
   let result: unknown
   try {
     // A copy keeps the function from changing what is stored.

@@ -1,4 +1,5 @@
 /** Decides an announcement from what its fetch has stored. That stores the sale events, or reports why there are none. */
+import { coded } from '../../../base/core/failure-codes.ts'
 import { PermanentError } from '../../../base/core/errors.ts'
 import { storeAnswers } from '../../../engine/ledger/creates-answers.ts'
 import type {
@@ -12,7 +13,7 @@ import { finding } from '../finding-kinds.ts'
 import type { ProviderPayment } from '../options/payments.ts'
 import type { OrdersSetup } from '../options/setup.ts'
 import { fetchedEvent } from '../route/read-report.ts'
-import { saleEvents, unopened, type SaleParts } from './events.ts'
+import { saleEvents, unopened, type SaleParts, bodyOf } from './events.ts'
 import { doubtOfAnnounced, withDoubt, type VersionedSetup } from './handler-served.ts'
 import { reportInvoice, rowExplains } from './tagged-invoices.ts'
 import { withoutTakenPayments } from './taken-payments.ts'
@@ -107,7 +108,8 @@ async function roomForRenewals(
 
 export function decideFetched(setup: OrdersSetup, event: AnyEvent, fetched: Compared): Decision {
   const { reason, isGone, tagged, uncounted, renewal, returned = [] } = fetched
-  if (isGone) throw new PermanentError(reason)
+  if (isGone)
+    throw coded(bodyOf(event).isReturn ? 'gone_return' : 'gone_sale', new PermanentError(reason))
   if (tagged && fetched.isUnexplained)
     return reportInvoice(setup, event, { row: tagged.rows[0], sale: tagged.sale, collected: '0' })
   const returns = returned.map((each) => fetchedEvent(each as ProviderPayment))

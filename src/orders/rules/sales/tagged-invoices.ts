@@ -2,7 +2,6 @@
  * Reports a paid invoice with a row's tag, if no payment of it can count for the row. Either nothing is fetched,
  * because the options for sales are off, or the invoice has no payment, as when the customer's credit paid it.
  */
-import { phrases } from '../../../base/core/stored-phrases.ts'
 import { NotYet, type BuiltInSql } from '../../../engine/workflow/define/built-in.ts'
 import type { Decision } from '../../../engine/workflow/decision.ts'
 import { finding } from '../../../engine/workflow/finding-kinds.ts'
@@ -85,7 +84,7 @@ export function reportInvoice(
 ): Decision {
   // The event of a payment that explains the invoice may still be under way.
   const leftMs = event.receivedAt.getTime() + rowWaitMs - Date.now()
-  if (leftMs > 0) throw new NotYet(`${phrases.waiting} a payment of order ${row}`, leftMs)
+  if (leftMs > 0) throw new NotYet(`waits for a payment of order ${row}`, leftMs)
   const reason =
     collected === '0'
       ? 'an invoice with the tag was settled without a payment, as from credit: settle the row yourself, or return the credit if the row was already paid'

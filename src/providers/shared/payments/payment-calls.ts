@@ -1,4 +1,5 @@
 /** What the built-in `payments` share: the meaning of a failed read, and strict readers. */
+import { coded } from '../../../base/core/failure-codes.ts'
 import { deadlines } from '../../../base/core/deadlines.ts'
 import { isPermanent, PermanentError } from '../../../base/core/errors.ts'
 import { withTimeout } from '../../../base/core/with-timeout.ts'
@@ -13,6 +14,10 @@ export function readFailure(calls: Pick<ProviderApi, 'failureOf'>, error: unknow
 }
 
 export function recordsError(failure: ReturnType<ProviderApi['failureOf']>): RecordsError {
+  return coded(failure.errorCode, errorOfKind(failure))
+}
+
+function errorOfKind(failure: ReturnType<ProviderApi['failureOf']>): RecordsError {
   if (failure.kind === 'later')
     return new RecordsError('unavailable', failure.text, { retryAfterMs: failure.retryAfterMs })
   if (failure.kind !== 'refused') return new RecordsError('garbage', failure.text)

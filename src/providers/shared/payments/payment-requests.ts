@@ -50,8 +50,9 @@ export function paymentCall<Request extends PaymentRequest>(
         return receipt === null ? { kind: 'absent' } : { kind: 'present', receipt }
       } catch (error) {
         const isOwn = error instanceof Inconclusive || isNotDone(error)
-        const text = isOwn ? (error as Error).message : failures.failureOf(error).text
-        return { kind: 'no_answer', error: text }
+        if (isOwn) return { kind: 'no_answer', error: (error as Error).message }
+        const { text, errorCode } = failures.failureOf(error)
+        return { kind: 'no_answer', error: text, errorCode }
       }
     },
   }

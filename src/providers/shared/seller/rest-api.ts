@@ -1,4 +1,5 @@
 /** A JSON API with a bearer token, paced below the provider's rate limit. */
+import { codeOfStatus } from '../../../base/core/failure-codes.ts'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { phrases } from '../../../base/core/stored-phrases.ts'
 import { requestedWaitMs } from '../../../engine/outbox/destinations/retry-after.ts'
@@ -62,7 +63,7 @@ export class RestError extends Error {
       : ''
     const fix = Object.hasOwn(fixes, reason) ? `: ${fixes[reason]}` : usual
     super(
-      `${request} ${response ? `${phrases.returnedStatus} ${status}${reason && ` (${reason})`}` : `got ${phrases.noResponse}`}${fix}`,
+      `${request} ${response ? `${phrases.returnedStatus} ${status}${reason && ` (${reason})`}` : 'got no response'}${fix}`,
     )
     this.reason = reason
     this.detail = detailOf(body)
@@ -215,9 +216,10 @@ function failureOf(error: unknown): ReturnType<ProviderApi['failureOf']> {
       text: "the provider's response is incomplete or has an unexpected shape",
     }
   const { status, retryAfterMs, message: text } = error
+  const errorCode = status === 0 ? 'no_response' : codeOfStatus(status)
   if (status === 0 || status === 429 || status >= 500)
-    return { kind: 'later', retryAfterMs, isRateLimit: status === 429, text }
+    return { kind: 'later', retryAfterMs, isRateLimit: status === 429, text, errorCode }
   // Sales and subscriptions are never deleted, so a 404 means a wrong key and must not end access.
   const reason = status === 401 ? undefined : error.detail
-  return { kind: 'refused', isObjectMissing: status === 404, text, reason }
+  return { kind: 'refused', isObjectMissing: status === 404, text, errorCode, reason }
 }

@@ -3,7 +3,6 @@
  * one object; absent only by the complete list of everything that it could be.
  */
 import type StripeClient from 'stripe'
-import { phrases } from '../../../base/core/stored-phrases.ts'
 import type { LookupOutcome, OutgoingRequest } from '../../../engine/outbox/destination.ts'
 import { pickReceipt } from '../../../engine/outbox/destinations/receipt.ts'
 import type { Json } from '../records/json-fields.ts'
@@ -44,7 +43,7 @@ export async function lookUpStripe(
   const options = requestOptions(stored)
   let after: string | undefined
   for (let page = 0; page < mostPages; page++) {
-    if (signal.aborted) return { kind: 'no_answer', error: phrases.timedOut }
+    if (signal.aborted) return { kind: 'no_answer', error: 'timed out', errorCode: 'no_response' }
     const params = { ...filter, limit: 100, ...(after !== undefined && { starting_after: after }) }
     const found = (await list(...stored.ids, params, options)) as ListPage
     const made = found.data.find(

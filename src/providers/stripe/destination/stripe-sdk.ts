@@ -3,6 +3,7 @@
  * by itself it repeats a call whose connection closed, whatever it is told, and then nobody could say
  * what the first one did.
  */
+import { coded } from '../../../base/core/failure-codes.ts'
 import type StripeClient from 'stripe'
 import type { ExchangeResult } from '../../../engine/outbox/destinations/exchange.ts'
 import type { Transport } from '../../../engine/outbox/destinations/transport.ts'
@@ -63,7 +64,8 @@ function plainHeaders(headers: object): Record<string, string> {
 }
 
 function toResponse(answer: ExchangeResult): SdkResponse {
-  if (answer.kind === 'unanswered') throw new ConnectionFailure(answer.error, answer.isWritten)
+  if (answer.kind === 'unanswered')
+    throw coded(answer.errorCode, new ConnectionFailure(answer.error, answer.isWritten))
   if (answer.end !== 'complete') {
     throw new ConnectionFailure(`HTTP ${answer.status}, but the response body is incomplete`, true)
   }

@@ -2,6 +2,7 @@
  * What an error of Stripe's SDK says about an operation, by Stripe's own rules for keys: the first
  * answer of a call that began is kept and given again, failures too; what is refused before that is not.
  */
+import { carriedCode } from '../../../base/core/failure-codes.ts'
 import { isRecord } from '../../../base/core/json-values.ts'
 import type { CallOutcome, DestinationContract } from '../../../engine/outbox/destination.ts'
 import type { Redactor } from '../../../engine/outbox/destinations/redact.ts'
@@ -39,7 +40,11 @@ export function stripeVerdict(
 function judge(failure: StripeFailure, redactor: Redactor): CallOutcome {
   const { statusCode: status, detail } = failure
   if (detail instanceof ConnectionFailure && status === undefined) {
-    return { kind: detail.isWritten ? 'uncertain' : 'retry', error: redactor.text(detail.message) }
+    return {
+      kind: detail.isWritten ? 'uncertain' : 'retry',
+      error: redactor.text(detail.message),
+      errorCode: carriedCode(detail),
+    }
   }
   const error = redactor.text(line(failure))
   if (status === undefined) return { kind: 'uncertain', error }

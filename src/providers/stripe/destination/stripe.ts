@@ -2,9 +2,9 @@
  * Operations as calls of Stripe's official SDK, each with parameters that are fixed when it is recorded
  * and under the operation's key. What a call made is found again by the operation's id in its metadata.
  */
+import { codeOfStatus } from '../../../base/core/failure-codes.ts'
 import { deadlines } from '../../../base/core/deadlines.ts'
 import { HookledgerError } from '../../../base/core/errors.ts'
-import { phrases } from '../../../base/core/stored-phrases.ts'
 import { warnUnknown } from '../../../base/core/unknown-options.ts'
 import type { Destination } from '../../../engine/outbox/destination.ts'
 import type { DeclaredContract } from '../../../engine/outbox/destinations/declared-contract.ts'
@@ -132,7 +132,8 @@ function destinationOf(options: StripeCallsOptions): Destination<StripeCall> {
         const keyed = { idempotencyKey: request.key, maxNetworkRetries: 0 }
         const sent = { ...requestOptions(stored), ...keyed }
         const made = await ended(signal, () => method(...stored.ids, stored.params, sent))
-        if (made === early) return { kind: 'uncertain', error: phrases.timedOut }
+        if (made === early)
+          return { kind: 'uncertain', error: 'timed out', errorCode: 'no_response' }
         return { kind: 'sent', receipt: pickReceipt(made, receiptFields), ...statusOf(made) }
       } catch (error) {
         return stripeVerdict(error, resolved.contract, redactor)
@@ -147,9 +148,10 @@ function destinationOf(options: StripeCallsOptions): Destination<StripeCall> {
           return await lookUpStripe(createClient(resolved, until), stored, request, until)
         } catch (error) {
           const failed = stripeVerdict(error, resolved.contract, redactor)
-          const said = failed.kind === 'sent' ? 'no answer' : failed.error
+          if (failed.kind === 'sent') return { kind: 'no_answer', error: 'no answer' }
+          const errorCode = failed.errorCode ?? codeOfStatus(failed.status)
           const delay = 'retryAfterMs' in failed ? { retryAfterMs: failed.retryAfterMs } : {}
-          return { kind: 'no_answer', error: said, ...delay }
+          return { kind: 'no_answer', error: failed.error, errorCode, ...delay }
         }
       }),
     close: () => resolved.transport.close(),

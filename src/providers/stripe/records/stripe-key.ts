@@ -1,5 +1,5 @@
 /** Checks that an API key belongs to the configured mode and account, and lists the permissions it needs. */
-import { phrases } from '../../../base/core/stored-phrases.ts'
+import { coded } from '../../../base/core/failure-codes.ts'
 import type { Environment } from '../../../base/core/environment.ts'
 import {
   KeyRefused,
@@ -14,10 +14,13 @@ import { PermissionMissing } from './stripe-trouble.ts'
 /** @throws KeyRefused if the mode of the key is known and is not the expected one */
 export function requireMode(mode: string | undefined, expected: Environment | undefined): void {
   if (mode === undefined || expected === undefined || mode === expected) return
-  throw new KeyRefused(
-    'key',
-    'Stripe',
-    `apiKey belongs to the ${mode} environment, ${phrases.schemaOfOtherMode} ${expected}; use a ${expected} key, or set environment: '${mode}' with a database of its own`,
+  throw coded(
+    'other_mode',
+    new KeyRefused(
+      'key',
+      'Stripe',
+      `apiKey belongs to the ${mode} environment, but this schema holds ${expected}; use a ${expected} key, or set environment: '${mode}' with a database of its own`,
+    ),
   )
 }
 
@@ -44,10 +47,13 @@ export class KeyAccount {
     if (this.#actual === undefined) this.#actual = await this.#fetch(signal)
     // The simulated Stripe of `dev` and of users' tests stands in for any account.
     if (this.isVerified || this.#actual === null || this.#actual === 'acct_simulated') return
-    throw new KeyRefused(
-      'key',
-      'Stripe',
-      `${phrases.keyOfAccount} ${this.#actual}; use a key of ${this.#expected}`,
+    throw coded(
+      'other_account',
+      new KeyRefused(
+        'key',
+        'Stripe',
+        `apiKey belongs to the account ${this.#actual}; use a key of ${this.#expected}`,
+      ),
     )
   }
 

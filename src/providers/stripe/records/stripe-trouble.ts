@@ -2,7 +2,7 @@
  * Why a request to Stripe came to nothing, in the words that reconciliation acts by. The messages name
  * what was asked, Stripe's codes and its request id, and nothing of any body, header or key.
  */
-import { phrases } from '../../../base/core/stored-phrases.ts'
+import { coded, codeOfStatus } from '../../../base/core/failure-codes.ts'
 import { requestedWaitMs } from '../../../engine/outbox/destinations/retry-after.ts'
 import { isRecord } from '../../../base/core/json-values.ts'
 import {
@@ -45,7 +45,7 @@ export function permissionFix(error: unknown, request: string): string {
   if (fieldsOf(error).code === 'account_invalid')
     return 'apiKey has no access to this account; check the key and the connect option'
   const permission = missingPermission(messageOf(error)) ?? `for ${request}`
-  return `${phrases.keyLacksPermission} ${permission}; grant it in the Stripe Dashboard ("hookledger doctor" lists the permissions)`
+  return `apiKey lacks the permission ${permission}; grant it in the Stripe Dashboard ("hookledger doctor" lists the permissions)`
 }
 
 /** A 403, which also reveals the account that a restricted key belongs to. */
@@ -70,28 +70,41 @@ export function stripeTrouble(
 ): RecordsError | NoSuchObject {
   if (error instanceof RecordsError) return error
   const { status } = seen
-  const make = (trouble: RecordsTrouble, said: string): RecordsError =>
-    new RecordsError(trouble, `Stripe, ${asked.what}: ${said}`, {
-      // what Stripe said in its own words may quote what was sent to it
-      ...(status === undefined && { cause: error }),
-      retryAfterMs:
-        trouble === 'unavailable' ? requestedWaitMs((name) => seen.headers[name]) : null,
-    })
+  const make = (trouble: RecordsTrouble, said: string, code = codeOfStatus(status)): RecordsError =>
+    coded(
+      code,
+      new RecordsError(trouble, `Stripe, ${asked.what}: ${said}`, {
+        // what Stripe said in its own words may quote what was sent to it
+        ...(status === undefined && { cause: error }),
+        retryAfterMs:
+          trouble === 'unavailable' ? requestedWaitMs((name) => seen.headers[name]) : null,
+      }),
+    )
   if (seen.failure?.error instanceof TooLong && !asked.signal.aborted) {
     return make('garbage', `the response is larger than ${largestAnswerBytes / 1024 / 1024} MiB`)
   }
-  if (status === undefined) return make('unavailable', unanswered(asked, seen))
+  if (status === undefined)
+    return make(
+      'unavailable',
+      unanswered(asked, seen),
+      asked.signal.aborted ? 'unknown' : 'no_response',
+    )
   const line = lineOf(error, status, seen.headers['request-id'])
   if (status === 429 || status === 408 || status === 409 || status >= 500) {
     return make('unavailable', `${line}: will be retried`)
   }
   if (!seen.isJson || status < 400) {
-    return make('garbage', `${line} is not a Stripe response; ${phrases.wrongServer} and any proxy`)
+    return make(
+      'garbage',
+      `${line} is not a Stripe response; check apiBase and any proxy`,
+      'wrong_server',
+    )
   }
   const { code, param } = fieldsOf(error)
   const context = `Stripe, ${asked.what}: ${line}`
-  if (status === 401) return new KeyRefused('request', context, invalidKeyFix)
-  if (status === 403) return new PermissionMissing(context, error, asked.what)
+  if (status === 401)
+    return coded('unauthorized', new KeyRefused('request', context, invalidKeyFix))
+  if (status === 403) return coded('forbidden', new PermissionMissing(context, error, asked.what))
   if (code === 'rate_limit') return make('unavailable', `${line}: will be retried`)
   if (code === 'resource_missing') {
     if (asked.isContinued && (param === undefined || param === 'starting_after')) {
@@ -105,13 +118,13 @@ export function stripeTrouble(
 function unanswered({ signal, callMs }: Asked, { failure }: SeenAnswer): string {
   if (signal.aborted) return 'aborted before the response'
   const isTimeUp = failure?.error instanceof Error && failure.error.name === 'TimeoutError'
-  if (failure === undefined || isTimeUp) return `${phrases.incompleteResponse} ${callMs} ms`
+  if (failure === undefined || isTimeUp) return `no complete response within ${callMs} ms`
   // The system's code, such as ECONNREFUSED.
   const given = fieldOf(failure.error, 'cause.code')
   const code = typeof given === 'string' && /^\w{1,60}$/.test(given) ? ` (${given})` : ''
   return failure.hasBegun
-    ? `the ${phrases.closedInResponse} before the response was complete${code}`
-    : `the ${phrases.connectionFailed} or was closed before a response arrived${code}`
+    ? `the connection was closed before the response was complete${code}`
+    : `the connection failed or was closed before a response arrived${code}`
 }
 
 /** `HTTP 403 StripePermissionError more_permissions_required_for_application req_1`. */

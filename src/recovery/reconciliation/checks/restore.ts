@@ -6,7 +6,8 @@
  * authorization that is under way in the backup, unless its success is first reported by a webhook from after
  * the lost period, or its capture was requested after it.
  */
-import { hasEndedSql, outOfTime } from '../schedule/due.ts'
+import { anyCodeSql } from '../../../base/core/codes-in-text.ts'
+import { hasEndedSql } from '../schedule/due.ts'
 import type { CheckDeps } from './check.ts'
 
 /**
@@ -34,9 +35,9 @@ export async function trackRestores({
             and r.started_at >= ${settled}
             and (r.coverage ?& n.kinds or r.actor like 'reconciler:%' and n.kinds <@ array(
               select jsonb_object_keys(p.coverage) from ${s}reconciliation_runs p
-              where p.source = r.source and p.started_at between ${settled} and r.started_at and (p.run_id = r.run_id or p.error = $3)))))
+              where p.source = r.source and p.started_at between ${settled} and r.started_at and (p.run_id = r.run_id or ${anyCodeSql('p.error', 'p.error_code')} = 'out_of_time')))))
         from jsonb_to_recordset($1::text::jsonb) n(source text, kinds text[]))`,
-    values: [JSON.stringify(listed), settings.lagMs, outOfTime],
+    values: [JSON.stringify(listed), settings.lagMs],
   })
   if (rows.length === 0) return 0
   const updated = await db.query<{ state: string }>({

@@ -8,6 +8,7 @@
  * that asks a provider uses `fetchEach`, and `request` before each fetch. An order that needs a
  * fetch is queued in its batch's commit, and its findings stay open until it is judged again.
  */
+import { carriedCode } from '../../../base/core/failure-codes.ts'
 import { deadlines } from '../../../base/core/deadlines.ts'
 import { withTimeout } from '../../../base/core/with-timeout.ts'
 import { RecordsError } from '../../../engine/workflow/provider-reads/records.ts'
@@ -117,7 +118,10 @@ export class CheckRun {
     this.run.signal.throwIfAborted()
     const failure = error instanceof RecordsError ? error : undefined
     if (failure?.trouble !== 'refused')
-      this.run.leaveFetch(`fetching ${record}: ${failure?.message ?? 'every attempt failed'}`)
+      this.run.leaveFetch(
+        `fetching ${record}: ${failure?.message ?? 'every attempt failed'}`,
+        carriedCode(error),
+      )
     return null
   }
 

@@ -9,7 +9,8 @@ import type { Executor } from '../../../base/postgres/executor.ts'
  * @throws HookledgerError HKL_FINDING_NOT_OPEN if a worker may have the event
  */
 export async function keepDead(s: string, tx: Executor, eventKey: string): Promise<void> {
-  const columns = 'event_key, received_on, attempts, order_id, workflow, hook, amount, currency'
+  const columns =
+    'event_key, received_on, attempts, order_id, workflow, hook, amount, currency, error_code'
   const stopped = await tx.query({
     text: `with dead as (delete from ${s}inbox_dead where event_key = $1::bigint returning ${columns}, reason, rearmed_by, died_at),
         retried as (delete from ${s}inbox_delayed where event_key = $1::bigint returning ${columns}, last_error, 'redelivery', now())

@@ -1,4 +1,6 @@
 /** Runs the steps that call a provider. A provider's failure makes the run incomplete, but does not fail it. */
+import { callCodeIn } from '../../../base/core/codes-in-text.ts'
+import { carriedCode, type FailureCode } from '../../../base/core/failure-codes.ts'
 import { KeyRefused, RecordsError } from '../../../engine/workflow/provider-reads/records.ts'
 import { outOfTime } from '../schedule/due.ts'
 import { BudgetSpent } from './client.ts'
@@ -11,6 +13,7 @@ export class Steps {
   readonly problems: string[] = []
   readonly key: KeyFindings
   readonly #signal: AbortSignal
+  readonly #codes = new Map<string, FailureCode>([[outOfTime, 'out_of_time']])
   #isStopped = false
   #isBudgetSpent = false
 
@@ -51,10 +54,10 @@ export class Steps {
       } else if (error instanceof KeyRefused) {
         this.#isStopped ||= error.scope === 'key'
         this.key.refused(name, error)
-        this.problems.push(`${name}: ${error.message}`)
+        this.report(`${name}: ${error.message}`, carriedCode(error))
       } else if (error instanceof RecordsError) {
         this.#isStopped ||= error.trouble === 'unavailable'
-        this.problems.push(`${name}: ${error.message}`)
+        this.report(`${name}: ${error.message}`, carriedCode(error))
       } else {
         throw error
       }
@@ -78,7 +81,20 @@ export class Steps {
     this.problems.splice(0, Infinity, ...others, outOfTime)
   }
 
-  report(problem: string): void {
+  noteCode(problem: string, code: FailureCode | undefined): void {
+    if (code !== undefined) this.#codes.set(problem, code)
+  }
+
+  /** The code of a run with these problems: the first that blames a call, unless the workers are behind. */
+  codeOf(problems: readonly string[]): FailureCode {
+    const codes = problems.map((each) => this.#codes.get(each) ?? callCodeIn(each))
+    if (codes.includes('undecided')) return 'undecided'
+    if (codes.length === 1 && codes[0] === 'out_of_time') return 'out_of_time'
+    return codes.find((code) => code !== 'unknown' && code !== 'out_of_time') ?? 'unknown'
+  }
+
+  report(problem: string, code?: FailureCode): void {
+    this.noteCode(problem, code)
     if (!this.problems.includes(problem)) this.problems.push(problem)
   }
 }

@@ -1,4 +1,5 @@
 /** A platform's accounts that cannot be read. Each gets one finding, and the run continues with the others. */
+import { carriedCode } from '../../../base/core/failure-codes.ts'
 import { finding } from '../../../engine/workflow/finding-kinds.ts'
 import {
   KeyRefused,
@@ -89,7 +90,8 @@ export class UnreadableAccounts {
     for (const [account, error] of this.#failed) {
       const isSilent = error.trouble === 'unavailable'
       if (isSilent && this.#unanswered >= outageAfter) continue
-      if (!(error instanceof KeyRefused)) this.#steps.problems.push(`${account}: ${error.message}`)
+      if (!(error instanceof KeyRefused))
+        this.#steps.report(`${account}: ${error.message}`, carriedCode(error))
       const problem = error instanceof KeyRefused ? error.fix : isSilent ? noResponse : badResponse
       const { text: source, sourceId } = await accountSource(db, this.#source, account)
       const figures = { source: this.#source.name, account, problem }

@@ -12,7 +12,6 @@
  * `steps.mayList` turns false once the run may no longer call the provider. `steps.attempt` runs a step, and
  * records an expected failure as a problem of the run.
  */
-import { phrases } from '../../../base/core/stored-phrases.ts'
 import type { SourceRun } from '../schedule/source-run.ts'
 import { accountSource } from '../provider/sources.ts'
 import { retryTransient } from '../retry-transient.ts'
@@ -141,10 +140,11 @@ export function startRecovery(
     },
     reportUndecided() {
       if (!recovered.hasUndecided) return
-      steps.problems.push(
+      steps.report(
         recovered.backoffError !== null
-          ? `${phrases.recoveredEvents} are waiting for a retry: ${recovered.backoffError}; the next run compares the results`
-          : `${phrases.recoveredEvents} were not processed within ${settleMs / 1000} s: check that the work and gather roles are running (hookledger start); the next run compares the results`,
+          ? `recovered events are waiting for a retry: ${recovered.backoffError}; the next run compares the results`
+          : `recovered events were not processed within ${settleMs / 1000} s: check that the work and gather roles are running (hookledger start); the next run compares the results`,
+        'undecided',
       )
     },
   }

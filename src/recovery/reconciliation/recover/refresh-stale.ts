@@ -16,7 +16,7 @@
  * fetches are numbered: `answered` is the number of the newest response, and `applied` that of the newest one
  * which a decision has used.
  */
-import { phrases } from '../../../base/core/stored-phrases.ts'
+import { anyCodeSql } from '../../../base/core/codes-in-text.ts'
 import type { Database } from '../../../base/postgres/executor.ts'
 import { withKeyedPlans } from '../../../base/postgres/transactions.ts'
 import type { Workflow } from '../../../engine/workflow/workflow.ts'
@@ -174,7 +174,7 @@ export async function retryFailedFetches(
   // The alarm `provider_fails` is raised after five minutes of failures, and advises such a run.
   const hasFailedForLong = `attempts > 0 and asked_at < now() - interval '5 minutes'`
   // Code that throws `RetryAfter` has chosen its own delay. That is stored like an error, but must not be cut short.
-  const hasRealError = `last_error <> '${phrases.retryRequested}'`
+  const hasRealError = `${anyCodeSql('last_error')} <> 'postponed'`
 
   const text = `update ${db.schema}fetches
     set due_at = now()

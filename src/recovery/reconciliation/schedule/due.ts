@@ -1,4 +1,5 @@
 /** The little of reconciliation that an invocation loads when no run is due. */
+import { anyCodeSql } from '../../../base/core/codes-in-text.ts'
 import { literal } from '../../../base/postgres/literal.ts'
 import type { ConfiguredSource } from '../../../providers/shared/source/configured-source.ts'
 import { noRecords } from '../../../engine/workflow/provider-reads/records.ts'
@@ -8,11 +9,8 @@ import type { ReconcileConfig } from '../settings.ts'
 /** The error of a run that ended only because its time was up. */
 export const outOfTime = 'the time budget ran out: the next run continues from here'
 
-/** How the error begins if a run did everything except some fetches of its checks. */
-export const fetchesLeft = 'some checks are left for a later run'
-
 /** SQL for a run that has read and compared its period. Repeating it for its checks would restart them, so they might never end. */
-export const hasEndedSql: string = `(state = 'complete' or starts_with(error, '${fetchesLeft}'))`
+export const hasEndedSql: string = `(state = 'complete' or starts_with(${anyCodeSql('error')}, 'left_'))`
 
 export const heartbeatMs = 5000
 /** A run without a heartbeat for this long counts as dead. A mistake only costs duplicate requests. */

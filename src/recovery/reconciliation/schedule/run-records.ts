@@ -1,4 +1,5 @@
 /** The rows of `reconciliation_runs`. A run whose process died is marked as failed by the next one. */
+import { storedCodeSql, type FailureCode } from '../../../base/core/failure-codes.ts'
 import { randomUUID } from 'node:crypto'
 import type { Database } from '../../../base/postgres/executor.ts'
 import type { Coverage } from '../scan/coverage.ts'
@@ -80,9 +81,13 @@ async function endSilentRuns(db: Database, source: string): Promise<void> {
   await db.query({
     text: `update ${db.schema}reconciliation_runs set
         state = 'failed', finished_at = now(),
-        error = 'its process ended before it did: the next pass went on from where it was'
+        error = $3::text, error_code = ${storedCodeSql("'unknown'", '$3::text')}
       where source = $1 and state = 'running' and seen_at < now() - $2::bigint * interval '1 millisecond'`,
-    values: [source, silentMs],
+    values: [
+      source,
+      silentMs,
+      'its process ended before it did: the next pass went on from where it was',
+    ],
   })
 }
 
@@ -126,15 +131,15 @@ export async function markCompared(db: Database, runId: string): Promise<void> {
 export async function closeRun(
   db: Database,
   runId: string,
-  end: Pick<RunReport, 'state' | 'error'>,
+  end: Pick<RunReport, 'state' | 'error'> & { readonly errorCode: FailureCode },
   counts: RunCounts,
 ): Promise<Date> {
   const [row] = await db.query<{ finished_ms: string }>({
     text: `update ${db.schema}reconciliation_runs set
-        seen_at = now(), finished_at = now(), state = $7, error = $8, ${countsSql}
+        seen_at = now(), finished_at = now(), state = $7, error = $8::text, error_code = ${storedCodeSql('$9::text', '$8::text')}, ${countsSql}
       where run_id = $1::uuid
       returning floor(extract(epoch from finished_at) * 1000)::bigint::text as finished_ms`,
-    values: [runId, ...countValues(counts), end.state, end.error],
+    values: [runId, ...countValues(counts), end.state, end.error, end.errorCode],
   })
   // The row is missing if a failover lost it.
   return row === undefined ? new Date() : new Date(Number(row.finished_ms))

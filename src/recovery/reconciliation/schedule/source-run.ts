@@ -1,4 +1,5 @@
 /** The state of one run over one source: its row and heartbeat, its API client, and what it has counted. */
+import { callFailures, type FailureCode } from '../../../base/core/failure-codes.ts'
 import type { RunDeps } from '../run-deps.ts'
 import type { Database } from '../../../base/postgres/executor.ts'
 import { describeDatabaseError, sqlstateOf } from '../../../base/postgres/sqlstate.ts'
@@ -13,7 +14,7 @@ import { retryTransient } from '../retry-transient.ts'
 import { Coverage } from '../scan/coverage.ts'
 import { MalformedRecords } from '../scan/malformed-records.ts'
 import { RunPlan } from './plan.ts'
-import { fetchesLeft, heartbeatMs } from './due.ts'
+import { heartbeatMs } from './due.ts'
 import { closeRun, touchRun, type OpenedRun, type RunCounts } from './run-records.ts'
 
 export class SourceRun {
@@ -94,7 +95,8 @@ export class SourceRun {
   }
 
   /** A check calls this when it continues without a fetch that failed or had no call left. The run is then not complete. */
-  leaveFetch(reason: string): void {
+  leaveFetch(reason: string, code?: FailureCode): void {
+    this.steps.noteCode(reason, code)
     this.#leftBecause ??= reason
   }
 
@@ -150,13 +152,19 @@ export class SourceRun {
     )
     const problems = failures.length > 0 ? failures : this.steps.problems
     const because = this.#leftBecause
-    // It comes last, so that `hasEndedSql` holds only if the run has no other problem.
     const left =
-      because === undefined || problems.includes(because) ? [] : [`${fetchesLeft}: ${because}`]
+      because === undefined || problems.includes(because)
+        ? []
+        : [`some checks are left for a later run: ${because}`]
     const error = [...problems, ...left].join('; ').slice(0, 1000) || null
+    const code = this.steps.codeOf(
+      because === undefined ? problems : [...new Set([...problems, because])],
+    )
+    // `hasEndedSql` holds only if the run has no other problem.
+    const errorCode = problems.length === 0 ? leftCode(code) : code
     const state = failures.length > 0 ? 'failed' : error === null ? 'complete' : 'incomplete'
     const finishedAt = await retryTransient(() =>
-      closeRun(this.#db, runId, { state, error }, this.#totals()),
+      closeRun(this.#db, runId, { state, error, errorCode }, this.#totals()),
     )
     return {
       runId,
@@ -176,6 +184,10 @@ export class SourceRun {
   #totals(): RunCounts {
     return { ...this.counts, coverage: this.coverage, calls: this.client.calls + this.takingsCalls }
   }
+}
+
+function leftCode(code: FailureCode): FailureCode {
+  return `left_${callFailures.find((each) => each === code) ?? 'unknown'}`
 }
 
 /** The text is stored and shown, so it omits the values that a database error may quote. */

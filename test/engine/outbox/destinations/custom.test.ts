@@ -40,6 +40,7 @@ describe('what a function throws', () => {
     expect(await callWith(throwing(error), {})).toEqual({
       kind: 'uncertain',
       error: expected,
+      errorCode: error?.['statusCode'] ? 'outage' : 'threw',
       status: error?.['statusCode'],
     })
   })
@@ -119,7 +120,7 @@ describe('what a function gets', () => {
         return new Promise(() => undefined)
       },
     })
-    expect(await callWith(destination, {})).toEqual({
+    expect(await callWith(destination, {})).toEqual({ errorCode: 'no_response',
       kind: 'uncertain',
       error: 'timed out',
     })
@@ -206,7 +207,7 @@ it.each([
 it.each([
   [
     { data: null, error: { statusCode: 429 } },
-    { kind: 'retry', status: 429, error: 'the function threw FailedResult with status 429' },
+    { kind: 'retry', status: 429, error: 'the function threw FailedResult with status 429', errorCode: 'rate_limit' },
   ],
   [{ email: 'buyer@example.com' }, { kind: 'sent', receipt: {} }],
 ])("checks an afterCommit hook's result %j, and stores none of it", async (result, outcome) => {

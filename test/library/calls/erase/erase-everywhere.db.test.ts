@@ -2,6 +2,7 @@
  * Erasure against every column of the schema: a canary is planted in each one that can hold free text, also in rows
  * that are about somebody else, and every other column says here why it cannot. A new column has to take a side.
  */
+import { codeSql, storedCodeSql } from '../../../../src/base/core/failure-codes.ts'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { applyErasure } from '../../../../src/library/calls/erase.ts'
 import { scripted } from '../../../support/scripted-destination.ts'
@@ -72,6 +73,7 @@ const planted: Readonly<Record<string, readonly string[]>> = {
 
 /** Columns by name, wherever they stand, that hold no free text: and why. */
 const elsewhere: Readonly<Record<string, readonly string[]>> = {
+  'a code, with the hash of a text, which an erasure computes again': ['error_code'],
   'ids and names of orders, events, objects, payments and operations stay': [
     'order_id',
     'event_id',
@@ -318,6 +320,15 @@ it('an erasure leaves the name in no column of no table, whomever a row is about
     await client.query(`set session_replication_role = origin`)
     client.release()
   }
+  const errors = Object.entries({
+    inbox_delayed: 'last_error',
+    inbox_dead: 'reason',
+    fetches: 'last_error',
+    outbox_operations: 'last_error',
+    reconciliation_runs: 'error',
+  })
+  for (const [table, column] of errors)
+    await bench.rows(`update ${table} set error_code = ${storedCodeSql("'outage'", column)}`)
   const before = await standsIn(free)
   expect(before).toEqual(free.map(({ table, column }) => `${table}.${column}`).sort())
   const done = await applyErasure(bench.db, {
@@ -332,6 +343,8 @@ it('an erasure leaves the name in no column of no table, whomever a row is about
   expect(await bench.rows(`select subject from orders where order_id = 'o9'`)).toEqual([
     { subject: 'user:4' },
   ])
+  for (const [table, column] of errors)
+    expect(await bench.rows(`select distinct ${codeSql(column)} as code from ${table}`), table).toEqual([{ code: 'outage' }])
 })
 
 /** `table.column` of each of these in which the canary stands. */
