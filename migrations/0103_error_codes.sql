@@ -130,4 +130,27 @@ language sql immutable set search_path = pg_catalog, pg_temp as $$
 $$;
 revoke execute on function /* schema */rebound_code from public;
 
+-- A worker of 0.12.0 compares all of a finding's evidence, including what only selects its advice. This undoes the
+-- reopening that follows if nothing else differs.
+create or replace function /* schema */keep_dismissal() returns trigger language plpgsql
+set search_path = pg_catalog, pg_temp as $$
+declare
+  uncompared constant text[] := '{fix,cause_code,cause_detail}';
+begin
+  if old.dismissed_until > now() and old.dismissed_evidence - uncompared = new.evidence - uncompared then
+    new.state := old.state;
+    new.due_at := old.due_at;
+    new.escalations := old.escalations;
+    new.closed_at := old.closed_at;
+    new.closed_because := old.closed_because;
+  end if;
+  return new;
+end $$;
+revoke execute on function /* schema */keep_dismissal from public;
+
 -- End of the generated section.
+
+-- Only a finding that is found again counts up `times_seen`, so an operator can still reopen one.
+create trigger findings_stay_dismissed before update of state on /* schema */findings for each row
+  when (old.state = 'dismissed' and new.state = 'open' and new.times_seen > old.times_seen)
+  execute function /* schema */keep_dismissal();

@@ -116,3 +116,20 @@ begin
     raise exception 'another hook changed the row of the order, so it is decided again' using errcode = '40001';
   end if;
 end $$;
+
+-- A worker of 0.12.0 compares all of a finding's evidence, including what only selects its advice. This undoes the
+-- reopening that follows if nothing else differs.
+create or replace function /* schema */keep_dismissal() returns trigger language plpgsql
+set search_path = pg_catalog, pg_temp as $$
+declare
+  uncompared constant text[] := '{fix,cause_code,cause_detail}';
+begin
+  if old.dismissed_until > now() and old.dismissed_evidence - uncompared = new.evidence - uncompared then
+    new.state := old.state;
+    new.due_at := old.due_at;
+    new.escalations := old.escalations;
+    new.closed_at := old.closed_at;
+    new.closed_because := old.closed_because;
+  end if;
+  return new;
+end $$;

@@ -8,6 +8,7 @@ import {
   codeSql,
   type CallFailure,
   type FailureCode,
+  type EndpointFailure,
 } from './failure-codes.ts'
 import { phrases } from './stored-phrases.ts'
 
@@ -66,6 +67,19 @@ const outOfTime = 'the time budget ran out: the next run continues from here'
 export function runCodeIn(error: string): FailureCode {
   if (error === outOfTime) return 'out_of_time'
   return /recovered events/.test(error) ? 'undecided' : callCodeIn(error)
+}
+
+/** Also returns the event types that the endpoint lacks. */
+export function endpointFailureIn(problem: string): {
+  readonly code: EndpointFailure
+  readonly types?: string
+} {
+  const types = /not delivered: ([\w., -]+)/.exec(problem)?.[1]
+  if (types !== undefined) return { code: 'types', types }
+  if (/the source's option endpoint matches nothing/.test(problem)) return { code: 'unmatched' }
+  if (/the endpoint cannot be checked/.test(problem)) return { code: 'unreadable' }
+  if (/every endpoint is disabled/.test(problem)) return { code: 'disabled' }
+  return { code: /delivered in API version/.test(problem) ? 'version' : 'none' }
 }
 
 /** The codes that SQL must tell, as patterns of `like`. A longer one comes before its prefix. */

@@ -41,6 +41,18 @@ export const eventFailures = [
 /** Why an event's processing failed. */
 export type EventFailure = (typeof eventFailures)[number]
 
+export const endpointFailures = [
+  'none',
+  'unmatched',
+  'disabled',
+  'unreadable',
+  'types',
+  'version',
+] as const
+
+/** Why the provider's webhook endpoint does not fit. */
+export type EndpointFailure = (typeof endpointFailures)[number]
+
 export type FailureCode =
   | CallFailure
   | EventFailure

@@ -19,11 +19,9 @@ export function wordsOf(name: string): string {
   return labels.get(name) ?? name.replaceAll('_', ' ')
 }
 
-/** Stored evidence keeps the words of earlier releases, because a change to it would end a dismissal. */
+/** The stored reason of a hold keeps the words of earlier releases, because a change to it would end a dismissal. */
 export function inPresentWords(stored: string): string {
-  return stored
-    .replace(/\b(dismiss this|its) finding\b/g, '$1 problem')
-    .replace('repair FINDING', 'repair PROBLEM')
+  return stored.replace(/\bits finding\b/g, 'its problem')
 }
 
 /** A dismissal answers these kinds of problem, so they close instead of reopening at its end. */

@@ -44,9 +44,10 @@ export function mainChanges(summary: readonly string[]): string[] {
   )
 }
 
-/** A problem's evidence without the engine's records, and without `fix`, which its advice already gives. */
+/** A problem's evidence without the engine's records, and without its cause, which its advice already gives. */
 export function mainEvidence(evidence: unknown): Record<string, unknown> {
-  const isDetail = /^fix$|(?:^|_)(?:effect|decision|workflow|hash|sha256)s?(?:_|$)/
+  const isDetail =
+    /^cause_(?:code|detail)$|(?:^|_)(?:effect|decision|workflow|hash|sha256)s?(?:_|$)/
   return Object.fromEntries(
     Object.entries(Object(evidence) as object).filter(([key]) => !isDetail.test(key)),
   )

@@ -16,8 +16,6 @@ export const phrases = {
   saleDeclined: 'creates declined the sale',
   receiptOf: 'receipt of sale',
   awaitsRepair: 'wait for a repair',
-  purchaseReplaces: 'the purchase replaces',
-  draftInvoice: 'finalize and collect',
   wholePeriod: 'this period',
   // The SQL function `order_sale` writes this one.
   buyerRead: 'see the buyer of order',
@@ -26,7 +24,7 @@ export const phrases = {
   // Plans of repairs
   providerRecord: 'provider record',
   runsHook: 'runs your',
-  // Calls
+  // It precedes an HTTP status, which notifications quote.
   returnedStatus: 'returned',
   // Fetches
   forSale: 'for sale',
@@ -34,20 +32,4 @@ export const phrases = {
   notCalled: 'not called:',
   notDone: 'not done:',
   notApproved: 'approved',
-  // Reconciliation
-  endpointUnreadable: 'the endpoint cannot be checked',
-  endpointUnmatched: "the source's option endpoint matches nothing",
-  endpointDisabled: 'every endpoint is disabled',
-  typesMissing: 'not delivered:',
-  otherApiVersion: 'delivered in API version',
 } as const
-
-type PhraseCode = keyof typeof phrases
-
-export function hasPhrase(text: unknown, ...codes: readonly PhraseCode[]): boolean {
-  return codes.some((code) => String(text).includes(phrases[code]))
-}
-
-export function startsWithPhrase(text: unknown, ...codes: readonly PhraseCode[]): boolean {
-  return codes.some((code) => String(text).startsWith(phrases[code]))
-}

@@ -1,5 +1,4 @@
 /** Billing rules that span orders: a purchase or subscription that adds nothing, and an unpaid period that still runs. */
-import { phrases } from '../../base/core/stored-phrases.ts'
 import { mergedSubjectsSql } from '../rules/overview.ts'
 import { memoSql } from '../rules/subscription/memo.ts'
 import type { Executor } from '../../base/postgres/executor.ts'
@@ -33,17 +32,11 @@ function isOwn({ kind, evidence }: OpenFinding): boolean {
   return kind === 'refunded_but_running' || (kind === 'paid_twice' && 'earlier_order' in evidence)
 }
 
-type Twice = { order: string; earlier_order: string; fix?: string; older?: string }
+type Twice = { order: string; earlier_order: string; cause_code?: string; older?: string }
 
 const planRules = [
-  {
-    sql: sameProductSql,
-    fix: 'cancel and refund one of the subscriptions, or dismiss this finding if both are intended',
-  },
-  {
-    sql: replacedSql,
-    fix: `${phrases.purchaseReplaces} this subscription, which still renews: cancel it`,
-  },
+  { sql: sameProductSql, code: 'same_product' },
+  { sql: replacedSql, code: 'replaced' },
 ]
 
 function workflowsOf({ registry }: BillingCheckDeps): string[] {
@@ -100,18 +93,16 @@ export async function checkBillingOrders(
   })
   const planValues = [...values, JSON.stringify(Object.fromEntries(plans))]
   // Where several rules apply, the oldest keeps its evidence, so that a dismissal holds.
-  for (const { sql, fix } of planRules) {
+  for (const { sql, code } of planRules) {
     const rows = await tx.query<Twice>({ text: sql(db.schema), values: planValues })
     for (const row of rows.filter(({ order }) => !twice.some((each) => each.order === order)))
-      twice.push({ ...row, fix })
+      twice.push({ ...row, cause_code: code })
   }
   const running = await tx.query<{ order: string; subscription: string }>({
     text: runningSql(db.schema),
     values,
   })
-  const fix =
-    'cancel the subscription at the provider, or dismiss this finding if the period is a gift'
-  const found = (kind: FindingKind, row: { order: string; fix?: string }): Discrepancy =>
+  const found = (kind: FindingKind, row: { order: string; cause_code?: string }): Discrepancy =>
     discrepancy(finding(kind, `order:${row.order}`, row), { orderId: row.order })
   const returns = await checkReturns(db.schema, tx, ids, workflows)
   const reported = open.filter(({ kind }) => kind in refundKinds)
@@ -123,7 +114,7 @@ export async function checkBillingOrders(
   const ofPeriods = await checkPaidPeriods(deps, tx, ids, renewing)
   const others = [
     ...(await withOlderSource(db.schema, tx, twice)).map((row) => found('paid_twice', row)),
-    ...running.map((row) => found('refunded_but_running', { ...row, fix })),
+    ...running.map((row) => found('refunded_but_running', { ...row, cause_code: 'running' })),
   ]
   // A finding that both rules report takes the evidence that says more.
   const byId = new Map([...others, ...ofPeriods].map((each) => [deps.findings.idOf(each), each]))
@@ -151,7 +142,7 @@ async function withOlderSource(
     values: [pairs.map(({ order }) => order), pairs.map(({ earlier_order }) => earlier_order)],
   })
   return rows.map((row) => {
-    const { fix: _, ...figures } = row
+    const { cause_code: _, ...figures } = row
     return moves.some(({ order }) => order === row.order)
       ? { ...figures, older: row.earlier_order }
       : row

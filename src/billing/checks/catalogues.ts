@@ -35,9 +35,7 @@ export async function checkCatalogues(deps: BillingCheckDeps): Promise<CheckResu
   const found = pairs
     .filter(({ minutes }) => countTurns(minutes) > usualTurns)
     .map(({ one, other }) => {
-      const fix =
-        'two deployments with different catalogues process events on this schema, so buyers get what either grants: give previews their own database, or stop the outdated workers'
-      const figures = { versions: `${one}, ${other}`, fix }
+      const figures = { versions: `${one}, ${other}` }
       return discrepancy(finding('catalogues_compete', `catalogues:${one}:${other}`, figures))
     })
   return resolveOthers(deps, found, {

@@ -137,8 +137,8 @@ function flagsOf(
   }))
   const dismissal = stored[0]?.dismissal ?? undefined
   const advice = stored[0]?.isSettled
-    ? { fix: settledAdvice(order.id) }
-    : stored[0]?.lacksPaid && { fix: skippedAdvice }
+    ? { cause_code: 'settled' }
+    : stored[0]?.lacksPaid && { cause_code: 'hook_skipped' }
   return [
     ...debtFlags(debtsOf(refunds, dismissal), currency, dismissal).map(({ kind, figures }) => ({
       kind,
@@ -147,15 +147,6 @@ function flagsOf(
     ...(lost > 0n ? excessFlags(payment, currency, { paid, refunded, lost, restored }) : []),
   ].map(({ kind, figures }) => ({ kind, figures: { ...figures, sale: sale.id } }))
 }
-
-/** The usual advice allows a dismissal if the buyer keeps the purchase, but this one has never got it. */
-function settledAdvice(order: string): string {
-  return `this sale was settled as refunded, so its buyer has paid and has got nothing. Refund what is missing again, or return it in another way and dismiss this. To deliver the sale instead, run "hookledger payments delivered ${order} --undo" and dismiss this if it stays open`
-}
-
-/** The hook does not run by itself, because the owner may refund again, or may have done its work. */
-const skippedAdvice =
-  'the paid hook has not run for this sale, because it was refunded at the time, and nothing runs it later. Refund what is missing again, or return it in another way and dismiss this. If the buyer keeps the purchase instead, do the work of that hook by hand, once, and then dismiss this'
 
 function sum(all: readonly { readonly amount: bigint | null }[]): bigint {
   return all.reduce((total, { amount }) => total + (amount ?? 0n), 0n)

@@ -116,7 +116,6 @@ export function unknownValues(about: Figures, values: readonly UnknownValue[]): 
 
 /** The finding for ids that the catalogue does not list. */
 export function unknownPrice(about: Figures, ids: readonly string[]): Flag {
-  const fix =
-    'add the price to billing.products, or set billing.sharedAccount, then run "hookledger billing sync"'
-  return { kind: 'unknown_price', figures: { ...about, prices: ids.join(', ').slice(0, 400), fix } }
+  const prices = ids.join(', ').slice(0, 400)
+  return { kind: 'unknown_price', figures: { ...about, prices, cause_code: 'catalogue' } }
 }

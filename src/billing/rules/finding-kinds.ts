@@ -1,4 +1,5 @@
 /** The kinds of finding that billing opens, except for those of its money checks. */
+import { manualAdvice } from '../../engine/workflow/kinds/causes.ts'
 import {
   genericKinds,
   type FindingKind as GenericKind,
@@ -48,8 +49,11 @@ function refundedAdvice({
   ends_by: endsBy,
   paid_until: paidUntil,
   partly_paid: isPartlyPaid,
+  cause_code: code,
 }: Evidence): string {
   const [name, gift] = [String(subscription), 'If the time is a gift, dismiss this.']
+  if (code === 'running')
+    return 'Cancel the subscription at the provider, or dismiss this if the period is a gift.'
   if (isPartlyPaid === true)
     return `A kept payment covers only some of the seats or items of ${name}. Reduce it to those at the provider, without a proration, or refund that payment too. ${gift}`
   if (typeof paidUntil === 'string')
@@ -119,14 +123,19 @@ export const billingFindingKinds: KindTable<FindingKind> = {
     meaning:
       'The provider accepted a change, cancellation or resumption, but shows something else, or lost something unannounced. It is not sent again.',
     cause: 'The provider accepted an action, but the subscription is not what was asked for.',
-    advice: `Check the subscription and its invoices at the provider, correct them, and ${thenDismiss}`,
+    advice: ({ cause_code: step, cause_detail: error }) =>
+      manualAdvice(step, error) ??
+      `Check the subscription and its invoices at the provider, correct them, and ${thenDismiss}`,
   },
   money_forfeited: {
     ...contradiction('medium'),
     meaning:
       'An action [lost](../guides/actions.md#losses) usage or deferred prorations, a purchase was too small for Stripe to charge, or a subscription ended in the last 35 days with an upgrade that no invoice collected. It is low unless the amount is known to be 500 minor units or more. It closes if the cancellation is withdrawn, the provider bills it after all, or `usage_mismatch` reports the same units. Dismiss an upgrade that you gave without proration in a dashboard: only Stripe shows that, for 29 days.',
     cause: 'A change or cancellation left usage or prorations uncollected.',
-    advice: `Collect the amount at the provider or write it off. ${markInvoice}, and ${thenDismiss}`,
+    advice: ({ cause_code: code }) =>
+      code === 'uncharged'
+        ? "The total was below the provider's smallest charge, so it waits for the customer's next invoice: sell a larger quantity. Then dismiss this."
+        : `Collect the amount at the provider or write it off. ${markInvoice}, and ${thenDismiss}`,
   },
   top_up_failed: {
     ...contradiction('medium'),

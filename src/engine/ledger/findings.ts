@@ -3,6 +3,7 @@
  * always has the same row. Seeing it again counts it, and reopens it if it was closed. An open one keeps its owner
  * and due date.
  */
+import { comparedSql } from '../workflow/kinds/causes.ts'
 import type { Database } from '../../base/postgres/executor.ts'
 import { toJson } from '../../base/core/json.ts'
 import type { Statement } from '../../base/postgres/executor.ts'
@@ -87,7 +88,7 @@ export function findingsPart(
 
 /** Whether a finding that is found again reopens. `f` is the stored row, and `excluded` the new one. */
 const opens = `(f.state = 'closed' or (f.state = 'dismissed'
-          and (f.dismissed_until <= now() or f.dismissed_evidence is distinct from excluded.evidence)))`
+          and (f.dismissed_until <= now() or ${comparedSql('f.dismissed_evidence')} is distinct from ${comparedSql('excluded.evidence')})))`
 
 function foundSql(schema: string): string {
   return `found as (

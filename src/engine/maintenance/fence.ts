@@ -314,8 +314,8 @@ export class Fence {
       known_until: row?.until ?? null,
       noticed_at: row?.noticed ?? null,
       not_recoverable: at.lost
-        ? `${writes}: repeat them, then dismiss this finding`
-        : `nothing if a synchronous standby was promoted: then dismiss this finding. Otherwise check for missing ${writes}, and resolve each payment_held first, because the dismissal fulfills those orders`,
+        ? `${writes}: repeat them, then dismiss this problem`
+        : `nothing if a synchronous standby was promoted: then dismiss this problem. Otherwise check for missing ${writes}, and resolve each payment_held first, because the dismissal fulfills those orders`,
       before: nameOf(before),
       now: nameOf(at.here),
       sources_without_records: named(unaskedSources),

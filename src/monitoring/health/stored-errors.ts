@@ -16,7 +16,7 @@ import {
   type FailureCode,
   type StoredError,
 } from '../../base/core/failure-codes.ts'
-import { hasPhrase, phrases } from '../../base/core/stored-phrases.ts'
+import { phrases } from '../../base/core/stored-phrases.ts'
 
 export const statusSql = (error: string): string => `substring(${error} from '${statusPattern}')`
 
@@ -80,19 +80,6 @@ export function runFailureOf({
   const code = errorCode ?? runCodeIn(error)
   if (code === 'out_of_time') return code
   return callFailureOf({ error, errorCode: code }) === 'unknown' ? 'unknown' : 'provider'
-}
-
-/** Why the provider's endpoint does not fit, with the event types that it lacks. */
-export function endpointFailureOf(problem: string): {
-  readonly code: 'none' | 'unmatched' | 'disabled' | 'unreadable' | 'types' | 'version'
-  readonly types?: string
-} {
-  const types = RegExp(`${phrases.typesMissing} ([\\w., -]+)`).exec(problem)?.[1]
-  if (types !== undefined) return { code: 'types', types }
-  if (hasPhrase(problem, 'endpointUnmatched')) return { code: 'unmatched' }
-  if (hasPhrase(problem, 'endpointUnreadable')) return { code: 'unreadable' }
-  if (hasPhrase(problem, 'endpointDisabled')) return { code: 'disabled' }
-  return { code: hasPhrase(problem, 'otherApiVersion') ? 'version' : 'none' }
 }
 
 /** The engine stores the hooks of the features as the functions of their effects. */

@@ -1,4 +1,5 @@
 /** Every kind of finding. A database keeps the findings of an earlier configuration, so no option is needed. */
+import { presentEvidence } from '../../engine/workflow/kinds/causes.ts'
 import { moneyCheckKinds } from '../../billing/checks/money/kinds.ts'
 import { billingFindingKinds } from '../../billing/rules/finding-kinds.ts'
 import { inPresentWords, wordsOf } from '../../base/core/labels.ts'
@@ -44,18 +45,23 @@ export function labelOf(name: string): string {
   return recordOf(allKinds, name)?.label ?? wordsOf(name)
 }
 
+/** Read stored evidence through this. A kind that a workflow flags keeps all of its own. */
+export function evidenceOf({ kind, evidence }: Found): Evidence {
+  return recordOf(allKinds, kind) ? presentEvidence(kind, evidence) : (Object(evidence) as Evidence)
+}
+
 /** What happened. Undefined for a kind that a workflow flags. */
-export function causeOf({ kind, evidence }: Found): string | undefined {
-  const cause = recordOf(allKinds, kind)?.cause
+export function causeOf(found: Found): string | undefined {
+  const [cause, evidence] = [recordOf(allKinds, found.kind)?.cause, evidenceOf(found)]
   return (
     cause &&
     chosenBy(cause, evidence).replace(/\{(\w+)\}/g, (_, key: string) => {
-      const value = (Object(evidence) as Evidence)[key]
+      const value = evidence[key]
       return typeof value === 'string' ? inPresentWords(value) : 'an unknown amount'
     })
   )
 }
 
-export function adviceFor({ kind, evidence }: Found): string {
-  return adviceOf(recordOf(allKinds, kind), evidence)
+export function adviceFor(found: Found): string {
+  return adviceOf(recordOf(allKinds, found.kind), evidenceOf(found))
 }

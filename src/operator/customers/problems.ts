@@ -8,7 +8,7 @@ import { hasFailedSql, eventCodeSql } from '../../monitoring/health/stored-error
 import { ordersIn, unservedSales } from '../../monitoring/manual-deliveries/unserved.ts'
 import { eventFailureSql } from '../findings/findings.ts'
 import type { WordsOf } from '../findings/present-words.ts'
-import { allKinds, causeOf } from '../../monitoring/registry/finding-kinds.ts'
+import { allKinds, causeOf, evidenceOf } from '../../monitoring/registry/finding-kinds.ts'
 import type { Database } from '../../base/postgres/executor.ts'
 import { describeMissing } from '../../engine/workflow/route/describe-missing.ts'
 import { chosenBy, recordOf } from '../../engine/workflow/kinds/kind.ts'
@@ -94,7 +94,10 @@ async function findings(db: Database, { orderIds, eventKeys }: CustomerMatch): P
       isGeneral && reason !== null
         ? `An event was rejected: ${reason}.`
         : (causeOf({ kind, evidence }) ?? `The order was flagged: ${kind.replaceAll('_', ' ')}.`)
-    const fix = chosenBy(known?.remedy ?? (known?.repairs === null ? null : 'repair'), evidence)
+    const fix = chosenBy(
+      known?.remedy ?? (known?.repairs === null ? null : 'repair'),
+      evidenceOf({ kind, evidence }),
+    )
     return { kind: 'finding', id, findingId: id, order_id, cause, fix, problem: { kind, evidence } }
   })
 }

@@ -241,7 +241,7 @@ function acted(record: OrderRecord, act: OrderRecord['acts'][number]): TimelineE
 export function figures(evidence: unknown): string[] {
   if (!isRecord(evidence)) return []
   const shown = Object.entries(evidence).filter(
-    ([, value]) => value !== null && typeof value !== 'object',
+    ([key, value]) => key !== 'cause_code' && value !== null && typeof value !== 'object',
   )
   return shown.length === 0
     ? []

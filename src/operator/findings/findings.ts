@@ -1,4 +1,5 @@
 /** Reads findings by id, or by what they are about. */
+import { toJson } from '../../base/core/json.ts'
 import { codeSql } from '../../base/core/failure-codes.ts'
 import { z } from 'zod'
 import { phrases } from '../../base/core/stored-phrases.ts'
@@ -8,9 +9,9 @@ import { isSettledEventSql } from '../../base/core/settled.ts'
 import { problemWords, type Problem } from '../../monitoring/health/causes/problem-words.ts'
 import { lastErrorSql } from '../../monitoring/health/stored-errors.ts'
 import type { Database, Row } from '../../base/postgres/executor.ts'
-import { findingKinds, isAlarmSql } from '../../monitoring/registry/finding-kinds.ts'
+import { findingKinds, isAlarmSql, evidenceOf } from '../../monitoring/registry/finding-kinds.ts'
 import { count, digits, flag, json, queryView, text, time, type View } from '../shared/columns.ts'
-import { hasRows, queryTexts, textIn } from '../shared/row-values.ts'
+import { hasRows, queryTexts, textIn, exactJson } from '../shared/row-values.ts'
 
 export const findingView = z.strictObject({
   finding_id: text,
@@ -112,13 +113,13 @@ export function findingWords({
   kind,
   evidence,
   failure,
-}: Row): Pick<FindingView, 'title' | 'advice'> {
+}: Row): Pick<FindingView, 'title' | 'advice'> & { readonly evidence: string } {
+  const problem = { kind: String(kind), evidence: exactJson(String(evidence)) }
   const { title, action } = problemWords({
-    kind: String(kind),
-    evidence: JSON.parse(String(evidence)) as unknown,
+    ...problem,
     failure: JSON.parse(String(failure)) as Problem['failure'],
   })
-  return { title, advice: action }
+  return { title, advice: action, evidence: toJson(evidenceOf(problem)) }
 }
 
 /** The `failure` of the event with this key. */

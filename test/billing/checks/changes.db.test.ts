@@ -68,7 +68,7 @@ it('opens none, and shows each change to support', { timeout: 600_000 }, async (
   const findings = async () => {
     await driver.settle()
     await store.reconcile(new Date())
-    const rows = await store.bench.rows(`select kind, evidence - 'fix' as evidence, o.subject
+    const rows = await store.bench.rows(`select kind, evidence - 'cause_code' as evidence, o.subject
       from findings f left join orders o using (order_id) where f.state = 'open'`)
     return rows.map((row) => JSON.stringify([histories[row.subject?.slice(6)], row]))
   }

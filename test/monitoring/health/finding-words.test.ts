@@ -16,8 +16,8 @@ it('has plain words for every kind of finding, which quote none of its evidence'
 })
 
 it.each([
-  ['paid_twice', 'cancel one of the subscriptions', 'Cancel one of the subscriptions.'],
-  ['action_differs', 'Lovelace has no card; then void the invoice', 'Void the invoice.'],
+  ['paid_twice', 'cancel and refund one of the subscriptions', 'Cancel and refund one of'],
+  ['action_differs', 'Lovelace has no card; then void the invoice', 'Void the invoice of'],
   ['key_refused', 'the key of Lovelace is revoked', 'key'],
   ['own_kind', 'call Lovelace', 'Read the evidence'],
 ])(

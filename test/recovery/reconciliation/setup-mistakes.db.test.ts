@@ -1,4 +1,5 @@
 // @module-tag slow
+import { adviceFor } from '../../../src/monitoring/registry/finding-kinds.ts'
 import { describe, expect, it } from 'vitest'
 import { handle, http } from 'hookledger'
 import { license } from '../../../examples/shop/license.ts'
@@ -23,12 +24,12 @@ describe('going live', () => {
     expect(await before.reconcile()).toMatchObject({ state: 'incomplete', injected: 0 })
     const raised = await findings()
     expect(raised).toMatchObject([
-      found('environment_differs', 'fix', "environment: 'live'"),
-      found('key_refused', 'fix', 'belongs to the live environment'),
+      found('environment_differs', 'cause_code', 'live'),
+      found('key_refused', 'cause_detail', 'belongs to the live environment'),
     ])
     await migrate(createDatabase(pool, 'live'), { environment: 'live', partitionsAheadDays: 1 })
     const after = await deploy({ apiKey }, { environment: 'live', schema: 'live' })
-    const from = new Date(/--from ([\d-]+)/.exec(raised[0]!.evidence['fix']!)![1]!)
+    const from = new Date(/--from ([\d-]+)/.exec(adviceFor(raised[0]))![1]!)
     await after.reconcile({ how: 'range', from })
     expect(await after.access(ada)).toEqual(['pro'])
   })
@@ -60,7 +61,7 @@ describe('a key of another account', () => {
       const wrong = await deploy({ account: 'acct_ours', apiKey: 'rk_test_other' })
       await wrong.reconcile()
       expect(await wrong.reconcile({ how: 'scheduled' })).toMatchObject({ state: 'incomplete' })
-      expect(await findings()).toMatchObject([found('key_refused', 'fix', 'acct_other')])
+      expect(await findings()).toMatchObject([found('key_refused', 'cause_detail', 'acct_other')])
       expect(await rows('select from reconciliation_checkpoints')).toEqual([])
       const right = await deploy({ account: 'acct_ours' })
       await right.reconcile({ how: 'scheduled' })
@@ -108,7 +109,7 @@ describe('a missing permission', () => {
     expect(await findings()).toMatchObject([
       found('endpoint_unfit', 'problem', 'rak_webhook_read'),
       found('fetch_overdue', 'error', 'rak_subscription_read'),
-      found('key_refused', 'fix', 'rak_subscription_read'),
+      found('key_refused', 'cause_detail', 'rak_subscription_read'),
     ])
     double.setKey('rk_test_1', { permissions: { '*': 'read' } })
     expect(await app.reconcile()).toMatchObject({ state: 'complete' })
@@ -169,7 +170,7 @@ describe('the endpoint', () => {
     await app.deliver([{ ...thin, id: 'evt_1', type: 'v1.billing.meter.no_meter_found' }])
     expect(await findings()).toEqual([])
     await app.deliver([{ ...thin, id: 'evt_2', type: 'v1.checkout.session.completed' }])
-    expect(await findings()).toMatchObject([found('thin_events', 'fix', 'snapshot')])
+    expect(await findings()).toMatchObject([{ kind: 'thin_events' }])
   })
 })
 

@@ -77,14 +77,16 @@ it.each(['void', 'keep_as_draft', 'mark_uncollectible'])(
     const { subscribe, stripe, store } = await open()
     const { id } = await subscribe(subject)
     stripe.pauseCollection(id, mode)
-    const low = { kind: 'access_unpaid', severity: 'low', fix: expect.stringContaining('pausedBy') }
+    const low = { kind: 'access_unpaid', severity: 'low', pause: mode }
     for (const period of [1, 2, 3, 4]) {
       stripe.renewSubscription(id)
       await store.deliver()
       if (period === 1) continue
       await store.reconcile()
       expect(
-        await store.bench.rows(`select kind, severity, evidence ->> 'fix' as fix from findings`),
+        await store.bench.rows(
+          `select kind, severity, evidence ->> 'cause_detail' as pause from findings`,
+        ),
       ).toEqual(period < 3 ? [] : [low])
     }
   },
@@ -98,7 +100,7 @@ it.each(['with', 'without'])(
     await settle()
     seller.pause(id)
     current.pause = { mode: 'free' }
-    const low = { kind: 'access_unpaid', severity: 'low', fix: expect.stringContaining("'free'") }
+    const low = { kind: 'access_unpaid', severity: 'low', pause: 'free' }
     for (const period of [1, 2, 3, 4]) {
       seller.advance(32)
       await rows('select advance_billing_clock(32 * 86400000::bigint)')
@@ -107,9 +109,9 @@ it.each(['with', 'without'])(
           seller.remove('subscription-invoices', each.id)
       await settle()
       await hookledger.reconcile()
-      expect(await rows(`select kind, severity, evidence ->> 'fix' as fix from findings`)).toEqual(
-        period < 3 ? [] : [low],
-      )
+      expect(
+        await rows(`select kind, severity, evidence ->> 'cause_detail' as pause from findings`),
+      ).toEqual(period < 3 ? [] : [low])
     }
     expect(await access(subject)).toEqual({ pro: 1 })
   },

@@ -220,16 +220,20 @@ class CommandAttempt {
       return undefined
     }
     if (cause === null) return { kind: 'retry', error: notYetShown }
-    const { kind, text } = calls.failureOf(cause)
+    const { kind, text, errorCode = 'unknown' } = calls.failureOf(cause)
     const isKey = kind === 'refused'
-    const fix = `${text}; then ${manualSteps[step]} at the provider, and dismiss this finding`
     if (isKey)
       await openFinding(
         attempt,
-        finding('key_refused', `operation:${operation}`, { source, step, fix }),
+        finding('key_refused', `operation:${operation}`, {
+          source,
+          step,
+          cause_code: errorCode,
+          cause_detail: text,
+        }),
       )
     if (reading.command.kind === 'cancel' && step !== 'resume') {
-      if (!isKey) await this.#reportDifference({ fix })
+      if (!isKey) await this.#reportDifference({ cause_code: step, cause_detail: text })
       this.#skipped.add(step)
       return undefined
     }
@@ -342,13 +346,3 @@ class CommandAttempt {
 }
 
 const notYetShown = 'the provider accepted the call, but does not show it'
-
-const manualSteps: Readonly<Record<Preparation | 'resume', string>> = {
-  voidChange: 'void the invoice of the unpaid change',
-  dropChange: 'withdraw the scheduled change',
-  dropPause: 'withdraw the scheduled pause',
-  stopRetries: 'stop the retries of the open invoices',
-  collect: 'collect the draft invoice',
-  collectArrears: "collect the last invoice's usage and prorations",
-  resume: 'withdraw the cancellation',
-}

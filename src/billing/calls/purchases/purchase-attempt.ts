@@ -55,9 +55,6 @@ type Stop = {
 }
 type Basket = Pick<Stored, 'product' | 'quantity' | 'addOns'>
 
-const uncharged =
-  "the total was below the provider's smallest charge, so it waits for the customer's next invoice: sell a larger quantity"
-
 function itemsOf({ product, quantity, addOns }: Basket): [product: string, quantity: number][] {
   return [[product, quantity], ...Object.entries(addOns ?? {})]
 }
@@ -116,7 +113,7 @@ export async function attemptPurchase(attempt: PurchaseAttempt): Promise<CallOut
       await recoverTopUps(attempt, stored, purchase)
     stored = await read(attempt)
     if (invoice?.state === 'paid') {
-      const figures = { action: 'buy', invoice: invoice.id, fix: uncharged }
+      const figures = { action: 'buy', invoice: invoice.id, cause_code: 'uncharged' }
       if (invoice.isUncharged === true) await flagOperation(attempt, 'money_forfeited', figures)
       await end(attempt, 'paid')
       return { kind: 'sent', receipt: { status: 'done', id: invoice.id, record: 'invoice' } }

@@ -16,7 +16,6 @@
  * - A subscription has ended although its end is still ahead, or a grace period is shorter than configured.
  * - The buyer paid an overdue bill, but the subscription stays unpaid because its current bill is a draft.
  */
-import { phrases } from '../../../base/core/stored-phrases.ts'
 import {
   addUnits,
   buysTime,
@@ -34,7 +33,7 @@ import type { Bill, Held, Line, Mismatch, Sale, Subscription, Terms } from './re
 /** The entitlements that are paid until each time, latest first. */
 type PaidTime = { readonly untilMs: number; readonly entitlements: Map<string, number> }[]
 
-type Figures = Pick<Mismatch, 'has' | 'paidFor' | 'fix'>
+type Figures = Pick<Mismatch, 'has' | 'paidFor' | 'cause'>
 
 /** What each comparison works on. `held` is the access that has not ended. */
 interface Facts {
@@ -101,7 +100,7 @@ function longPause({ of, bills, held, nowMs }: Facts): Mismatch[] {
       key: `pause:${since}`,
       has: describe(held),
       paidFor: `nothing since ${since}: collection is paused, and billing.pausedBy lets access continue`,
-      fix: `resume collection at the provider, add '${of.memo.pause}' to billing.pausedBy so that such a pause ends access, or dismiss this finding if the access is a gift`,
+      cause: { cause_code: 'paused', cause_detail: String(of.memo.pause) },
     },
   ]
 }
@@ -261,7 +260,7 @@ function lockedOut({ of: { state, sales }, bills, held, nowMs }: Facts): Figures
     late && {
       has: 'nothing: the bill for the current period is not being collected',
       paidFor: `the overdue bill ${late.id}`,
-      fix: `${phrases.draftInvoice} the subscription's latest invoice at the provider, which makes it active again`,
+      cause: { cause_code: 'draft_invoice' },
     }
   )
 }

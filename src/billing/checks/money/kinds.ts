@@ -1,5 +1,5 @@
 /** The kinds of finding that the money checks open. */
-import { phrases } from '../../../base/core/stored-phrases.ts'
+import { sentenceOf } from '../../../engine/workflow/kinds/causes.ts'
 import {
   genericKinds,
   type FindingKind as GenericKind,
@@ -7,7 +7,6 @@ import {
 import {
   contradiction,
   findingMaker,
-  sentenceOf,
   type Evidence,
   type FindingMaker,
   type KindTable,
@@ -15,27 +14,8 @@ import {
 
 export type FindingKind = GenericKind | (typeof moneyFindingKinds)[number]
 
-/** The advice of each kind. It is stored in the evidence, so rewording it would reopen dismissed findings. */
-export const fixes: Readonly<
-  Record<Exclude<(typeof moneyFindingKinds)[number], 'paid_twice' | 'unknown_status'>, string>
-> = {
-  access_unpaid:
-    'collect the payment or cancel the subscription at the provider, or dismiss this finding if the access is a gift',
-  access_missing:
-    'refund the payment, or give the paid time with "hookledger grant" and dismiss this finding',
-  quantity_differs:
-    "correct the subscription's items or bill the difference at the provider, or dismiss this finding if it is intended",
-  credits_differ:
-    "compare the provider's invoices, call billing.grantCredits if credits are due, and dismiss this finding",
-  balance_unbacked:
-    "clear that amount from the customer's balance at the provider, or it pays their next invoices, and dismiss this finding",
-  cancellation_failed:
-    'refund what was charged with "hookledger billing refund", and end the subscription with "hookledger billing cancel"; if the customer chose to stay or to pay, dismiss this finding',
-  paid_time_cut:
-    'cancel again with "hookledger billing cancel", which moves an end at another item\'s renewal to the paid date; otherwise refund the rest, or give it with "hookledger grant" and dismiss this finding',
-  record_differs:
-    'check the customer\'s access and credits against the provider\'s record, correct them with "hookledger grant" or billing.grantCredits, report the difference as a bug in the adapter, and dismiss this finding',
-}
+const collectDraft =
+  "finalize and collect the subscription's latest invoice at the provider, which makes it active again"
 
 export const moneyCheckKinds: KindTable<FindingKind> = {
   ...genericKinds,
@@ -46,7 +26,10 @@ export const moneyCheckKinds: KindTable<FindingKind> = {
       'A subscription gives more than its paid invoices cover. See [money checks](../operations/reconciliation.md#money-checks).',
     cause: 'The customer has {has}, but paid for {paid_for}.',
     plainCause: 'A subscription gives more than its paid invoices cover.',
-    advice: sentenceOf(fixes.access_unpaid),
+    advice: ({ cause_code: code, cause_detail: pause }) =>
+      code === 'paused'
+        ? `Resume collection at the provider, add '${String(pause)}' to billing.pausedBy so that such a pause ends access, or dismiss this if the access is a gift.`
+        : 'Collect the payment or cancel the subscription at the provider, or dismiss this if the access is a gift.',
   },
   access_missing: {
     ...contradiction('high'),
@@ -55,10 +38,13 @@ export const moneyCheckKinds: KindTable<FindingKind> = {
       'A subscription gives less than was paid for, or stays unpaid after the buyer paid an overdue invoice.',
     cause: (evidence) =>
       awaitsInvoice(evidence)
-        ? 'The customer paid {paid_for}, but still has no access: {fix}.'
+        ? `The customer paid {paid_for}, but still has no access: ${collectDraft}.`
         : 'The customer paid for {paid_for}, but has {has}.',
     plainCause: 'A subscription gives less than was paid for.',
-    advice: sentenceOf(fixes.access_missing),
+    advice: (evidence) =>
+      awaitsInvoice(evidence)
+        ? sentenceOf(collectDraft)
+        : 'Refund the payment, or give the paid time with "hookledger grant" and dismiss this.',
     remedy: (evidence) => (awaitsInvoice(evidence) ? null : 'grant'),
     unserved: 'has less access than was paid for',
     isUnservedDespiteAccess: true,
@@ -69,14 +55,16 @@ export const moneyCheckKinds: KindTable<FindingKind> = {
       "A subscription's items differ from what its period was billed for, or were upgraded at the provider during the [free days of a move](../guides/changing-providers.md#5-give-the-others-a-button).",
     cause: 'The subscription has {has}, but billed {paid_for}.',
     plainCause: 'A subscription’s items differ from what its period was billed for.',
-    advice: sentenceOf(fixes.quantity_differs),
+    advice:
+      "Correct the subscription's items or bill the difference at the provider, or dismiss this if it is intended.",
   },
   credits_differ: {
     ...contradiction('medium'),
     meaning: 'The credits of a subscription or purchase do not match the money kept.',
     cause: 'The customer got {has}, but paid for {paid_for}.',
     plainCause: 'The credits of a subscription or purchase do not match the money kept.',
-    advice: sentenceOf(fixes.credits_differ),
+    advice:
+      "Compare the provider's invoices, call billing.grantCredits if credits are due or takeBackCredits if too many were given, and dismiss this.",
   },
   record_differs: {
     ...contradiction('medium'),
@@ -85,7 +73,8 @@ export const moneyCheckKinds: KindTable<FindingKind> = {
     cause: 'The ledger has {recorded}, but the provider sent {stated}.',
     plainCause:
       'A sale, refund or subscription was recorded differently from what the provider sent.',
-    advice: sentenceOf(fixes.record_differs),
+    advice:
+      'Check the customer\'s access and credits against the provider\'s record, correct them with "hookledger grant" or billing.grantCredits and takeBackCredits, report the difference as a bug in the adapter, and dismiss this.',
   },
   balance_unbacked: {
     ...contradiction('high'),
@@ -93,14 +82,16 @@ export const moneyCheckKinds: KindTable<FindingKind> = {
     meaning: "The customer's balance was credited for time that was not paid, or was refunded.",
     cause: 'The customer got {has}, but paid for {paid_for}. Clear it at the provider.',
     plainCause: 'A customer’s balance was credited for time that was not paid, or was refunded.',
-    advice: sentenceOf(fixes.balance_unbacked),
+    advice:
+      "Clear that amount from the customer's balance at the provider, or it pays their next invoices, and dismiss this.",
   },
   cancellation_failed: {
     ...contradiction('high'),
     meaning:
       'After a cancellation was `done`, a failed invoice was collected or the subscription outlived its end. It is low if no fetch showed the end.',
     cause: 'The customer canceled, but was charged afterwards or is still subscribed.',
-    advice: sentenceOf(fixes.cancellation_failed),
+    advice:
+      'Refund what was charged with "hookledger billing refund", and end the subscription with "hookledger billing cancel"; if the customer chose to stay or to pay, dismiss this.',
   },
   paid_time_cut: {
     ...contradiction('high'),
@@ -108,15 +99,16 @@ export const moneyCheckKinds: KindTable<FindingKind> = {
       'A subscription ends, or has ended, more than a day before the date up to which its plan is paid.',
     cause: 'The customer paid for {paid_for}, but has {has}.',
     plainCause: 'A subscription ends before the date up to which it is paid.',
-    advice: sentenceOf(fixes.paid_time_cut),
+    advice:
+      'Cancel again with "hookledger billing cancel", which moves an end at another item\'s renewal to the paid date; otherwise refund the rest, or give it with "hookledger grant" and dismiss this.',
     remedy: 'grant',
   },
 }
 
 export const finding: FindingMaker<FindingKind> = findingMaker(moneyCheckKinds)
 
-function awaitsInvoice({ fix }: Evidence): boolean {
-  return String(fix).startsWith(phrases.draftInvoice)
+function awaitsInvoice({ cause_code: code }: Evidence): boolean {
+  return code === 'draft_invoice'
 }
 
 /** The kinds of finding that say that what a customer has may not match the money that the seller kept. */

@@ -8,7 +8,7 @@
  * Polar proration, or the paid time after a change that credited unpaid time.
  */
 import type { Executor } from '../../../base/postgres/executor.ts'
-import { finding, fixes } from './kinds.ts'
+import { finding, moneyFindingKinds } from './kinds.ts'
 import {
   discrepancy,
   type Discrepancy,
@@ -66,7 +66,7 @@ export async function checkMoney(
   let fetched: Run['fetched'] = undefined
   const sweep = await OrderSweep.start(deps, check, {
     name: 'money',
-    kinds: Object.keys(fixes),
+    kinds: moneyFindingKinds.filter((kind) => kind !== 'paid_twice' && kind !== 'unknown_status'),
     because: 'it matches the payments now',
     idsFor: (tx, ids) => accountIds(schema, tx, ids),
     async judge(tx, ids, open) {
@@ -191,7 +191,7 @@ function recordDiffers(
       .map((each) => each[index].slice(0, 130))
       .join(', ')
   const about = { subject, order: orderId, ...(sale !== undefined && { sale }) }
-  const figures = { ...about, recorded: side(0), stated: side(1), fix: fixes.record_differs }
+  const figures = { ...about, recorded: side(0), stated: side(1) }
   return [
     discrepancy(finding('record_differs', `order:${orderId}:${sale ?? ''}`, figures), { orderId }),
   ]
@@ -199,9 +199,9 @@ function recordDiffers(
 
 function discrepancyOf(
   { orderId, subject }: Account,
-  { kind, key, has, paidFor, severity, fix = fixes[kind] }: Mismatch,
+  { kind, key, has, paidFor, severity, cause }: Mismatch,
 ): Discrepancy {
-  const figures = { subject, order: orderId, has, paid_for: paidFor, fix }
+  const figures = { subject, order: orderId, has, paid_for: paidFor, ...cause }
   const draft = finding(kind, `order:${orderId}:${key}`, figures)
   return discrepancy({ ...draft, severity: severity ?? draft.severity }, { orderId })
 }

@@ -403,7 +403,6 @@ function flagsOf(catalogue: Catalogue, source: string, { sale, items }: SaleReco
   const figures = {
     sale: sale.id,
     lines: unshared.map(({ id }) => id).join(', '),
-    fix: 'the prorated share is unknown, so no credits were granted; call billing.grantCredits if any are due',
   }
   return [
     ...(unknown.length > 0 ? [unknownPrice({ sale: sale.id }, unknown)] : []),

@@ -25,7 +25,6 @@ export function lateReturnsFlag(
       record: sale.record,
       subject: subject ?? null,
       there: there.join(', ').slice(0, 400),
-      fix: 'repair it to take back the access and credits, which an earlier release granted without checking for refunds and disputes',
     },
   }
 }

@@ -64,11 +64,12 @@ function mistakeOf({ event, kind }: Outcome, expects: VersionedSource): FindingD
   // The reverse is normal: a live Connect endpoint also receives test events.
   if (environment === 'live' && expects.environment === 'test') {
     const day = (event.occurredAt ?? event.receivedAt).toISOString().slice(0, 10)
-    const fix = `live events are ignored because this schema holds test data: set environment: 'live', a live API key and a new HOOKLEDGER_SCHEMA, run "hookledger migrate", then serve these customers with "hookledger reconcile --from ${day}"`
-    return finding('environment_differs', `live:${day}`, { source, fix })
+    return finding('environment_differs', `live:${day}`, {
+      source,
+      cause_code: 'live',
+      cause_detail: day,
+    })
   }
   if (!expects.isThin(event.eventType)) return null
-  const fix =
-    'the endpoint receives thin events, which carry no object: create an event destination with the snapshot payload style and use its signing secret'
-  return finding('thin_events', 'thin', { source, fix })
+  return finding('thin_events', 'thin', { source })
 }

@@ -1,5 +1,5 @@
 /** The kinds of finding that reconciliation opens when it compares records. */
-import { contradiction, lag, thenDismiss, type KindTable } from './kind.ts'
+import { contradiction, lag, thenDismiss, type KindTable, type Evidence } from './kind.ts'
 
 type ComparisonKind =
   | 'event_missing'
@@ -51,7 +51,7 @@ export const comparisonKinds: KindTable<ComparisonKind> = {
     label: 'refund not recorded',
     meaning: 'A refund is not recorded, and the order still counts as paid.',
     cause: 'The provider has a refund that is not recorded here.',
-    advice: 'Plan a repair to record the refund.',
+    advice: (evidence) => lateSaleAdvice(evidence) ?? 'Plan a repair to record the refund.',
     repairs: { plain: 'provider', others: ['accept', 'target', 'keep'] },
   },
   payment_without_order: {
@@ -82,7 +82,8 @@ export const comparisonKinds: KindTable<ComparisonKind> = {
     label: 'dispute not recorded',
     meaning: "The order contradicts a dispute's status at the provider.",
     cause: 'The provider has a dispute that is not recorded here.',
-    advice: 'Plan a repair, and respond to the dispute at the provider.',
+    advice: (evidence) =>
+      lateSaleAdvice(evidence) ?? 'Plan a repair, and respond to the dispute at the provider.',
     repairs: { plain: 'provider', others: ['accept', 'target', 'keep'] },
   },
   tampered: {
@@ -140,7 +141,16 @@ export const comparisonKinds: KindTable<ComparisonKind> = {
     label: 'deleted at provider',
     meaning: 'The provider deleted a subscription, but its order still gives access.',
     cause: 'The provider has deleted the subscription, but it still gives access.',
-    advice: 'Plan a repair to end the access, with --to and a state such as ended.',
+    advice: ({ cause_code: code }) =>
+      code === 'unapplied'
+        ? 'End the order with "hookledger repair apply PROBLEM --to STATE --reason TEXT", where STATE gives no access.'
+        : 'Plan a repair to end the access, with --to and a state such as ended.',
     repairs: { plain: null, others: ['target', 'keep'] },
   },
+}
+
+function lateSaleAdvice(evidence: Evidence): string | undefined {
+  return 'late_sale' in evidence
+    ? 'Repair it to take back the access and credits, which an earlier release granted without checking for refunds and disputes.'
+    : undefined
 }

@@ -1,5 +1,4 @@
 /** The kinds of finding that a decision opens. */
-import { phrases } from '../../../base/core/stored-phrases.ts'
 import { anyRepair, contradiction, thenDismiss, type Evidence, type KindTable } from './kind.ts'
 
 type DecisionKind =
@@ -178,8 +177,10 @@ export const decisionKinds: KindTable<DecisionKind> = {
     ...contradiction('medium'),
     meaning: 'A price is not in the catalogue or `plans`. Current access runs to its end.',
     cause: 'The price is missing from the configuration, so it grants nothing.',
-    advice:
-      'Have a developer add the price to the configuration. For a catalogue, then run hookledger billing sync --apply --problem unknown_price.',
+    advice: ({ cause_code: code }) =>
+      code === 'catalogue'
+        ? 'Add the price to billing.products, or set billing.sharedAccount, then run "hookledger billing sync --apply --problem unknown_price". If you have given the buyer anything for it by hand, first answer with "hookledger payments delivered SALE --rest".'
+        : 'Have a developer add the price to the configuration. For a catalogue, then run hookledger billing sync --apply --problem unknown_price.',
     remedy: 'grant',
     unserved: 'a price is not in the catalogue, so it granted nothing',
     isUnservedDespiteAccess: true,
@@ -187,7 +188,11 @@ export const decisionKinds: KindTable<DecisionKind> = {
 }
 
 /** `older` is set if the two are at different sources. `refund` is then the older subscription's sale, if both have charged. */
-function paidTwiceAdvice({ older, refund, amount }: Evidence): string {
+function paidTwiceAdvice({ older, refund, amount, cause_code: code }: Evidence): string {
+  if (code === 'same_product')
+    return 'Cancel and refund one of the subscriptions, or dismiss this if both are intended.'
+  if (code === 'replaced')
+    return 'The purchase replaces this subscription, which still renews: cancel it.'
   if (typeof older !== 'string') return 'Refund or cancel one of the two.'
   const both = 'If the customer wants both, dismiss this.'
   if (typeof refund !== 'string')
@@ -195,12 +200,17 @@ function paidTwiceAdvice({ older, refund, amount }: Evidence): string {
   return `Cancel the older subscription, ${older}, if it still renews. Then refund its overlap in the provider's dashboard, or run hookledger billing refund ${refund} --amount ${String(amount)} --apply --key KEY --reason TEXT. If that source is removed, or the customer wants both, dismiss this.`
 }
 
-function paidTwiceCause({ earlier_order: earlier, fix, older, refund }: Evidence): string {
+function paidTwiceCause({
+  earlier_order: earlier,
+  cause_code: code,
+  older,
+  refund,
+}: Evidence): string {
   if (typeof earlier !== 'string') return 'The order was paid twice.'
   if (refund !== undefined) return 'Two sources were paid for the same time. Refund the overlap.'
   if (older !== undefined)
     return 'The customer has the same subscription at two sources. Cancel the older one.'
-  if (String(fix).startsWith(phrases.purchaseReplaces))
+  if (code === 'replaced')
     return 'The customer bought lasting access, and still pays for a subscription. Cancel it.'
   return earlier.includes(':subscription:')
     ? 'The customer pays for two subscriptions to the same thing. Cancel and refund one.'

@@ -1,5 +1,4 @@
 /** Everything that Hookledger knows about one kind of finding. */
-import { inPresentWords } from '../../../base/core/labels.ts'
 import type { Figures } from '../decision.ts'
 import type { FindingDraft } from '../outcome.ts'
 
@@ -106,46 +105,11 @@ export const thenDismiss = 'then dismiss this.'
 /** Wherever the advice says "dismiss this", this adds which of the two dismissals it means. */
 export function adviceOf(record: KindRecord | undefined, evidence: unknown): string {
   const how = record?.isCondition ? 'with a date' : 'as settled'
-  return stepsOf(record, evidence).replace(
+  const advice = record?.advice ?? 'Read the evidence, and then repair or dismiss this.'
+  return chosenBy(advice, evidence).replace(
     /\b(dismiss) (?:this problem|this|it)\b/gi,
     `$1 this ${how}`,
   )
-}
-
-/** A check that knows more than its kind's record puts its own advice in the evidence, as `fix`. */
-function stepsOf(record: KindRecord | undefined, evidence: unknown): string {
-  const { fix } = Object(evidence) as Evidence
-  const own = chosenBy(
-    record?.advice ?? 'Read the evidence, and then repair or dismiss this.',
-    evidence,
-  )
-  if (typeof fix !== 'string') return own
-  // Nothing else ends such a problem, and some stored texts do not say so.
-  const needsDismissal = own.endsWith(thenDismiss) && !fix.includes('dismiss')
-  return sentenceOf(fix) + (needsDismissal ? ' Then dismiss this.' : '')
-}
-
-/** A new schema knows no sale, so its reconciliation serves all that it finds. The stored `fix` does not say so. */
-export function withLiveEventsWarning(fix: string): string {
-  return fix.replace(
-    /^(live events are ignored .+?): (set .+), (run .+), then serve these customers with (.+)/,
-    '$1. If another installation serves the live buyers, only remove the live endpoint that points to this one. Otherwise follow docs/operations/troubleshooting.md#live-events-reached-a-test-schema, because reconciling also serves buyers who are served already. Its steps include: $2, $3, record those buyers, deploy, wait five minutes, and run $4, or with an earlier day if another of these problems names one',
-  )
-}
-
-/** A check's stored `fix` as advice. Its commands are completed here, because new evidence would end a dismissal. */
-export function sentenceOf(fix: string): string {
-  const text = withLiveEventsWarning(inPresentWords(fix))
-    .replace('billing sync"', 'billing sync --apply --problem unknown_price"')
-    .replace(
-      /^add the price to billing\.products.*/,
-      '$&. If you have given the buyer anything for it by hand, first answer with "hookledger payments delivered SALE --rest"',
-    )
-    .replace('repair PROBLEM --to STATE', 'repair apply PROBLEM --to STATE --reason TEXT')
-    .replace('or billing.grantCredits,', 'or billing.grantCredits and takeBackCredits,')
-    .replace('if credits are due,', 'if credits are due or takeBackCredits if too many were given,')
-  // An option such as apiKey keeps its spelling.
-  return `${text.replace(/^[a-z](?![a-z]*[A-Z])/, (first) => first.toUpperCase())}.`
 }
 
 /** Makes a finding of a kind in one table. The compiler rejects any other kind. */

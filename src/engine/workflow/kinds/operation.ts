@@ -1,4 +1,5 @@
 /** The kinds of finding about work that does not finish, and about a setup that keeps it from starting. */
+import { manualAdvice, sentenceOf } from './causes.ts'
 import { eventCodeIn, fetchCodeIn } from '../../../base/core/codes-in-text.ts'
 import type { FailureCode } from '../../../base/core/failure-codes.ts'
 import { phrases } from '../../../base/core/stored-phrases.ts'
@@ -107,8 +108,10 @@ export const operationKinds: KindTable<OperationKind> = {
       'Events use another API release, or Polar has removed the requested one. Processing continues.',
     cause:
       'The provider sends events in another API version than the app expects. They are still processed.',
-    advice:
-      'Have a developer align apiVersion and the endpoint’s version, and then dismiss this. On Polar, upgrade Hookledger or set apiVersion.',
+    advice: ({ removed, version }) =>
+      typeof removed === 'string'
+        ? `The provider has no API version ${removed}, so requests use ${String(version)}: update Hookledger, or check a purchase and set the source's apiVersion to '${String(version)}'.`
+        : 'Have a developer align apiVersion and the endpoint’s version, and then dismiss this. On Polar, upgrade Hookledger or set apiVersion.',
   },
   environment_differs: {
     ...contradiction('high'),
@@ -116,7 +119,10 @@ export const operationKinds: KindTable<OperationKind> = {
       'Live events of one day reached a test schema and were ignored. See [going live](../operations/going-live.md).',
     cause:
       'Live events reached a test database and were ignored, so real buyers may not be served.',
-    advice: `Have a developer follow “Live events reached a test schema” on the troubleshooting page, and ${thenDismiss}`,
+    advice: ({ cause_detail: day }) =>
+      typeof day === 'string'
+        ? `${sentenceOf(liveEventsSteps(day))} Then dismiss this.`
+        : `Have a developer follow “Live events reached a test schema” on the troubleshooting page, and ${thenDismiss}`,
     unserved: 'live events reach a test schema: nothing was granted',
   },
   thin_events: {
@@ -124,14 +130,18 @@ export const operationKinds: KindTable<OperationKind> = {
     isCondition: true,
     meaning: 'Stripe sends thin events.',
     cause: 'Stripe sends thin events, which lack the data that is needed.',
-    advice: `Have a developer switch the endpoint to snapshot payloads, and ${thenDismiss}`,
+    advice: `Have a developer create an event destination with the snapshot payload style and use its signing secret, and ${thenDismiss}`,
   },
   key_refused: {
     ...contradiction('high'),
     isCondition: true,
     meaning: 'The API key is invalid, lacks a permission, or is for another mode or account.',
     cause: 'The provider refused the API key, so lost webhooks are not recovered.',
-    advice: 'Have a developer replace the key, and then run hookledger reconcile.',
+    advice: ({ step, cause_detail: error }) =>
+      manualAdvice(step, error) ??
+      (typeof error === 'string'
+        ? sentenceOf(error)
+        : 'Have a developer replace the key, and then run hookledger reconcile.'),
   },
   account_unreadable: {
     ...contradiction('medium'),
@@ -156,6 +166,11 @@ export const operationKinds: KindTable<OperationKind> = {
         ? `Have a developer follow the runbook for a database that went back, and ${thenDismiss}`
         : 'After a planned move or the promotion of a synchronous standby, nothing is lost, so only dismiss this. Otherwise have a developer follow the runbook for a database that went back first, because the dismissal fulfills the sales that are still held.',
   },
+}
+
+/** A new schema knows no sale, so its reconciliation serves all that it finds. */
+export function liveEventsSteps(day: unknown): string {
+  return `live events are ignored because this schema holds test data. If another installation serves the live buyers, only remove the live endpoint that points to this one. Otherwise follow docs/operations/troubleshooting.md#live-events-reached-a-test-schema, because reconciling also serves buyers who are served already. Its steps include: set environment: 'live', a live API key and a new HOOKLEDGER_SCHEMA, run "hookledger migrate", record those buyers, deploy, wait five minutes, and run "hookledger reconcile --from ${typeof day === 'string' ? day : 'DAY'}", or with an earlier day if another of these problems names one`
 }
 
 const fetchTexts = {

@@ -2,7 +2,7 @@
  * Outcomes of events that belong to no order, as far as is known now: ignored, unreadable, claimed
  * twice, or waiting for the names of all that wait for it.
  */
-import type { FailureCode } from '../../../base/core/failure-codes.ts'
+import { type FailureCode, goneFailures } from '../../../base/core/failure-codes.ts'
 import { phrases } from '../../../base/core/stored-phrases.ts'
 import type { InboxEvent } from '../events/event.ts'
 import { finding } from '../finding-kinds.ts'
@@ -48,7 +48,9 @@ export function deadOutcome(
   decisionId: bigint,
   { reason, errorCode }: { readonly reason: string; readonly errorCode?: FailureCode | undefined },
 ): Outcome {
-  const figures = { event: event.eventId, type: event.eventType, reason }
+  const gone = goneFailures.find((each) => each === errorCode)
+  const cause = gone !== undefined && { cause_code: gone }
+  const figures = { event: event.eventId, type: event.eventType, reason, ...cause }
   const findings = [finding('dead_event', `event:${event.key}`, figures)]
   return { ...emptyOutcome, decisionId, event, kind: 'dead', reason, errorCode, findings }
 }

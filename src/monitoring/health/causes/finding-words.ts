@@ -1,10 +1,10 @@
 /** What may be said about a finding anywhere, also in a notification. Its evidence chooses the words, but is not quoted. */
-import { statusIn } from '../../../base/core/codes-in-text.ts'
-import { allKinds, labelOf } from '../../registry/finding-kinds.ts'
+import { endpointFailures } from '../../../base/core/failure-codes.ts'
+import { statusIn, endpointFailureIn } from '../../../base/core/codes-in-text.ts'
+import { allKinds, labelOf, evidenceOf } from '../../registry/finding-kinds.ts'
 import { heldReasonOf } from '../../../orders/rules/held-reasons.ts'
 import { adviceOf, chosenBy, recordOf, type Evidence } from '../../../engine/workflow/kinds/kind.ts'
 import { unlinkedCustomer } from '../../../engine/workflow/kinds/operation.ts'
-import { endpointFailureOf } from '../stored-errors.ts'
 import { capitalized, type Advice } from './cause.ts'
 
 interface Words extends Advice {
@@ -13,13 +13,15 @@ interface Words extends Advice {
   readonly title: string
 }
 
-export function wordsFor({
-  kind,
-  evidence,
-}: {
-  readonly kind: string
-  readonly evidence: Evidence
-}): Words {
+/** The kinds whose `cause_detail` is an error, which can name a buyer. */
+export const errorKinds: readonly string[] = ['key_refused', 'action_differs']
+
+export function wordsFor(found: { readonly kind: string; readonly evidence: Evidence }): Words {
+  const { kind } = found
+  const evidence = {
+    ...evidenceOf(found),
+    ...(errorKinds.includes(kind) && { cause_detail: undefined }),
+  }
   const record = recordOf(allKinds, kind)
   const special = byEvidence.get(kind)?.(evidence)
   const label = special?.label ?? capitalized(labelOf(kind))
@@ -29,7 +31,7 @@ export function wordsFor({
     title: label,
     // A sentence with a placeholder would quote the evidence.
     reason: cause.includes('{') ? (record?.plainCause ?? `${label}.`) : cause,
-    action: adviceOf(record, { ...evidence, fix: undefined }),
+    action: adviceOf(record, evidence),
     ...special,
   }
 }
@@ -80,8 +82,15 @@ function requestWords({ request, reason }: Evidence): Partial<Words> {
 }
 
 /** A scheduled run reads Stripe's endpoints only once a day, so the advice ends with a run by hand. */
-function endpointWords({ problem }: Evidence): Partial<Words> {
-  const { code, types } = endpointFailureOf(String(problem))
+function endpointWords({
+  problem,
+  cause_code: stored,
+  cause_detail: detail,
+}: Evidence): Partial<Words> {
+  const own = endpointFailures.find((each) => each === stored)
+  const { code, types } = own
+    ? { code: own, types: String(detail) }
+    : endpointFailureIn(String(problem))
   const [title, reason, step] = (
     {
       none: [

@@ -6,7 +6,7 @@ import type { FindingGroup } from '../signals/findings.ts'
 import { byCurrency, total } from '../signals/signal.ts'
 import { cause, moneyText, plural, titleWith, type FoundCause } from './cause.ts'
 import { wordsFor } from './finding-words.ts'
-import { notifiedAdvice, problemWords } from './problem-words.ts'
+import { problemWords } from './problem-words.ts'
 
 export type Rank = 'lost commits' | 'unexplained' | 'serious' | 'other'
 
@@ -48,7 +48,7 @@ export function findingCauses(groups: readonly FindingGroup[]): FoundCause[] {
 
 function findingCause(found: FindingGroup): FoundCause {
   const { kind, count, since, newestAt, money, id, order, subject } = found
-  const { label, title, reason } = wordsFor(found)
+  const { label, title, reason, action } = wordsFor(found)
   const head = titleWith(title, [count > 1 && plural(count, 'case'), moneyText(money)])
   const whose =
     order === null
@@ -67,7 +67,7 @@ function findingCause(found: FindingGroup): FoundCause {
     text: `${head}. ${why}${whose}`,
     reason: why,
     action: problemWords(found).action,
-    brief: `${head}. ${reason} ${notifiedAdvice(found)}`,
+    brief: `${head}. ${reason} ${action}`,
     explains: [`findings ${kind}`],
   })
 }

@@ -1,13 +1,13 @@
 /** One problem in the words of its cause, so that no page or command gives it another name or other advice. */
 import { fetchCodeOf } from '../stored-errors.ts'
 import type { StoredError } from '../../../base/core/failure-codes.ts'
-import { adviceFor, allKinds } from '../../registry/finding-kinds.ts'
-import { recordOf, type Evidence } from '../../../engine/workflow/kinds/kind.ts'
+import { adviceFor, evidenceOf } from '../../registry/finding-kinds.ts'
+import { type Evidence } from '../../../engine/workflow/kinds/kind.ts'
 import { originOf, originIn } from '../../../engine/workflow/kinds/operation.ts'
 import type { Cause, FoundCause } from './cause.ts'
 import { operationWords } from './destinations.ts'
 import type { Facts } from './facts.ts'
-import { wordsFor } from './finding-words.ts'
+import { wordsFor, errorKinds } from './finding-words.ts'
 import { deadEventWords } from './hooks.ts'
 
 export interface Problem {
@@ -38,9 +38,9 @@ export function failingEventProblem(stored: StoredError, failure: Problem['failu
 export type ProblemWords = Pick<Cause, 'title' | 'action'> &
   Partial<Pick<Cause, 'code' | 'name' | 'reason'>>
 
-/** What its cause would say if this were its only case. A check's own advice can name a customer. */
+/** What its cause would say if this were its only case. Its advice can quote an error. */
 export function problemWords({ kind, evidence: stored, failure }: Problem): ProblemWords {
-  const evidence = Object(stored) as Evidence
+  const evidence = evidenceOf({ kind, evidence: stored })
   if (failure && kind === 'dead_event')
     return deadEventWords(failure, failure.hook ?? null, failure.order ?? null)
   if (failure)
@@ -51,25 +51,7 @@ export function problemWords({ kind, evidence: stored, failure }: Problem): Prob
       failure.isRetried,
     )
   const { title, action } = wordsFor({ kind, evidence })
-  return { title, action: 'fix' in evidence ? adviceFor({ kind, evidence }) : action }
-}
-
-/**
- * The advice for a notification, which quotes no error and names no buyer. The `fix` of a workflow's own kind could do
- * either, and that of a failed call begins with the provider's error.
- */
-export function notifiedAdvice({
-  kind,
-  evidence,
-}: {
-  readonly kind: string
-  readonly evidence: Evidence
-}): string {
-  const { fix } = evidence
-  if (typeof fix !== 'string' || recordOf(allKinds, kind) === undefined || kind === 'key_refused')
-    return wordsFor({ kind, evidence }).action
-  const steps = kind === 'action_differs' ? fix.replace(/^.*; then /s, '') : fix
-  return adviceFor({ kind, evidence: { ...evidence, fix: steps } })
+  return { title, action: errorKinds.includes(kind) ? adviceFor({ kind, evidence }) : action }
 }
 
 /**

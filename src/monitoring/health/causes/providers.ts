@@ -1,6 +1,8 @@
 /** A provider that does not respond, or that refuses the API key. */
-import type { CallFailure, StoredError } from '../../../base/core/failure-codes.ts'
-import { adviceFor } from '../../registry/finding-kinds.ts'
+import { wordsFor } from './finding-words.ts'
+import { manualAdvice } from '../../../engine/workflow/kinds/causes.ts'
+import type { CallFailure, StoredError, FailureCode } from '../../../base/core/failure-codes.ts'
+import { evidenceOf } from '../../registry/finding-kinds.ts'
 import { originOf } from '../../../engine/workflow/kinds/operation.ts'
 import type { SourceRuns } from '../signals/reconciliation.ts'
 import { callFailureOf, runFailureOf, fetchCodeOf } from '../stored-errors.ts'
@@ -23,17 +25,7 @@ export function providerCauses({
   const ofSources = sources.map((source) => {
     const { name, run } = source
     const fetch = failing.find((each) => each.source === name && each.merchant === null)
-    if (key?.evidence['source'] === name) {
-      const stored = errorOf(run) ??
-        fetch ?? { error: String(key.evidence['fix']), errorCode: null }
-      return {
-        ...providerCause(name, stored, key.since, true),
-        // The finding's own advice is more exact, unless the reason has just quoted it.
-        ...(!stored.error.includes(String(key.evidence['fix'])) && { action: adviceFor(key) }),
-        kind: 'finding',
-        id: key.id,
-      } as const
-    }
+    if (key?.evidence['source'] === name) return keyCause(key, [errorOf(run), fetch])
     if (fetch !== undefined) return providerCause(name, fetch, fetch.since)
     const rejected = webhooks
       .find((each) => each.name === name)
@@ -53,6 +45,24 @@ export function providerCauses({
       providerCause(source, { error: `account ${merchant}: ${error}`, errorCode }, since),
     )
   return [...ofSources.filter((each) => each !== undefined), ...ofMerchants]
+}
+
+/** The error of a run or a fetch names the request too, so it is quoted if it is the same failure. */
+function keyCause(
+  key: Facts['findings'][number],
+  others: readonly (StoredError | undefined)[],
+): FoundCause {
+  const { source, step, cause_code: code, cause_detail: detail } = evidenceOf(key)
+  const own = { error: String(detail), errorCode: (code as FailureCode | undefined) ?? null }
+  const stored = others.find((each) => each && callFailureOf(each) === callFailureOf(own)) ?? own
+  const found = providerCause(String(source), stored, key.since, true)
+  const byHand = manualAdvice(step, undefined) && wordsFor(key).action
+  return {
+    ...found,
+    ...(byHand && { action: `${found.action} ${byHand}` }),
+    kind: 'finding',
+    id: key.id,
+  }
 }
 
 function errorOf(run: SourceRuns['run']): StoredError | undefined {

@@ -1,4 +1,6 @@
 /** The checks of `doctor`. Unlike a signal, a check may call a provider, read a file or run the app's SQL. */
+import { liveEventsSteps } from '../../../engine/workflow/kinds/operation.ts'
+import { evidenceOf } from '../../registry/finding-kinds.ts'
 import { setupNotes, type Feature, type SetupNote } from '../../../library/calls/feature.ts'
 import type { ResolvedConfig } from '../../../library/config/options.ts'
 import { schemaGuards } from '../../registry/guards.ts'
@@ -11,7 +13,6 @@ import { advice, type Diagnosis } from '../../../base/postgres/schema/diagnosis.
 import { diagnose } from '../../../base/postgres/schema/doctor.ts'
 import { hasOpenFunctions } from '../../../base/postgres/schema/open-functions.ts'
 import { adviseRoles } from '../../../base/postgres/schema/role-advice.ts'
-import { withLiveEventsWarning } from '../../../engine/workflow/kinds/kind.ts'
 import type { Facts } from '../causes/facts.ts'
 import { isoOf } from '../signals/signal.ts'
 import { connectProblems } from './connect-endpoints.ts'
@@ -52,7 +53,7 @@ export async function checkDatabase(
   if (live)
     found.push({
       code: 'HKL_CONFIG_ENVIRONMENT',
-      message: withLiveEventsWarning(String(live.evidence['fix'])),
+      message: liveEventsSteps(evidenceOf(live)['cause_detail']),
     })
   found.push(...(await diagnoseInlineTable(db, config.inlineTable)))
   return [...found, ...(await diagnoseUpkeep(db))]

@@ -22,7 +22,7 @@ export async function connectProblems(
     const problem = await source.records.connectEndpoints(AbortSignal.timeout(readMs)).then(
       (endpoints) =>
         endpoints.some(({ enabled }) => enabled)
-          ? endpointProblem(endpoints, needed, null)
+          ? (endpointProblem(endpoints, needed, null)?.text ?? null)
           : 'none is enabled: add one that listens to connected accounts, and put its secret in signingSecrets',
       (error: unknown) => {
         if (error instanceof RecordsError)

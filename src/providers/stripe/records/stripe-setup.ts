@@ -3,7 +3,6 @@
  * lists are short and are read to their end.
  */
 import { textsOf } from '../../../base/core/json-values.ts'
-import { phrases } from '../../../base/core/stored-phrases.ts'
 import {
   EndpointUnmatched,
   type EndpointState,
@@ -35,7 +34,7 @@ export async function webhookEndpoints(
   const others = found.map((each) => `${withoutSecrets(stateOf(each).url)} (${each.id})`).join(', ')
   throw new EndpointUnmatched(
     'refused',
-    `${phrases.endpointUnmatched}: it is ${withoutSecrets(only)}, and Stripe has ${others}`,
+    `the source's option endpoint matches nothing: it is ${withoutSecrets(only)}, and Stripe has ${others}`,
   )
 }
 

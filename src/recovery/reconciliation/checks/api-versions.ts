@@ -12,8 +12,7 @@ export async function checkApiVersions(deps: CheckDeps): Promise<CheckResult> {
   const found = known
     .filter(({ requested, served }) => requested !== served)
     .map(({ source, requested: removed, served: version }) => {
-      const fix = `the provider has no API version ${removed}, so requests use ${version}: update Hookledger, or check a purchase and set the source's apiVersion to '${version}'`
-      const figures = { source, removed, version, fix }
+      const figures = { source, removed, version }
       return discrepancy(finding('api_version_differs', `removed:${source}:${removed}`, figures))
     })
   return resolveOthers(deps, found, {

@@ -38,8 +38,6 @@ interface OrderRules {
 }
 
 const unreadable = 'order_unreadable'
-const fix =
-  'the other checks skip this order: run "hookledger explain" on it, find who changed its rows, or report it as a bug'
 
 export class OrderSweep {
   readonly backlog: Backlog
@@ -176,7 +174,7 @@ export class OrderSweep {
       await tx.query({ text: 'rollback to savepoint orders' })
       if (ids.length === 1) {
         const [order, check] = [ids[0] ?? '', this.#rules.name]
-        const figures = { order, check, error: error.message.slice(0, 200), fix }
+        const figures = { order, check, error: error.message.slice(0, 200) }
         const found = [ofOrder(unreadable, `order:${order}:${check}`, figures)]
         verdicts.push({ found, unjudged: open.map(({ id }) => id) })
       } else

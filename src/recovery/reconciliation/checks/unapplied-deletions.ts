@@ -2,8 +2,6 @@
 import type { Executor } from '../../../base/postgres/executor.ts'
 import { ofOrder, type Discrepancy } from '../findings/discrepancy.ts'
 
-const fix = 'end the order with "hookledger repair FINDING --to STATE", where STATE gives no access'
-
 /** A sale mirrors its disputes, whose deletion would not end its access. */
 export async function unappliedDeletions(
   s: string,
@@ -21,5 +19,7 @@ export async function unappliedDeletions(
         and not exists (select from ${s}inbox_gathers g where g.order_id = l.order_id offset 0)`,
     values: [ids],
   })
-  return rows.map((row) => ofOrder('deleted_there', `order:${row.order}`, { ...row, fix }))
+  return rows.map((row) =>
+    ofOrder('deleted_there', `order:${row.order}`, { ...row, cause_code: 'unapplied' }),
+  )
 }

@@ -2,8 +2,8 @@
  * Checks that the provider delivers what the workflows handle. A disabled endpoint, a missing event type or
  * another API version loses events silently, and recovery would hide that.
  */
+import type { EndpointFailure } from '../../../base/core/failure-codes.ts'
 import { isSameRelease } from '../../../base/core/api-release.ts'
-import { phrases } from '../../../base/core/stored-phrases.ts'
 import { finding } from '../../../engine/workflow/finding-kinds.ts'
 import {
   EndpointUnmatched,
@@ -34,7 +34,7 @@ export async function checkEndpoints(
   const handled = [...(deps.registry.types.get(source.name) ?? [])].filter(isNeeded).sort()
   // Billing and orders read every version.
   const hasVersion = handled.some(isReadByApp) && !(await isVersionReported(deps, source.name))
-  let problem: string | null
+  let problem: EndpointProblem | null
   try {
     const endpoints = await records.endpoints(source.account, signal)
     problem = problemOfEachKind(
@@ -45,13 +45,21 @@ export async function checkEndpoints(
   } catch (error) {
     // A key that may not read endpoints must not stop the comparison.
     if (!(error instanceof RecordsError)) throw error
-    if (error instanceof EndpointUnmatched) problem = handled.length === 0 ? null : error.message
-    else if (error instanceof KeyRefused) problem = `${phrases.endpointUnreadable}: ${error.fix}`
+    if (error instanceof EndpointUnmatched)
+      problem = handled.length === 0 ? null : { text: error.message, code: 'unmatched' }
+    else if (error instanceof KeyRefused)
+      problem = { text: `the endpoint cannot be checked: ${error.fix}`, code: 'unreadable' }
     else return null
   }
   if (problem === null) return []
   const at = await accountSource(deps.db, source, source.account)
-  const figures = { source: source.name, account: source.account, problem }
+  const figures = {
+    source: source.name,
+    account: source.account,
+    problem: problem.text,
+    cause_code: problem.code,
+    ...(problem.types !== undefined && { cause_detail: problem.types }),
+  }
   const draft = finding('endpoint_unfit', `endpoints:${source.account}`, figures)
   return [discrepancy(draft, { source: at.text, sourceId: at.sourceId })]
 }
@@ -68,21 +76,28 @@ function problemOfEachKind(
   endpoints: readonly EndpointState[],
   handled: readonly string[],
   records: Records,
-): string | null {
-  const check = (some: readonly EndpointState[]): string | null =>
+): EndpointProblem | null {
+  const check = (some: readonly EndpointState[]): EndpointProblem | null =>
     endpointProblem(some, handled, records.apiVersion ?? null)
   const own = endpoints.filter(({ isConnect }) => !isConnect)
   const connect = endpoints.filter(({ isConnect }) => isConnect)
   if (own.length === 0 || connect.length === 0) return check(endpoints)
   if (records.connectEndpoints === undefined) return check(own)
   // A handled type may be meant for only one kind, so the types are checked across both.
-  const alone = (label: string, some: readonly EndpointState[]): string | null => {
+  const alone = (label: string, some: readonly EndpointState[]): EndpointProblem | null => {
     const problem = check(some.map((each) => ({ ...each, types: null })))
-    return problem && `for ${label}, ${problem}`
+    return problem && { ...problem, text: `for ${label}, ${problem.text}` }
   }
   return (
     check(endpoints) ?? alone("the platform's account", own) ?? alone('connected accounts', connect)
   )
+}
+
+interface EndpointProblem {
+  readonly text: string
+  readonly code: EndpointFailure
+  /** The event types that it lacks. */
+  readonly types?: string
 }
 
 /** Null if every handled type is delivered. */
@@ -90,29 +105,33 @@ export function endpointProblem(
   endpoints: readonly EndpointState[],
   handled: readonly string[],
   apiVersion: string | null,
-): string | null {
+): EndpointProblem | null {
   if (handled.length === 0) return null
   const enabled = endpoints.filter((each) => each.enabled)
   if (enabled.length === 0)
     return endpoints.length === 0
-      ? 'the provider delivers to no endpoint'
-      : `${phrases.endpointDisabled}: ${urlsOf(endpoints)}`
+      ? { text: 'the provider delivers to no endpoint', code: 'none' }
+      : { text: `every endpoint is disabled: ${urlsOf(endpoints)}`, code: 'disabled' }
   const delivered = new Set(enabled.flatMap(({ types }) => types ?? []))
   const missing = enabled.some(({ types }) => types === null)
     ? []
     : handled.filter((type) => !delivered.has(type))
   const problems: string[] = []
-  if (missing.length > 0) problems.push(`${phrases.typesMissing} ${missing.join(', ')}`)
+  if (missing.length > 0) problems.push(`not delivered: ${missing.join(', ')}`)
   const fits = enabled.some(
     ({ apiVersion: own }) => own === null || isSameRelease(own, apiVersion ?? own),
   )
   if (apiVersion !== null && !fits) {
     const versions = [...new Set(enabled.map(({ apiVersion: own }) => own ?? ''))].sort()
     problems.push(
-      `${phrases.otherApiVersion} ${versions.join(', ')}, records are read in ${apiVersion}`,
+      `delivered in API version ${versions.join(', ')}, records are read in ${apiVersion}`,
     )
   }
-  return problems.length === 0 ? null : problems.join('; ')
+  if (problems.length === 0) return null
+  const text = problems.join('; ')
+  return missing.length > 0
+    ? { text, code: 'types', types: missing.join(', ') }
+    : { text, code: 'version' }
 }
 
 function urlsOf(endpoints: readonly EndpointState[]): string {

@@ -1,4 +1,5 @@
 /** Assigns and dismisses findings. The audit record commits with the change. */
+import { comparedSql } from '../../../engine/workflow/kinds/causes.ts'
 import { HookledgerError } from '../../../base/core/errors.ts'
 import { nameFlaw, reasonFlaw, type ActReason } from '../../../base/core/recorded-text.ts'
 import { isSettled } from '../../../base/core/settled.ts'
@@ -143,7 +144,7 @@ export function requireRecordable({ reason, actor }: ActReason): void {
 async function lockFinding(s: string, tx: Executor, findingId: string): Promise<Standing> {
   const [row] = await tx.query<Standing>({
     text: `select kind, state, owner, event_key::text,
-        case when state = 'dismissed' and dismissed_evidence = evidence then dismissed_until end as dismissed_until
+        case when state = 'dismissed' and ${comparedSql('dismissed_evidence')} = ${comparedSql('evidence')} then dismissed_until end as dismissed_until
       from ${s}findings where finding_id = $1::uuid for update`,
     values: [findingId],
   })

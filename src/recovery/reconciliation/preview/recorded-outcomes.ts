@@ -2,6 +2,7 @@
  * Whether a previewed outcome is already recorded, so that its event need not be inserted: the event itself
  * is stored, the same contradiction is recorded, or an event of its type waits for the same thing.
  */
+import { comparedSql } from '../../../engine/workflow/kinds/causes.ts'
 import { toJson } from '../../../base/core/json.ts'
 import { isToldAlready } from '../../../engine/inbox/look-events.ts'
 import { storable } from '../../../base/postgres/storable-text.ts'
@@ -260,15 +261,16 @@ async function sameFindings(
     (each.outcome?.findings ?? []).map((draft) => ({ each, draft })),
   )
   if (drafts.length === 0) return new Set()
+  const isSame = `${comparedSql('f.evidence')} = ${comparedSql('k.evidence::jsonb')}`
   const rows = await tx.query<{ position: number }>({
     text: `select k.position::integer as position
       from unnest($1::uuid[], $2::text[], $3::text[]) with ordinality as k(id, kind, evidence, position)
       where exists (select 1 from ${db.schema}findings f where f.finding_id = k.id
-          and f.state <> 'closed' and f.evidence = k.evidence::jsonb offset 0)
+          and f.state <> 'closed' and ${isSame} offset 0)
         or exists (select 1 from ${db.schema}findings f where f.kind = k.kind collate "C"
-          and f.state in ('open', 'repairing') and f.evidence = k.evidence::jsonb offset 0)
+          and f.state in ('open', 'repairing') and ${isSame} offset 0)
         or exists (select 1 from ${db.schema}findings f where f.kind = k.kind collate "C"
-          and f.state = 'dismissed' and f.evidence = k.evidence::jsonb offset 0)`,
+          and f.state = 'dismissed' and ${isSame} offset 0)`,
     repeated: true,
     values: [
       drafts.map(({ draft }) => ledger.findingId(draft.kind, text, draft.about)),

@@ -1,4 +1,6 @@
 /** Findings about a source's API key. Each closes when the step that was refused succeeds again. */
+import { callCodeIn } from '../../../base/core/codes-in-text.ts'
+import { carriedCode } from '../../../base/core/failure-codes.ts'
 import { finding } from '../../../engine/workflow/finding-kinds.ts'
 import type { KeyRefused } from '../../../engine/workflow/provider-reads/records.ts'
 import { discrepancy, type Discrepancy } from '../findings/discrepancy.ts'
@@ -39,9 +41,10 @@ export class KeyFindings {
   }
 
   /** Steps that have the same fix share a finding. */
-  refused(step: string, { scope, fix }: KeyRefused): void {
-    const source = this.#source
-    const figures = { source, step: scope === 'key' ? everyRequest : step, fix }
+  refused(step: string, error: KeyRefused): void {
+    const [source, { scope, fix }] = [this.#source, error]
+    const cause = { cause_code: carriedCode(error) ?? callCodeIn(error.message), cause_detail: fix }
+    const figures = { source, step: scope === 'key' ? everyRequest : step, ...cause }
     const found = discrepancy(finding('key_refused', fix, figures), { source })
     const id = this.#deps.findings.idOf(found)
     if (!this.#found.has(id)) this.#found.set(id, found)

@@ -5,6 +5,7 @@
  * `compensate`. They have `--to` only for `deleted_there` and `paid_here`, where it moves a subscription to
  * `ended`, `expired` or `foreign`, and a sale to `foreign`.
  */
+import { presentEvidence } from '../../../engine/workflow/kinds/causes.ts'
 import { HookledgerError } from '../../../base/core/errors.ts'
 import { suggestion } from '../../../base/core/unknown-options.ts'
 import {
@@ -27,7 +28,9 @@ export function choicesOf(
 ): KindRepairs {
   const record = recordOf(kinds, kind)
   if (record?.repairs !== null) return record?.repairs ?? anyRepair
-  throw impossible(`this problem has no repair. ${adviceOf(record, evidence)}`)
+  throw impossible(
+    `this problem has no repair. ${adviceOf(record, presentEvidence(kind, evidence))}`,
+  )
 }
 
 /** What the offered choices depend on. */
