@@ -42,8 +42,8 @@ export function callCodeIn(error: string): CallFailure {
 }
 
 export function eventCodeIn(error: string): FailureCode {
-  const gone = /the provider no longer has event \S+(: run|: if)?/.exec(error)
-  if (gone?.[1] !== undefined) return gone[1] === ': run' ? 'gone_return' : 'gone_sale'
+  const gone = /the provider no longer has event \S+(?: (run|if) )?/.exec(error)
+  if (gone?.[1] !== undefined) return gone[1] === 'run' ? 'gone_return' : 'gone_sale'
   if (gone !== null || /^payload expired/.test(error)) return 'gone'
   if (/^unreadable: the body/.test(error)) return 'unreadable'
   if (/^it crashed its worker/.test(error)) return 'crash'

@@ -30,7 +30,8 @@ it('agrees with the writers that do not import it', () => {
 
 it.each(['ECONNREFUSED', 'ECONNRESET', 'EPIPE', 'EAI_AGAIN', 'ETIMEDOUT', 'ENETUNREACH', 'OTHER'])(
   'reads what earlier releases stored for %s as no response',
-  (code) => expect(callFailureOf({ error: failureText({ code }), errorCode: null })).toBe('no_response'),
+  (code) =>
+    expect(callFailureOf({ error: failureText({ code }), errorCode: null })).toBe('no_response'),
 )
 
 it.each([
@@ -39,4 +40,6 @@ it.each([
   ['order: GET /v1/orders got no response', 'provider'],
   ['recovered events are waiting for a retry: HTTP 500', 'unknown'],
   ['the limit of 500 calls was reached', 'unknown'],
-])('finds whose fault a run is: %s', (error, code) => expect(runFailureOf({ error, errorCode: null })).toBe(code))
+])('finds whose fault a run is: %s', (error, code) =>
+  expect(runFailureOf({ error, errorCode: null })).toBe(code),
+)

@@ -81,7 +81,11 @@ const incidents = [
     reason: 'Your function threw without an HTTP status',
     broken: { mail: () => Promise.reject(new Error('no key')) },
   },
-  { name: 'a revoked key', reason: 'The key is wrong', stripe: fault(401, 'invalid_request_error') },
+  {
+    name: 'a revoked key',
+    reason: 'The key is wrong',
+    stripe: fault(401, 'invalid_request_error'),
+  },
   { name: 'a key without a permission', reason: 'The key lacks', stripe: fault(403, 'api_error') },
   { name: 'an outage', reason: 'The provider has an outage', stripe: fault(503, 'api_error') },
 ]
@@ -104,7 +108,10 @@ it.each(incidents)('tells the same about $name', async ({ reason, broken, stripe
 
   // By themselves, these words would mean another failure.
   const words = `'HTTP 429: no connection'`
-  await update(site, (column) => `${column} = ${words}, error_code = ${storedCodeSql(codeSql(column), words)}`)
+  await update(
+    site,
+    (column) => `${column} = ${words}, error_code = ${storedCodeSql(codeSql(column), words)}`,
+  )
   expect(await told(site)).toEqual(expected)
 })
 

@@ -37,12 +37,14 @@ it('has a held sale checked before it is kept, accepted or refunded', () => {
 })
 
 it('advises no replay for an event that is gone', () => {
-  const reason = 'the provider no longer has event evt_1: if its sale was not delivered, call orders.confirm for it'
+  const reason =
+    'the provider no longer has event evt_1: if its sale was not delivered, call orders.confirm for it'
   const text =
     'no replay can succeed. Instead, if its sale was not delivered, call orders.confirm for it. Then dismiss this as settled.'
   expect(advice('dead_event', { reason })).toContain(text)
   expect(() => choicesOf(allKinds, { kind: 'dead_event', evidence: { reason } })).toThrow(text)
   expect(advice('dead_event', { reason: 'payload expired' })).toContain('no replay can succeed')
+  expect(advice('dead_event', { reason: 'other words', cause_code: 'gone_sale' })).toContain(text)
   expect(advice('dead_event', { reason: 'TypeError' })).toContain('then replay')
 })
 

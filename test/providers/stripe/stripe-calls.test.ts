@@ -209,7 +209,11 @@ describe('a failure', () => {
 
   test('of the code that asks says nothing of what it was given', () => {
     const failure = stripeFailure(new TypeError('cannot read secret sk_live_1'))
-    expect(failure).toEqual({ errorCode: 'app', kind: 'unknown', text: 'TypeError in the code that calls Stripe' })
+    expect(failure).toEqual({
+      errorCode: 'app',
+      kind: 'unknown',
+      text: 'TypeError in the code that calls Stripe',
+    })
     expect(stripeFailure('sk_live_1')).toMatchObject({ kind: 'unknown' })
     expect(stripeFailure(null)).toMatchObject({ kind: 'unknown' })
   })

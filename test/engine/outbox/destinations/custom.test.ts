@@ -120,7 +120,8 @@ describe('what a function gets', () => {
         return new Promise(() => undefined)
       },
     })
-    expect(await callWith(destination, {})).toEqual({ errorCode: 'no_response',
+    expect(await callWith(destination, {})).toEqual({
+      errorCode: 'no_response',
       kind: 'uncertain',
       error: 'timed out',
     })
@@ -207,7 +208,12 @@ it.each([
 it.each([
   [
     { data: null, error: { statusCode: 429 } },
-    { kind: 'retry', status: 429, error: 'the function threw FailedResult with status 429', errorCode: 'rate_limit' },
+    {
+      kind: 'retry',
+      status: 429,
+      error: 'the function threw FailedResult with status 429',
+      errorCode: 'rate_limit',
+    },
   ],
   [{ email: 'buyer@example.com' }, { kind: 'sent', receipt: {} }],
 ])("checks an afterCommit hook's result %j, and stores none of it", async (result, outcome) => {

@@ -348,7 +348,8 @@ describe('an answer that does not end well', () => {
 
   it('that never comes leaves it uncertain at the deadline', async () => {
     await using both = await served(() => undefined, { contract: { callMs: 100 } })
-    expect(await callWith(both.destination, {})).toEqual({ errorCode: 'no_response',
+    expect(await callWith(both.destination, {})).toEqual({
+      errorCode: 'no_response',
       kind: 'uncertain',
       error: 'timed out',
     })
@@ -376,7 +377,11 @@ describe('a request that was never written', () => {
     const { url, host } = server
     await server[Symbol.asyncDispose]()
     const destination = http({ url, allow: [host] })
-    expect(await callWith(destination, {})).toEqual({ errorCode: 'no_response', kind: 'retry', error: 'connection refused' })
+    expect(await callWith(destination, {})).toEqual({
+      errorCode: 'no_response',
+      kind: 'retry',
+      error: 'connection refused',
+    })
     await destination.close?.()
   })
 
@@ -403,7 +408,11 @@ describe('a request that was never written', () => {
       },
       { resolve: () => new Promise((resolve) => (answer = resolve)) },
     )
-    expect(await callWith(destination, {})).toEqual({ errorCode: 'unknown', kind: 'retry', error: 'not sent in time' })
+    expect(await callWith(destination, {})).toEqual({
+      errorCode: 'unknown',
+      kind: 'retry',
+      error: 'not sent in time',
+    })
     answer(['127.0.0.1'])
     await expect.poll(() => server.connections().accepted).toBe(1)
     await expect.poll(() => server.connections().open).toBe(0)
@@ -420,7 +429,11 @@ describe('a request that was never written', () => {
       allow: ['127.0.0.1'],
       contract: { callMs: 100 },
     })
-    expect(await callWith(destination, {})).toEqual({ errorCode: 'unknown', kind: 'retry', error: 'not sent in time' })
+    expect(await callWith(destination, {})).toEqual({
+      errorCode: 'unknown',
+      kind: 'retry',
+      error: 'not sent in time',
+    })
     await destination.close?.()
     silent.close()
   })

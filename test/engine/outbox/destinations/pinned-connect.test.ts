@@ -154,7 +154,8 @@ describe('http() over pinned connections', () => {
       { resolve: () => Promise.resolve(['127.0.0.1']) },
     )
     const outcome = await callWith(destination, { a: 1 })
-    expect(outcome).toEqual({ errorCode: 'unknown',
+    expect(outcome).toEqual({
+      errorCode: 'unknown',
       kind: 'retry',
       error: expect.stringMatching(/rebind\.example resolves to 127\.0\.0\.1 \(loopback/) as string,
     })

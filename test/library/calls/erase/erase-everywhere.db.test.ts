@@ -344,7 +344,10 @@ it('an erasure leaves the name in no column of no table, whomever a row is about
     { subject: 'user:4' },
   ])
   for (const [table, column] of errors)
-    expect(await bench.rows(`select distinct ${codeSql(column)} as code from ${table}`), table).toEqual([{ code: 'outage' }])
+    expect(
+      await bench.rows(`select distinct ${codeSql(column)} as code from ${table}`),
+      table,
+    ).toEqual([{ code: 'outage' }])
 })
 
 /** `table.column` of each of these in which the canary stands. */

@@ -328,7 +328,8 @@ describe('an answer that gets lost', () => {
     const { url } = server
     await server[Symbol.asyncDispose]()
     const destination = stripeCalls({ apiKey, apiBase: url })
-    expect(await callWith(destination, refundOf('pi_1'))).toEqual({ errorCode: 'no_response',
+    expect(await callWith(destination, refundOf('pi_1'))).toEqual({
+      errorCode: 'no_response',
       kind: 'retry',
       error: 'connection refused',
     })
