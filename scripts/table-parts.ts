@@ -40,6 +40,7 @@ export const tableParts: Readonly<Record<string, Readonly<Record<string, string>
   'Events that wait or fail': {
     inbox_delayed: 'Failed events that will be retried',
     inbox_dead: 'Dead letters',
+    event_failures: 'What is known about each event that has failed, and whether it is retried',
     inbox_rearmed: 'When a redelivery last gave a dead letter new attempts',
     inbox_suspects: 'Events whose worker crashed, and that now run alone',
     inbox_requeued: 'Suspects that were returned to the queue',

@@ -187,6 +187,14 @@ begin
     state.swept_attempt := attempt.attempt_id;
   end loop;
   perform /* schema */drop_history(events, operations);
+  delete from /* schema */event_failures where event_key = any (array(
+    select f.event_key from /* schema */event_failures f
+    where exists (select from /* schema */ledger_decisions d where d.event_key = f.event_key and d.final offset 0)
+      or exists (select from /* schema */inbox_ignored i where i.event_key = f.event_key offset 0)
+      or not exists (select from /* schema */inbox_events e where e.event_key = f.event_key offset 0)
+    for update skip locked))
+    -- A slow retry that has just succeeded has yet to release the others.
+    and not (is_sent and tried_at > now() - interval '1 hour');
   update /* schema */retention set swept_event = coalesce(events[at_most], 0), swept_attempt = state.swept_attempt;
   return greatest(cardinality(events), cardinality(operations));
 end $$;

@@ -16,6 +16,8 @@ export class EventFailure extends Error {
   readonly key: bigint
   /** The name of the user function that failed, if one did. */
   readonly hook: string | undefined
+  /** The effect whose function it is. */
+  effect: { readonly type: string; readonly reference: string } | undefined
 
   constructor(key: bigint, cause: unknown, hook?: string) {
     super('one event of the batch failed', { cause })
@@ -73,8 +75,14 @@ function isFailureAtCommit(error: unknown): boolean {
 
 /** What becomes of an event whose own function or SQL failed. */
 type Verdict =
-  /** `poison`: only an operator may retry it, because a redelivery brings the same input. */
-  | { readonly dead: true; readonly reason: string; readonly poison?: true }
+  | {
+      readonly dead: true
+      readonly reason: string
+      /** Only an operator may retry it, because a redelivery brings the same input. */
+      readonly poison?: true
+      /** Set if it has only run out of attempts. */
+      readonly lastError?: string
+    }
   | {
       readonly dead: false
       readonly delayMs: number
@@ -111,7 +119,11 @@ function verdictOn(
   )
     return { dead: true, reason: message }
   if (failures + 1 >= limits.maxAttempts)
-    return { dead: true, reason: `failed ${failures + 1} ${phrases.lastError} ${message}` }
+    return {
+      dead: true,
+      reason: `failed ${failures + 1} ${phrases.lastError} ${message}`,
+      lastError: message,
+    }
   const options = { firstMs: limits.firstRetryMs, maxMs: limits.maxRetryMs }
   return {
     dead: false,

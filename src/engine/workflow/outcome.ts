@@ -73,6 +73,8 @@ export interface Outcome {
   readonly reason: string
   /** Why a dead event failed. */
   readonly errorCode?: FailureCode | undefined
+  /** Set for a dead event that has only run out of attempts, so that a fix or the end of an outage can cure it. */
+  readonly lastError?: string | undefined
   readonly orderId: string | null
   readonly workflow: string | null
   readonly workflowVersion: string | null

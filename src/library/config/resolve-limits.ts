@@ -3,9 +3,11 @@ import { defaultLimits, type Limits } from '../../base/core/limits.ts'
 
 /** Checks the values, and fills in the defaults. */
 export function resolveLimits(given: Partial<Limits>): Limits {
-  const limits = { ...defaultLimits, ...given }
+  // An app that counts its attempts may rely on there being no more.
+  const counted = given.maxAttempts !== undefined && { slowRetryMs: 0 }
+  const limits = { ...defaultLimits, ...counted, ...given }
   for (const [name, value] of Object.entries(limits)) {
-    if (!Number.isSafeInteger(value) || value < 1)
+    if (!Number.isSafeInteger(value) || value < (name === 'slowRetryMs' ? 0 : 1))
       throw invalid(`limits.${name} must be a positive integer`)
   }
   if (limits.identityRetentionDays < limits.payloadRetentionDays) {

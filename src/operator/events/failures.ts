@@ -2,7 +2,7 @@
 import { z } from 'zod'
 import { isSettledEventSql } from '../../base/core/settled.ts'
 import type { Database } from '../../base/postgres/executor.ts'
-import { errorGroupSql } from '../../recovery/repair/replay/replay-lookup.ts'
+import { errorGroupSql } from '../../engine/inbox/event-failures.ts'
 import {
   count,
   digits,

@@ -13,6 +13,7 @@ export const recordTables: readonly string[] = [
   'inbox_dead',
   'dispute_turns',
   'inbox_rearmed',
+  'event_failures',
   'inbox_redeliveries',
   'inbox_requeued',
   'inbox_batches',

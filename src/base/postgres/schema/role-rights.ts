@@ -116,6 +116,7 @@ const worker: readonly Right[] = [
     inbox_ignored: 'insert, delete, update (ignored_at)',
     inbox_dead: 'insert, delete, update (died_at)',
     inbox_rearmed: 'insert, update (rearmed_at)',
+    event_failures: 'insert, update, delete',
     inbox_redeliveries: 'delete, update (event_id)',
     inbox_batches: 'insert, delete, update (event_keys, started_at)',
     processes: 'insert, delete, update (seen_at)',

@@ -9,6 +9,7 @@ import { reversedSuffix, type LedgerEffect, type OrderLedger } from '../../workf
 import type { Outcome } from '../../workflow/outcome.ts'
 import type { EndListener } from '../../../base/core/transaction-client.ts'
 import type { ApplyInput } from '../../workflow/workflow.ts'
+import { EventFailure } from '../batch-failure.ts'
 import { runProjections } from '../write/write.ts'
 import { userPlanner } from './savepoint.ts'
 import { callFunction, type FunctionContext, type FunctionScope } from './user-functions.ts'
@@ -16,11 +17,16 @@ import { callFunction, type FunctionContext, type FunctionScope } from './user-f
 /** A statement, or a finding with the SQL condition under which it opens. */
 export type Closer = Statement | (FoundDiscrepancy & { readonly condition: string })
 
-/** Runs `apply` once for each effect that this batch newly inserted, in the order of the decisions. */
+/**
+ * Runs `apply` once for each effect that this batch newly inserted, in the order of the decisions.
+ *
+ * @param done the effects, as `type:reference`, whose function a person has replaced
+ */
 export async function applyEffects(
   scope: FunctionScope & { readonly closing: Closer[] },
   outcome: Outcome,
   ledger: OrderLedger | undefined,
+  done: readonly string[] = [],
 ): Promise<void> {
   const { registry, addOperation } = scope.ctx
   const state = ledger?.state ?? ''
@@ -28,7 +34,7 @@ export async function applyEffects(
   const about = { source: '', orderId: order.id, eventKey: outcome.event.key }
   for (const effect of outcome.effects) {
     const run = functionOf(registry, outcome.workflow, effect)
-    if (run === undefined) continue
+    if (run === undefined || done.includes(`${effect.type}:${effect.reference}`)) continue
     const name = `the function for ${effect.type} of ${outcome.workflow}`
     await callFunction(scope, outcome.event.key, name, async (db) => {
       await run({
@@ -47,6 +53,9 @@ export async function applyEffects(
             addOperation(on, operation, { whileStates, eventKey: about.eventKey }),
           ),
       })
+    }).catch((error: unknown) => {
+      if (error instanceof EventFailure) error.effect = effect
+      throw error
     })
   }
   const changed = stateFunction(registry, outcome)

@@ -22,7 +22,8 @@ export function failedEvent(
   { registry, limits, signals }: FailureContext,
   { row, event, decisionId }: ClaimedEvent,
   undone: Outcome | undefined,
-  { cause: error, hook }: EventFailure,
+  { cause: error, hook, effect }: EventFailure,
+  subject: string | null | undefined,
 ): Pick<DecidedBatch, 'settled'> | Pick<DecidedBatch, 'retried'> | null {
   const workflow = registry.workflows.get(undone?.workflow ?? '')
   if (workflow !== undefined) {
@@ -30,16 +31,17 @@ export function failedEvent(
     if (error instanceof HookledgerError && error.code === 'HKL_FUNCTION_BLOCKED')
       addNote(workflow, event.key, blockedNote)
   }
+  const about = { undone, hook, effect, subject }
   const verdict = judgeEventFailure(error, row.attempts, limits)
   if (hook !== undefined && (verdict.dead || !verdict.isWait))
     signals.emit('function.failed', { hook, error })
   const wait = judgeLockWait(error, Date.now() - event.receivedAt.getTime(), limits)
-  if (wait !== undefined) return { retried: [{ row, ...wait, isLocked: true, undone, hook }] }
+  if (wait !== undefined) return { retried: [{ row, ...wait, isLocked: true, ...about }] }
   if (!verdict.dead) {
     const { dead: _, ...retry } = verdict
-    return { retried: [{ row, ...retry, undone, hook }] }
+    return { retried: [{ row, ...retry, ...about }] }
   }
   const evidence = evidenceOfDead(undone)
   const outcome = linkedOutcome({ ...deadOutcome(event, decisionId, verdict), evidence })
-  return { settled: [{ row, outcome, waits: [], poison: verdict.poison === true, undone, hook }] }
+  return { settled: [{ row, outcome, waits: [], poison: verdict.poison === true, ...about }] }
 }

@@ -19,6 +19,7 @@ import { EventFailure, remedyOf } from '../batch-failure.ts'
 import type { BatchTracer } from '../batch-traces.ts'
 import type { ClaimTurn } from '../shared/turn.ts'
 import type { ClaimedEvent, DecidedBatch, Plain, Postponed, Settled } from '../shared/batch-data.ts'
+import { mayRepeat } from '../shared/batch-data.ts'
 import type { Write } from '../write/write.ts'
 import { applyEffects, runClosers, type Closer } from './effects.ts'
 import { failedEvent } from './failed-event.ts'
@@ -132,7 +133,8 @@ async function runAlone(
     if (outcome !== undefined) {
       const order = batch.after.get(outcome.orderId ?? '')
       await write(savepoint.engine, batch, (statement) => closing.push(statement))
-      await applyEffects(scope, outcome, order?.stored === true ? order : undefined)
+      const done = await doneByHand(ctx, savepoint.engine, claimed, outcome)
+      await applyEffects(scope, outcome, order?.stored === true ? order : undefined, done)
     }
     if (handler && !ctx.client) ignored = await runPlainHandler(scope, handler)
   })
@@ -153,6 +155,21 @@ async function runAlone(
   return result
 }
 
+/** The lock makes an answer that arrives now wait, so that it can tell whether the function has run. */
+async function doneByHand(
+  { db, registry }: RunContext,
+  tx: Executor,
+  { row, event }: ClaimedEvent,
+  { orderId, workflow }: Outcome,
+): Promise<string[]> {
+  if (!mayRepeat(row, event, registry.workflows.get(workflow ?? ''))) return []
+  const rows = await tx.query<{ done: string[] }>({
+    text: `select done_effects as done from ${db.schema}event_failures where order_id = $1 order by event_key for update`,
+    values: [orderId],
+  })
+  return rows.flatMap(({ done }) => done)
+}
+
 function handled({ row, event, decisionId }: ClaimedEvent, ignored: string | null): Settled {
   const kind = ignored === null ? 'handled' : 'ignored'
   const reason = ignored ?? `handled ${event.eventType}`
@@ -169,6 +186,7 @@ function afterFailure(
 ): Pick<WrittenBatch, 'written' | 'postponed'> {
   if (!(error instanceof EventFailure) || remedyOf(error) !== 'without_event') throw error
   const undone = postpone(batch, [call])
-  const failed = failedEvent(ctx, call.claimed, call.outcome, error)
+  const subject = batch.after.get(call.orderId ?? '')?.subject
+  const failed = failedEvent(ctx, call.claimed, call.outcome, error, subject)
   return failed === null ? undone : { written: { ...undone.written, ...failed }, postponed: [] }
 }

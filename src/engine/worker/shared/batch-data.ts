@@ -4,11 +4,12 @@ import type { Priority } from '../../../base/core/priority.ts'
 import type { TraceContext } from '../../../base/core/tracing.ts'
 import type { Executor, Statement } from '../../../base/postgres/executor.ts'
 import type { BuiltInSql } from '../../workflow/define/built-in.ts'
-import type { InboxEvent } from '../../workflow/events/event.ts'
+import { withoutHandler, type InboxEvent } from '../../workflow/events/event.ts'
 import type { Customer, OrderLedger, SourceName } from '../../workflow/order.ts'
 import type { Outcome } from '../../workflow/outcome.ts'
 import type { BoundNames } from '../../workflow/route/plan-batch.ts'
 import type { Claim, Companion, Resolved } from '../../workflow/route/resolve-event.ts'
+import type { Workflow } from '../../workflow/workflow.ts'
 import type { BodyBudget } from './body-budget.ts'
 import type { FetchState } from './fetch-targets.ts'
 
@@ -30,10 +31,26 @@ export interface ClaimedEvent {
   readonly decisionId: bigint
 }
 
+/**
+ * Whether it may do what has failed before. Besides a retry or a replay, that is an answer's copy without the handler,
+ * or an event that billing has made from a provider's object.
+ */
+export function mayRepeat(row: ClaimedRow, event: InboxEvent, workflow?: Workflow): boolean {
+  if (row.attempts > 0 || row.overdue) return true
+  const isMade = workflow?.builtIn?.feature === 'billing' && event.eventId.startsWith('object:')
+  return event.synthetic && (isMade || event.eventId.endsWith(withoutHandler))
+}
+
 /** Set for a dead or retried event whose function has failed. */
 export interface FunctionFailure {
   /** The decision that the failure has undone. */
-  readonly undone?: Pick<Outcome, 'orderId' | 'workflow' | 'payment'> | undefined
+  readonly undone?:
+    | (Pick<Outcome, 'orderId' | 'workflow' | 'payment'> & Partial<Pick<Outcome, 'effects'>>)
+    | undefined
+  /** The subject that this decision gave its order. */
+  readonly subject?: string | null | undefined
+  /** The effect whose function failed. */
+  readonly effect?: { readonly type: string; readonly reference: string } | undefined
   /** The user function that failed. */
   readonly hook?: string | undefined
 }

@@ -1,17 +1,19 @@
 /** The inbox's parts of the write: it deletes the ready rows, and moves each unfinished event to its next table. */
 import { storedCodeSql } from '../../../base/core/failure-codes.ts'
+import type { Limits } from '../../../base/core/limits.ts'
 import { customerName } from '../../ledger/link-customer.ts'
 import { columnsOf } from '../../../base/postgres/columns.ts'
 import type { WritePart } from '../../../base/postgres/write-parts.ts'
 import { waitedCustomers } from '../shared/batch-data.ts'
 import type { ClaimedRow, DecidedBatch, Retried, Selection, Settled } from '../shared/batch-data.ts'
+import { failuresPart } from './failure-parts.ts'
 
 /** What the inbox writes for one batch. */
 export interface InboxWrites extends Pick<DecidedBatch, 'settled' | 'retried'> {
   readonly selection: Selection
   /** Every ready row that leaves the list. */
   readonly taken: readonly ClaimedRow[]
-  readonly defaultDeferralMs: number
+  readonly limits: Pick<Limits, 'deferralMs' | 'slowRetryMs'>
 }
 
 /** The parts, in no particular order: they all see the same snapshot. */
@@ -20,11 +22,12 @@ export function inboxParts(schema: string, writes: InboxWrites): WritePart[] {
     writes.settled.filter((each) => each.outcome.kind === kind)
   return [
     takenPart(schema, writes),
-    deferredPart(schema, of('deferred'), writes.defaultDeferralMs),
+    deferredPart(schema, of('deferred'), writes.limits.deferralMs),
     waitsPart(schema, of('deferred')),
     ignoredPart(schema, of('ignored')),
     deadPart(schema, of('dead')),
     delayedPart(schema, writes.retried),
+    failuresPart(schema, of('dead'), writes.retried, writes.limits.slowRetryMs),
   ].filter((part): part is WritePart => part !== null)
 }
 

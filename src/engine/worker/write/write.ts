@@ -82,7 +82,7 @@ export function batchWriter(ctx: WriteContext, { onEnd }: Executor, tracer?: Bat
       taken: [...claimed.finished, ...rowsOf(part)],
       settled,
       retried,
-      defaultDeferralMs: limits.deferralMs,
+      limits,
     })
     // An event that moves to another table must leave now, because a function can wake it.
     if (inbox.every(({ name }) => name === 'taken'))
@@ -131,7 +131,7 @@ export async function writeFailure(
       errorCode: verdict.errorCode,
       undone,
     })
-  const writes = { selection, taken: [row], settled, retried, defaultDeferralMs: limits.deferralMs }
+  const writes = { selection, taken: [row], settled, retried, limits }
   const parts = inboxParts(db.schema, writes)
   if (verdict.dead) parts.push(stopFetchingPart(db.schema, [row.key.toString()]))
   const recorded = await storeFollowUps(registry, db.schema, tx, settled)

@@ -2,7 +2,7 @@
  * Outcomes of events that belong to no order, as far as is known now: ignored, unreadable, claimed
  * twice, or waiting for the names of all that wait for it.
  */
-import { type FailureCode, goneFailures } from '../../../base/core/failure-codes.ts'
+import { goneFailures } from '../../../base/core/failure-codes.ts'
 import { phrases } from '../../../base/core/stored-phrases.ts'
 import type { InboxEvent } from '../events/event.ts'
 import { finding } from '../finding-kinds.ts'
@@ -46,13 +46,22 @@ export function orderlessOutcome(resolved: Orderless, decisionId: bigint): Outco
 export function deadOutcome(
   event: InboxEvent,
   decisionId: bigint,
-  { reason, errorCode }: { readonly reason: string; readonly errorCode?: FailureCode | undefined },
+  { reason, errorCode, lastError }: Pick<Outcome, 'reason' | 'errorCode' | 'lastError'>,
 ): Outcome {
   const gone = goneFailures.find((each) => each === errorCode)
   const cause = gone !== undefined && { cause_code: gone }
   const figures = { event: event.eventId, type: event.eventType, reason, ...cause }
   const findings = [finding('dead_event', `event:${event.key}`, figures)]
-  return { ...emptyOutcome, decisionId, event, kind: 'dead', reason, errorCode, findings }
+  return {
+    ...emptyOutcome,
+    decisionId,
+    event,
+    kind: 'dead',
+    reason,
+    errorCode,
+    lastError,
+    findings,
+  }
 }
 
 /** The outcome of an event that is ignored at the deadline of its wait. */

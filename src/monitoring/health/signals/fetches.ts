@@ -1,6 +1,6 @@
 /** The reads from providers that decisions wait for. */
 import { codeSql } from '../../../base/core/failure-codes.ts'
-import { errorGroupSql } from '../../../recovery/repair/replay/replay-lookup.ts'
+import { errorGroupSql } from '../../../engine/inbox/event-failures.ts'
 import { first, list, ms, one, type Failing, type SignalSql } from './signal.ts'
 
 export interface FetchSignals {

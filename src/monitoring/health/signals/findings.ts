@@ -1,5 +1,5 @@
 /** The open findings, without those that are only a note on their customer. */
-import { errorGroupSql } from '../../../recovery/repair/replay/replay-lookup.ts'
+import { errorGroupSql } from '../../../engine/inbox/event-failures.ts'
 import type { Evidence } from '../../../engine/workflow/kinds/kind.ts'
 import { caseSql, first, list, ms, paidSql, sums, type Amount, type SignalSql } from './signal.ts'
 import { isAlarmSql } from '../../registry/finding-kinds.ts'

@@ -1,7 +1,7 @@
 /** The events that are not finished. */
 import { codeSql } from '../../../base/core/failure-codes.ts'
 import { isSettledEventSql } from '../../../base/core/settled.ts'
-import { errorGroupSql } from '../../../recovery/repair/replay/replay-lookup.ts'
+import { errorGroupSql } from '../../../engine/inbox/event-failures.ts'
 import { isWaitSql, lastErrorSql } from '../stored-errors.ts'
 import {
   caseSql,

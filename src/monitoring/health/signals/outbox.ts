@@ -1,6 +1,6 @@
 /** The operations that are not finished, and the circuit breakers of their destinations. */
 import { codeSql } from '../../../base/core/failure-codes.ts'
-import { errorGroupSql } from '../../../recovery/repair/replay/replay-lookup.ts'
+import { errorGroupSql } from '../../../engine/inbox/event-failures.ts'
 import { isWaitSql, statusSql } from '../stored-errors.ts'
 import { first, list, ms, paidSql, type Amount, type Failing, type SignalSql } from './signal.ts'
 

@@ -1,6 +1,7 @@
 /** Finds the events of a replay, by id or by a filter. It only reads. */
 import { HookledgerError } from '../../../base/core/errors.ts'
 import { isSettledEventSql } from '../../../base/core/settled.ts'
+import { errorGroupSql } from '../../../engine/inbox/event-failures.ts'
 import type { Database, Value } from '../../../base/postgres/executor.ts'
 import { requireKnown } from '../../../base/core/config-problem.ts'
 
@@ -161,9 +162,4 @@ export async function nextKeys(
     values: [...values, after, limit],
   })
   return rows.map((row) => row.event_key)
-}
-
-/** SQL for the group of an error message. */
-export function errorGroupSql(column: string): string {
-  return `regexp_replace(left(${column}, 500), '[[:alnum:]_.+-]*[0-9@][[:alnum:]_.@-]*|[a-z]+_[a-z]*[A-Z][[:alnum:]_]*', '*', 'g')`
 }

@@ -45,6 +45,7 @@ const planted: Readonly<Record<string, readonly string[]>> = {
   entitlement_ends: ['subject'],
   entitlements: ['subject'],
   erasure_requests: ['subject', 'reason', 'search'],
+  event_failures: ['subject', 'cause'],
   evidence: ['body'],
   fetch_budgets: ['last_error'],
   fetches: ['last_error'],
@@ -204,6 +205,8 @@ const byTable: Readonly<Record<string, readonly string[]>> = {
   // the name of a function of the configuration
   inbox_dead: ['hook'],
   inbox_delayed: ['hook'],
+  // the same, and the ids of a sale and its effects
+  event_failures: ['hook', 'parent_id', 'sale_ids', 'done_effects'],
   // two hashes
   command_events: ['catalogue'],
   // one of the reasons for which requests are refused
@@ -245,6 +248,7 @@ const seeds: readonly string[] = [
   `insert into fetches (order_id, source_id, kind, object_id, workflow, event_type, event_key, wanted) values ('o9', 1, 'plan', 'p9', 'probe', 'look', 1, 1)`,
   `insert into inbox_dead (event_key, received_on, reason, attempts) values (900001, current_date, 'x', 3)`,
   `insert into inbox_delayed (event_key, received_on, attempts, due_at, last_error) values (900002, current_date, 1, now(), 'x')`,
+  `insert into event_failures (event_key, subject, cause) values (900002, '${ada}', 'x')`,
   `insert into inbox_ignored (event_key, received_on, reason, event_type) values (900003, current_date, 'x', 'custom')`,
   `insert into findings (finding_id, class, kind, severity, owner, evidence, due_at)
    values ('00000000-0000-4000-8000-000000000001', 'lag', 'order_stuck', 'low', 'ops', '{}', now())`,
