@@ -6,7 +6,6 @@ export const hookledger = createHookledger({
   environment: 'auto',
   sources: { stripe: stripe({ signingSecrets: [STRIPE_WEBHOOK_SECRET], apiKey, apiBase }) },
   billing: {
-    strict: true,
     products: {
       lifetime: { ids: { stripe: 'pro_lifetime' }, entitlements: ['pro'] },
       pack: { ids: { stripe: 'token_pack' }, credits: { tokens: 500 } },

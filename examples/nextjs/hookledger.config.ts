@@ -10,7 +10,6 @@ export const hookledger = createHookledger({
   environment: 'auto',
   sources: { stripe: stripe({ signingSecrets: [STRIPE_WEBHOOK_SECRET], apiKey, apiBase }) },
   billing: {
-    strict: true,
     free: {
       unless: ['pro'],
       entitlements: { seats: 1 },

@@ -52,7 +52,7 @@ it("passes a line's settings and the portal's flows on, and explains an embedded
     create = vi.spyOn(api.checkout.sessions, 'create')
     return createCheckout(api, input)
   }
-  const store = await open({ adapter: { checkout }, billing: { strict: true } })
+  const store = await open({ adapter: { checkout } })
   const adjustable = { adjustable_quantity: { enabled: true } }
   await withCard(store, subject, { quantity: 2, params: { line_items: [adjustable] } })
   expect(create.mock.calls[0][0].line_items).toEqual([

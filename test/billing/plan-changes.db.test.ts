@@ -1,7 +1,6 @@
 // @module-tag slow
 // @module-tag isolated
 /** The options of `change` and `checkout` on Stripe, and the rules of the queue. */
-import { once } from 'node:events'
 import { describe, expect, it } from 'vitest'
 import { stripeActions } from '../../src/providers/stripe/billing/actions.ts'
 import { later } from './later.ts'
@@ -308,13 +307,6 @@ it('throws for bad input before anything is recorded, and names the field', asyn
       JSON.stringify(request),
     ).rejects.toThrow(field)
   expect(await store.column(`select 1 from outbox_operations`)).toEqual([])
-  const unlogged = once(process, 'warning')
-  await billing.resume({ subject, key: 'unlogged', plan: 'pro' })
-  expect((await unlogged)[0].message).toContain('ignores "plan"')
-  const warnings = []
-  store.parts.signals.on('config.warned', ({ message }) => warnings.push(message))
-  for (const key of ['a', 'b']) await billing.resume({ subject, key, email: 'ada@example.com' })
-  expect(warnings).toEqual([expect.stringContaining('ignores "email"')])
 })
 
 it("keeps a refusal as its key's result, and shows it in the preview", async () => {

@@ -8,8 +8,8 @@ const open = useStore()
 const by = { reason: 'asked', actor: 'grace' }
 const credits = { subject, credit: 'tokens', amount: 1, key: 'k' }
 
-it('refuses any unknown field of any call with strict', async () => {
-  const { billing } = await open({ billing: { strict: true } })
+it('refuses any unknown field of any call', async () => {
+  const { billing } = await open()
   const positional = /^(prices|isProduct|tag|overview|has|limit|access|balance|usage|account)$/
   for (const call of Object.keys(billing).filter((name) => !positional.test(name)))
     await expect(billing[call]({ colour: 'red' })).rejects.toMatchObject({
@@ -20,8 +20,8 @@ it('refuses any unknown field of any call with strict', async () => {
   expect(await billing.grantCredits({ ...credits, ...by })).toEqual({ balance: 1 })
 })
 
-it('refuses only a contradiction without strict, and warns of the rest', async () => {
-  const store = await open()
+it('refuses only a contradiction or a field of a refund with strict: false', async () => {
+  const store = await open({ billing: { strict: false } })
   const { balance } = await withCard(store)
   const [{ order }] = (await store.billing.overview(subject)).purchases
   const warnings = []
@@ -39,7 +39,9 @@ it('refuses only a contradiction without strict, and warns of the rest', async (
     ['moveSubscription', move, { keep_customer: true }],
     ['moveSubscription', move, { keepCustomer: 'true' }],
     ['refund', refund, { amountCents: 100 }],
-    ['refund', refund, { cents: '999' }],
+    ['refund', refund, { amount_cents: 500 }],
+    ['refund', refund, { note: 'half of it' }],
+    ['spend', credits, { dryRun: 'true' }],
   ] as [string, object, object][])
     await expect(store.billing[call]({ ...request, ...extra })).rejects.toThrow(
       Object.keys(extra)[0],
@@ -55,12 +57,12 @@ it('refuses only a contradiction without strict, and warns of the rest', async (
     ['grantCredits', { ...credits, ...by }, { expires: 1 }],
     ['previewTakeBack', credits, { dryRun: true }],
     ['setTopUp', rule, { enabled: true }],
-    ['refund', refund, { amountCents: 1000 }],
   ] as [string, object, object][]) {
     await store.billing[call]({ ...request, ...extra })
     expect(warnings.join()).toContain(`billing.${call} ignores "${Object.keys(extra)[0]}"`)
   }
   expect(warnings).toContain('billing.spend ignores "trx", did you mean "tx"?')
+  expect(await store.billing.refund({ ...refund, amount: 500 })).toMatchObject({ status: 'done' })
 })
 
 it("keeps secrets and addresses out of a provider's reason", () => {

@@ -28,7 +28,7 @@ it('gives credits, refunds and cancels, each once per key', async () => {
   expect(await cli(grant)).toContain('nothing was added; ada has 1507 tokens')
   expect(await cli(grant.replace('7', '1e3'))).toContain('AMOUNT must be a positive whole number')
   expect(await cli(grant.replace('tokens', 'token'))).toContain('HKL_CONFIG_UNKNOWN_NAME')
-  expect(await cli('grant ada --entitlement tokens --reason oops')).toContain(
+  expect(await cli('grant ada --entitlement tokens --until never --reason oops')).toContain(
     'hookledger credits grant',
   )
 

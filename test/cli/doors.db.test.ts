@@ -62,13 +62,20 @@ describe('hookledger grant', () => {
     expect(await rows(`select 1 from current_entitlements where subject = 'user:1'`)).toEqual([])
   })
 
+  it('grants without an end for --until never', async () => {
+    await hookledger(...'grant user:3 --entitlement pro --until never --reason gift'.split(' '))
+    expect(
+      await rows(`select valid_until from current_entitlements where subject = 'user:3'`),
+    ).toEqual([{ valid_until: null }])
+  })
+
   it.each([
     'ada@example.com',
     'email:Ada@Example.com',
     'email:ada@example.com ',
     'email:ada@exampel.com',
   ])('grants to %j and suggests the known names', async (subject) => {
-    await hookledger('grant', 'email:ada@example.com', '--entitlement', 'pro', '--reason', 'x')
+    await hookledger('grant', 'email:ada@example.com', '--entitlement', 'pro', '--until', 'never', '--reason', 'x')
     const ran = await hookledger(
       'grant',
       subject,
@@ -90,6 +97,7 @@ describe('hookledger grant', () => {
     [2, 'write 1,000 without', ['user:2', '--entitlement', 'seats=1,000', '--reason', 'x']],
     [2, '--reason is missing', ['user:2', '--entitlement', 'pro']],
     [2, 'SUBJECT is missing', ['--entitlement', 'pro', '--reason', 'x']],
+    [2, '--until is missing', ['user:2', '--entitlement', 'pro', '--reason', 'x']],
     [2, '--entitlement is missing', ['user:2', '--reason', 'x']],
     [
       2,

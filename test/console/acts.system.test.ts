@@ -276,6 +276,8 @@ describe('acts on a subject', () => {
     await seen.go('/grant')
     await page.getByLabel('Customer', { exact: true }).fill('user:grace')
     await page.getByLabel('Entitlement').fill('pro')
+    expect(await page.getByRole('button', { name: 'Grant…' }).isDisabled()).toBe(true)
+    await page.getByLabel('Never ends').check()
     await act('Grant…', { verb: 'Grant', typed: 'user:grace', says: 'Granted' })
     const granted = `select 1 from current_entitlements where subject = 'user:grace'`
     expect(await bench.rows(granted)).toHaveLength(1)

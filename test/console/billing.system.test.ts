@@ -98,6 +98,7 @@ it('answers a ticket on the first screen, and gives credits once', async () => {
 
   await go('/grant?subject=ada')
   await page.getByLabel('Entitlement').fill('tokens')
+  await page.getByLabel('Never ends').check()
   await page.getByRole('button', { name: 'Grant…' }).click()
   await dialog.getByText(/"tokens" is a credit.*hookledger credits grant/).waitFor()
   await go('/subjects/ada')

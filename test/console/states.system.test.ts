@@ -23,6 +23,7 @@ beforeAll(async () => {
     subject,
     confirm: subject,
     entitlements: [{ entitlement: 'pro' }],
+    until: null,
     reason: 'an apology for the outage',
   })
   grant = answer.order_id

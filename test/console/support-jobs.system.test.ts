@@ -173,7 +173,7 @@ it('warns about a mistyped merge or grant, and shows the end with its time zone'
   await shows('did you mean "email:3001@example.com"')
   await seen.go('/grant?subject=4001@example.com')
   await seen.page.getByLabel('Entitlement').fill('por')
-  await seen.page.getByLabel('Optional end date').fill('2099-01-31T12:00')
+  await seen.page.getByLabel('End date').fill('2099-01-31T12:00')
   await click('Grant…')
   await shows('did you mean "email:4001@example.com"')
   await shows('did you mean "pro"')

@@ -123,6 +123,7 @@ describe('an act without an answer', () => {
   it('a grant is given once, and the second press leads to it', async () => {
     await lookAs('operator', '/grant?subject=user:grace')
     await seen.page.getByLabel('Entitlement').fill('pro')
+    await seen.page.getByLabel('Never ends').check()
     await loseAnswerOf('/grants')
     const verb = await fill('Grant…', 'user:grace')
     await verb.click()

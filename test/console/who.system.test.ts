@@ -39,6 +39,7 @@ beforeAll(async () => {
     subject,
     confirm: subject,
     entitlements,
+    until: null,
     reason,
   })
   const event = await history.fixture.event({ id: 'evt_skipped', type: 'price.unknown' })

@@ -19,17 +19,18 @@ export function GrantPage(): ReactNode {
   const [entitlement, setEntitlement] = useState('')
   const [quantity, setQuantity] = useState('1')
   const [until, setUntil] = useState('')
+  const [isEndless, setEndless] = useState(false)
   const [asking, setAsking] = useState(false)
   // one form is one grant, however often its button is pressed
   const [id, setId] = useState(() => crypto.randomUUID() as string)
   const give = useAct('POST /grants')
   const isComplete =
-    subject.trim() !== '' && entitlement.trim() !== '' && /^[1-9]\d{0,8}$/.test(quantity)
+    subject.trim() !== '' && entitlement.trim() !== '' && /^[1-9]\d{0,8}$/.test(quantity) && (isEndless || until !== '')
   if (!useMay('operate')) return <Page title="Grant">Only an operator can grant access.</Page>
   return (
     <Page
       title="Grant"
-      lead="Grant access without a payment. Each grant is an order that you can end at any time."
+      lead="Grant access without a payment. A refund does not end a grant, but you can end it at any time."
     >
       <Section title="New grant">
         <form
@@ -42,7 +43,18 @@ export function GrantPage(): ReactNode {
           <Field label="Customer" hint="user:42" value={subject} set={setSubject} />
           <Field label="Entitlement" hint="pro" value={entitlement} set={setEntitlement} />
           <Field label="Quantity" hint="1" value={quantity} set={setQuantity} />
-          <Field label="Optional end date" type="datetime-local" value={until} set={setUntil} />
+          <Field label="End date" type="datetime-local" value={until} set={setUntil} disabled={isEndless} />
+          <label className="choice">
+            <input
+              type="checkbox"
+              checked={isEndless}
+              onChange={({ target }) => {
+                setEndless(target.checked)
+                setUntil('')
+              }}
+            />
+            <span>Never ends</span>
+          </label>
           <button type="submit" className="button primary" disabled={!isComplete}>
             Grant…
           </button>
@@ -61,7 +73,7 @@ export function GrantPage(): ReactNode {
                 id,
                 subject: subject.trim(),
                 entitlements: [{ entitlement: entitlement.trim(), quantity: Number(quantity) }],
-                until: until === '' ? null : new Date(until).toISOString(),
+                until: isEndless ? null : new Date(until).toISOString(),
                 reason,
                 confirm,
               },

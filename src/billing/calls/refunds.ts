@@ -13,7 +13,7 @@ import {
 } from './action-operations.ts'
 import type { Action, Prepared } from './action-operations.ts'
 import type { RefundOperation } from './refund-attempt.ts'
-import { checkFields, refuseSmallerRefund } from './request-fields.ts'
+import { checkFields } from './request-fields.ts'
 import { billingOf, type BillingParts } from './sellers.ts'
 
 /** The argument of `billing.refund`. */
@@ -99,7 +99,6 @@ async function prepare(
       const rest = Math.min(recordedRest, current.rest - underWay)
       if (rest <= 0)
         throw invalid('nothing of the sale is left to refund, counting refunds in progress')
-      if (asked.amount === undefined) refuseSmallerRefund(asked, rest)
       const amount = asked.amount ?? rest
       if (amount > rest)
         throw invalid(

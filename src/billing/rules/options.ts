@@ -222,18 +222,12 @@ export interface BillingOptions<
   /** What every subject gets without buying. */
   readonly free?: (F & Pick<FreePlan<NoInfer<UnlessNames<P>>>, 'unless'>) | undefined
   /**
-   * Makes every billing call throw for a field that it does not know, where it would otherwise warn. Set it
-   * in a new app. Default: `false`.
+   * Makes every billing call throw `HKL_BILLING_INVALID` for a field that it does not know, before
+   * anything is recorded. With `false`, the call ignores the field and warns once. Default: `true`.
    *
-   * The call throws `HKL_BILLING_INVALID` before anything is recorded. The warning appears once in
-   * your `log`, or on the console if you have none.
-   *
-   * These fields throw either way, because ignoring them would do the opposite of what they say:
-   * `dryRun: true` or `preview: true` in a call that changes something, `enabled: false` in
-   * `setTopUp`, `atPeriodEnd: true` in an action or move that would take effect now, a misspelled
-   * or non-boolean `keepCustomer`, and `cents` or `amountCents` below what `refund` would return.
-   * So does a near spelling of a missing field, such as `amout`, in actions, `quote`, `checkout`,
-   * `buy`, `setTopUp` and `report`.
+   * Even with `false`, `refund` refuses every unknown field, and no call ignores one that asks for
+   * the opposite of what would happen, such as `dryRun: true` or `preview: true`. Actions, `quote`,
+   * `checkout`, `buy`, `setTopUp` and `report` also refuse a near spelling of a missing field.
    */
   readonly strict?: boolean | undefined
   /**

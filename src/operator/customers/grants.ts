@@ -29,7 +29,7 @@ export const grantRoutes: readonly ApiRoute[] = [
   }),
   actionRoute({
     path: '/grants',
-    summary: 'Grant entitlements manually, idempotently by id. `confirm` is the subject.',
+    summary: 'Grant entitlements manually, idempotently by id. `until` is null for no end, and `confirm` is the subject.',
     shape: {
       body: z.strictObject({
         /** Chosen by whoever asks, a new one for a new grant: what is asked twice is given once. */
@@ -44,7 +44,7 @@ export const grantRoutes: readonly ApiRoute[] = [
           )
           .min(1)
           .max(50),
-        until: timeInput.nullable().default(null),
+        until: timeInput.nullable(),
         reason: reasonText,
         confirm: confirmText,
       }),

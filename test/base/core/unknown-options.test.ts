@@ -70,14 +70,7 @@ it.each([
   ['path', () => createFastifyPlugin({ ...hookledger, paht: '/a' })],
   ['source', () => webhookRoute(hookledger, { sources: 'stripe' })],
   ['budgetMs', () => cronRoute(hookledger, { budget: 1 })],
-  ['until', () => hookledger.grant(tx, { untill: new Date() })],
-  ['replace', () => hookledger.linkCustomer(tx, { replaces: true })],
-  ['expected', () => hookledger.openOrder(tx, { workflow: 'a', expect: 1 })],
-  ['timeoutMs', () => hookledger.confirm({ timeout: 1 })],
-  ['timeoutMs', () => hookledger.orders.confirm({ timeout: 1 })],
   ['tx', () => hookledger.orders.get(1, { trx: tx })],
-  ['budgetMs', () => hookledger.runOnce({ budget: 1 })],
-  ['sources', () => hookledger.reconcile({ source: 'stripe' })],
   ['rawBody', () => hookledger.ingest({ source: 'none', rawbody: '' })],
   ['amount', () => testing.checkoutSessionCompleted({ amout: 1 })],
   ['now', () => testing.play([], { new: new Date() })],
@@ -95,18 +88,32 @@ it.each([
   ['fetch', () => library.stripe({ signingSecrets, payments: { fetsh() {} } })],
   ['prefix', () => providers.hmacSigning(settings, { header: 'a', prefx: 'a' })],
   ['separator', () => providers.hmac({ signingSecrets, header: 'a', fields: { seperator: ';' } })],
-  ['quantity', () => hookledger.grant(tx, { entitlements: [{ entitlement: 'a', quantiy: 2 }] })],
   ['currency', () => hookledger.billing.prices({ curency: 'EUR' })],
 ])('suggests %s (%#)', async (meant, call) => {
   await tried(call)
   expect(warnings).toEqual([expect.stringContaining(`did you mean "${meant}"?`)])
 })
 
+it.each([
+  ['until', () => hookledger.grant(tx, { untill: new Date() })],
+  ['replace', () => hookledger.linkCustomer(tx, { replaces: true })],
+  ['expected', () => hookledger.openOrder(tx, { workflow: 'a', expect: 1 })],
+  ['timeoutMs', () => hookledger.confirm({ timeout: 1 })],
+  ['timeoutMs', () => hookledger.orders.confirm({ timeout: 1 })],
+  ['budgetMs', () => hookledger.runOnce({ budget: 1 })],
+  ['sources', () => hookledger.reconcile({ source: 'stripe' })],
+  ['quantity', () => hookledger.grant(tx, { entitlements: [{ entitlement: 'a', quantiy: 2 }] })],
+])('refuses an action, and suggests %s (%#)', async (meant, call) => {
+  await expect(call()).rejects.toMatchObject({
+    code: 'HKL_CONFIG_UNKNOWN_NAME',
+    message: expect.stringContaining(`did you mean "${meant}"?`),
+  })
+})
+
 it('lists the options if none is near', async () => {
-  await tried(() => hookledger.orders.confirm({ subject: 'user:1' }))
-  expect(warnings).toEqual([
-    'orders.confirm() ignores the unknown option "subject": it takes id, source, payment, account, timeoutMs',
-  ])
+  await expect(hookledger.grant(tx, { expiresAt: new Date(), unset: undefined })).rejects.toThrow(
+    'grant() has no option "expiresAt": it takes subject, entitlements, until, id, reason, actor',
+  )
 })
 
 it.each([

@@ -49,7 +49,7 @@ const commands = [
   `problems assign {finding_id} --owner ada ${by}`,
   `problems dismiss {finding_id} --until ${new Date(Date.now() + 7 * 86_400_000).toISOString().slice(0, 10)} ${by}`,
   `outbox retry --destination email ${by}`,
-  `grant user:76 --entitlement pro ${by}`,
+  `grant user:76 --entitlement pro --until never ${by}`,
   `credits grant user:76 tokens 5 --key a ${by}`,
   `credits take-back user:76 tokens 5 --key b --apply ${by}`,
   `subject link cus_76 user:76 ${by}`,

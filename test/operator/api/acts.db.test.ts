@@ -191,6 +191,7 @@ describe('what is said of subjects', () => {
     id: 'grant_from_the_page',
     subject: 'user:7',
     entitlements: [{ entitlement: 'pro' }, { entitlement: 'seats', quantity: 3 }],
+    until: null,
     reason,
     confirm: 'user:7',
   }
@@ -220,6 +221,12 @@ describe('what is said of subjects', () => {
       'grant',
       'grant end',
     ])
+  })
+
+  it('gives nothing away unless the end is stated', async () => {
+    const answer = await api.ask('POST', '/grants', { body: { ...grant, until: undefined } })
+    expect([answer.status, answer.text]).toEqual([400, expect.stringContaining('until')])
+    expect(await acts()).toEqual([])
   })
 
   it('gives nothing away where another subject was typed', async () => {
@@ -299,7 +306,7 @@ describe('an act without a reason', () => {
       [`/findings/${id}/apply`, { plan_id: null, choice: 'keep', confirm: 'paid_twice' }],
       [
         '/grants',
-        { id: 'grant_12345', subject: 'a', entitlements: [{ entitlement: 'x' }], confirm: 'a' },
+        { id: 'grant_12345', subject: 'a', entitlements: [{ entitlement: 'x' }], until: null, confirm: 'a' },
       ],
       ['/grants/g1/end', { confirm: 'g1' }],
       ['/subjects/a/merge', { into: 'b', confirm: 'a' }],

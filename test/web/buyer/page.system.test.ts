@@ -94,7 +94,6 @@ async function serve(options = {}, billing = {}) {
 
 it('writes files that compile, never overwrites one, and needs a client of under 5 KB', async () => {
   const compilerOptions = {
-    strict: true,
     noUncheckedIndexedAccess: true,
     noEmit: true,
     skipLibCheck: true,

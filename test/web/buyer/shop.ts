@@ -91,7 +91,7 @@ export function mount(hookledger, options = {}) {
 export function useShop() {
   const open = useStore()
   return async (options = {}, billing = {}) => {
-    const store = await open({ billing: { products, strict: true, afterCommit: {}, ...billing } })
+    const store = await open({ billing: { products, afterCommit: {}, ...billing } })
     const { stripe } = store
     stockCatalogue(stripe, products, 'stripe', prices)
     const priceOf = (key) => stripe.all('price').find(({ lookup_key }) => lookup_key === key).id

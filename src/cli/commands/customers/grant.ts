@@ -9,7 +9,7 @@ import { option, optionalPositional } from '../../args.ts'
 import { command, usageError } from '../../command.ts'
 import { withDatabase } from '../../project.ts'
 import { moment } from '../../format/table.ts'
-import { optionalTime } from '../../time-option.ts'
+import { timeOption } from '../../time-option.ts'
 import { grantWarnings } from '../../../library/calls/subjects/suggestions.ts'
 import { byArgs, requireBy } from '../../actor.ts'
 
@@ -24,7 +24,7 @@ export const grantCommand: CommandDef = command(
       'Grant this entitlement; NAME=N sets a quantity (repeat, or separate with commas)',
       'NAME',
     ),
-    until: option('End it at this time, such as 30d (default: no end)', 'TIME'),
+    until: option('End it at this time, such as 30d, or never (required)', 'TIME'),
     id: option('Use this order id, which makes the grant idempotent (default: random)', 'ID'),
     end: option('End this grant instead', 'ID'),
     ...byArgs,
@@ -49,7 +49,11 @@ export const grantCommand: CommandDef = command(
     if (subject === undefined)
       throw usageError('SUBJECT is missing, or --end with the id of a grant')
     if (entitlements.length === 0) throw usageError('--entitlement is missing: name what to grant')
-    const until = optionalTime('until', args.until, 'future') ?? null
+    if (args.until === undefined)
+      throw usageError(
+        '--until is missing: give a time such as 30d, or never. A refund does not end a grant',
+      )
+    const until = args.until === 'never' ? null : timeOption('until', args.until, 'future')
     return withDatabase(world, args.config, async (db, { parts }) => {
       const request = { subject, entitlements, until, id: args.id, ...by }
       const names = entitlements.map((each) => (typeof each === 'string' ? each : each.entitlement))

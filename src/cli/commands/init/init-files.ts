@@ -75,8 +75,6 @@ ${setupLines('paid_invoices')}
 }`
 
 const catalogue = `  billing: {
-    // A billing call with an unknown field throws.
-    strict: true,
     // What you sell. An id is a Stripe lookup key, price id or product id.
     products: {
       lifetime: { ids: { stripe: 'pro_lifetime' }, entitlements: ['pro'] },

@@ -1,7 +1,7 @@
 /**
  * What is given away, held to what an entitlement can be, before anything is written. Pure.
  */
-import { warnUnknown } from '../../../base/core/unknown-options.ts'
+import { checkAction } from '../../../base/core/unknown-options.ts'
 import type { ActReason } from '../../../base/core/recorded-text.ts'
 import { argumentChecks, printable } from '../fold/checked-text.ts'
 import { isValidEnd } from '../order.ts'
@@ -57,7 +57,7 @@ export function checkedGrant(given: GrantRequest, newId: () => string): CheckedG
   const quantities = new Map<string, number>()
   for (const each of entitlements as readonly GrantedEntitlement[]) {
     if (typeof each !== 'string')
-      warnUnknown('a granted entitlement', each, ['entitlement', 'quantity'])
+      checkAction('a granted entitlement', each, ['entitlement', 'quantity'])
     const { entitlement, quantity = 1 } = typeof each === 'string' ? { entitlement: each } : each
     const name = key(entitlement, 'entitlement')
     if (!Number.isSafeInteger(quantity) || quantity < 1)

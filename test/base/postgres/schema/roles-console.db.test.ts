@@ -89,6 +89,7 @@ describe('the role of a console', () => {
       id: '6f0a8a4e-52c5-4b7e-9d3c-0d6a1b2c3d4e',
       subject: 'user:ada',
       entitlements: [{ entitlement: 'pro' }],
+      until: null,
       reason: 'a gift',
       confirm: 'user:ada',
     }
