@@ -75,7 +75,16 @@ describe('hookledger grant', () => {
     'email:ada@example.com ',
     'email:ada@exampel.com',
   ])('grants to %j and suggests the known names', async (subject) => {
-    await hookledger('grant', 'email:ada@example.com', '--entitlement', 'pro', '--until', 'never', '--reason', 'x')
+    await hookledger(
+      'grant',
+      'email:ada@example.com',
+      '--entitlement',
+      'pro',
+      '--until',
+      'never',
+      '--reason',
+      'x',
+    )
     const ran = await hookledger(
       'grant',
       subject,

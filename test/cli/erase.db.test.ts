@@ -20,7 +20,17 @@ const hookledger = (...line: string[]): Promise<Ran> =>
 const why = ['--reason', 'ticket 12']
 
 it('shows a plan that changes nothing, and erases once the subject is typed again', async () => {
-  await hookledger('grant', 'user:eve', '--entitlement', 'pro', '--until', 'never', '--id', 'gift-1', ...why)
+  await hookledger(
+    'grant',
+    'user:eve',
+    '--entitlement',
+    'pro',
+    '--until',
+    'never',
+    '--id',
+    'gift-1',
+    ...why,
+  )
   await pool.query('delete from entitlement_changes')
   const plan = await hookledger('erase', 'user:eve')
   expect([plan.code, plan.stderr]).toEqual([0, expect.stringContaining('no email address')])

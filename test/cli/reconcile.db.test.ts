@@ -88,11 +88,21 @@ describe('hookledger reconcile', () => {
         variables: { DATABASE_URL: shop.database.url },
       })
     expect((await lagging()).stdout).toContain('left out: the last 2 min')
-    const closed = await lagging('--from', '2026-01-01', '--to', '2026-01-02')
+    const closed = await lagging('--from', '2026-01-01', '--to', '2026-01-02', '--unserved')
     for (const { stdout } of [closed, await hookledger('reconcile')]) {
       expect(stdout).toMatch(/^Found no lost webhook\.\n(.+\n)?Checked stripe .+\n$/)
       expect(stdout).not.toContain('left out')
     }
+  })
+
+  it('reads the time before the first migration only with --unserved', async () => {
+    const runs = () => shop.rows(`select from reconciliation_runs`)
+    const before = await runs()
+    const { code, stderr } = await hookledger('reconcile', '--from', '3d')
+    expect([code, await runs()]).toEqual([2, before])
+    const [, first] = /Use --from (\S+),/.exec(stderr)
+    for (const line of [[first], ['3d', '--unserved']])
+      expect((await hookledger('reconcile', '--from', ...line)).code).toBe(0)
   })
 
   it('records who ran it and how', async () => {
@@ -104,13 +114,14 @@ describe('hookledger reconcile', () => {
   })
 
   it('goes through a window and through kinds that are named', async () => {
-    const { pass } = await json('--from', '2026-01-01T00:00:00Z', '--kind', 'refund,dispute')
+    const { pass } = await json('--from', '1d', '--kind', 'refund,dispute')
     expect(pass.runs[0]?.['how']).toBe('range')
     expect(Object.keys(pass.runs[0]?.['coverage'] as object).sort()).toEqual(['dispute', 'refund'])
   })
 
   it.each([
     [['--to', '2026-01-01'], '--to requires --from'],
+    [['--unserved'], '--unserved requires --from'],
     [['--deep', '--from', '2026-01-01'], 'give one of them'],
     [['--from', '03/04/2027'], '--from must be a time'],
     [['--from', '2999-01-01'], '--from must be before now'],

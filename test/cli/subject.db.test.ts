@@ -78,7 +78,17 @@ describe('hookledger subject', () => {
 describe('hookledger subject merge', () => {
   it('merges, and explain finds the orders of both under either name', async () => {
     for (const subject of ['user:1', 'user:2'])
-      await hookledger('grant', subject, '--entitlement', 'pro', '--until', 'never', '--id', `for_${subject}`, ...why)
+      await hookledger(
+        'grant',
+        subject,
+        '--entitlement',
+        'pro',
+        '--until',
+        'never',
+        '--id',
+        `for_${subject}`,
+        ...why,
+      )
     const merged = await hookledger('subject', 'merge', 'user:1', 'user:2', ...why)
     expect([merged.code, merged.stdout]).toEqual([0, expect.stringContaining('merged into user:2')])
     expect((await hookledger('subject', 'merge', 'user:1', 'user:2', ...why)).stdout).toContain(
@@ -86,8 +96,19 @@ describe('hookledger subject merge', () => {
     )
     // the same grant again, by the name that its subject has now
     expect(
-      (await hookledger('grant', 'user:2', '--entitlement', 'pro', '--until', 'never', '--id', 'for_user:1', ...why))
-        .code,
+      (
+        await hookledger(
+          'grant',
+          'user:2',
+          '--entitlement',
+          'pro',
+          '--until',
+          'never',
+          '--id',
+          'for_user:1',
+          ...why,
+        )
+      ).code,
     ).toBe(0)
     for (const asked of ['user:1', 'user:2']) {
       const { stdout } = await hookledger('explain', asked, '--json')

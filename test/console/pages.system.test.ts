@@ -14,7 +14,11 @@ beforeAll(async () => {
   history = await createConsoleHistory()
   values = history.parameters
   const api = await startApi(history.hookledger)
-  const grant = { entitlements: [{ entitlement: 'pro' }], until: null, reason: 'an apology for the outage' }
+  const grant = {
+    entitlements: [{ entitlement: 'pro' }],
+    until: null,
+    reason: 'an apology for the outage',
+  }
   const subject = 'user:grace'
   await api.post('/grants', { id: randomUUID(), subject, confirm: subject, ...grant })
   served = await openBrowser(history.hookledger)

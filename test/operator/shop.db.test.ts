@@ -270,7 +270,8 @@ it('books a payment whose webhook is late at the time that it was paid', async (
     expect(code).toBe(0)
     return parse(stdout, { columns: true, bom: true }).map((row) => row.order_id)
   }
-  expect([await ids('--booked'), await ids()]).toEqual([[late.id], []])
+  expect([await ids(), await ids('--booked')]).toEqual([[late.id], [late.id]])
+  expect(await ids('--recorded')).toEqual([])
   const [payment] = (await (await ask('viewer', `/orders/${late.id}`)).json()).payments
   expect(Date.parse(payment.recorded_at) - Date.parse(payment.paid_at)).toBeGreaterThan(39 * 60_000)
 })

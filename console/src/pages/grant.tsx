@@ -25,7 +25,10 @@ export function GrantPage(): ReactNode {
   const [id, setId] = useState(() => crypto.randomUUID() as string)
   const give = useAct('POST /grants')
   const isComplete =
-    subject.trim() !== '' && entitlement.trim() !== '' && /^[1-9]\d{0,8}$/.test(quantity) && (isEndless || until !== '')
+    subject.trim() !== '' &&
+    entitlement.trim() !== '' &&
+    /^[1-9]\d{0,8}$/.test(quantity) &&
+    (isEndless || until !== '')
   if (!useMay('operate')) return <Page title="Grant">Only an operator can grant access.</Page>
   return (
     <Page
@@ -43,7 +46,13 @@ export function GrantPage(): ReactNode {
           <Field label="Customer" hint="user:42" value={subject} set={setSubject} />
           <Field label="Entitlement" hint="pro" value={entitlement} set={setEntitlement} />
           <Field label="Quantity" hint="1" value={quantity} set={setQuantity} />
-          <Field label="End date" type="datetime-local" value={until} set={setUntil} disabled={isEndless} />
+          <Field
+            label="End date"
+            type="datetime-local"
+            value={until}
+            set={setUntil}
+            disabled={isEndless}
+          />
           <label className="choice">
             <input
               type="checkbox"

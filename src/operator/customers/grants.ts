@@ -29,7 +29,8 @@ export const grantRoutes: readonly ApiRoute[] = [
   }),
   actionRoute({
     path: '/grants',
-    summary: 'Grant entitlements manually, idempotently by id. `until` is null for no end, and `confirm` is the subject.',
+    summary:
+      'Grant entitlements manually, idempotently by id. `until` is null for no end, and `confirm` is the subject.',
     shape: {
       body: z.strictObject({
         /** Chosen by whoever asks, a new one for a new grant: what is asked twice is given once. */

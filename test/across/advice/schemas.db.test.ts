@@ -19,7 +19,7 @@ row('environment_differs', 'go live in a new schema, and reconcile', {
     shop.app = { ...shop.app, options: { environment: 'live', schema: 'live' } }
     await problem.run(/^migrate/)
     await shop.deploy()
-    await problem.run(/^reconcile --from/)
+    await problem.run(/^reconcile --from/, { more: '--unserved' })
   },
   money: served,
 })
@@ -39,7 +39,7 @@ row('environment_differs', 'record the served buyers of billing as the troublesh
     await shop.cli(`payments delivered ${bob.invoice} --rest --given tokens=0`)
     await shop.deploy()
     await shop.skip(5 * minute)
-    await problem.run(/^reconcile --from/)
+    await problem.run(/^reconcile --from/, { more: '--unserved' })
     await shop.work()
     // A sale whose webhook arrives ends the alarm about the recovered ones.
     await shop.buy('cat', 'pack')

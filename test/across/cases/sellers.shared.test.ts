@@ -105,6 +105,7 @@ describe('the packed package', () => {
           [
             'node_modules/.bin/hookledger',
             'reconcile',
+            '--unserved',
             '--from',
             from,
             '--to',

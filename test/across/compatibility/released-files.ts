@@ -42,7 +42,8 @@ export function testFilesOf(version) {
     const run = (directory: string, ...args: string[]) =>
       runCliIn(directory, [...args, '--config', shop], env)
     const from = new Date(Date.now() - 3_600_000).toISOString()
-    const reconcile = (directory: string) => run(directory, 'reconcile', '--from', from)
+    const reconcile = (directory: string, ...flags: string[]) =>
+      run(directory, 'reconcile', '--from', from, ...flags)
     const findings = async (where: string) =>
       (await pool.query(`select * from hookledger.findings where ${where} order by kind, 1`)).rows
 
@@ -75,7 +76,7 @@ export function testFilesOf(version) {
     const dismissed = await findings(`state = 'dismissed'`)
 
     await run(upgraded, 'migrate')
-    await reconcile(upgraded)
+    await reconcile(upgraded, '--unserved')
     const after = await findings(`state = 'dismissed'`)
     expect(after.map((row) => row.evidence)).toEqual(dismissed.map((row) => row.evidence))
     const seenAgain = after.filter((row, index) => row.times_seen > dismissed[index].times_seen)

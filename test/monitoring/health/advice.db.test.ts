@@ -382,7 +382,7 @@ it('raises no alarm in the scheduled call that ends a silence', async () => {
 it('does not take a run over an old range for a recent reconciliation', async () => {
   const site = await open('cron')
   await site.pass(180, ['invocations'])
-  await site.cli('reconcile', '--from', '20h', '--to', '19h')
+  await site.cli('reconcile', '--from', '20h', '--to', '19h', '--unserved')
   expect(
     await site.rows(`select from reconciliation_runs where how = 'range' and state = 'complete'`),
   ).toHaveLength(1)

@@ -306,7 +306,13 @@ describe('an act without a reason', () => {
       [`/findings/${id}/apply`, { plan_id: null, choice: 'keep', confirm: 'paid_twice' }],
       [
         '/grants',
-        { id: 'grant_12345', subject: 'a', entitlements: [{ entitlement: 'x' }], until: null, confirm: 'a' },
+        {
+          id: 'grant_12345',
+          subject: 'a',
+          entitlements: [{ entitlement: 'x' }],
+          until: null,
+          confirm: 'a',
+        },
       ],
       ['/grants/g1/end', { confirm: 'g1' }],
       ['/subjects/a/merge', { into: 'b', confirm: 'a' }],

@@ -30,6 +30,7 @@ export const reconcileCommand: CommandDef = command(
       'TIME',
     ),
     to: option('End a --from range at this time (default: now minus reconcile.lagMs)', 'TIME'),
+    unserved: flag('Allow a --from before the first migration, and serve the sales since then'),
     deep: flag('Go back as far as the daily deep run'),
     actor: byArgs.actor,
     verbose: flag('Also show what was read of each kind of record'),
@@ -38,6 +39,7 @@ export const reconcileCommand: CommandDef = command(
     const from = optionalTime('from', args.from)
     const to = optionalTime('to', args.to)
     if (to !== undefined && from === undefined) throw usageError('--to requires --from')
+    if (args.unserved && from === undefined) throw usageError('--unserved requires --from')
     if (args.deep === true && from !== undefined)
       throw usageError('--deep and --from both set the start: give one of them')
     const now = new Date()
@@ -45,6 +47,7 @@ export const reconcileCommand: CommandDef = command(
       throw usageError(`--from must be before ${to === undefined ? 'now' : '--to'}`)
     const { parts } = await openProject(world, args.config)
     return interruptible(async (signal) => {
+      if (from !== undefined && !args.unserved) await refuseEarlierSales(parts, from)
       const reconciler = await parts.reconciler({ decide: standIn(parts, out) })
       const report = await reconciler.run({
         how: from !== undefined ? 'range' : args.deep === true ? 'deep' : 'manual',
@@ -67,6 +70,19 @@ export const reconcileCommand: CommandDef = command(
     }).finally(() => parts.close())
   },
 )
+
+/** Nothing records whom the app served before Hookledger, so only the operator can vouch for that time. */
+async function refuseEarlierSales(parts: Parts, from: Date): Promise<void> {
+  const db = parts.database()
+  const [installed] = await db.query<{ ms: string }>({
+    text: `select floor(extract(epoch from created_at) * 1000)::text as ms from ${db.schema}installation`,
+  })
+  const first = new Date(Number(installed?.ms))
+  if (from < first)
+    throw usageError(
+      `--from is before the first migration, so buyers whom your earlier code has served would be served again. Use --from ${first.toISOString()}, or record those buyers and add --unserved: see docs/operations/reconciliation.md#an-earlier-period`,
+    )
+}
 
 /** Null if it cannot be read, as when the run has failed because the database is down. The run's own report then suffices. */
 async function resultOf(parts: Parts, { runs }: PassView): Promise<RunResult | null> {

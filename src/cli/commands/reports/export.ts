@@ -21,15 +21,17 @@ export const exportCommand: CommandDef = command(
     list: positional(`One of ${exportNames.join(', ')}`),
     since: option('Start at this time (default: the first row)', 'TIME'),
     until: option('End before this time (default: now)', 'TIME'),
-    booked: flag('Apply --since and --until to paid_at or refunded_at (default: to recorded_at)'),
+    booked: flag('Select by paid_at or refunded_at (the default for payments and refunds)'),
+    recorded: flag('Select by recorded_at, so that an incremental export misses no late webhook'),
     customer: option('Export one customer (default: all)', 'ID'),
   },
   async ({ args, out, world }) => {
     requireKnown('export', args.list, exportNames)
     if (out.json) throw usageError('export writes CSV only: remove --json')
     const { since, until } = timeRange(args)
-    const date = args.booked ? bookedDates[args.list] : ''
-    if (date === undefined) throw usageError('--booked is only for payments and refunds')
+    const date = args.recorded ? '' : (bookedDates[args.list] ?? '')
+    if (args.booked && date === '')
+      throw usageError('--booked is only for payments and refunds, and excludes --recorded')
     const stream = world.stdout instanceof EventEmitter ? world.stdout : null
     // Other commands treat a closed pipe as success.
     const abort = (): void => {
