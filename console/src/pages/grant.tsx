@@ -18,8 +18,7 @@ export function GrantPage(): ReactNode {
   const [subject, setSubject] = useState(values['subject'] ?? '')
   const [entitlement, setEntitlement] = useState('')
   const [quantity, setQuantity] = useState('1')
-  const [until, setUntil] = useState('')
-  const [isEndless, setEndless] = useState(false)
+  const [until, setUntil] = useState<string | null>('')
   const [asking, setAsking] = useState(false)
   // one form is one grant, however often its button is pressed
   const [id, setId] = useState(() => crypto.randomUUID() as string)
@@ -28,7 +27,7 @@ export function GrantPage(): ReactNode {
     subject.trim() !== '' &&
     entitlement.trim() !== '' &&
     /^[1-9]\d{0,8}$/.test(quantity) &&
-    (isEndless || until !== '')
+    until !== ''
   if (!useMay('operate')) return <Page title="Grant">Only an operator can grant access.</Page>
   return (
     <Page
@@ -46,24 +45,7 @@ export function GrantPage(): ReactNode {
           <Field label="Customer" hint="user:42" value={subject} set={setSubject} />
           <Field label="Entitlement" hint="pro" value={entitlement} set={setEntitlement} />
           <Field label="Quantity" hint="1" value={quantity} set={setQuantity} />
-          <Field
-            label="End date"
-            type="datetime-local"
-            value={until}
-            set={setUntil}
-            disabled={isEndless}
-          />
-          <label className="choice">
-            <input
-              type="checkbox"
-              checked={isEndless}
-              onChange={({ target }) => {
-                setEndless(target.checked)
-                setUntil('')
-              }}
-            />
-            <span>Never ends</span>
-          </label>
+          <EndFields until={until} set={setUntil} />
           <button type="submit" className="button primary" disabled={!isComplete}>
             Grant…
           </button>
@@ -82,7 +64,7 @@ export function GrantPage(): ReactNode {
                 id,
                 subject: subject.trim(),
                 entitlements: [{ entitlement: entitlement.trim(), quantity: Number(quantity) }],
-                until: isEndless ? null : new Date(until).toISOString(),
+                until: until === null ? null : new Date(until).toISOString(),
                 reason,
                 confirm,
               },
@@ -99,16 +81,41 @@ export function GrantPage(): ReactNode {
   )
 }
 
+interface End {
+  /** Empty until it is chosen, and null for never. */
+  readonly until: string | null
+  readonly set: (until: string | null) => void
+}
+
+function EndFields({ until, set }: End): ReactNode {
+  const isNever = until === null
+  return (
+    <>
+      <Field
+        label="End date"
+        type="datetime-local"
+        value={until ?? ''}
+        set={set}
+        disabled={isNever}
+      />
+      <label className="choice">
+        <input type="checkbox" checked={isNever} onChange={() => set(isNever ? '' : null)} />
+        <span>Never ends</span>
+      </label>
+    </>
+  )
+}
+
 function Preview({
   subject,
   entitlement,
   until,
-}: Record<'subject' | 'entitlement' | 'until', string>): ReactNode {
+}: Record<'subject' | 'entitlement', string> & Pick<End, 'until'>): ReactNode {
   return (
     <>
       <p>
         {visibleText(subject)} gets {visibleText(entitlement)}{' '}
-        {until === '' ? (
+        {until === null ? (
           'with no end date'
         ) : (
           <>
