@@ -3,7 +3,7 @@ import { createStripeDouble, serveStripeDouble } from 'hookledger/testing'
 import { expect } from 'vitest'
 import { createTestDatabase } from '../../support/test-database.ts'
 import { secret } from './app.ts'
-import { checkOutRelease, outliveHeartbeats, runCliIn, startIn } from './released.ts'
+import { checkOutRelease, runCliIn, startIn } from './released.ts'
 
 export const config = ['--config', 'test/across/compatibility/billing.config.js']
 
@@ -86,6 +86,7 @@ export async function createBillingFixture() {
   await runCliIn(release.released, ['migrate', ...config], envOf(database))
   const pool = database.pool()
   await pool.query('create table public.hooks (phase text, hook text, subject text, key text)')
+  await pool.end()
 
   await step('settle', finishedHistory(shop))
   const unfinished = unfinishedHistory(shop)
@@ -96,8 +97,6 @@ export async function createBillingFixture() {
   const died = await step('interrupt', unfinished).catch((error) => error)
   expect(died.signal, died.message).toBe('SIGKILL')
   outage.remove()
-  await outliveHeartbeats(pool)
-  await pool.end()
   const close = async () => {
     await served.close()
     await database.drop()

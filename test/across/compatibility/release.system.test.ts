@@ -2,17 +2,12 @@
 /** A release's data and files open whole, and its apps keep working on the current source. */
 import { checkoutSessionCompleted, createStripeDouble, serveStripeDouble } from 'hookledger/testing'
 import { describe, it, vi } from 'vitest'
+import { createDatabase } from '../../../src/base/postgres/connection/pool.ts'
+import { migrate } from '../../../src/base/postgres/schema/migrate.ts'
 import { createTestDatabase } from '../../support/test-database.ts'
 import { createApp, secret } from './app.ts'
 import { sample, testFilesOf } from './released-files.ts'
-import {
-  checkOutRelease,
-  outliveHeartbeats,
-  releases,
-  rowReader,
-  runIn,
-  runShopCli,
-} from './released.ts'
+import { checkOutRelease, previous, releases, rowReader, runIn, runShopCli } from './released.ts'
 
 // These mostly wait for the releases' retries, so they run side by side.
 it.concurrent.for(Object.keys(releases))(
@@ -52,12 +47,24 @@ it.concurrent.for(Object.keys(releases))(
       expect(await column(`select 1 from hookledger.inbox_${table} limit 1`), table).toEqual([1])
     expect(await states('outbox')).toEqual(['dead', 'pending', 'sending', 'sent', 'uncertain'])
 
-    await outliveHeartbeats(pool)
+    const isShutOut = version !== previous
+    if (isShutOut) {
+      // However long the steps above took, the release's own heartbeat now counts as recent.
+      await pool.query('update hookledger.processes set seen_at = now()')
+      const migrating = migrate(createDatabase(pool, 'hookledger'), { environment: 'test' })
+      await expect(migrating).rejects.toMatchObject({ code: 'HKL_SCHEMA_IN_USE' })
+    }
+
     const everyRow = await rowReader(pool)
     const before = await everyRow()
     await runShopCli(upgraded, database.url, 'migrate')
     const after = new Set(await everyRow())
     expect(before.filter((row) => !after.has(row))).toEqual([])
+
+    if (isShutOut) {
+      const restart = runIn(released, ['test/across/compatibility/start-once.js', ...args])
+      await expect(restart).rejects.toThrow('HKL_SCHEMA_NEWER')
+    }
 
     await runShopCli(upgraded, database.url, 'dead', 'replay', '--all', '--reason', 'fixed')
     await hookledger.start()

@@ -91,8 +91,12 @@ export async function runIn(directory: string, args: string[], env = {}): Promis
 }
 
 /** Runs the command line of the version that `directory` uses. */
-export function runCliIn(directory: string, args: string[], env = {}): Promise<string> {
+export async function runCliIn(directory: string, args: string[], env = {}): Promise<string> {
   const own = join(directory, 'src/cli/main.js')
+  if (args[0] === 'migrate' && env.DATABASE_URL) {
+    const pool = new pg.Pool({ connectionString: env.DATABASE_URL })
+    await outliveHeartbeats(pool).finally(() => pool.end())
+  }
   const main = fs.existsSync(own) ? own : join(current, 'src/cli/main.js')
   return runIn(directory, [main, ...args], env)
 }
@@ -103,13 +107,17 @@ export const runShopCli = (directory, url, ...args) =>
     DATABASE_URL: url,
   })
 
-/** A killed process counts as running for 30 seconds, during which `migrate` refuses. This skips them. */
-export async function outliveHeartbeats(pool: pg.Pool) {
-  await pool.query(`update hookledger.processes set seen_at = seen_at - interval '30 seconds'`)
+/** A killed process of a release before 0.12.0 makes `migrate` refuse for 30 seconds. This skips them. */
+async function outliveHeartbeats(pool: pg.Pool) {
+  await pool.query(`do $$ begin
+    update hookledger.processes set seen_at = now() - interval '31 seconds'
+    where seen_at > now() - interval '30 seconds' and version ~ '^0[.]([0-9]|1[01])[.]';
+  exception when undefined_table or invalid_schema_name then end $$`)
 }
 
 /** Returns a function that reads every row of the tables and views that exist now, in today's columns. */
 export async function rowReader(pool: pg.Pool) {
+  await outliveHeartbeats(pool)
   const column = async (text: string) => (await pool.query({ text, rowMode: 'array' })).rows.flat()
   const reads = await column(
     `select format('select %L || row(%s)::text from hookledger.%I', table_name,

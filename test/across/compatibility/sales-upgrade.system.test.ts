@@ -4,7 +4,7 @@ import { expect, it, onTestFinished } from 'vitest'
 import { createTestDatabase } from '../../support/test-database.ts'
 import { secret } from './app.ts'
 import { checkoutTables } from './checkout-shop.ts'
-import { checkOutRelease, current, outliveHeartbeats, rowReader, runCliIn } from './released.ts'
+import { checkOutRelease, current, previous, rowReader, runCliIn } from './released.ts'
 import { remoteEnv, startRemoteApp } from './remote-app.ts'
 import { shopTables } from './shop.ts'
 
@@ -14,8 +14,9 @@ const buyers = ['creates', 'done', 'fulfill', 'held', 'killed', 'mail', 'refund'
 const unfinishedEvents = `select state from webhook_inbox where state not in ('ignored', 'processed')`
 const buyersIn = (rows) => `select split_part(email, '@', 1) from public.${rows} order by 1`
 
-async function leaveSales(version) {
-  const { released } = await checkOutRelease(version)
+/** Without a version, the current source leaves them. */
+async function leaveSales(version?) {
+  const released = version ? (await checkOutRelease(version)).released : current
   const database = await createTestDatabase()
   onTestFinished(database.drop)
   const stripe = createStripeDouble({ signingSecret: secret, seed: 'sales' })
@@ -53,10 +54,10 @@ async function leaveSales(version) {
   return { stripe, env, pool, column }
 }
 
-async function finishSales({ stripe, env, pool, column }, held) {
+async function finishSales({ stripe, env, pool, column }, held, directory = current) {
   await pool.query(`update outbox_operations set next_attempt_at = now()
     where next_attempt_at is not null`)
-  const app = startRemoteApp(current, env({ checkout: {} }))
+  const app = startRemoteApp(directory, env({ checkout: {} }))
   await app.call('start')
   const unfinished = `${unfinishedEvents} union all select state from outbox where state <> 'sent'`
   const settle = () => expect.poll(() => column(unfinished), { interval: 200 }).toEqual([])
@@ -88,19 +89,20 @@ it.each(sellers)('migrates %s whole, and finishes each sale once', async (versio
   await finishSales(shop, ['held'])
 })
 
-it.each(['with', 'without'])(
-  'loses none that an earlier rollback left to 0.6.0 %s orders',
-  async (word) => {
-    const shop = await leaveSales('0.7.0')
-    await shop.pool.query(shopTables)
-    const { released } = await checkOutRelease('0.6.0')
-    const old = startRemoteApp(released, shop.env({ hasShop: word === 'with' }))
-    await old.call('start')
-    await expect.poll(() => shop.column(unfinishedEvents), { interval: 200 }).toEqual([])
-    await old.kill()
-    await outliveHeartbeats(shop.pool)
-    await runCliIn(current, migrate, shop.env({ checkout: {} }))
-    // Only 0.6.0 has processed the webhooks of `stored`, so its app may have delivered that sale.
-    await finishSales(shop, ['held', 'stored'])
-  },
-)
+it('finishes the sales once after a rollback', async () => {
+  const { released } = await checkOutRelease(previous)
+  await finishSales(await leaveSales(), ['held'], released)
+})
+
+it.each(['with', 'without'])('loses none in a rollback to 0.6.0 %s orders', async (word) => {
+  const shop = await leaveSales('0.7.0')
+  await shop.pool.query(shopTables)
+  const { released } = await checkOutRelease('0.6.0')
+  const old = startRemoteApp(released, shop.env({ hasShop: word === 'with' }))
+  await old.call('start')
+  await expect.poll(() => shop.column(unfinishedEvents), { interval: 200 }).toEqual([])
+  await old.kill()
+  await runCliIn(current, migrate, shop.env({ checkout: {} }))
+  // Only 0.6.0 has processed the webhooks of `stored`, so its app may have delivered that sale.
+  await finishSales(shop, ['held', 'stored'])
+})

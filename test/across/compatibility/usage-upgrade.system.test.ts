@@ -1,10 +1,10 @@
-/** Usage, top-ups, purchases and schedules that release 0.4.0 left open are finished once by the current source. */
+/** Usage, top-ups, purchases and schedules that release 0.4.0 left open are finished once, and an upgrade reports no usage falsely. */
 import { createStripeDouble, serveStripeDouble } from 'hookledger/testing'
 import { expect, it, onTestFinished } from 'vitest'
 import { timeline } from '../../../src/testing/simulators/stripe/clocks/timeline.ts'
 import { createTestDatabase } from '../../support/test-database.ts'
 import { secret } from './app.ts'
-import { checkOutRelease, current, rowReader, runCliIn } from './released.ts'
+import { checkOutRelease, current, previous, rowReader, runCliIn } from './released.ts'
 import { remoteEnv, startRemoteApp } from './remote-app.ts'
 
 const billing = {
@@ -28,8 +28,8 @@ const spend = (app, subject) =>
   app.call('spend', { subject, credit: 'tokens', key: 'job', amount: 400 })
 const buy = (app, subject) => app.call('buy', { subject, product: 'pack', key: subject })
 
-async function openShop() {
-  const { released } = await checkOutRelease('0.4.0')
+async function openShop(version = '0.4.0') {
+  const { released } = await checkOutRelease(version)
   const database = await createTestDatabase()
   onTestFinished(database.drop)
   const clock = { aheadMs: 0, now: () => Date.now() + clock.aheadMs }
@@ -54,7 +54,8 @@ async function openShop() {
       .filter(({ customer }) => customer === customers[subject])
       .map(({ amount_paid }) => amount_paid)
   const pool = database.pool({ options: '-c search_path=hookledger' })
-  const start = (directory) => startRemoteApp(directory, env)
+  const start = (directory, products = billing.products) =>
+    startRemoteApp(directory, remoteEnv(database.url, { source, billing: { products } }))
   return { released, pool, clock, stripe, cli, events, customers, payments, start }
 }
 
@@ -159,3 +160,57 @@ it('migrates every row, and the current source finishes the work', async () => {
   await app.call('start')
   await finish(shop, app)
 })
+
+it.each([previous])(
+  'tells a rolling deploy beside %s and a rollback from a dropped `with`',
+  async (version) => {
+    const { released, pool, clock, stripe, cli, events, start } = await openShop(version)
+    // Stripe's times are whole seconds, and a subscription must be younger than the deploy.
+    clock.aheadMs = 2000
+    const deploy = async (directory, products?) => {
+      const app = start(directory, products)
+      await app.call('runOnce')
+      return app
+    }
+    const use = async (app, subject) => {
+      await app.call('receive', events.splice(0))
+      await app.call('runOnce')
+      return app.call('report', { subject, meter: 'events', key: subject, amount: 50 })
+    }
+    const sell = async (app, subject) => {
+      const request = { subject, product: 'pro', successUrl: 'https://example.com' }
+      stripe.completeSession((await app.call('checkout', request)).id)
+      return use(app, subject)
+    }
+    /** The seller agrees on a plan without its metered price. */
+    const agree = (app, subject) => {
+      const { id: customer } = stripe.createCustomer({})
+      const metadata = { hookledger: `app:${subject}` }
+      stripe.createSubscription({ customer, price: 'price_pro', metadata })
+      return use(app, subject)
+    }
+    const reported = async (app) => {
+      expect(await app.call('reconcile')).toEqual([null])
+      const { rows } = await pool.query(
+        `select kind, subject from findings left join orders using (order_id) where findings.state = 'open'`,
+      )
+      return rows
+    }
+    const old = await deploy(released)
+    await cli(current, 'migrate')
+    const upgraded = await deploy(current)
+    expect(await sell(old, 'beside')).toMatchObject({ billable: true })
+    await agree(old, 'agreed_beside')
+    const rolledBack = await deploy(released)
+    expect(await sell(rolledBack, 'rolled_back')).toMatchObject({ billable: true })
+    await agree(upgraded, 'agreed_later')
+    expect(await reported(upgraded)).toEqual([])
+
+    const { products } = billing
+    const dropped = await deploy(current, { ...products, pro: { ...products.pro, with: [] } })
+    expect(await sell(dropped, 'dropped')).toMatchObject({ billable: false })
+    expect(await reported(await deploy(current))).toEqual([
+      { kind: 'usage_withheld', subject: 'dropped' },
+    ])
+  },
+)
