@@ -23,7 +23,7 @@ it('says what happened and what to do for every kind of finding', async () => {
   }
 })
 
-it('names the customer, the order and its money, and prefers the fix in the evidence', async () => {
+it('names the customer, the order and its money, and takes no advice from the evidence', async () => {
   const shop = await openShop()
   await shop.play(paid())
   const evidence = { subject: 'user:ada', fix: 'call the buyer' }
@@ -33,7 +33,7 @@ it('names the customer, the order and its money, and prefers the fix in the evid
     happened: 'Your workflow flagged this as "constructor".',
     concerns:
       'It concerns customer user:ada and order 1. The order’s payments add up to 49.00 EUR, before refunds.',
-    action: 'Call the buyer.',
+    action: 'Read the evidence, and then repair or dismiss this as settled.',
   })
 })
 

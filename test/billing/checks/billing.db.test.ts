@@ -58,7 +58,6 @@ describe('the money checks', () => {
         order: `stripe:subscription:${id}`,
         has: expect.stringMatching(/^1000 tokens for the period/),
         paid_for: expect.stringMatching(/^4000 tokens/),
-        fix: expect.stringContaining('grantCredits'),
       },
     ])
     expect(await store.holdings()).toMatchObject({ tokens: 1000 })
@@ -79,7 +78,6 @@ describe('the money checks', () => {
           sale: id,
           recorded: expect.stringMatching(/^lines worth 2000, line \w+ with quantity 2, /),
           stated: 'lines worth 1000, quantity 1, total 1000',
-          fix: expect.stringContaining('grantCredits'),
         },
       ])
     }
@@ -155,7 +153,6 @@ describe('the money checks', () => {
       {
         subject: 'bob',
         has: expect.stringContaining('60.00 USD'),
-        fix: expect.stringContaining('clear'),
       },
     ])
   })
