@@ -1893,7 +1893,6 @@ interface Responses {
         leased_until: string | null
         leased_by: string | null
         last_error: string | null
-        error_code: string | null
         receipt: unknown
         while_states: string[] | null
         request_sha256: string
@@ -1908,6 +1907,7 @@ interface Responses {
           state: string
           asks: boolean
         } | null
+        error_code: string | null
         queued_by: {
           source: string
           event_id: string
@@ -2297,7 +2297,6 @@ interface Responses {
         leased_until: string | null
         leased_by: string | null
         last_error: string | null
-        error_code: string | null
         receipt: unknown
         while_states: string[] | null
         request_sha256: string
@@ -2312,6 +2311,7 @@ interface Responses {
           state: string
           asks: boolean
         } | null
+        error_code: string | null
       }[]
       next: string | null
     }
@@ -2340,7 +2340,6 @@ interface Responses {
         leased_until: string | null
         leased_by: string | null
         last_error: string | null
-        error_code: string | null
         receipt: unknown
         while_states: string[] | null
         request_sha256: string
@@ -2355,6 +2354,7 @@ interface Responses {
           state: string
           asks: boolean
         } | null
+        error_code: string | null
         queued_by: {
           source: string
           event_id: string
@@ -2573,7 +2573,6 @@ interface Responses {
         leased_until: string | null
         leased_by: string | null
         last_error: string | null
-        error_code: string | null
         receipt: unknown
         while_states: string[] | null
         request_sha256: string
@@ -2588,6 +2587,7 @@ interface Responses {
           state: string
           asks: boolean
         } | null
+        error_code: string | null
         queued_by: {
           source: string
           event_id: string

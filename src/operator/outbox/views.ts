@@ -57,7 +57,6 @@ export const operationView = z.strictObject({
   leased_until: time.nullable(),
   leased_by: text.nullable(),
   last_error: text.nullable(),
-  error_code: text.nullable(),
   receipt: json,
   while_states: z.array(text).nullable(),
   request_sha256: text,
@@ -66,6 +65,8 @@ export const operationView = z.strictObject({
   has_request: flag,
   finished_at: time.nullable(),
   blocked_by: blockingOperation.nullable(),
+  /** The kind of `last_error`, such as `outage`. Null if a release before 0.13.0 stored that error. */
+  error_code: text.nullable(),
 })
 export type OperationView = View<typeof operationView>
 

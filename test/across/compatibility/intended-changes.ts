@@ -26,4 +26,6 @@ export const changedResults: RegExp[] = [
   /^GET \/api\/overview \.output\.(verdict|first|duplicates_absorbed): .* became undefined$/,
   // The list has the same codes as the causes of `status`.
   /^GET \/api\/overview \.output\.todo\[\d+\]\.code: /,
+  // A problem has its advice only as `advice`.
+  /\.evidence\.fix: .* became undefined$/,
 ]
