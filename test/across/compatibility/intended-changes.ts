@@ -28,4 +28,6 @@ export const changedResults: RegExp[] = [
   /^GET \/api\/overview \.output\.todo\[\d+\]\.code: /,
   // A problem has its advice only as `advice`.
   /\.evidence\.fix: .* became undefined$/,
+  /^GET \/api\/export\/findings\.csv\S* \S+ evidence: "\{\\"fix\\":/,
+  /\.timeline\[\d+\]\.details\[\d+\]: "fix /,
 ]
