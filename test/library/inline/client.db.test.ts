@@ -15,7 +15,6 @@ import { deliver, useScene } from './scene.ts'
 import { credit, signed, signingSecrets } from './sender.ts'
 
 provokes("used the application's pool")
-provokes('wrote through a postgres.js client')
 
 const scene = useScene()
 describe.each(localClients)(

@@ -2,10 +2,10 @@
 import { sql as raw } from 'drizzle-orm'
 import { pgTable, text } from 'drizzle-orm/pg-core'
 import { drizzle } from 'drizzle-orm/postgres-js'
-import { handle, joinable, outsideTransaction } from 'hookledger/inline'
+import { joinable, outsideTransaction } from 'hookledger/inline'
 import postgres4 from 'postgres'
 import postgres3 from 'postgres-3'
-import { beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { writeTemporary } from '../../support/temporary-file.ts'
 import { useScene } from './scene.ts'
 import { signed } from './sender.ts'
@@ -23,25 +23,18 @@ describe.each([
   ['3', postgres3],
   ['4', postgres4],
 ])('postgres.js %s', (_, postgres) => {
-  /** Runs each handler that `make` returns twice. For each warning, it returns the index of the handler. */
-  async function warningsOf(make) {
-    const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
-    onTestFinished(() => warn.mockRestore())
-    const sql = postgres(scene.database.url)
+  function apply(make) {
+    const sql = postgres(scene.database.url, { max: 2 })
+    onTestFinished(() => sql.end())
     const orm = drizzle(sql)
-    const runs = [make(sql, orm)].flat()
-    const types = runs.map(() => `paid.${crypto.randomUUID()}`)
-    const handlers = runs.map((run, n) => handle('pay', types[n], async () => void (await run())))
-    const app = scene.inline(undefined, { client: joinable(orm), handlers })
-    for (const type of types.flatMap((each) => [each, each])) await app.apply(signed({ type }))
-    await expect.poll(() => warn.mock.calls.join()).toMatch(/each retry.*joinable\(/)
-    await sql.end()
-    return warn.mock.calls.map(([message]) => types.findIndex((type) => message.includes(type)))
+    const run = make(sql, orm)
+    return scene.inline(async () => void (await run()), { client: joinable(orm) }).apply(signed())
   }
 
   it.each([
     ['a query', (sql) => () => sql`insert into ${sql('credits')} ${sql({ id: 'a' })}`],
     ['a transaction', (sql) => () => sql.begin((tx) => tx`insert into credits values ('a')`)],
+    ['a query whose error is caught', (sql) => () => sql`select give('a')`.catch(() => {})],
     ['a function', (sql) => () => sql`select give(${'a'})`],
     ['a file', (sql) => () => sql.file(writeTemporary(`insert into credits values ('a')`))],
     [
@@ -51,22 +44,29 @@ describe.each([
         return () => add.execute()
       },
     ],
-  ])('warns once of a write in %s, and does not refuse it', async (_name, make) => {
-    expect(await warningsOf(make)).toEqual([0])
-    expect(await scene.credits()).toEqual(['a', 'a'])
+  ])('refuses a write in %s', async (_name, make) => {
+    await expect(apply(make)).rejects.toThrow(/each retry.*joinable\(/)
+    expect(await scene.credits()).toEqual([])
   })
 
-  it('is quiet about reads, joined writes and outsideTransaction', async () => {
-    const warnings = await warningsOf((sql, orm) => [
-      async () => {
-        await sql`select balance(), string_agg(id, 'update credits set') from credits`
-        await sql.begin((tx) => tx`with rows as (table credits) select * from credits for update`)
-        await outsideTransaction(() => sql`insert into credits values ('outside')`)
-        await orm.execute(raw`insert into credits values ('joined')`)
-      },
-      // Its lookup in the catalog follows those of the reads.
-      () => sql`select give('last')`,
-    ])
-    expect([warnings, (await scene.credits()).length]).toEqual([[1], 6])
+  it('allows reads, joined writes and outsideTransaction', async () => {
+    await apply((sql, orm) => async () => {
+      await sql`select balance(), string_agg(id, 'update credits set') from credits`
+      await sql.begin((tx) => tx`with rows as (table credits) select * from credits for update`)
+      await outsideTransaction(() => sql`insert into credits values ('outside')`)
+      await orm.execute(raw`insert into credits values ('joined')`)
+    })
+    expect((await scene.credits()).toSorted()).toEqual(['joined', 'outside'])
+  })
+
+  it('keeps the order of a transaction while it reads the catalog', async () => {
+    let results
+    await apply((sql) => async () => {
+      results = await sql.begin((tx) => [
+        tx.unsafe(`select set_config('app.a', balance()::text, true), '${crypto.randomUUID()}'`),
+        tx`show app.a`,
+      ])
+    })
+    expect(Object.values(results[1][0])).toEqual(['0'])
   })
 })

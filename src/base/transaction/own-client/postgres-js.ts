@@ -10,7 +10,7 @@ import { sqlstateOf } from '../../postgres/sqlstate.ts'
 import { currentScope, withoutScope } from '../../runtime/call-scope.ts'
 import type { Method } from '../joined/libraries/pool.ts'
 import { clientKey, ownScope, rawSqlOf, type OwnClient, type OwnScope } from './own-client.ts'
-import { originalWriteCheck } from './original-writes.ts'
+import { refuseWrite } from './original-writes.ts'
 import { textOf } from './pg-values.ts'
 
 interface Sql {
@@ -63,7 +63,7 @@ export function joinPostgresJs(sql: Sql): Sql {
     throw unsupportedClient(
       'joinable does not support this version of postgres.js: update hookledger',
     )
-  watchOriginal(sql)
+  guardOriginal(sql)
   const own: OwnClient<Sql> = {
     original: sql,
     poolSize: Number(sql.options.max),
@@ -76,31 +76,34 @@ export function joinPostgresJs(sql: Sql): Sql {
   return wrap(sql, () => ownScope(sql), { [clientKey]: own })
 }
 
-const checkKey = Symbol.for('hookledger.original-writes')
+const guardedKey = Symbol.for('hookledger.original-writes')
+
+/** By handler, the check of its latest query. The next one waits for it, so that a transaction keeps its order. */
+const checks = new WeakMap<Query['handler'], Promise<unknown>>()
 
 /** All clients of one copy of the driver share the class of their queries. */
-function watchOriginal(sql: Sql): void {
-  const check = originalWriteCheck(async <R>(statement: Statement) => {
-    const { rows } = await withoutScope(() => execute(sql, sql, statement))
-    return rows as R[]
-  })
-  const queries = Reflect.getPrototypeOf(sql.unsafe('')) as Pick<Query, 'handle'> & {
-    [checkKey]?: typeof check
-  }
-  const [handle, isWatched] = [Reflect.get(queries, 'handle'), checkKey in queries]
-  queries[checkKey] = check
-  if (isWatched) return
+function guardOriginal(sql: Sql): void {
+  const queries = Reflect.getPrototypeOf(sql.unsafe('')) as Pick<Query, 'handle'>
+  if (guardedKey in queries) return
+  Reflect.set(queries, guardedKey, true)
+  const usual = Reflect.get(queries, 'handle')
   queries.handle = function (this: Query) {
-    const caller = this.executed || this.handler.isRouted ? undefined : currentScope()?.call.name
-    if (caller !== undefined) {
-      // `sql.file` has no text until it runs.
-      const resolve = this.resolve.bind(this)
-      this.resolve = (result) => {
-        resolve(result)
-        queries[checkKey]?.(caller, sqlOf(this, []).replaceAll('%', ' value '))
-      }
+    const { handler } = this
+    const call = this.executed || handler.isRouted ? undefined : currentScope()?.call
+    if (call === undefined) return usual.call(this)
+    // The query's own connection reads the catalog, because events may hold every connection of `sql`.
+    const own = { unsafe: () => ({ handler }) } as unknown as Sql
+    const read = async <R>(statement: Statement): Promise<R[]> =>
+      (await withoutScope(() => execute(sql, own, statement))).rows as R[]
+    const guarded = (query: Query): void => {
+      const checked = Promise.resolve(checks.get(handler))
+        .then(() => refuseWrite(call, sqlOf(query, []).replaceAll('%', ' value '), read))
+        .then(() => (query.handler = handler)(query))
+        .catch((error: unknown) => query.reject(error))
+      checks.set(handler, checked)
     }
-    return handle.call(this)
+    this.handler = Object.assign(guarded, handler)
+    return usual.call(this)
   }
 }
 
