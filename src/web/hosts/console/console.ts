@@ -54,7 +54,8 @@ export interface ConsoleMountOptions {
    * Instead of `authorize`: the browser asks for this password, and signs the user in as `owner` with the role `admin`.
    * If it is undefined or shorter than 16 characters, nobody is admitted.
    *
-   * Any user name works. To sign everyone out, change the password.
+   * Any user name works. To sign everyone out, change the password. Wrong passwords are logged, and each delays that
+   * process's responses for the next minute, by two seconds in all at most.
    */
   readonly password?: string | undefined
 }
@@ -74,12 +75,13 @@ export function createConsole(hookledger: Hookledger, options: ConsoleMountOptio
   warnUnknown('createConsole()', options, ['prefix', 'authorize', 'password'])
   if (!('password' in options)) return mountConsole(partsOf(hookledger), options)
   if (options.authorize) throw invalid('the console takes either authorize or password')
-  const check = passwordCheck(options.password)
+  const check = passwordCheck(options.password, partsOf(hookledger).signals)
   const { prefix } = options
   const open = mountConsole(partsOf(hookledger), { prefix, authorize: check.authorize })
   const isOwn = (path: string): boolean => open.isOwn(path)
   const fetch = async (request: Request): Promise<Response> =>
-    (isOwn(new URL(request.url).pathname) ? check.refusal(request) : null) ?? open.fetch(request)
+    (isOwn(new URL(request.url).pathname) ? await check.refusal(request) : null) ??
+    open.fetch(request)
   return { fetch, isOwn, node: nodeMount(fetch, isOwn) }
 }
 

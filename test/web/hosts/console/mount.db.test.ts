@@ -249,6 +249,28 @@ describe('a password', () => {
     expect((await open('/elsewhere', password)).status).toBe(404)
   })
 
+  it('slows and logs wrong passwords, and still admits the owner', async () => {
+    const ops = createConsole(shop.hookledger, { password })
+    const ask = async (typed?: string) => {
+      const authorization = `Basic ${Buffer.from(`me:${typed}`).toString('base64')}`
+      const headers = typed === undefined ? {} : { authorization }
+      const began = performance.now()
+      const { status } = await ops.fetch(new Request('https://a.test/api/session', { headers }))
+      return { status, ms: performance.now() - began }
+    }
+    const logged = []
+    partsOf(shop.hookledger).signals.on('console.sign_in.ended', ({ reason }) =>
+      logged.push(reason),
+    )
+    expect([(await ask()).status, (await ask(password)).status, logged]).toEqual([401, 200, []])
+
+    const guesses = Array.from({ length: 500 }, (_, n) => ask(`guess ${n}`))
+    const [owner, wrong] = await Promise.all([ask(password), Promise.all(guesses)])
+    expect([owner.status, ...new Set(wrong.map(({ status }) => status))]).toEqual([200, 401])
+    for (const { ms } of [owner, ...wrong.slice(8)]) expect(ms).toBeGreaterThan(1500)
+    expect(logged).toEqual([expect.stringMatching(/^wrong password/)])
+  })
+
   it.each([undefined, '', 'short'])('admits nobody if it is %j', async (set) => {
     expect((await open('/ops/api/orders', set, set ?? '')).status).toBe(503)
   })
