@@ -82,9 +82,11 @@ export function migratedDefinitions(migrations: Iterable<string>): Definitions {
   return found
 }
 
-/** A function's arguments and result. `create or replace` would refuse or overload another one. */
+/** A function's arguments and result, without the values of defaults. `create or replace` would refuse or overload another one. */
 function signatureOf({ kind, text }: Definition): string {
-  return kind === 'view' ? kind : text.split(/\slanguage\s/)[0]!.replace(/--.*|\s/g, '')
+  return kind === 'view'
+    ? kind
+    : text.split(/\slanguage\s/)[0]!.replace(/--.*|(?<=\sdefault)\s[\w-]+|\s/g, '')
 }
 
 /** PostgreSQL resolves the names in a view or SQL function at once, but in PL/pgSQL only on use. */

@@ -94,7 +94,7 @@ declare
     when id is null or key is null or exists (select from unnest(array[id, key, payment, retries]) t where octet_length(t) not between 1 and 255)
       then 'order_id and key are required, and each text must have 1 to 255 bytes'
     when key like 'hookledger:%' then 'keys that start with "hookledger:" are reserved'
-    when amount not between 1 and 9007199254740991 then 'amount must be a whole number of minor units above zero, such as 1250 for 12.50 EUR' end;
+    when amount not between 1 and 9007199254740991 then 'amount must be a whole number of minor units above zero, such as 1250 for 12.50 EUR, or be omitted for all that is left' end;
 begin
   if outcome is null then
     perform from /* schema */orders where order_id = id and workflow = 'app-orders' for no key update;
@@ -112,15 +112,16 @@ begin
   raise exception 'HKL_ORDER_REQUEST_INVALID: %', outcome using errcode = '22023';
 end $$;
 
-create or replace function /* schema */request_refund(order_id text, key text, amount bigint default null,
+-- The default amount is a marker and not null, so that a null from a failed lookup is refused as 0 is.
+create or replace function /* schema */request_refund(order_id text, key text, amount bigint default -9223372036854775807,
   payment text default null, retries text default null) returns text
 language sql volatile security definer set search_path = pg_catalog, pg_temp
-as $$ select /* schema */store_request('refund', order_id, key, amount, payment, retries) $$;
+as $$ select /* schema */store_request('refund', order_id, key, nullif(coalesce(amount, 0), -9223372036854775807), payment, retries) $$;
 
-create or replace function /* schema */request_capture(order_id text, key text, amount bigint default null,
+create or replace function /* schema */request_capture(order_id text, key text, amount bigint default -9223372036854775807,
   payment text default null, retries text default null) returns text
 language sql volatile security definer set search_path = pg_catalog, pg_temp
-as $$ select /* schema */store_request('capture', order_id, key, amount, payment, retries) $$;
+as $$ select /* schema */store_request('capture', order_id, key, nullif(coalesce(amount, 0), -9223372036854775807), payment, retries) $$;
 
 create or replace function /* schema */request_cancel(order_id text, key text, retries text default null) returns text
 language sql volatile security definer set search_path = pg_catalog, pg_temp

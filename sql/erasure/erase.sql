@@ -163,7 +163,7 @@ begin
   from /* schema */installation i, /* schema */erasures e, (
     select 'subject:' || names[n] as term, pseudonyms[n] as pseudonym from generate_series(1, subjects) n
     union all select name, null from (
-      select coalesce(/* schema */address_in(name), name) as name from unnest(names) name
+      select coalesce(/* schema */address_in(name), name) as name from unnest(names) name where not /* schema */is_plain_word(name)
       union select l.customer_id from /* schema */customer_links l where l.subject = any (names[1:subjects])
       union select b.name from /* schema */orders o join /* schema */order_names b using (order_id)
         where o.subject = any (names[1:subjects] || pseudonyms[1:subjects]) and char_length(b.name) >= 8) w

@@ -6,6 +6,13 @@ language sql immutable set search_path = pg_catalog, pg_temp as $$
   select char_length(name) >= 4 and name ~ '[^0-9]'
 $$;
 
+-- Whether anyone's body may hold this name in another sense, as with `paid`, `last4` or `billingEmail`. An address, a
+-- prefixed name such as `user:ada` or `team_7`, and a generated id are no plain words.
+create or replace function /* schema */is_plain_word(name text) returns boolean
+language sql immutable set search_path = pg_catalog, pg_temp as $$
+  select name collate "C" !~ '[@:/|%\\&= ]|[_-][0-9]|([0-9].*){5}|([a-z][A-Z].*){2}'
+$$;
+
 -- The address of `ada@example.com` or `email:ada@example.com`; otherwise null.
 create or replace function /* schema */address_in(name text) returns text
 language sql immutable set search_path = pg_catalog, pg_temp as $$
@@ -219,3 +226,15 @@ language sql immutable set search_path = pg_catalog, pg_temp as $$
   select split_part(stored, ':', 1) || ':' || hashtext(erased collate "C")
   where split_part(stored, ':', 2) = hashtext(earlier collate "C")::text
 $$;
+
+-- Whether stored bytes mention the person. One of the `plain` words counts only as the value of a field for a person,
+-- such as `client_reference_id` or `userId`, or of billing's tag.
+create or replace function /* schema */mentions_person(bytes bytea, words text[], plain text[]) returns boolean
+language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
+begin
+  if /* schema */holds_word(bytes, words) then return true; end if;
+  if plain = '{}' or not /* schema */holds_word(bytes, plain) then return false; end if;
+  return /* schema */readable_text(bytes) collate "C" ~ (
+    select '(([sS]ubject|[uU]ser(_?[nN]ame)?|[cC]ustomer|client_reference|external)(_id|Id|ID)?":\s*"|"hookledger":\s*"[^":]+:)('
+      || string_agg(/* schema */regexp_quote(word), '|') || ')"' from unnest(plain) word);
+end $$;

@@ -20,7 +20,7 @@ $$;
 -- buyer who pays with PayPal. PayPal's `payee` is the seller, whose address is in every order.
 create or replace function /* schema */erasure_named_events(mentions jsonb) returns bigint[]
 language sql stable set search_path = pg_catalog, pg_temp as $$
-  with named as (select word from unnest((mentions ->> 'words')::text[]) word where word ~ '[@:_]'),
+  with named as (select word from unnest((mentions ->> 'words')::text[] || (mentions ->> 'plain')::text[]) word where word ~ '[@:_]'),
   bodies as not materialized (select event_key, body from /* schema */payloads union all select event_key, body from /* schema */payloads_held)
   select array(
     select b.event_key from bodies b
@@ -91,14 +91,21 @@ create or replace function /* schema */erasure_mentions(subjects text[], spellin
 language plpgsql stable set search_path = pg_catalog, pg_temp set plan_cache_mode = force_custom_plan as $$
 declare
   patterns constant text[] := /* schema */name_patterns(subjects || spellings);
+  -- An address in base64 can look like a word.
+  plain constant text[] := array(select distinct word from unnest(subjects || spellings) word
+    where /* schema */is_telling(word) and /* schema */is_plain_word(word) and not exists (
+      select from unnest(spellings) address where /* schema */address_in(address) is not null and word ~ /* schema */encoded_pattern(address))
+    order by 1);
   words constant text[] := array(
     select distinct w.word from (
-      select unnest(subjects || spellings) union select l.customer_id from /* schema */customer_links l where l.subject = any (subjects)) k(word),
+      select name from unnest(subjects || spellings) name where name <> all (plain)
+      union select l.customer_id from /* schema */customer_links l where l.subject = any (subjects)) k(word),
       -- as JSON may write it
       lateral (values (k.word), (trim('"' from to_json(k.word)::text)), (replace(k.word, '/', '\/'))) as w(word)
     where /* schema */is_telling(k.word) order by 1);
   -- A merge or a link since the first call adds a name, for which everything must be read.
-  known constant jsonb := case when (earlier ->> 'words')::text[] @> words and (earlier ->> 'patterns')::text[] @> patterns then earlier end;
+  known constant jsonb := case when (earlier ->> 'words')::text[] @> words and (earlier ->> 'patterns')::text[] @> patterns
+    and (earlier ->> 'plain')::text[] @> plain then earlier end;
   from_event constant bigint := coalesce((known ->> 'last_event')::bigint - 1000, 0);
   from_decision constant bigint := coalesce((known ->> 'last_decision')::bigint - 1000, 0);
   from_operation constant bigint := coalesce((known ->> 'last_operation')::bigint - 1000, 0);
@@ -122,23 +129,23 @@ declare
   -- An old operation gets its receipt with a new attempt.
   called constant uuid[] := array(select operation_id from /* schema */outbox_attempts where known is not null and attempt_id between from_attempt and from_attempt + span);
 begin
-  return jsonb_build_object('words', words::text, 'patterns', patterns::text,
+  return jsonb_build_object('words', words::text, 'plain', plain::text, 'patterns', patterns::text,
     'last_event', to_event, 'last_decision', to_decision, 'last_operation', to_operation, 'last_attempt', to_attempt,
     'last_evidence', to_evidence, 'last_act', to_act,
     'has_more', span in (to_event - from_event, to_decision - from_decision, to_operation - from_operation, to_attempt - from_attempt,
       to_evidence - from_evidence, to_act - from_act),
     'running', array(select unnest(event_keys) from /* schema */inbox_batches)::text,
     'bodies', ((known ->> 'bodies')::bigint[] || array(
-      select event_key from /* schema */payloads where event_key between from_event and from_event + span and /* schema */holds_word(body, words)
-      union select event_key from /* schema */payloads_held where /* schema */holds_word(body, words)
-      union select event_key from /* schema */sale_items where event_key between from_event and from_event + span and /* schema */holds_word(convert_to(concat(summary, buyer), 'UTF8'), words)))::text,
+      select event_key from /* schema */payloads where event_key between from_event and from_event + span and /* schema */mentions_person(body, words, plain)
+      union select event_key from /* schema */payloads_held where /* schema */mentions_person(body, words, plain)
+      union select event_key from /* schema */sale_items where event_key between from_event and from_event + span and /* schema */mentions_person(convert_to(concat(summary, buyer), 'UTF8'), words, plain)))::text,
     'evidence', ((known ->> 'evidence')::bigint[] || array(select evidence_id from /* schema */evidence
-      where evidence_id between from_evidence and from_evidence + span and /* schema */holds_word(body, words)))::text,
+      where evidence_id between from_evidence and from_evidence + span and /* schema */mentions_person(body, words, plain)))::text,
     'requests', ((known ->> 'requests')::uuid[] || array(
       select operation_id from /* schema */outbox_operations o join /* schema */outbox_requests r using (operation_id)
-      where (o.sequence between from_operation and from_operation + span or o.decision_id = any (late)) and /* schema */holds_word(r.request, words)
+      where (o.sequence between from_operation and from_operation + span or o.decision_id = any (late)) and /* schema */mentions_person(r.request, words, plain)
       union select (select t.operation_id from /* schema */outbox_attempts t where t.attempt_id = w.attempt_id) from /* schema */outbox_answers w
-      where w.attempt_id between from_attempt and from_attempt + span and /* schema */holds_word(w.answer, words)))::text,
+      where w.attempt_id between from_attempt and from_attempt + span and /* schema */mentions_person(w.answer, words, plain)))::text,
     'receipts', ((known ->> 'receipts')::uuid[] || array(
       select operation_id from /* schema */outbox_operations
       where (sequence between from_operation and from_operation + span or operation_id = any (called)) and (receipt::text like any (patterns) or last_error like any (patterns))

@@ -28,11 +28,13 @@ it('refunds, captures and cancels once per key, and stores nothing for bad input
     HKL_ORDER_REQUEST_CHANGED: [`'1', 'a'`, `'1', 'a', 501`, `'2', 'a'`],
     HKL_ORDER_REQUEST_INVALID: [
       ...[`null, 'b'`, `'1', null`, `'1', ''`, `'1', repeat('é', 128)`, `'1', 'hookledger:b'`],
+      ...[`'1', 'b', null`, `'1', 'b', (select 1 where false)`, `'1', 'b', -1`],
       ...[`'1', 'b', 0`, `'1', 'b', 1, ''`, `'1', 'b', retries => 'a'`, `'1', 'b', retries => 'b'`],
     ],
   }
   for (const [code, lists] of Object.entries(bad))
     for (const list of lists) await expect(call(`refund(${list})`), list).rejects.toThrow(code)
+  await expect(call(`capture('2', 'b', null)`)).rejects.toThrow('or be omitted')
   await expect(shop.hookledger.orders.refund(shop.pool, { id: 1, key: 'b' })).rejects.toMatchObject(
     { code: 'HKL_CLIENT_UNSUPPORTED' },
   )

@@ -54,13 +54,47 @@ it('keeps a guest erased through a refund and a reload of the success page', asy
   await shop.expectAudited()
 })
 
-it.each(['paid', 'user:42', 'friend@example.com'])(
+it.each(['user:42', 'friend@example.com'])(
   "takes no other buyer's order that mentions %s",
   async (subject) => {
     const shop = await open()
     shop.buy({ metadata: { referrer: 'user:42', gift_for: 'friend@example.com' } }, { email })
     await shop.deliver()
     expect(await erase(shop, subject)).toMatchObject({ orders: 0 })
+  },
+)
+
+it.each(['paid', 'payment_intent', 'checkout.session', 'monthly', 'Köln'])(
+  "keeps other buyers' bodies that hold the plain word %s, also later ones",
+  async (subject) => {
+    const shop = await open()
+    const db = shop.parts.database()
+    const metadata = { plan_id: 'monthly', city: 'Köln', user: `user:${subject}` }
+    const bodiesOf = (address) =>
+      shop.column(`select event_key from payloads where readable_text(body) like '%${address}%'`)
+    shop.buy({ metadata }, { email: 'bob@example.com' })
+    shop.buy({ clientReferenceId: subject }, { email })
+    await shop.deliver()
+    await indexCustomers(db, Infinity)
+    const ofBob = await bodiesOf('bob@example.com')
+    expect(Math.min(ofBob.length, (await bodiesOf(email)).length)).toBeGreaterThan(0)
+
+    await erase(shop, subject)
+    expect(await bodiesOf('bob@example.com')).toEqual(ofBob)
+    expect(
+      await shop.column(
+        `select from payloads where readable_text(body) ~ '"client_reference_id": ?"${subject}"'`,
+      ),
+    ).toEqual([])
+
+    shop.buy({ metadata }, { email: 'cat@example.com' })
+    await shop.deliver()
+    await indexCustomers(db, Infinity)
+    expect(
+      await shop.column('select from erasure_matches join payloads using (event_key)'),
+    ).toEqual([])
+    await continueErasures(db, Infinity)
+    expect(await bodiesOf('cat@example.com')).toHaveLength(ofBob.length)
   },
 )
 
