@@ -17,3 +17,14 @@ export function isSettledEventSql(s: string, key: string): string {
   return `(${key} in (select event_key from ${s}findings where state = 'dismissed'
     and dismissed_until = '${settledTime}' and kind = 'dead_event' and event_key is not null))`
 }
+
+/** SQL for whether the finding `f` is settled. */
+export function isSettledSql(f: string): string {
+  return `(${f}.state = 'dismissed' and ${f}.dismissed_until = '${settledTime}')`
+}
+
+/** SQL for whether the repair `keep` has ended the finding `f`. That is stored as a dismissal for ten years. */
+export function isKeptSql(s: string, f: string): string {
+  return `((${f}.state = 'dismissed' and ${f}.dismissed_until > ${f}.closed_at + interval '9 years') is true
+    and exists (select from ${s}repairs r where r.finding_id = ${f}.finding_id and r.plan ->> 'choice' = 'keep' offset 0))`
+}

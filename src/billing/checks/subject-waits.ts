@@ -69,3 +69,8 @@ export function coveredEventsSql(s: string): string {
   return `${groupsSql(s)} select w.event_key from groups g
     join ${s}inbox_waits w on w.kind = 'order' and w.source_id = 0 and w.name = any (g.orders) and w.event_key <> g.event_key`
 }
+
+/** SQL that selects each order that waits for a subject, with the key of the event whose finding covers it. */
+export function waitingOrdersSql(s: string): string {
+  return `${groupsSql(s)} select unnest(orders) as order_id, event_key from groups`
+}

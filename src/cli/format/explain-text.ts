@@ -10,6 +10,7 @@ import { entitlementCells, recordText, sections } from './explain-record.ts'
 import type { Style } from './output.ts'
 import { moment } from './table.ts'
 import { takingsStoryLines } from './takings-text.ts'
+import { unservedLines } from './unserved-text.ts'
 
 /** The text of an explanation. */
 export function explainText(found: Explanation, style: Style): string {
@@ -48,6 +49,7 @@ export function openingLines(found: Explanation, style: Style, lineOf?: PaymentL
       `  ${fixOf(problem)}`,
       '',
     ]),
+    ...found.unserved.flatMap((sale) => [...unservedLines(sale, style), '']),
   ]
 }
 

@@ -47,7 +47,9 @@ export async function findCauses<Also extends SignalName = never>(
   }
   const unfit = await schemaCause(db)
   if (unfit) return { found: [unfit], unchecked: [] }
-  const names = [...causeSignals, ...also].filter((name) => countsBacklog || name !== 'waiting')
+  const names = [...causeSignals, 'unservedSales' as const, ...also].filter(
+    (name) => countsBacklog || (name !== 'waiting' && name !== 'unservedSales'),
+  )
   const read = await readSnapshot(db, names, config)
   const snapshot = countsBacklog ? read : { ...read, waiting: null }
   const rollback = isWaiting(snapshot) ? await describeRollback(runningOf(db, config)) : undefined
@@ -72,6 +74,8 @@ async function schemaCause(db: Database): Promise<FoundCause | undefined> {
 export interface DiagnosisReport {
   readonly summary: Summary
   readonly causes: Cause[]
+  /** How many paid sales are not served, as `payments unserved` lists them. */
+  readonly unserved_sales: number
   readonly host: { readonly kind: Host['kind']; readonly seen_at: string | null }
   /** Null if no source sells. An unread period is reported here, and is no cause. */
   readonly takings: TakingsStanding | null
@@ -91,6 +95,7 @@ export async function diagnoseCauses<Also extends SignalName = never>(
     causes: found.map(
       ({ brief: _brief, explains: _explains, newestAt: _newestAt, ...shown }) => shown,
     ),
+    unserved_sales: facts?.unservedSales?.count ?? 0,
     host: { kind: host?.kind ?? null, seen_at: isoOf(host?.seenAt ?? null) },
     takings: facts ? await readTakings(db, config) : null,
     never_run: unchecked.map(({ text }) => text),
@@ -98,7 +103,7 @@ export async function diagnoseCauses<Also extends SignalName = never>(
   const isUnchecked = unchecked.some(({ isNote }) => !isNote)
   const summary = summaryOf(
     { ...report, isUnchecked },
-    found.length === 0 && (await hasUnserved(db, config, facts)),
+    found.length === 0 && (report.unserved_sales > 0 || (await hasUnserved(db, config, facts))),
   )
   return { ...diagnosed, report: { summary, ...report } }
 }

@@ -32,7 +32,7 @@ export async function reopenOwed(db: Database): Promise<void> {
     tx.query<{ key: string; isPaidAgain: boolean | null }>(query),
   )
   for (const { key, isPaidAgain } of settled)
-    if (isPaidAgain || (await unservedSales(db, [], [key])).length > 0)
+    if (isPaidAgain || (await unservedSales(db, { eventKeys: [key] })).length > 0)
       await db.query({
         text: `update ${s}findings set state = 'open', escalations = 0, due_at = now()
           where event_key = $1::bigint and kind = 'dead_event' and state = 'dismissed'`,

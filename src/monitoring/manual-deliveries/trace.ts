@@ -25,11 +25,13 @@ export interface NamingEvent {
   readonly isOwn: boolean
 }
 
+/** The types of events that cannot say that a buyer has paid, as a pattern for JavaScript and PostgreSQL. */
+export const unpaidTypes =
+  '(intent|invoice|transaction)[.](created|updated|finalized)|requires_action|failed|expired|canceled|refund|dispute'
+
 /** Whether events of this type can say that a buyer has paid, or is paying. */
 export function reportsPayment(type: string): boolean {
-  return !/(?:intent|invoice|transaction)\.(?:created|updated|finalized)|requires_action|failed|expired|canceled|refund|dispute/i.test(
-    type,
-  )
+  return !new RegExp(unpaidTypes, 'i').test(type)
 }
 
 /** A row's id can be any number, so only its tag is searched for, and the failures of its order. */

@@ -1,95 +1,126 @@
-/**
- * The paid sales of `orders` and billing that are not served, because their code fails, they wait for their user, or
- * their price is unknown. Dismissing such a sale's problem does not keep it from being delivered.
- */
-import { phrases } from '../../base/core/stored-phrases.ts'
-import { readSubjectWaits } from '../../billing/checks/subject-waits.ts'
-import { noSubject } from '../../billing/rules/subject.ts'
-import { isBilledDeliveredSql } from '../../engine/ledger/hand-deliveries.ts'
-import { ordersWorkflowName } from '../../orders/rules/options/options.ts'
-import type { Database } from '../../base/postgres/executor.ts'
-import { reportsPayment } from './trace.ts'
+/** Reads the paid sales that are not served. Every page and command that shows one gets it from here. */
+import type { Database, Value } from '../../base/postgres/executor.ts'
+import { presentSubject } from '../../base/postgres/present-subject.ts'
+import { unservedKinds, unservedSql, type UnservedCause } from './unserved-sql.ts'
 
 export interface UnservedSale {
-  /** The id of its order, which `payments delivered` accepts. */
-  readonly order: string
-  /** It waits for its user. */
-  readonly waits: boolean
-  /** What fails is a handler that runs beside `orders` or billing. */
-  readonly isHandler: boolean
+  /** The id of its order, or `event:KEY` if only an event knows the sale. */
+  readonly id: string
+  readonly cause: UnservedCause
+  readonly since: Date | string
+  readonly subject: string | null
+  readonly amount: string | null
+  readonly currency: string | null
+  /** The error of its oldest failing event, without numbers and ids. */
+  readonly error: string | null
+  /** The keys of the events that fail or wait for it, oldest first. */
+  readonly events: readonly string[]
+  /** The ids of its problems that are not closed, the main one first. */
+  readonly problems: readonly string[]
+  readonly hasOpenProblem: boolean
+  /** Set if all its problems are put off. */
+  readonly remindAt: Date | string | null
 }
 
-/** Those with one of these orders or events. */
-export async function unservedSales(
+/** What the sales must be about. A sale matches if it has any of these. */
+export interface SaleFilter {
+  readonly orderIds?: readonly string[] | undefined
+  readonly eventKeys?: readonly string[] | undefined
+  readonly subjects?: readonly string[] | undefined
+}
+
+/** The cause in words that need no knowledge of the app's code. */
+export const causeWords: Readonly<Record<UnservedCause, string>> = {
+  held: 'The payment is held until somebody decides about it.',
+  unknown_price: 'Its price is not in the catalogue.',
+  no_user: 'The purchase names no user.',
+  failing: 'The app fails to deliver it, and keeps trying.',
+  stopped: 'The app failed to deliver it, and tries again only after a replay.',
+}
+
+/** Compiling the query would take longer than running it. */
+export function queryUnserved<Row extends object>(
   db: Database,
-  orderIds: readonly string[],
-  eventKeys: readonly string[] = [],
-): Promise<UnservedSale[]> {
+  text: string,
+  values: Value[],
+): Promise<Row[]> {
+  return db.transaction((tx) => tx.query<Row>({ text, values }), { setup: 'set local jit = off' })
+}
+
+/** Oldest first. The result also has the other unserved sales of their subscriptions. */
+export async function unservedSales(db: Database, filter: SaleFilter): Promise<UnservedSale[]> {
+  const among = { orders: '$1::text[]', keys: '$2::bigint[]' }
+  const text = `${unservedSql(db.schema, among)} order by since, id`
+  return queryUnserved(db, text, await withRelated(db, filter))
+}
+
+export async function unservedSale(db: Database, id: string): Promise<UnservedSale | undefined> {
+  return (await unservedSales(db, { orderIds: [id] })).find((sale) => sale.id === id)
+}
+
+/** A row of the list can have a subscription's events and problems, and several events that share only a payment. */
+async function withRelated(
+  db: Database,
+  { orderIds = [], eventKeys = [], subjects = [] }: SaleFilter,
+): Promise<[orderIds: string[], eventKeys: string[]]> {
   const s = db.schema
-  const effect = (type: string): string =>
-    `(select count(*) from ${s}fulfillment_effects f where f.order_id = x.order_id and f.effect_type = '${type}')`
-  // An order shows its delivery by hand until the event that takes it back succeeds.
-  const isUndo = `exists (select from ${s}inbox_events e where e.event_key = x.event_key and starts_with(e.event_id, 'undelivered:'))`
-  const rows = await db.query<UnservedSale & { type: string | null }>({
-    text: `select x.order_id as "order", x.waits, (x.hook like '${phrases.handlerOf} %') is true as "isHandler",
-        (select event_type from ${s}inbox_events e where e.event_key = x.event_key) as type
-      from (select event_key, order_id, hook, false as waits from (select event_key, order_id, hook, workflow from ${s}inbox_dead
-          union all select event_key, order_id, hook, workflow from ${s}inbox_delayed) x
-          where (order_id = any ($1::text[]) or event_key = any ($2::bigint[])) and case when workflow = '${ordersWorkflowName}'
-            then ${effect('fulfillment')} = ${effect('fulfillment:reversed')} or ${isUndo}
-            else workflow like 'billing-%-sale' and (${effect('item')} = 0 or event_key in (select event_key from ${s}sale_reviews)) end
-        union all select event_key, w.name, null, true from ${s}inbox_deferred d join ${s}inbox_waits w using (event_key)
-          where (w.name = any ($1::text[]) or event_key = any ($2::bigint[])) and w.kind = 'order' and w.source_id = 0
-            and w.name like '%:sale:%' and d.at_deadline = 'finding' and d.waits_for ~ '${noSubject}'
-        union all select null, order_id, null, false from ${s}findings
-          where order_id = any ($1::text[]) and order_id like '%:sale:%' and kind || '' = 'unknown_price' and state <> 'closed') x
-      where not ${isBilledDeliveredSql(s, 'x.order_id')} order by 1, x.event_key`,
-    values: [orderIds, eventKeys],
+  const related = await db.query<Record<'order' | 'parent' | 'key', string | null>>({
+    text: `with known as materialized (
+        select order_id, parent_id, event_key, sale_ids, subject from ${s}event_failures
+        union all select order_id, null, event_key, null, null from ${s}inbox_dead
+        union all select order_id, split_part(order_id, ':', 1) || ':subscription:' || (select data ->> 'subscription' from ${s}fulfillment_effects e
+            where e.order_id = f.order_id and effect_type = 'sale' limit 1), null, null, null
+          from (select order_id, kind from ${s}findings where state in ('open', 'repairing')
+            union all select order_id, kind from ${s}findings where state = 'dismissed') f where kind = 'unknown_price'),
+      own as materialized (select * from known where order_id = any ($1::text[]) or parent_id = any ($1::text[]) or event_key = any ($2::bigint[])
+        or cardinality($3::text[]) > 0 and ${presentSubject(s, 'subject')} = any ($3::text[]))
+      select order_id as "order", parent_id as parent, event_key::text as key from known
+      where event_key in (select event_key from own) or coalesce(parent_id, order_id) in (select coalesce(parent_id, order_id) from own)
+        or exists (select from unnest(sale_ids) id where id in (select unnest(sale_ids) from own))`,
+    values: [orderIds, eventKeys, subjects],
   })
-  return rows.flatMap(({ type, ...sale }) => (type === null || reportsPayment(type) ? sale : []))
+  const orders = related.flatMap(({ order, parent }) => [order, parent]).filter((id) => id !== null)
+  const keys = related.flatMap(({ key }) => key ?? [])
+  return [[...new Set([...orderIds, ...orders])], [...new Set([...eventKeys, ...keys])]]
 }
 
 export interface SaleProblem {
+  readonly finding_id: string
   readonly kind: string
   readonly order_id: string | null
   readonly event_key: string | null
 }
 
-/** The sales that these problems are about. One problem covers all that waits for one user. */
+/** The sales that these problems are about. */
 export async function unservedOf(
   db: Database,
   problems: readonly SaleProblem[],
 ): Promise<UnservedSale[]> {
-  const having = (kind: string, column: 'order_id' | 'event_key'): string[] =>
-    problems.flatMap((each) => (each.kind === kind ? (each[column] ?? []) : []))
-  const waiting = having('wait_overdue', 'event_key')
-  const waits = waiting.length === 0 ? [] : await readSubjectWaits(db.schema, db)
-  const orders = [
-    ...having('unknown_price', 'order_id'),
-    ...waits.flatMap(({ first, orderIds }) =>
-      waiting.includes(String(first.key)) ? orderIds : [],
-    ),
-  ]
-  const keys = [...having('dead_event', 'event_key'), ...waiting]
-  return orders.length + keys.length === 0 ? [] : unservedSales(db, orders, keys)
+  const own = problems.filter(({ kind }) => unservedKinds.includes(kind))
+  if (own.length === 0) return []
+  const ids = new Set(own.map(({ finding_id: id }) => id))
+  const sales = await unservedSales(db, {
+    orderIds: own.flatMap(({ order_id: id }) => id ?? []),
+    eventKeys: own.flatMap(({ event_key: key }) => key ?? []),
+  })
+  return sales.filter((sale) => sale.problems.some((id) => ids.has(id)))
 }
 
-export function ordersIn(sales: readonly UnservedSale[]): string[] {
-  return [...new Set(sales.map(({ order }) => order))]
+export function orderOf({ id }: Pick<UnservedSale, 'id'>): string | null {
+  return id.startsWith('event:') ? null : id
 }
 
-const mostNotes = 20
+/** The ids that an answer accepts. A subscription is no sale. */
+export function ordersIn(sales: readonly Pick<UnservedSale, 'id'>[]): string[] {
+  return sales.flatMap((sale) => (sale.id.includes(':subscription:') ? [] : (orderOf(sale) ?? [])))
+}
 
 /** What a dismissal must say about these sales. */
 export function dismissalNotes(sales: readonly UnservedSale[]): string[] {
-  const orders = ordersIn(sales)
-  const notes = orders.slice(0, mostNotes).map((order) => {
-    const command = `hookledger payments delivered ${order}`
-    const ofHandler = sales.some((each) => each.order === order && each.isHandler)
-      ? ` If you have done only its handler's work, run "${command} --handler" instead.`
-      : ''
-    return `The sale ${order} can still be delivered, because a dismissal does not stop its other events, reconciliation or a sync. If you have served its buyer, prevent that with "${command}".${ofHandler}`
-  })
-  const more = orders.length - mostNotes
-  return more > 0 ? [...notes, `The same applies to ${more} more.`] : notes
+  return ordersIn(sales)
+    .slice(0, 20)
+    .map(
+      (order) =>
+        `The sale ${order} can still be delivered, because a dismissal does not stop its other events, reconciliation or a sync. If you have served its buyer, prevent that with "hookledger payments delivered ${order}".`,
+    )
 }

@@ -50,7 +50,7 @@ async function withSample(db: Database, view: BulkView): Promise<View<typeof bul
 
 async function notesOf(db: Database, bulkId: string): Promise<string[]> {
   const problems = await db.query<SaleProblem>({
-    text: `select f.kind, f.order_id, f.event_key::text from ${db.schema}bulk_items i
+    text: `select f.finding_id::text, f.kind, f.order_id, f.event_key::text from ${db.schema}bulk_items i
       join ${db.schema}findings f on f.finding_id = case when i.target like 'finding:%' then split_part(i.target, ':', 2)::uuid end
       where i.bulk_id = $1::uuid and f.state <> 'closed' and f.kind in ('dead_event', 'wait_overdue', 'unknown_price')`,
     values: [bulkId],

@@ -5,7 +5,7 @@ import { isSettledEventSql } from '../../base/core/settled.ts'
 import { canRetryHelp } from '../../monitoring/health/causes/destinations.ts'
 import { failingEventProblem, type Problem } from '../../monitoring/health/causes/problem-words.ts'
 import { hasFailedSql, eventCodeSql } from '../../monitoring/health/stored-errors.ts'
-import { ordersIn, unservedSales } from '../../monitoring/manual-deliveries/unserved.ts'
+import { ordersIn, type UnservedSale } from '../../monitoring/manual-deliveries/unserved.ts'
 import { eventFailureSql } from '../findings/findings.ts'
 import type { WordsOf } from '../findings/present-words.ts'
 import { allKinds, causeOf, evidenceOf } from '../../monitoring/registry/finding-kinds.ts'
@@ -42,21 +42,25 @@ type Found = CustomerProblem & {
   readonly findingId?: string | null
 }
 
-/** Reads the problems, findings first. */
+/** Reads the problems, findings first. Those of the unserved `sales` count even if they are put off. */
 export async function customerProblems(
   db: Database,
   match: CustomerMatch,
+  sales: readonly UnservedSale[],
   wordsOf: WordsOf,
 ): Promise<CustomerProblem[]> {
-  const found = await Promise.all([findings(db, match), events(db, match), operations(db, match)])
-  const orders = [...match.orderIds, ...found.flat().flatMap((each) => each.order_id ?? [])]
-  const sales = await unservedSales(db, orders)
+  const ofSales = sales.flatMap(({ problems }) => problems)
+  const found = await Promise.all([
+    findings(db, match, ofSales),
+    events(db, match),
+    operations(db, match),
+  ])
   return Promise.all(
     found.flat().map(async ({ problem, findingId, ...each }) => {
       // One link serves every sale that waits for it.
       const unserved = ordersIn(
         sales.filter(
-          ({ order, waits }) => order === each.order_id || (waits && each.fix === 'link'),
+          ({ id, cause }) => id === each.order_id || (cause === 'no_user' && each.fix === 'link'),
         ),
       )
       return {
@@ -68,7 +72,11 @@ export async function customerProblems(
   )
 }
 
-async function findings(db: Database, { orderIds, eventKeys }: CustomerMatch): Promise<Found[]> {
+async function findings(
+  db: Database,
+  { orderIds, eventKeys }: CustomerMatch,
+  ofSales: readonly string[],
+): Promise<Found[]> {
   const s = db.schema
   const rows = await db.query<{
     id: string
@@ -82,9 +90,9 @@ async function findings(db: Database, { orderIds, eventKeys }: CustomerMatch): P
       from (select * from ${s}findings where order_id = any ($1::text[])
         union all select * from ${s}findings where event_key = any ($2::bigint[]) and order_id is null) f
       -- these kinds are reported through their event or operation
-      where f.state = 'open' and f.kind not in ('dead_event', 'wait_overdue', 'operation_dead', 'operation_uncertain')
+      where (f.state = 'open' or f.state = 'dismissed' and f.finding_id = any ($3::uuid[])) and f.kind not in ('dead_event', 'wait_overdue', 'operation_dead', 'operation_uncertain')
       order by f.severity = 'high' desc, f.first_seen_at limit 100`,
-    values: [orderIds, eventKeys],
+    values: [orderIds, eventKeys, ofSales],
   })
   return rows.map(({ id, kind, order_id, evidence, reason }) => {
     const known = recordOf(allKinds, kind)

@@ -27,6 +27,8 @@ import { removeTopUpRoute } from './top-ups.ts'
 import { readUsagePeriods, usagePeriodView } from './usage.ts'
 import { notFound } from '../shared/errors.ts'
 import { customerCountsRoute } from './counts.ts'
+import { unservedSales } from '../../monitoring/manual-deliveries/unserved.ts'
+import { describeUnserved, unservedSaleView } from '../unserved/sales.ts'
 
 const answer = z.strictObject({
   subjects: z.array(text),
@@ -38,6 +40,8 @@ const answer = z.strictObject({
   usage: z.array(usagePeriodView),
   /** What the configuration lets operators ask of the provider. */
   operator_actions: z.array(operatorAction),
+  /** The customer's paid sales that are not served, also those whose problems are put off. */
+  unserved: z.array(unservedSaleView),
   problems: z.array(customerProblem),
   ...activityView.shape,
   /** `items` is what a payment of `orders` was for, as far as the reader may see it. */
@@ -90,7 +94,11 @@ export const customerRoutes: readonly ApiRoute[] = [
       const { db, parts } = context
       const match = await findCustomer(db, id, await findSubject(db, id))
       const { subjects, orderIds, eventKeys } = match
-      if (subjects.length + orderIds.length + eventKeys.length === 0)
+      const sales = await unservedSales(db, {
+        ...match,
+        subjects: subjects.length > 0 ? subjects : [id],
+      })
+      if (subjects.length + orderIds.length + eventKeys.length + sales.length === 0)
         throw notFound('no customer matches: search by email address, user id or provider id')
       const only = subjects.length === 1 ? subjects[0] : undefined
       const catalogue = parts.config.billing?.catalogue
@@ -98,7 +106,7 @@ export const customerRoutes: readonly ApiRoute[] = [
         only === undefined ? [] : addressesOf(context, [only]),
         only === undefined || catalogue === undefined ? null : readAccount(db, parts.config, only),
         only === undefined ? null : readSubject(db, only),
-        customerProblems(db, match, presentWordsOf(db, parts.config)),
+        customerProblems(db, match, sales, presentWordsOf(db, parts.config)),
         customerActivity(db, match),
         customerEvents(db, match),
       ])
@@ -116,6 +124,7 @@ export const customerRoutes: readonly ApiRoute[] = [
         account,
         usage: only === undefined || account === null ? [] : await readUsagePeriods(db, only),
         operator_actions: allowedActions(parts),
+        unserved: await describeUnserved(db, parts.config.orders, sales, context.identity),
         problems,
         ...activity,
         payments: activity.payments.map((each) => ({

@@ -33,6 +33,8 @@ import type { TimelineEntry } from './timeline-entry.ts'
 import { timelineOf } from './timeline.ts'
 import { untaggedEvents } from './untagged.ts'
 import { queryTexts } from '../shared/row-values.ts'
+import { unservedSales } from '../../monitoring/manual-deliveries/unserved.ts'
+import { describeUnserved } from '../unserved/sales.ts'
 
 /** The answer of `hookledger explain`; the keys are what `--json` prints. */
 export type Explanation = NonNullable<Awaited<ReturnType<typeof explain>>>
@@ -112,7 +114,7 @@ export async function explain(
         due: Object.fromEntries(due),
       })
   }
-  const problems = customer === undefined ? [] : await customerProblems(db, customer, wordsOf)
+  const { sales, problems } = await troubleOf(db, asked, customer, wordsOf)
   return {
     /** What was asked, and as what it was found. */
     asked,
@@ -120,6 +122,7 @@ export async function explain(
     subject_acts: await actsAboutSubjects(db, asked),
     /** One for each order that the id leads to; without any, one for its events. */
     records,
+    unserved: await describeUnserved(db, own, sales, reader),
     /** Of a customer: what is wrong, and what fixes it. */
     problems,
     /** Of a customer: the keys of the events that `orders` ignored for lack of its tag. */
@@ -139,6 +142,21 @@ export async function explain(
     top_ups: cards.flatMap((each) => each.top_ups),
     card_purchases: cards.flatMap((each) => each.card_purchases),
   }
+}
+
+/** The paid sales among these that are not served, and a customer's problems. */
+async function troubleOf(
+  db: Database,
+  asked: Subject,
+  customer: CustomerMatch | undefined,
+  wordsOf: WordsOf,
+) {
+  const sales = await unservedSales(db, {
+    orderIds: asked.order_ids,
+    eventKeys: [...asked.event_keys, ...(customer?.eventKeys ?? [])],
+    subjects: customer?.subjects,
+  })
+  return { sales, problems: customer ? await customerProblems(db, customer, sales, wordsOf) : [] }
 }
 
 /** A sale without an order is otherwise unknown, or is found only as a text in its events. */

@@ -1,7 +1,7 @@
 /** Search, and the page of one order, event, operation or finding. */
 import { z } from 'zod'
 import { HookledgerError } from '../../base/core/errors.ts'
-import { unservedSales } from '../../monitoring/manual-deliveries/unserved.ts'
+import { unservedSale } from '../../monitoring/manual-deliveries/unserved.ts'
 import { requireEvent, unknownEvent } from '../events/event-named.ts'
 import { findingView, requireFinding } from '../findings/findings.ts'
 import { describeOrders, maySeeItems } from '../orders/bought.ts'
@@ -35,14 +35,15 @@ import { timelineOf } from './timeline.ts'
 import { invalidInput, notFound } from '../shared/errors.ts'
 import { readSummary, summaryView } from '../orders/summary.ts'
 import { whyNotResendable } from '../outbox/controls.ts'
+import { describeUnserved, unservedSaleView } from '../unserved/sales.ts'
 
 const orderAnswer = recordView.extend({
   order_id: text,
   summary: summaryView,
   /** Present for an order in the app's own table. */
   app_order: appOrderView.optional(),
-  /** Present if it is a paid sale whose code fails, that waits for its user, or that has an unknown price. */
-  unserved: flag.optional(),
+  /** Present if it is a paid sale that is not served. */
+  unserved: unservedSaleView.optional(),
   delivered_by_hand: handDeliveryView.optional(),
   why: stateReasonView.nullable(),
   refused: z.array(refusedChange),
@@ -114,7 +115,14 @@ export const explainRoutes: readonly ApiRoute[] = [
     handle: async ({ db, parts, identity }, { params: { order_id: id } }) => {
       const found = await findOrder(db, id)
       const own = await readAppOrder(db, parts.config.orders, id, identity)
-      if (found === null && own === undefined) throw notFound(unknownOrder)
+      const sale = await unservedSale(db, id)
+      const [unserved] = await describeUnserved(
+        db,
+        parts.config.orders,
+        sale ? [sale] : [],
+        identity,
+      )
+      if (found === null && own === undefined && !unserved) throw notFound(unknownOrder)
       const stored = await readRecord(db, id, found ?? [], [], sequencedOf(parts))
       const findings = await withPresentTitles(db, parts.config, stored.findings)
       const record = { ...stored, findings }
@@ -123,7 +131,7 @@ export const explainRoutes: readonly ApiRoute[] = [
         order_id: id,
         summary: await readSummary({ db, parts, identity }, id, record, own),
         ...(own && { app_order: own }),
-        ...((await unservedSales(db, [id])).length > 0 && { unserved: true }),
+        ...(unserved && { unserved }),
         ...(byHand && { delivered_by_hand: byHand }),
         why: stateReason(record),
         refused: refusedChanges(record),

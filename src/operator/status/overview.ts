@@ -69,6 +69,7 @@ const signals = [
   'findingCounts',
   'destinations',
   'unserved',
+  'unservedSales',
 ] as const
 
 export const overviewView = reconciliationView.extend({

@@ -17,6 +17,7 @@ import { confirmedSale, confirmSales, findSale } from './confirm.ts'
 import { deliveredRoutes } from './delivered-routes.ts'
 import { lineFilters, listLines, meanings, takingsLine, takingsStory } from './lines.ts'
 import { skippedRoutes } from './skipped.ts'
+import { unservedList } from '../unserved/list.ts'
 
 export const takingsRoutes: readonly ApiRoute[] = [
   ...defineList({
@@ -93,6 +94,7 @@ export const takingsRoutes: readonly ApiRoute[] = [
       }
     },
   }),
+  ...unservedList,
   ...skippedRoutes,
   ...deliveredRoutes,
   actionRoute({

@@ -6,6 +6,7 @@ import { serveStripeDouble } from '../../../src/testing/simulators/stripe/serve.
 import { createStripeDouble } from '../../../src/testing/simulators/stripe/stripe-double.ts'
 import { hour, minute, signingSecret } from './shop.ts'
 import { findProblem, useTable } from './table.ts'
+import { settleAsEarlier } from '../../monitoring/manual-deliveries/apps.ts'
 
 const { row } = useTable()
 const once = { served: 1 }
@@ -152,6 +153,23 @@ row('account_changed', 'restore the key', {
   async follow(problem, shop) {
     await shop.deploy({ source: {} })
     await problem.run(/^reconcile/)
+  },
+  money: { ada: once },
+})
+
+row('sales_unserved', 'answer for a sale that an earlier release has settled', {
+  app: { kind: 'rows', serve: broken },
+  async cause(shop) {
+    await shop.buy('ada')
+    await shop.deliver()
+    await settleAsEarlier(shop)
+  },
+  async follow(problem, shop) {
+    expect((await problem.run(/^payments unserved/)).stdout).toContain('ada is paid and not served')
+    await shop.deploy({ serve: undefined })
+    await shop.serveByHand('ada')
+    await shop.rows(`update shop.carts set state = 'paid'`)
+    await problem.run(/^payments delivered/, { fill: { SALE: 'ada' } })
   },
   money: { ada: once },
 })

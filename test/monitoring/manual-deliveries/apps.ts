@@ -1,6 +1,9 @@
 /** Deploys of the advice table's shop whose own code can fail, and what their owner does by hand. */
 import { handle } from 'hookledger'
 import { products } from '../../across/advice/shop.ts'
+import { settledUntil } from '../../../src/base/core/settled.ts'
+import { partsOf } from '../../../src/hookledger.ts'
+import { dismissFinding } from '../../../src/recovery/reconciliation/findings/actions.ts'
 
 export const broken = () => Promise.reject(new TypeError('a bad deploy'))
 
@@ -58,3 +61,13 @@ export const alarms = async (shop) => [
   ...(await shop.causes()).map(({ title }) => title),
   ...(await shop.findings()).map(({ kind }) => kind),
 ]
+
+export const unserved = async (shop, query = '') =>
+  (await (await shop.api()).get(`/unserved${query}`)).items
+
+/** Settles every open problem as release 0.12.0 does, also those of unserved sales. */
+export async function settleAsEarlier(shop) {
+  const db = partsOf(shop.hookledger).database()
+  for (const { id } of await shop.findings())
+    await dismissFinding(db, id, settledUntil(), { reason: 'seen', actor: 'a script' })
+}

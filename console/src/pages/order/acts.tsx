@@ -35,7 +35,7 @@ export function OrderActs({ record }: { record: OrderRecord }): ReactNode {
       <Acts
         of={[
           ...(record.unserved ? saleAnswers([id]) : []),
-          record.unserved === true &&
+          record.unserved !== undefined &&
             problem !== undefined && {
               name: 'Remind me',
               open: (close) => <DismissDialog finding={problem} close={close} />,

@@ -16,6 +16,7 @@ import { reconciliationText } from '../../format/status-reconciliation.ts'
 import { columns, duration, joinLines, moment, plural, relative } from '../../format/table.ts'
 import { diagnoseCauses, type DiagnosisReport } from '../../../monitoring/health/diagnose.ts'
 import { causesText, neverRunText, takingsText } from '../../format/diagnosis-text.ts'
+import { are } from '../../../monitoring/health/causes/cause.ts'
 
 /** The command. */
 export const statusCommand: CommandDef = command(
@@ -129,12 +130,24 @@ export function statusText(
 
 /** As on the overview, the verdict and the causes come first, then the payments, and the queues last. */
 function headText(
-  { summary, causes = [], never_run: unchecked = [] }: Partial<DiagnosisReport>,
+  {
+    summary,
+    causes = [],
+    never_run: unchecked = [],
+    unserved_sales: sales = 0,
+  }: Partial<DiagnosisReport>,
   style: Style,
 ): string[] {
   if (summary === undefined) return []
   const limits = unchecked.length === 0 ? [] : [...neverRunText(unchecked, style), '']
-  return [style.strong(summary.headline), '', ...causesText(causes, style), ...limits]
+  const unserved = `${are(sales, 'paid sale')} not served: hookledger payments unserved`
+  return [
+    style.strong(summary.headline),
+    ...(sales > 0 ? [unserved] : []),
+    '',
+    ...causesText(causes, style),
+    ...limits,
+  ]
 }
 
 function idleText(host: DiagnosisReport['host'] | undefined): string {

@@ -29,6 +29,7 @@ import { limitArg, rowLimit } from '../../limit.ts'
 import { databaseCommand, type Parts } from '../../project.ts'
 import { timeRange } from '../../time-option.ts'
 import { deliveredCommand, deliveredText, idsIn } from './delivered.ts'
+import { unservedCommand } from './unserved.ts'
 
 const periodArgs = {
   since: option('Start at this time (default: 30 days before the end)', 'TIME'),
@@ -185,6 +186,7 @@ export const takingsCommand: CommandDef = commandGroup(
   {
     count: countCommand,
     list: listCommand,
+    unserved: unservedCommand,
     skipped: skippedCommand,
     confirm: confirmCommand,
     delivered: deliveredCommand,

@@ -26,6 +26,8 @@ export const causeSignals = [
 ] as const
 
 export interface Facts extends Snapshot<(typeof causeSignals)[number]> {
+  /** Absent for a reader whose cost must not grow with the waiting events. */
+  readonly unservedSales?: Snapshot<'unservedSales'>['unservedSales']
   readonly config: ResolvedConfig
   readonly server: Server
   /** Set for a reader who may not see what was bought. */

@@ -15,6 +15,7 @@ import { providerCauses } from './providers.ts'
 import { skippedCauses } from './skipped.ts'
 import { failedJob, lateWork, otherCauses, rollbackCause } from './symptoms.ts'
 import { connectCause, recoversWebhooks, webhookCause } from './webhooks.ts'
+import { forgottenCause } from './unserved.ts'
 
 export function causesOf(facts: Facts): FoundCause[] {
   const host = hostOf(facts)
@@ -48,6 +49,7 @@ export function causesOf(facts: Facts): FoundCause[] {
     ...destinations,
     ...webhooks.filter(({ code }) => code === 'webhooks_refused'),
     ...ranked('serious'),
+    (stopped ?? silent) ? undefined : forgottenCause(facts),
     ...skippedCauses(facts),
     connectCause(facts),
     ...webhooks.filter(({ code }) => code === 'webhooks_missing'),

@@ -4,6 +4,7 @@ import { literal } from '../../../base/postgres/literal.ts'
 import { eventSql, pendingQueues } from './inbox.ts'
 import { isLateSql } from './outbox.ts'
 import { list, ms, one, type SignalSql } from './signal.ts'
+import { unservedSql, type UnservedCause } from '../../manual-deliveries/unserved-sql.ts'
 
 export interface Waiting {
   readonly id: string
@@ -13,9 +14,21 @@ export interface Waiting {
 }
 
 export interface UnservedSignals {
-  /** The lists have the oldest of each sort. */
+  /** The paid sales that are not served. */
+  readonly unservedSales: {
+    readonly count: number
+    readonly causes: readonly { readonly cause: UnservedCause; readonly count: number }[]
+    readonly oldest: readonly (Omit<Waiting, 'order_id'> & {
+      readonly cause: UnservedCause
+      /** Its oldest event that fails or waits. */
+      readonly event: string | null
+    })[]
+    /** Those that nothing else reports. */
+    readonly forgotten: { readonly count: number; readonly since: number | null }
+  }
+  /** The lists have the oldest of each sort, without those sales. */
   readonly unserved: {
-    /** Orders with findings or unsent operations, plus findings that name no order. */
+    /** Other orders with findings or unsent operations, plus findings that name no order. */
     readonly orderCount: number
     /** Those of them that are a failed event or operation without an order, and so may not be a purchase. */
     readonly failureCount: number
@@ -70,15 +83,31 @@ function lateEventsSql(s: string): string {
     select event_key from ${s}inbox_events where received_at < now() - interval '1 minute' order by event_key desc limit 1)`
 }
 
+/** An event that is between its first attempts has a cause of its own. Only reconciliation opens the problem of a wait. */
+function isForgottenSql(s: string): string {
+  return `not "hasOpenProblem" and "remindAt" is null
+    and since < now() - case when cause = 'no_user' and problems = '{}' then interval '1 hour' else interval '15 minutes' end
+    and not exists (select from ${s}inbox_delayed d where d.event_key = any (events::bigint[]) offset 0)`
+}
+
 export const unservedSignals: SignalSql<UnservedSignals> = {
+  unservedSales: (s) =>
+    one(`with sales as materialized (${unservedSql(s)})
+      select (select count(*) from sales) as count,
+        ${list('select cause, count(*) from sales group by 1 order by 2 desc, 1')} as causes,
+        ${list(`select x.id, cause, subject, ${ms('since')} as since, e.id as event from (select * from sales order by since, id limit ${mostUnserved}) x
+          left join ${eventSql(s, 'x.events[1]::bigint')} on true order by x.since, x.id`)} as oldest,
+        ${one(`select count(*), ${ms('min(since)')} as since from sales where ${isForgottenSql(s)}`)} as forgotten`),
   unserved: (s) =>
-    one(`with found as materialized (select *, is_failure and ${isMoneylessSql(s, 'f.event_key')} as is_other from (${withheldSql(s)}) f),
+    one(`with sales as materialized (${unservedSql(s)}),
+      found as materialized (select *, is_failure and ${isMoneylessSql(s, 'f.event_key')} as is_other from (${withheldSql(s)}) f
+        where id not in (select unnest(problems) from sales) and coalesce(order_id, '') not in (select id from sales)),
       withheld as (select id, kind, order_id, subject, "isOrder", since, "waitsFor" from found where not is_other),
       waiting as materialized (${lateEventsSql(s)}),
       -- Each event costs a lookup, so only the oldest of a backlog are told apart.
       others as materialized (select event_key from (select * from waiting order by 1 limit 1000) k
         where exists (select from configured where not "takesMoney") and ${isMoneylessSql(s, 'k.event_key')}),
-      late as materialized (select event_key from waiting where event_key not in (select event_key from others)
+      late as materialized (select event_key from waiting where event_key not in (select event_key from others union all select unnest(events)::bigint from sales)
         and (select bool_or("takesMoney") from configured) is not false),
       unsent as materialized (select operation_id, sequence, name, destination, order_id, created_at from ${s}outbox_operations
         where next_attempt_at is not null and effect_type is not null and ${isLateSql('created_at')}),
