@@ -35,7 +35,11 @@ const sources: Readonly<Record<string, Source>> = {
   polar: polar({ signingSecrets }),
   lemon: lemonSqueezy({ signingSecrets }),
   github: github({ signingSecrets }),
-  hmac: hmac({ signingSecrets, header: 'x-signature' }),
+  hmac: hmac({
+    signingSecrets,
+    header: 'x-signature',
+    describe: ({ field }) => ({ id: field('id'), type: field('type') }),
+  }),
   merchants: perAccount(stripe, { find: (id) => merchants[Number(id)] }),
 }
 const names = Object.keys(sources)

@@ -94,7 +94,7 @@ await close()
   const postgres = await startEmbeddedPostgres({ dataDir: join(dir, 'data') })
   try {
     const env = { ...process.env, DATABASE_URL: postgres.url }
-    run(hookledger, ['migrate'], { env })
+    run(hookledger, ['migrate', '--environment', 'test'], { env })
     const printed = run('node', ['app.mjs'], { env }).trim()
     if (!printed.includes('"entitlement":"pro"')) throw new Error(`the app printed ${printed}`)
     run(hookledger, ['audit'], { env })

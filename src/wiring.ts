@@ -32,6 +32,7 @@ import { userFunctionsOf } from './base/runtime/user-functions.ts'
 import { createHeartbeat, type Heartbeat } from './engine/maintenance/heartbeat.ts'
 import type { HookledgerOptions, ResolvedConfig } from './library/config/options.ts'
 import { resolveOptions } from './library/config/resolve-options.ts'
+import { refuseUnsafe } from './library/config/unsafe-settings.ts'
 import type { OutboxActs, OutboxParts } from './engine/outbox/outbox.ts'
 import { Registration, requireUsable } from './library/start/registration.ts'
 import type { Reconciler, ReconcilerOptions } from './recovery/reconciliation/reconciler.ts'
@@ -63,7 +64,10 @@ export class HookledgerParts {
   isDev: boolean = false
   /** Once this is true, a test can no longer replace them. */
   hasUsedDestinations: boolean = false
+  /** For a command, which has its own output. */
+  stopConsoleLog: (() => void) | undefined
   readonly #options: HookledgerOptions
+  readonly #createdMs = Date.now()
   #config: ResolvedConfig | undefined
   #connected: Connected | undefined
   #databaseUrl: string | undefined
@@ -92,7 +96,7 @@ export class HookledgerParts {
 
   /** The resolved configuration. @throws HookledgerError for bad options, in one line. */
   get config(): ResolvedConfig {
-    this.#config ??= resolveOptions(this.#options, () => this.database())
+    this.#config ??= resolveOptions(this.#options, () => this.database(), this.#createdMs)
     return this.#config
   }
 
@@ -114,6 +118,7 @@ export class HookledgerParts {
   }
 
   receiver(): Receiver {
+    refuseUnsafe(this.config.unsafe)
     requireUsable(this.config)
     // an endpoint stays healthy while no worker is there
     this.#stopUpkeep ??= upkeepOnArrival(

@@ -14,7 +14,7 @@ export function dispatchHookledger(destination: BenchDestination, concurrency: n
       const mail = http({
         url: `${destination.origin}${mailPath}`,
         allow: [new URL(destination.origin).host],
-        contract: { concurrency },
+        contract: { idempotency: 'key', concurrency },
       })
       const hookledger = await migrateInbox({ pool, schema }, { destinations: { mail } })
       for (let from = 0; from < events.length; from += 1000) {

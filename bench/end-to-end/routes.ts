@@ -176,6 +176,7 @@ export const routes: Readonly<Record<string, Route>> = {
     const workflow = defineWorkflow('credits', {
       sources: ['stripe'],
       opens: 'event',
+      accepts: () => true,
       initial: 'pending',
       states: { pending: {}, paid: {} },
       transitions: { pending: ['paid'] },

@@ -15,6 +15,7 @@ type Loaded = { readonly modules: number; readonly kb: number }
 
 const configuration = `import { createHookledger, stripe } from 'hookledger'
 export default createHookledger({
+  environment: 'test',
   schema: process.env.SCHEMA,
   sources: { stripe: stripe({ signingSecrets: ['whsec_a_cold_start_secret'] }) },
 })`

@@ -85,7 +85,12 @@ export const examples = {
     polar({ signingSecrets: [secret], apiKey })
   },
   hmac() {
-    hmac({ signingSecrets: [secret], header: 'x-signature', prefix: 'sha256=' })
+    hmac({
+      signingSecrets: [secret],
+      header: 'x-signature',
+      prefix: 'sha256=',
+      describe: ({ field }) => ({ id: field('id'), type: field('type') }),
+    })
   },
   hmacSigning() {
     hmacSigning(settings, { header: 'acme-signature', encoding: 'base64' })

@@ -14,6 +14,7 @@ const wrongUse: ReadonlySet<string> = new Set<ErrorCode>([
   'HKL_CONFIG_NOT_FOUND',
   'HKL_CONFIG_SECRET',
   'HKL_CONFIG_UNKNOWN_NAME',
+  'HKL_CONFIG_UNSAFE',
   'HKL_CONSOLE_OPEN',
   'HKL_SCHEMA_NAME',
   'HKL_INBOX_NOT_REPLAYABLE',

@@ -38,10 +38,10 @@ export interface HmacScheme {
 /** Options of `hmac()`. */
 export interface HmacOptions extends SignedSourceOptions, HmacScheme {
   /**
-   * Identifies the event in a verified request. Default: the body's `type` or `event`, with its SHA-256 as
-   * the id.
+   * Returns the `id` and `type` of the event in a verified request. Leave out `id` only if the sender has none. The
+   * body's SHA-256 then identifies the event, so a retry whose body differs runs again.
    */
-  readonly describe?: SourceDefinition['describe'] | undefined
+  readonly describe: SourceDefinition['describe']
 }
 
 const schemeOptions = [
@@ -58,16 +58,18 @@ const schemeOptions = [
 /**
  * A source for any sender that signs with an HMAC.
  *
- * @example hmac({ signingSecrets: [secret], header: 'x-signature', prefix: 'sha256=' })
+ * @example hmac({ signingSecrets: [secret], header: 'x-signature', describe: ({ field }) => ({ id: field('id'), type: field('type') }) })
  */
 export function hmac(options: HmacOptions): Source<'hmac'> {
   warnUnknown('hmac()', options, [...signedOptions, 'describe', ...schemeOptions])
-  return defineSource('hmac', options, (settings) => ({
+  const source = defineSource('hmac', options, (settings) => ({
     ...signing(settings, options),
-    warning: () => (options.describe ? undefined : hashedBodies),
     misspelled: (type) => (isMadeBy(options.describe, type) ? undefined : noPatterns(type)),
-    describe: options.describe ?? (({ field }) => ({ type: field('type') ?? field('event') })),
+    describe: options.describe,
   }))
+  const unsafe = (): string | undefined =>
+    typeof options.describe === 'function' ? undefined : undescribed
+  return Object.freeze({ ...source, unsafe })
 }
 
 /** The app's `describe` may give a type with a `*` on purpose, for example a constant for all its events. */
@@ -75,14 +77,14 @@ function isMadeBy(describe: HmacOptions['describe'], type: string): boolean {
   if (!type.includes('*')) return false
   const read = (): string => type.replaceAll('*', 'any')
   try {
-    return describe?.({ field: read, headers: read, rawBody: new Uint8Array() }).type === type
+    return describe({ field: read, headers: read, rawBody: new Uint8Array() }).type === type
   } catch {
     return false
   }
 }
 
-const hashedBodies =
-  "events are identified by a hash of the body, so a retry with a changed body runs again: set describe to return the sender's event id"
+const undescribed =
+  "does not say where an event's id is, so a retry whose body differs would run again: add describe: ({ field }) => ({ id: field('id'), type: field('type') ?? field('event') }), with the sender's own field names. Leave out id if the sender has none, or if a stored event may still be sent again"
 
 const choices = {
   algorithm: ['sha1', 'sha256', 'sha512'],

@@ -13,6 +13,7 @@ import {
 export const license = defineWorkflow('license', {
   sources: ['stripe'],
   opens: 'event',
+  accepts: () => true,
   initial: 'pending',
   states: { pending: {}, paid: { entitles: true }, refunded: {} },
   transitions: { pending: ['paid'], paid: ['refunded'] },
@@ -46,6 +47,7 @@ const parts = stripeSubscription({
 export const plans = defineWorkflow('plans', {
   sources: ['stripe'],
   opens: 'event',
+  accepts: () => true,
   ...parts.workflow,
   effects: {},
 }).mirror(parts.types, parts.mirror)

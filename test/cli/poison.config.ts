@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { createHookledger, handle, stripe } from 'hookledger'
 
 export default createHookledger({
+  environment: 'test',
   sources: { stripe: stripe({ signingSecrets: ['whsec_development_only_0123456789'] }) },
   handlers: [
     handle('stripe', 'product.created', async ({ event }) => {

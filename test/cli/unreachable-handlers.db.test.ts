@@ -15,9 +15,10 @@ import { run } from './memory-world.ts'
 const scene = useScene()
 
 function spyOnWarnings() {
-  const spy = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
-  onTestFinished(() => spy.mockRestore())
-  return () => spy.mock.calls.map(([message]) => message).join('\n')
+  const spies = [vi.spyOn(process, 'emitWarning'), vi.spyOn(console, 'warn')]
+  for (const spy of spies) spy.mockImplementation(() => {})
+  onTestFinished(() => spies.forEach((spy) => spy.mockRestore()))
+  return () => spies.flatMap((spy) => spy.mock.calls.map(([message]) => message)).join('\n')
 }
 
 function project(create, handled) {
@@ -77,7 +78,7 @@ describe.each(['createInline', 'createHookledger'])('with %s', (create) => {
 
   it('warns in send of a handler that the sent event misses', async () => {
     const warned = spyOnWarnings()
-    const cli = project(create, [['stripe', 'invoice.*']])
+    const cli = project(create, [['stripe', 'paid']])
     const { code, stderr } = await cli(`send stripe invoice.paid ${await anyReceiver()}`)
     expect([code, (stderr + warned()).match(/can never run/g).length]).toEqual([0, 1])
   })

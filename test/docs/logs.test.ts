@@ -44,6 +44,7 @@ function emitAll(signals: Signals): void {
   signals.emit('inbox.wait.rescued', { events: 1 })
   signals.emit('worker.leases.expired', { role: 'work', leases: 1 })
   signals.emit('inbox.request.answered', { source: 'stripe', verdict: 'stored' })
+  signals.emit('findings.opened', { kind: 'paid_twice', count: 1 })
   signals.emit('config.warned', { message: 'a warning' })
   const operation = { operationId: 'op_1', destination: 'email', orderId: '1001', attempts: 1 }
   const answer = { status: 500, error: 'status 500', reason: null }

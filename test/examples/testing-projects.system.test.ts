@@ -91,7 +91,12 @@ describe.each(Object.entries(passed))('the example for %s', (project, tests) => 
   it('passes with the package that is published', async () => {
     const database = await createTestDatabase()
     try {
-      const prepared = await runIn(project, database.url, 'npx', ['hookledger', 'migrate'])
+      const prepared = await runIn(project, database.url, 'npx', [
+        'hookledger',
+        'migrate',
+        '--environment',
+        'test',
+      ])
       expect(prepared.code, prepared.output).toBe(0)
       const { code, output } = await npmTest(project, database.url)
       expect(output).toMatch(tests)

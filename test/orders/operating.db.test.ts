@@ -184,6 +184,7 @@ it("tells a workflow's functions the new state, also in a repair", async () => {
   const workflow = defineWorkflow('gifts', {
     sources: ['pay'],
     opens: 'event',
+    accepts: () => true,
     initial: 'pending',
     states: { pending: {}, paid: {}, refunded: {} },
     transitions: { pending: ['paid'], paid: ['refunded'] },

@@ -64,6 +64,18 @@ it.each([
   await expect(openShop({ before: archive, orders })).rejects.toThrow(cause)
 })
 
+it.each([
+  ['now()', undefined, 'held payment_held'],
+  ['now()', { notBefore: false }, 'paid fulfilled'],
+  ['now()::timestamp', undefined, 'paid fulfilled'],
+  [`now() - interval '2 hours'`, undefined, 'paid fulfilled'],
+])('judges an hour-old payment by a created_at of %s with %j', async (time, columns, summary) => {
+  const rows = rowsQuery.replace('select id,', `select id, ${time} as created_at,`)
+  const shop = await openShop({ orders: { rows, columns } })
+  await shop.play({ ...paid(), paidAt: new Date(Date.now() - 3_600_000) })
+  expect(await shop.summary()).toBe(summary)
+})
+
 it('warns of rows that it may misread or not lock, and of no others', async () => {
   const { parts } = await openShop({
     before: `${archive}; insert into shop.priced values (1, 49, 49.00, 49.5)`,

@@ -35,7 +35,12 @@ it('has a scheme for every source that signs with a shared secret', () => {
 })
 
 describe.each(schemes)('%s %j', (name, options) => {
-  const make = (key) => providers[name]({ signingSecrets: [key], ...options })
+  const make = (key) =>
+    providers[name]({
+      signingSecrets: [key],
+      ...(name === 'hmac' && { describe: () => ({ type: 'any' }) }),
+      ...options,
+    })
   const [source, stranger] = [make(secret), make(other)]
   const sign = (body, by = source) => by.sign({ id: 'e1', type: 'a', body }, nowMs).headers
   const accepts = (headers, body) => source.verify(requestOf(headers, body), nowMs).ok

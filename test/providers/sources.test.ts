@@ -18,7 +18,11 @@ const item = {
 }
 const options = {
   square: { url: 'https://shop.example/hook' },
-  hmac: { header: 'X-Signature', timestampHeader: 'X-Time' },
+  hmac: {
+    header: 'X-Signature',
+    timestampHeader: 'X-Time',
+    describe: ({ field }) => ({ type: field('type') ?? field('event') }),
+  },
 }
 const make = (name, more = {}) =>
   providers[name]({ signingSecrets: secrets, ...options[name], ...more })

@@ -62,6 +62,7 @@ export class AskedProvider {
       sources,
       initial: 'none',
       opens: 'event',
+      accepts: () => true,
       states: { none: {}, active: { entitles: true }, late: {}, ended: {} } as never,
       transitions: { none: ['active'], active: ['late', 'ended'], late: ['active'] } as never,
       effects: { note: {} } as never,

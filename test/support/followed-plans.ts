@@ -124,6 +124,7 @@ export function followingWorkflow(provider: PlanProvider): Workflow {
     sources: ['probe'],
     initial: 'unseen',
     opens: 'event',
+    accepts: () => true,
     states: states as never,
     transitions: {
       unseen: ['active', 'late', 'paused', 'ended'],

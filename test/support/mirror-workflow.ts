@@ -61,6 +61,7 @@ export function mirrorWorkflow(hooks: MirrorHooks = {}): Workflow {
     sources: ['probe'],
     initial: 'none',
     opens: 'event',
+    accepts: () => true,
     states: states as never,
     transitions: {
       none: ['active'],

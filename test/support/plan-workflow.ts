@@ -82,6 +82,7 @@ export function planWorkflow(options: PlanOptions = {}): Workflow {
     sources: ['pay'],
     initial: 'new',
     opens: options.opens ?? 'event',
+    accepts: () => true,
     states: {
       new: {},
       trialing: { entitles: true },

@@ -81,6 +81,7 @@ export function probeWorkflow(hooks: ProbeHooks = {}, shape: ProbeShape = {}): W
     sources: ['probe'],
     initial: 'pending',
     opens: shape.opens ?? 'event',
+    accepts: () => true,
     states: (shape.states ?? { pending: {}, paid: { entitles: true }, refunded: {} }) as never,
     transitions: (shape.transitions ?? {
       pending: ['paid', 'refunded'],

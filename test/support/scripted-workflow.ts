@@ -44,7 +44,7 @@ export function scripted(
     states: (options.states ?? shopStates) as typeof shopStates,
     transitions: (options.transitions ?? anyTransition) as typeof anyTransition,
     effects: { license: {}, refund: {}, seat: {} },
-    accepts: options.accepts as never,
+    accepts: (options.accepts ?? (() => true)) as never,
     destinations: options.destinations,
     compare: options.compare as never,
   })

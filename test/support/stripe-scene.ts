@@ -76,6 +76,7 @@ async function openScene({ pool, rows }: Bench, options: Partial<StripeDoubleOpt
 
 async function deploy(source: Partial<StripeOptions>, options: Partial<HookledgerOptions>) {
   const hookledger = createHookledger({
+    environment: 'test',
     sources: {
       stripe: stripe({ signingSecrets: [shopSecret], apiKey: 'sk_test_ours', ...source }),
     },

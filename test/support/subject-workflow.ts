@@ -25,6 +25,7 @@ export function subjectWorkflow(): Workflow {
     sources: ['probe'],
     initial: 'none',
     opens: 'event',
+    accepts: () => true,
     states: { none: {}, active: { entitles: true }, ended: {} } as never,
     transitions: { none: ['active', 'ended'], active: ['ended'], ended: ['active'] } as never,
     effects: { note: {} } as never,

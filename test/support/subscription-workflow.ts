@@ -91,6 +91,7 @@ export function subscriptionWorkflow(parts: SubscriptionParts = {}): Workflow {
     sources: ['stripe'],
     initial: 'incomplete',
     opens: 'event',
+    accepts: () => true,
     states,
     transitions: {},
     effects: { credits: {}, refund: {} },
@@ -133,6 +134,7 @@ export function stripeWorkflow(): Workflow {
   return defineUntypedWorkflow('saas', {
     sources: ['stripe'],
     opens: 'event',
+    accepts: () => true,
     ...workflow,
     effects: { credits: {}, refund: {} },
   })

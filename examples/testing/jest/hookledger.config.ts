@@ -1,4 +1,4 @@
-/** The shop for the command line: `npx hookledger migrate` prepares the database of the tests. */
+/** The shop for the command line: `npx hookledger migrate --environment test` prepares the database of the tests. */
 import { createShop } from './shop.ts'
 
 export const hookledger = createShop()

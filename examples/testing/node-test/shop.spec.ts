@@ -1,4 +1,4 @@
-/** The shop on a database (DATABASE_URL, prepared by `npx hookledger migrate`): twice, and after a crash. */
+/** The shop on a database (DATABASE_URL, prepared by `npx hookledger migrate --environment test`): twice, and after a crash. */
 import { deepEqual, equal } from 'node:assert/strict'
 import { test } from 'node:test'
 import { checkoutSessionCompleted, crashAt, deliverTwice, stripeDelivery } from 'hookledger/testing'

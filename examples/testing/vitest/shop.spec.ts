@@ -1,4 +1,4 @@
-/** The shop on a database (DATABASE_URL, prepared by `npx hookledger migrate`): twice, and after a crash. */
+/** The shop on a database (DATABASE_URL, prepared by `npx hookledger migrate --environment test`): twice, and after a crash. */
 import { checkoutSessionCompleted, crashAt, deliverTwice, stripeDelivery } from 'hookledger/testing'
 import { expect, test } from 'vitest'
 import { secret, withShop } from './shop.ts'

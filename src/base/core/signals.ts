@@ -108,6 +108,8 @@ export interface SignalMap {
   'reconcile.events.injected': { readonly source: string; readonly events: number }
   /** A pass over one source ended. */
   'reconcile.run.ended': ReconcileRunEnd
+  /** Findings of this kind have opened since the last check. `count` is how many are open. */
+  'findings.opened': { readonly kind: string; readonly count: number }
   /** A finding is past its due date; told once a step. */
   'findings.overdue': OverdueFinding
   /** What a subject may use has changed, by a commit. */
@@ -117,8 +119,8 @@ export interface SignalMap {
     readonly findingId: string
     readonly lost: boolean
   }
-  /** A warning of the start checks. */
-  'config.warned': { readonly message: string }
+  /** A warning of the start checks. A correct app can have advice at every start. */
+  'config.warned': { readonly message: string; readonly isAdvice?: true }
 }
 
 /** One line of the log: what became of an event. */
@@ -200,6 +202,8 @@ export interface ReconcileRunEnd {
   readonly state: 'complete' | 'incomplete' | 'failed'
   /** Why it is not complete. */
   readonly error: string | null
+  /** True if only its time budget has ended it, so that the next run continues it. */
+  readonly isOutOfTime?: boolean
   readonly calls: number
   readonly records: number
   readonly injected: number

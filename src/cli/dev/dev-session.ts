@@ -36,6 +36,7 @@ import {
   type SessionPlan,
   type SessionReport,
 } from './session-messages.ts'
+import { requireMigratable } from '../refused-settings.ts'
 import { serve, type Serving } from '../serve.ts'
 import { requireDemoShop, simulate } from '../demo/simulate.ts'
 import { simulatedSources } from '../../testing/simulators/stripe/simulated-sources.ts'
@@ -221,6 +222,7 @@ export class DevSession {
     const { parts, loaded } = project
     const { environment, limits } = parts.config
     await withConnection(this.#world, project, async (db) => {
+      await requireMigratable(db, parts.config)
       const { applied } = await migrate(db, {
         environment,
         partitionsAheadDays: limits.partitionsAheadDays,

@@ -5,8 +5,8 @@ import type { Destination, DestinationContract } from './destination.ts'
 export type OperationPromise = 'once' | 'at_least_once'
 
 /** The promise that holds for operations of a destination. */
-export function promiseOf({ contract, assumesIdempotency = false }: Destination): OperationPromise {
-  return contract.idempotency === 'key' && !assumesIdempotency ? 'once' : 'at_least_once'
+export function promiseOf({ contract }: Destination): OperationPromise {
+  return contract.idempotency === 'key' ? 'once' : 'at_least_once'
 }
 
 /**

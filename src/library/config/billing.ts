@@ -11,7 +11,6 @@ import { fingerprint } from '../../base/core/fingerprint.ts'
 import { quotedTable } from '../../engine/inbox/inline-table.ts'
 import type { Combine } from '../../engine/ledger/register.ts'
 import type { Destination } from '../../engine/outbox/destination.ts'
-import { warnOnce } from '../../base/core/warn-once.ts'
 import type { Database } from '../../base/postgres/executor.ts'
 import type { PlainHandler } from '../../engine/workflow/define/registry.ts'
 import type { Workflow } from '../../engine/workflow/workflow.ts'
@@ -43,7 +42,7 @@ interface Extended {
   readonly workflows?: readonly Workflow[] | undefined
   readonly shadow?: readonly string[] | undefined
   readonly handlers?: readonly PlainHandler[] | undefined
-  readonly inlineTable?: string | undefined
+  readonly inlineTable?: string | false | undefined
   readonly destinations?: Readonly<Record<string, Destination>> | undefined
   readonly entitlements?: Readonly<Record<string, Combine>> | undefined
 }
@@ -63,7 +62,7 @@ export function withBilling<Options extends Extended>(
       [inTransaction, afterCommit].some((hooks) => hooks?.paid ?? hooks?.subscribed),
   )
   const inline =
-    given.inlineTable !== undefined && hasServingHook
+    given.inlineTable && hasServingHook
       ? { table: quotedTable(given.inlineTable), handlers }
       : undefined
   const sellers = [...sources.values()].filter(({ name }) => catalogue.byId.has(name))
@@ -85,10 +84,6 @@ export function withBilling<Options extends Extended>(
     const accounts = new Map(own.map(({ name, account }) => [name, account]))
     const isAlone = !workflows.some((each) => each.sources.some((name) => accounts.has(name)))
     const isShadow = given.shadow?.includes(workflowName(provider, 'sale')) === true
-    if (isShadow && Object.values(options.products).some(({ credits }) => credits !== undefined))
-      warnOnce(
-        'shadow mode compares no balances, and a sale that it records never gets its credits, also after the switch: move a catalogue in with "hookledger billing import --rows" instead',
-      )
     const configured = [...sources.values()].flatMap(({ source, account }) =>
       source.provider === provider ? account : [],
     )

@@ -1,4 +1,5 @@
 /** The option `client` of both modes. */
+import { quotedTable } from '../../engine/inbox/inline-table.ts'
 import { clientKey, type OwnClient } from '../../base/transaction/own-client/own-client.ts'
 import { invalid } from '../../base/core/config-problem.ts'
 import { unsupportedClient } from '../../base/core/errors.ts'
@@ -25,9 +26,18 @@ export function engineClient(options: {
   readonly inlineTable?: unknown
 }): OwnClient | undefined {
   const { own } = resolveClient(options.client)
-  if (own && options.inlineTable === undefined)
+  if (own && !options.inlineTable)
     throw invalid(
       "the option client needs inlineTable: create the table of docs/guides/inline.md, and set inlineTable: 'public.hookledger_events'",
     )
   return own
+}
+
+/** The quoted table of the option `inlineTable`, if it names one. */
+export function inlineTableOf({
+  inlineTable,
+}: {
+  readonly inlineTable?: string | false | undefined
+}): string | undefined {
+  return inlineTable === undefined || inlineTable === false ? undefined : quotedTable(inlineTable)
 }

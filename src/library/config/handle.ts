@@ -57,9 +57,9 @@ export interface HandlerInput<Body, Evidence = unknown> {
  * `source`, `receivedAt`, `occurredAt` (the provider's time, or null) and `synthetic` (true if it
  * was recovered or imported).
  *
- * For a type such as `checkout.session.*` or GitHub's `pull_request.opened`, the start and
- * `hookledger send` warn with the right spelling, and `hookledger doctor` exits with 3. They judge
- * only the form, so that a sender's new type works at once.
+ * A pattern such as `checkout.session.*`, or a near miss of a known type such as `invoice.payed`, stops
+ * the start. For another type of the wrong form, such as GitHub's `pull_request.opened`, the start
+ * warns and `hookledger doctor` exits with 3. A sender's new type works at once.
  *
  * An event becomes a dead letter at once if its SQL would fail again for the same input: an invalid
  * value (SQLSTATE class 22), a null in a required column, a subquery with several rows, or an

@@ -23,6 +23,7 @@ import type { OrdersOptions } from '../../orders/rules/options/options.ts'
 import type { ResolvedOrders } from './orders.ts'
 import type { NotificationOptions, ResolvedNotifications } from './notification-options.ts'
 import type { AppEntitlements } from '../../recovery/repair/shadow/shadow-config.ts'
+import type { SafetyConfig } from '../start/refusals.ts'
 import type { AppConfig } from '../calls/app-config.ts'
 
 /** The options of `createHookledger`. */
@@ -56,7 +57,7 @@ export interface HookledgerOptions<
   /**
    * Whether this schema holds live or test payments. The first `migrate` fixes it permanently. `auto` takes
    * it from the API keys' prefixes and `HOOKLEDGER_ENVIRONMENT`, and stops `migrate` if neither shows it.
-   * Default: that of the sources, else `test`.
+   * Default: `auto`.
    */
   readonly environment?: Environment | 'auto' | undefined
   /**
@@ -90,7 +91,7 @@ export interface HookledgerOptions<
   readonly handlers?: readonly PlainHandler[] | undefined
   /**
    * The table of `createInline`, for an app that moves up from it. Handlers skip the events in it and add
-   * their own, so both modes can run at once.
+   * their own, so both modes can run at once. `false` says that such a table in this database is another app's.
    *
    * The worker also prunes the table, so its role needs `select`, `insert` and `delete` on it. Your
    * imports from `hookledger/inline` keep working.
@@ -106,7 +107,7 @@ export interface HookledgerOptions<
    * Billing grants credits and access even if an inline handler has served the sale, because it does
    * not read that handler's tables. It withholds only the hooks `paid` and `subscribed`.
    */
-  readonly inlineTable?: string | undefined
+  readonly inlineTable?: string | false | undefined
   /**
    * What `joinable` returns for postgres.js or Prisma's default engine. It opens each handler's
    * transaction, and needs `inlineTable`.
@@ -180,7 +181,7 @@ export interface HookledgerOptions<
    * nothing.
    *
    * Such a workflow gets no receipts of operations. Only one that has never granted anything can enter
-   * shadow mode, because its next event would revoke paid access.
+   * shadow mode, because its next event would revoke paid access. A catalogue with credits cannot.
    */
   readonly shadow?: readonly string[] | undefined
   /**
@@ -197,8 +198,7 @@ export interface HookledgerOptions<
   readonly console?: ConsoleOptions | undefined
   /**
    * A pino logger, or any object with its methods, which take the fields first. It gets one line for each
-   * outcome. Without it, the console gets only warnings about your setup, and the warnings and errors of the
-   * Next.js routes.
+   * outcome. Without it, warnings, errors and new problems go to the console.
    */
   readonly log?: LogTarget | undefined
   /**
@@ -208,6 +208,11 @@ export interface HookledgerOptions<
   readonly traces?: boolean | undefined
   /** Your reason for running on a server that does not flush its commits. `doctor` shows it. */
   readonly acceptDurability?: string | undefined
+  /**
+   * Your reason for running a test schema in the database of a live one. Set it only for an app that writes to
+   * none of production's tables.
+   */
+  readonly acceptLiveDatabase?: string | undefined
   /** How a restore or a failover that has lost commits is detected. */
   readonly fence?: FenceOptions | undefined
 }
@@ -258,7 +263,7 @@ export interface EscalateOption {
 }
 
 /** The options with every default filled in. */
-export interface ResolvedConfig extends AppConfig {
+export interface ResolvedConfig extends AppConfig, SafetyConfig {
   readonly database: PoolLike | string | undefined
   readonly schemaName: string
   readonly billing: ResolvedBilling | null

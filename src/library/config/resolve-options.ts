@@ -10,17 +10,17 @@ import { contractProblem } from '../../engine/outbox/promise.ts'
 import type { Destination } from '../../engine/outbox/destination.ts'
 import { defaultSchema, schemaPrefix } from '../../base/postgres/schema-name.ts'
 import type { Environment } from '../../base/core/environment.ts'
-import { createRegistry } from '../../engine/workflow/define/registry.ts'
+import { createRegistry, type PlainHandler } from '../../engine/workflow/define/registry.ts'
 import { shadowed } from '../../engine/workflow/define/shadowed.ts'
 import { isBuiltIn, type Workflow } from '../../engine/workflow/workflow.ts'
-import { engineClient } from './client-option.ts'
+import { engineClient, inlineTableOf } from './client-option.ts'
 import { realPool } from '../../base/transaction/joined/libraries/pool.ts'
 import type { Database } from '../../base/postgres/executor.ts'
 import { withBilling } from './billing.ts'
 import { invalid, requireKnown, requireKnownKeys } from '../../base/core/config-problem.ts'
 import { resolveEntitlementChanges } from './entitlement-changes-option.ts'
 import type { ConfiguredSource } from '../../providers/shared/source/configured-source.ts'
-import { quotedTable } from '../../engine/inbox/inline-table.ts'
+import { unsafeSettings } from './unsafe-settings.ts'
 import { resolveLimits } from './resolve-limits.ts'
 import { configuredSources } from './sources.ts'
 import { checkMerchantUse } from './merchant-use.ts'
@@ -62,6 +62,7 @@ const known: readonly (keyof HookledgerOptions)[] = [
   'traces',
   'fence',
   'acceptDurability',
+  'acceptLiveDatabase',
 ]
 
 /**
@@ -72,6 +73,7 @@ const known: readonly (keyof HookledgerOptions)[] = [
 export function resolveOptions(
   given: HookledgerOptions,
   database: () => Database = notConnected,
+  createdMs?: number,
 ): ResolvedConfig {
   if (typeof given !== 'object' || given === null)
     throw invalid('createHookledger takes an object of options')
@@ -101,14 +103,7 @@ export function resolveOptions(
     ...options.destinations,
     ...notifications.channels,
   })
-  for (const workflow of workflows) {
-    for (const name of workflow.sources)
-      requireKnown(`source of workflow "${workflow.name}"`, name, sources.keys())
-    for (const name of workflow.destinations ?? [])
-      requireKnown(`destination of workflow "${workflow.name}"`, name, destinations.keys())
-  }
-  for (const handler of handlers)
-    requireKnown('source of a handler', handler.source, sources.keys())
+  checkNames(workflows, handlers, sources, destinations)
   checkSimpleOptions(options)
   const gather = resolveGatherOptions(options.gather, providerDefaults(sources, billing !== null))
   const reconciling = resolveReconcileOptions(
@@ -129,7 +124,8 @@ export function resolveOptions(
     workflows,
     handlers,
     client: engineClient(given),
-    inlineTable: given.inlineTable === undefined ? undefined : quotedTable(given.inlineTable),
+    inlineTable: inlineTableOf(given),
+    statesInlineTable: given.inlineTable !== undefined,
     prepare: options.prepare,
     destinations,
     notifications,
@@ -146,8 +142,26 @@ export function resolveOptions(
     entitlementChanges: resolveEntitlementChanges(options.entitlementChanges, destinations.keys()),
     traces: options.traces === true,
     acceptDurability: options.acceptDurability,
+    acceptLiveDatabase: options.acceptLiveDatabase,
+    unsafe: unsafeSettings(given, environment, createdMs),
     fenceFile: resolveFence(options.fence),
   })
+}
+
+function checkNames(
+  workflows: readonly Workflow[],
+  handlers: readonly PlainHandler[],
+  sources: ReadonlyMap<string, ConfiguredSource>,
+  destinations: ReadonlyMap<string, Destination>,
+): void {
+  for (const workflow of workflows) {
+    for (const name of workflow.sources)
+      requireKnown(`source of workflow "${workflow.name}"`, name, sources.keys())
+    for (const name of workflow.destinations ?? [])
+      requireKnown(`destination of workflow "${workflow.name}"`, name, destinations.keys())
+  }
+  for (const handler of handlers)
+    requireKnown('source of a handler', handler.source, sources.keys())
 }
 
 function checkSimpleOptions(options: HookledgerOptions): void {
@@ -157,8 +171,10 @@ function checkSimpleOptions(options: HookledgerOptions): void {
     throw invalid('prepare must be a function: async () => { … }')
   if (options.traces !== undefined && typeof options.traces !== 'boolean')
     throw invalid('traces must be true or false')
-  if (options.acceptDurability !== undefined && options.acceptDurability.trim() === '') {
-    throw invalid('acceptDurability must be a string that explains why the setting is safe')
+  for (const name of ['acceptDurability', 'acceptLiveDatabase'] as const) {
+    const reason: unknown = options[name]
+    if (reason !== undefined && (typeof reason !== 'string' || reason.trim() === ''))
+      throw invalid(`${name} must be a string that explains why the setting is safe`)
   }
 }
 
@@ -179,7 +195,7 @@ function resolveSources(
   options: HookledgerOptions,
   environment: Environment,
 ): Map<string, ConfiguredSource> {
-  const sources = configuredSources(options.sources, environment)
+  const sources = configuredSources(options.sources, environment, options.orders !== undefined)
   for (const [name, { source: whole }] of sources) {
     const source = withoutUnusedEvents(name, whole, options)
     if (source.forAccount) checkMerchantUse(name, source, options)

@@ -16,6 +16,7 @@ import { unadmittedAccount } from '../../engine/workflow/events/unadmitted.ts'
 export function configuredSources(
   option: Readonly<Record<string, Source>>,
   environment: Environment,
+  hasOrders: boolean = false,
 ): Map<string, ConfiguredSource> {
   if (typeof option !== 'object' || option === null)
     throw invalid('sources must be an object: name → source')
@@ -31,7 +32,7 @@ export function configuredSources(
     if (name === 'hookledger') throw invalid('the source name "hookledger" is reserved')
     const { apiIn, configure } = given
     const source =
-      configure?.(name, environment) ??
+      configure?.(name, environment, { hasOrders }) ??
       (apiIn && environment === 'live' ? { ...given, ...apiIn(environment) } : given)
     sources.set(name, { name, source, account: source.account ?? name, environment })
   }

@@ -14,6 +14,7 @@ import { createSignals } from '../../base/core/signals.ts'
 import { FetchBudget } from '../../engine/worker/shared/body-budget.ts'
 import { defaultTable, quotedTable } from '../../engine/inbox/inline-table.ts'
 import type { InboxSource } from '../../engine/inbox/source.ts'
+import { consoleLog } from '../../base/telemetry/console-log.ts'
 import type { LogTarget } from '../../base/telemetry/log-target.ts'
 import { executorFrom, type Database, type Executor } from '../../base/postgres/executor.ts'
 import { defaultSchema, schemaPrefix } from '../../base/postgres/schema-name.ts'
@@ -23,6 +24,7 @@ import {
   type ConfiguredSource,
 } from '../../providers/shared/source/configured-source.ts'
 import { unreachableHandlers } from '../../providers/shared/source/unreachable-handlers.ts'
+import { refuseUnsafe, unsafeSettings } from '../config/unsafe-settings.ts'
 import { inSlot } from '../../base/runtime/slots.ts'
 import { userFunctionsOf, type UserFunctions } from '../../base/runtime/user-functions.ts'
 import type { Environment } from '../../base/core/environment.ts'
@@ -34,7 +36,7 @@ import {
 
 /** The options of `createInline`. */
 export interface InlineOptions extends Pick<HookledgerOptions, 'database' | 'sources'> {
-  /** `auto` takes it from the API keys' prefixes and HOOKLEDGER_ENVIRONMENT. Required unless a source states it. */
+  /** `auto` takes it from the API keys' prefixes and HOOKLEDGER_ENVIRONMENT. Default: `auto`. */
   readonly environment?: Environment | 'auto' | undefined
   /**
    * What `joinable` returns. That client then has each event's transaction, and `database` is not needed.
@@ -86,7 +88,7 @@ export interface InlineParts extends Settings {
 const known = 'database client environment sources handlers table prepare log limits'.split(' ')
 const ofEngine =
   `schema billing orders workflows destinations entitlements entitlementChanges findings notifications
-  reconcile gather autoRepair shadow appEntitlements console traces fence acceptDurability`.split(
+  reconcile gather autoRepair shadow appEntitlements console traces fence acceptDurability acceptLiveDatabase`.split(
     /\s+/,
   )
 
@@ -108,7 +110,10 @@ export function checkOptions(options: InlineOptions): Settings {
   for (const { source } of handlers)
     requireKnown('source of a handler', source, Object.keys(sources))
   resolveClient(options.client)
-  if (options.environment !== 'auto' && !Object.values(sources).some((each) => each?.problem))
+  if (
+    (options.environment ?? 'auto') !== 'auto' &&
+    !Object.values(sources).some((each) => each?.problem)
+  )
     environmentOf(options)
   return {
     table: quotedTable(table),
@@ -117,15 +122,21 @@ export function checkOptions(options: InlineOptions): Settings {
   }
 }
 
-/** A source that lacks its secrets, as in a build, is not judged. */
+/** The warnings about its handlers' types. */
 export function unreachableInline({ handlers, sources }: InlineOptions): string[] {
   const named = Object.entries(sources).map(([name, source]) => [name, { source }] as const)
   return unreachableHandlers(handlers, new Map(named))
 }
 
+/** The messages about its unsafe settings. */
+export function unsafeInline(options: InlineOptions): string[] {
+  return unsafeSettings(options, statedEnvironment(options) ?? 'test')
+}
+
 /** Checks the rest. It sends no query. */
 export function openInline(options: InlineOptions): InlineParts {
   const settings = checkOptions(options)
+  refuseUnsafe(unsafeInline(options))
   for (const source of Object.values(options.sources)) if (source?.problem) throw source.problem
   const environment = environmentOf(options)
   const sources = configuredSources(options.sources, environment)
@@ -139,12 +150,11 @@ export function openInline(options: InlineOptions): InlineParts {
   // A handler may need a second connection of the app's pool, and so do the app's other requests.
   const shared = client?.original ?? (typeof database === 'object' ? database : undefined)
   const slots = (connected.database.poolSize ?? 10) - (shared ? 1 : 0)
-  const { log, prepare } = options
+  const { log = consoleLog(), prepare } = options
   const signals = createSignals()
-  if (log)
-    signals.on('callback.failed', ({ message }) =>
-      log.error({}, `an onCommit callback failed: ${message}`),
-    )
+  signals.on('callback.failed', ({ message }) =>
+    log.error({}, `an onCommit callback failed: ${message}`),
+  )
   return {
     ...settings,
     environment,
@@ -175,13 +185,12 @@ function databaseOf(client: OwnClient, { requestTimeoutMs: ms }: Limits): Databa
   }
 }
 
-/** There is no default, because the environment is part of each id: correcting it later would repeat events. */
+/** It is never guessed, because the environment is part of each id: correcting it later would repeat events. */
 function environmentOf(options: InlineOptions): Environment {
   const environment = statedEnvironment(options)
   if (environment !== undefined) return environment
-  const name = options.environment === 'auto' ? 'HOOKLEDGER_ENVIRONMENT' : 'the option environment'
   throw new HookledgerError(
     'HKL_CONFIG_ENVIRONMENT',
-    `createInline has no default environment: set ${name} to live or test`,
+    'no API key tells whether these events are live or test: set HOOKLEDGER_ENVIRONMENT to live or test',
   )
 }

@@ -1,6 +1,10 @@
 /** The log of `createInline`. Each failed event gets a line, and a mistake in the setup gets one an hour. */
 import { unknownSource } from '../../engine/inbox/rejections.ts'
 import { SetupLog, writeToConsole } from '../../engine/inbox/setup-log.ts'
+import { HookledgerError } from '../../base/core/errors.ts'
+import { describeDatabaseError } from '../../base/postgres/sqlstate.ts'
+import { consoleLog } from '../../base/telemetry/console-log.ts'
+import { framesOf } from '../../base/telemetry/log.ts'
 import type { InlineOptions } from './options.ts'
 
 /** Receives what the response leaves out. */
@@ -29,13 +33,15 @@ export function reporterOf({ log, sources }: InlineOptions): Reporter {
     if (!log) writeToConsole(line)
     else log[level](level === 'error' ? { ...fields, err: new Error(message) } : fields, message)
   })
+  const toConsole = consoleLog()
   return {
     fail(error, source, eventId) {
       if (ofDatabase.has(error as object)) return setupLog.databaseFailed(source, error)
       const fields = { source, ...(eventId && { event_id: eventId }) }
       const message = 'a webhook failed, and its sender must retry it'
       if (log) log.error({ ...fields, err: error }, message)
-      else console.error(`hookledger: ${message}`, fields, error)
+      else
+        toConsole.error(fields, `${message} (${Object.values(fields).join(' ')}): ${textOf(error)}`)
     },
     refuse(source, reason, refusal, detail) {
       const known = Object.hasOwn(sources, source) ? source : unknownSource
@@ -45,4 +51,10 @@ export function reporterOf({ log, sources }: InlineOptions): Reporter {
     },
     ignoreTestEvent: (source) => setupLog.otherEnvironment(source, 'test'),
   }
+}
+
+/** Nothing stores this error, so the line has its message. Its other properties may quote a row or a request. */
+function textOf(error: unknown): string {
+  const message = error instanceof HookledgerError ? error.message : describeDatabaseError(error)
+  return [message, ...framesOf(error).slice(0, 4)].join(' · ')
 }

@@ -18,9 +18,11 @@ import {
   type FormerAccounts,
 } from '../../engine/maintenance/source-accounts.ts'
 import type { StartConfig } from '../../engine/maintenance/start-config.ts'
+import type { SafetyConfig } from './refusals.ts'
 
 /** A hash of all that registering checks or writes beyond the configuration's version. */
-function contentsOf({ workflows, entitlementRules, destinations }: StartConfig): string {
+function contentsOf(config: StartConfig & SafetyConfig): string {
+  const { workflows, entitlementRules, destinations, acceptLiveDatabase } = config
   return fingerprint([
     release,
     workflows.map((each) => [
@@ -30,6 +32,7 @@ function contentsOf({ workflows, entitlementRules, destinations }: StartConfig):
     ]),
     entitlementRules,
     [...destinations].map(([name, each]) => [name, promiseOf(each), windowMsOf(each.contract)]),
+    acceptLiveDatabase !== undefined,
   ])
 }
 
@@ -43,7 +46,7 @@ function stampSql(s: string): string {
 export async function stampStart(
   s: string,
   tx: Executor,
-  config: StartConfig,
+  config: StartConfig & SafetyConfig,
   version: string,
 ): Promise<void> {
   await tx.query({
@@ -60,7 +63,7 @@ export async function stampStart(
  */
 export async function readKnownStart(
   db: Database,
-  config: StartConfig,
+  config: StartConfig & SafetyConfig,
   version: string,
 ): Promise<{ readonly installed: Installation; readonly warnings: string[] } | undefined> {
   const s = db.schema

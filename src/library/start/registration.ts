@@ -28,7 +28,8 @@ import {
 } from '../../providers/shared/source/configured-source.ts'
 import { refuseOldSdk } from '../../providers/stripe/sdk.ts'
 import { unreachableHandlers } from '../../providers/shared/source/unreachable-handlers.ts'
-import { warnOnce } from '../../base/core/warn-once.ts'
+import { refuseUnsafe } from '../config/unsafe-settings.ts'
+import { databaseRefusals, type SafetyConfig } from './refusals.ts'
 import { retryOnLocks } from '../../base/postgres/lock-retry.ts'
 import { sqlstateOf } from '../../base/postgres/sqlstate.ts'
 import type { Job } from '../../base/runtime/jobs.ts'
@@ -53,7 +54,7 @@ export interface FeatureStart {
 
 /** What registering needs; the database and what `migrate` fixed are asked for when they are needed. */
 export interface RegistrationParts {
-  readonly config: StartConfig<ConfiguredSource>
+  readonly config: StartConfig<ConfiguredSource> & SafetyConfig
   readonly signals: Signals
   readonly database: () => Database
   readonly features: () => Promise<readonly { readonly start?: FeatureStart }[]>
@@ -117,17 +118,17 @@ export class Registration {
    * @throws HookledgerError where a promise would not hold
    */
   async check(): Promise<Registered> {
-    return this.#warn(await this.#requireHealthy())
+    await this.#refuseOptions()
+    return this.#warn(await this.#requireHealthy(), [])
   }
 
-  #warn(warnings: readonly string[]): Registered {
+  /** `advice` is about the server and about untested workflows. A correct app can have some at every start. */
+  #warn(advice: readonly string[], warnings: readonly string[]): Registered {
     const { config, signals } = this.#parts
-    for (const message of warnings) signals.emit('config.warned', { message })
-    // Such a handler loses its events without a trace, so it is reported even without the option `log`.
-    for (const message of unreachableHandlers(config.handlers, config.sources))
-      if (signals.has('config.warned')) signals.emit('config.warned', { message })
-      else warnOnce(message)
-    return { warnings }
+    for (const message of advice) signals.emit('config.warned', { message, isAdvice: true })
+    for (const message of [...warnings, ...unreachableHandlers(config.handlers, config.sources)])
+      signals.emit('config.warned', { message })
+    return { warnings: [...advice, ...warnings] }
   }
 
   #remember(registering: Promise<Registered>): Promise<Registered> {
@@ -140,51 +141,62 @@ export class Registration {
 
   async #register(): Promise<Registered> {
     const { config, installation } = this.#parts
+    await this.#refuseOptions()
     requireApis(config.registry, config.sources)
-    const warnings = await this.#requireHealthy()
+    const advice = await this.#requireHealthy()
     const sends = new Map([...config.sources].map(([name, { source }]) => [name, source.sends]))
     const outbox = createOutboxPort((await installation()).id, config.destinations)
     const { checkWorkflow } = await load(import('../../engine/workflow/define/check-workflow.ts'))
     for (const workflow of config.workflows) {
       const declared = workflow.shadowOf ?? workflow
-      warnings.push(...checkWorkflow(declared, sends, outbox))
+      advice.push(...checkWorkflow(declared, sends, outbox))
     }
-    warnings.push(...(await this.#checkFeatures(false)))
+    const warnings = await this.#checkFeatures(false)
     // Processes that start at once on a new schema conflict on rows that neither has seen yet.
-    return this.#done([...warnings, ...(await retryOnLocks(() => this.#write()))])
+    return this.#done(advice, [...warnings, ...(await retryOnLocks(() => this.#write()))])
   }
 
   /** Of the instances that start together after a deploy, one registers and the others use its result. */
   async #ensure(): Promise<Registered> {
     const { config, database, onInstallation } = this.#parts
+    await this.#refuseOptions()
     if (config.billing !== null) requireApis(config.registry, config.sources)
     this.#requireUsable()
+    let advice: string[] | undefined
     let warnings: string[] | undefined
     for (let check = 0; check < checksBeforeQueuing; check++) {
       const known = await readKnownStart(database(), config, versionOf(config).version)
       if (known !== undefined) {
         onInstallation(known.installed)
-        return this.#done(warnings ?? known.warnings)
+        return this.#done(advice ?? known.warnings, warnings ?? [])
       }
-      warnings ??= [...(await this.#requireHealthy()), ...(await this.#checkFeatures(true))]
+      advice ??= await this.#requireHealthy()
+      warnings ??= await this.#checkFeatures(true)
       try {
-        return this.#done([...warnings, ...(await this.#write('nowait'))])
+        return this.#done(advice, [...warnings, ...(await this.#write('nowait'))])
       } catch (error) {
         if (!['55P03', '40P01', '23505'].includes(sqlstateOf(error) ?? '')) throw error
       }
       await sleep(30 * (check + Math.random()))
     }
-    return this.#done([...(warnings ?? []), ...(await retryOnLocks(() => this.#write()))])
+    return this.#done(advice ?? [], [
+      ...(warnings ?? []),
+      ...(await retryOnLocks(() => this.#write())),
+    ])
   }
 
   /** It must succeed before a start is stamped, because later instances skip it. */
   async #checkFeatures(isLazy: boolean): Promise<string[]> {
     const { config, features, database } = this.#parts
     const warnings: string[] = []
-    // These can repeat a handler, so they are printed even without the option `log`.
-    if (config.handlers.length > 0)
-      for (const { message } of await diagnoseInlineTable(database(), config.inlineTable))
-        process.emitWarning(message, { type: 'HookledgerWarning' })
+    if (config.handlers.length > 0) {
+      const found = await diagnoseInlineTable(
+        database(),
+        config.inlineTable,
+        config.statesInlineTable,
+      )
+      warnings.push(...found.map(({ message }) => message))
+    }
     for (const { start } of await features())
       warnings.push(...((await start?.check?.(database(), isLazy)) ?? []))
     return warnings
@@ -216,9 +228,17 @@ export class Registration {
     )
   }
 
-  #done(warnings: readonly string[]): Registered {
+  #done(advice: readonly string[], warnings: readonly string[]): Registered {
     this.#areStatesKnown = true
-    return this.#warn(warnings)
+    return this.#warn(advice, warnings)
+  }
+
+  /** The error lists what the database adds too, but is the same error if that cannot be read. */
+  async #refuseOptions(): Promise<void> {
+    const { config, database } = this.#parts
+    if (config.unsafe.length === 0) return
+    const more = await Promise.try(() => databaseRefusals(database(), config)).catch(() => [])
+    refuseUnsafe([...config.unsafe, ...more])
   }
 
   #requireUsable(): void {
@@ -233,7 +253,10 @@ export class Registration {
     const { acceptDurability, environment } = config
     const { lockTimeoutMs } = config.limits
     this.#requireUsable()
-    return requireHealthy(database(), { acceptDurability, environment, lockTimeoutMs, guards })
+    const options = { acceptDurability, environment, lockTimeoutMs, guards }
+    const advice = await requireHealthy(database(), options)
+    refuseUnsafe(await databaseRefusals(database(), config))
+    return advice
   }
 }
 

@@ -146,10 +146,13 @@ export function stripe(options: StripeOptions): StripeSource {
     billing: stripeBilling,
     standIn: standInOf(options),
     payments: stripePaymentEvents,
+    ...knownTypes,
     ...givenMembers(options),
   }
   return withDeferredProblem<StripeSource>('stripe', () => makeStripe(options), kept)
 }
+
+const knownTypes = { misspelled: stripeTypes(stripeEventTypes), sends: stripeEventTypes }
 
 function standInOf(options: StripeOptions): Source['standIn'] {
   return ({ secret, ...api }) =>
@@ -177,8 +180,7 @@ function makeStripe(options: StripeOptions): StripeSource {
     provider: 'stripe',
     account,
     environment,
-    misspelled: stripeTypes(stripeEventTypes),
-    sends: stripeEventTypes,
+    ...knownTypes,
     billing: stripeBilling,
     standIn: standInOf(options),
     allowsAccount: (other) => other === account || admits(other),

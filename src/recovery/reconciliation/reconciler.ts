@@ -5,7 +5,7 @@ import { createLoop } from '../../base/runtime/loop.ts'
 import { within } from '../../base/runtime/timeout.ts'
 import type { ReconcileReport, RunOptions } from './report.ts'
 import { reconcile } from './run.ts'
-import { reconcileCondition } from './schedule/due.ts'
+import { outOfTime, reconcileCondition } from './schedule/due.ts'
 import { openDueRuns } from './schedule/schedule.ts'
 import { startupWait } from './schedule/startup-wait.ts'
 import { createSetup, type ReconcileParts, type ReconcileSetup } from './setup.ts'
@@ -96,7 +96,12 @@ function emitRuns(signals: Signals, report: ReconcileReport): ReconcileReport {
   for (const { coverage, startedAt, finishedAt, ...run } of report.runs) {
     const records = Object.values(coverage).reduce((sum, each) => sum + each.records, 0)
     const durationMs = finishedAt.getTime() - startedAt.getTime()
-    signals.emit('reconcile.run.ended', { ...run, records, durationMs })
+    signals.emit('reconcile.run.ended', {
+      ...run,
+      records,
+      durationMs,
+      isOutOfTime: run.error === outOfTime,
+    })
   }
   return report
 }

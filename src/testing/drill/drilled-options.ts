@@ -83,7 +83,8 @@ export function drilledOptions(
     findings: findings && { ...findings, escalate: undefined },
     gather: { ...options.gather, ...quickGather },
     reconcile: quickReconcile,
-    log: undefined,
+    // Its faults are planted, and its report has their results.
+    log: { debug() {}, info() {}, warn() {}, error() {} },
     console: undefined,
     notifications: undefined,
     traces: false,

@@ -93,9 +93,7 @@ export function createBuyer(hookledger: Hookledger, options: BuyerOptions): Buye
   const log = (error: unknown): void => {
     const { signals } = partsOf(hookledger)
     const message = describeDatabaseError(error)
-    if (signals.has('worker.loop.failed'))
-      signals.emit('worker.loop.failed', { loop: 'buyer', message })
-    else console.error(`hookledger: a buyer's request failed: ${message}`)
+    signals.emit('worker.loop.failed', { loop: 'buyer', message })
   }
   const isOwn = (path: string): boolean => path.startsWith(`${prefix}/`)
 

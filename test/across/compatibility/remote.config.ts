@@ -16,6 +16,7 @@ export const pool = new pg.Pool({
 })
 
 export const hookledger = createHookledger({
+  environment: 'test',
   sources: { stripe: stripe(source) },
   gather: { callsPerSecond: 1000, callsPerSecondPerAccount: 1000 },
   ...(hasShop && shopOptions(pool)),

@@ -33,7 +33,7 @@ describe.each(['directly', 'behind PgBouncer'])('%s', (place) => {
     const app = (run, { limits, ...options } = {}, over = pool()) => {
       const handlers = run ? [handle('probe', 'plain', run)] : []
       const fixed = { partitionsAheadDays: 3, pollMs: 20, firstRetryMs: 600_000, ...limits }
-      const made = bench.another({ handlers, limits: fixed, ...options }, over)
+      const made = bench.another({ handlers, limits: fixed, inlineTable: false, ...options }, over)
       onTestFinished(() => made.stop())
       return made
     }

@@ -111,7 +111,7 @@ it('Vercel with Neon: a preview branch sells without touching production', async
   await host.pooler.kill()
   const branch = await host.addDatabase('branch', 'pooled', 'neon')
   await host.pooler.start()
-  expect(await release(branch, 2)).toEqual([true, true])
+  expect(await release(branch, 2)).toEqual([false, false])
   expect([await invoices(production), await invoices(branch)]).toEqual([30, 60])
 })
 

@@ -217,7 +217,7 @@ it('runs the cron route only with its secret, and reports a failed check', async
   expect([await call(good, good), await call(good, good)]).toEqual([500, 200])
 })
 
-it('prints the error of a failing handler from a route, unless a logger is configured', async () => {
+it('prints the failure of a handler from a route, unless a logger is configured', async () => {
   const printed = vi.spyOn(console, 'warn').mockImplementation(() => {})
   onTestFinished(() => printed.mockRestore())
   const { another, deliver } = await open()
@@ -238,7 +238,7 @@ it('prints the error of a failing handler from a route, unless a logger is confi
   const line = 'an event failed and will be retried: no such user'
   expect(printed.mock.calls).toEqual([
     [expect.stringMatching(/^hookledger: .+ threw at .+serverless\./)],
-    [`hookledger: ${line}`],
+    ['hookledger: an event failed and will be retried: see hookledger status'],
   ])
   expect(log.warn).toHaveBeenCalledWith({ events: 1 }, line)
 })

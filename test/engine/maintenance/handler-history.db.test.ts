@@ -123,6 +123,7 @@ async function open(name, options?) {
     async deploy(more = {}) {
       await hookledger?.stop()
       const quick = {
+        inlineTable: false,
         reconcile: { callsPerSecond: 10_000, lagMs: 0 },
         limits: { partitionsAheadDays: 3 },
       }

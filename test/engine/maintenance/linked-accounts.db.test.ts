@@ -9,7 +9,7 @@ const scene = useScene()
 
 const deploy = (sources) =>
   scene.engine(credit, {
-    inlineTable: undefined,
+    inlineTable: false,
     sources,
     handlers: Object.keys(sources).map((name) => handle(name, 'paid', credit)),
   })

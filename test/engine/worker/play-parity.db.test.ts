@@ -39,6 +39,7 @@ const sale = (opens: 'app' | 'event') =>
     sources: ['shop'],
     initial: 'open',
     opens,
+    accepts: () => true,
     states: { open: {}, paid: { entitles: true }, refunded: {} },
     transitions: { open: ['paid'], paid: ['refunded'] },
     effects: { sold: {}, returned: {} },

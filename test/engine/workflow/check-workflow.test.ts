@@ -105,13 +105,6 @@ describe('checkWorkflow', () => {
     expect(messages(shop({ histories }), new Map())).toEqual([])
   })
 
-  test("names a workflow that opens: 'event' without accepts", () => {
-    expect(messages(shop({ histories, accepts: undefined }))).toEqual([
-      expect.stringContaining('workflow "shop": events open its orders and it has no accepts'),
-    ])
-    expect(messages(shop({ accepts: undefined, opens: 'app' })).join()).not.toContain('accepts')
-  })
-
   test.each([[undefined], [[]]])('says "not checked" of a workflow with histories %j', (none) => {
     expect(messages(shop({ histories: none }))).toEqual([
       expect.stringContaining('workflow "shop": not checked'),

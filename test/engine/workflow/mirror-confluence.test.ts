@@ -166,17 +166,12 @@ describe('checkWorkflow over mirrors and gatherings', () => {
   const said = (options: Parameters<typeof planWorkflow>[0]): string[] =>
     checkWorkflow(planWorkflow(options), sends)
   const effects = (lines: readonly string[]): string[] =>
-    lines.filter(
-      (line) => !line.includes('the declared effect') && !line.includes('no accepts function'),
-    )
+    lines.filter((line) => !line.includes('the declared effect'))
 
-  test('has nothing to say of transitions that a mirror does not need, nor of accepts where nothing is paid', () => {
+  test('has nothing to say of transitions that a mirror does not need', () => {
     expect(
       said({ histories: [life] }).filter((line) => !line.includes('the declared effect')),
     ).toEqual([])
-    expect(said({ histories: [only], on: paid })).toEqual([
-      expect.stringContaining('no accepts function'),
-    ])
   })
 
   test('says that one without histories is not checked', () => {

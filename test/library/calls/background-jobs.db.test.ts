@@ -41,6 +41,7 @@ it('runs each job under a worker and under runOnce', async () => {
     'lost payments',
     'usage',
     'meters',
+    'new problems',
     'notifications',
     'customer index',
     'upkeep',

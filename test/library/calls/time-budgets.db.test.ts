@@ -285,6 +285,7 @@ const jobs = {
   },
   async 'the comparison of shadow mode'() {
     const store = await openStore({
+      billing: { products: { pro: { ids: { stripe: 'lifetime' }, entitlements: ['pro'] } } },
       shadow: ['billing-stripe-sale', 'billing-stripe-subscription'],
       appEntitlements: async () => [],
     })

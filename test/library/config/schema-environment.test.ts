@@ -18,8 +18,8 @@ it.each([
   ['auto', 'test', 'sk_test_live_0123456789', stripe, 'test'],
   ['auto', '', 'pdl_sdbx_apikey_01', paddle, 'test'],
   ['auto', '', 'polar_oat_01', polar, undefined],
-  // Only `auto` reads the variable and the keys, so that earlier configurations keep their meaning.
-  [undefined, 'live', 'sk_live_0123456789', stripe, undefined],
+  [undefined, 'live', undefined, stripe, 'live'],
+  [undefined, '', 'sk_live_0123456789', stripe, 'live'],
   ['test', 'live', undefined, stripe, 'test'],
 ])('takes %s with the variable "%s" and the key %s', (option, variable, key, make, expected) => {
   expect(stated(option, variable, key, make)).toBe(expected)

@@ -6,12 +6,9 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import { diagnoseInlineTable } from '../../../src/engine/maintenance/inline-check.ts'
 import { partsOf } from '../../../src/hookledger.ts'
 import { runUpkeep } from '../../../src/engine/maintenance/upkeep.ts'
-import { provokes } from '../../support/provokes.ts'
 import { describeLibraries } from './libraries.ts'
 import { deliver, useScene } from './scene.ts'
 import { add, credit, signed } from './sender.ts'
-
-provokes('holds the events of inline handlers')
 
 const scene = useScene()
 const ignore = async () => {}
@@ -163,16 +160,6 @@ describe('moving up', () => {
     expect(await scene.credits()).toEqual(['once'])
   })
 
-  it('warns at the start if inlineTable was forgotten', async () => {
-    await deliver(scene.inline(), signed())
-    const warnings = []
-    const listen = ({ message }) => warnings.push(message)
-    process.on('warning', listen)
-    await partsOf(scene.engine(undefined, { inlineTable: undefined })).register()
-    process.off('warning', listen)
-    expect(warnings.join()).toContain("set inlineTable: 'public.hookledger_events'")
-  })
-
   it('reports a table that is not named or is missing, and prunes the named one', async () => {
     const parts = partsOf(scene.engine())
     const { inlineTable, limits } = parts.config
@@ -182,7 +169,7 @@ describe('moving up', () => {
     expect(await report('"other"')).toContain('is missing')
     await deliver(scene.inline(), signed({ id: 'old' }), signed({ id: 'new' }))
     expect(await report()).toContain("set inlineTable: 'public.hookledger_events'")
-    expect(await report()).toContain("If they are another app's, do not name that table")
+    expect(await report()).toContain("If they are another app's, set inlineTable: false")
     expect(await report(inlineTable)).toBe('')
     await scene.pool.query(
       `update hookledger_events set received_at = now() - interval '401 days' where event_id = 'old'`,

@@ -85,7 +85,7 @@ it.each([
   ],
   ['an event without a type', 503, signed({ type: null })],
   ['an unreadable event', 503, signed({ a: 1 }), { limits: { jsonKeys: 1 } }],
-  ['an unknown environment', 503, signed(), { environment: 'auto' }],
+  ['an unknown environment', 503, signed(), { environment: undefined }],
   [
     'a missing secret',
     503,
@@ -198,7 +198,6 @@ describe('a failure', () => {
 it('refuses what needs the engine, and bad options', async () => {
   const create = (options) => () => scene.inline(credit, options)
   expect(create({ orders: {} })).toThrow('"orders" needs the engine')
-  expect(create({ environment: undefined })).toThrow('no default environment')
   expect(create({ table: 'a"b' })).toThrow('must have a name')
   await expect(scene.inline(({ outbox }) => outbox.add({})).apply(signed())).rejects.toThrow(
     'outbox.add needs the engine',

@@ -40,7 +40,10 @@ const cases = {
   clerk: preset(),
   github: preset(),
   gocardless: preset({ events: [{ id: 'EV1', resource_type: 'payment', action: 'updated' }] }),
-  hmac: preset({}, { header: 'x-signature' }),
+  hmac: preset(
+    {},
+    { header: 'x-signature', describe: ({ field }) => ({ type: field('type') ?? field('event') }) },
+  ),
   lemonSqueezy: preset({ meta: { event_name: type } }),
   paddle: preset({ event_id: 'evt_1', event_type: type }),
   paystack: preset({ event: type }),

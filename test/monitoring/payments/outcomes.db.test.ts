@@ -242,7 +242,7 @@ describe('takings', () => {
   })
 
   it('leave out sales from before createsFrom', async () => {
-    const shop = await open({ createsFrom: new Date() })
+    const shop = await open({ createsFrom: new Date(Math.floor(Date.now() / 1000) * 1000) })
     shop.buy()
     await shop.deliver()
     await shop.settle()

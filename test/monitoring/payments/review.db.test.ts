@@ -79,7 +79,13 @@ describe('a decision about an order', () => {
 
   it("serves an unclaimed payment at once if the app's workflow has an effect for it", async () => {
     const gifts = defineWorkflow('gifts', {
-      ...{ sources: ['stripe'], initial: 'open', opens: 'event', states: { open: {} } },
+      ...{
+        sources: ['stripe'],
+        initial: 'open',
+        opens: 'event',
+        accepts: () => true,
+        states: { open: {} },
+      },
       ...{ transitions: {}, effects: { gift: {} } },
     }).on('charge.succeeded', {
       order: () => orderId('fund'),

@@ -1,7 +1,7 @@
 // @module-tag slow
 /** An app replaces its inline handler with `fulfill` or billing, and both kinds of process receive webhooks for a while. */
 import { createInline, handle } from 'hookledger/inline'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished } from 'vitest'
 import { createTableSql } from '../../../src/engine/inbox/inline-table.ts'
 import { signStripe } from '../../../src/testing/simulators/sign.ts'
 import { club, signingSecret, useSalesShop } from './scene.ts'
@@ -14,6 +14,7 @@ const completed = 'checkout.session.completed'
 async function openBoth(type = completed, more = {}) {
   const shop = await openShop()
   await shop.rows(createTableSql(inlineTable))
+  onTestFinished(() => shop.rows(`drop table ${inlineTable}`))
   await shop.deploy({}, { inlineTable, ...more })
   const inline = createInline({
     database: shop.pool,

@@ -81,7 +81,7 @@ it('holds a sale that still waits when createsFrom moves past it', async () => {
   const shop = await open({ creates: () => Promise.reject(new Error()) })
   shop.buy()
   await shop.deliver()
-  await shop.deploy({ createsFrom: new Date() })
+  await shop.deploy({ createsFrom: new Date(Math.floor(Date.now() / 1000) * 1000) })
   await shop.rows('update fetches set due_at = now()').then(shop.work)
   expect(await shop.summary()).toBe('held payment_held')
 })

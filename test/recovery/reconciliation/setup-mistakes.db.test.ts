@@ -1,7 +1,7 @@
 // @module-tag slow
 import { adviceFor } from '../../../src/monitoring/registry/finding-kinds.ts'
 import { describe, expect, it } from 'vitest'
-import { handle, http } from 'hookledger'
+import { handle } from 'hookledger'
 import { license } from '../../../examples/shop/license.ts'
 import { migrate } from '../../../src/base/postgres/schema/migrate.ts'
 import { createDatabase } from '../../../src/base/postgres/connection/pool.ts'
@@ -226,22 +226,4 @@ describe('a listed event', () => {
     expect(await app.access('email:bob@example.com')).toEqual(['pro'])
     expect(await findings()).toEqual([])
   })
-})
-
-it('warns of an HTTP destination that does not state its idempotency', async () => {
-  const { deploy, rows } = await open()
-  const url = 'https://mail.example/send'
-  const destinations = {
-    silent: http({ url }),
-    stated: http({ url, contract: { idempotency: 'key' } }),
-  }
-  const { warnings } = await deploy({}, { workflows: [], destinations })
-  expect(warnings.filter((line) => line.includes('idempotency'))).toEqual([
-    expect.stringContaining('"silent"'),
-  ])
-  expect(
-    await rows(
-      `select promise from outbox_destinations where destination like 's%' order by destination`,
-    ),
-  ).toEqual([{ promise: 'at_least_once' }, { promise: 'once' }])
 })

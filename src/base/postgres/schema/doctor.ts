@@ -86,7 +86,8 @@ export function refuseBroken(
   return warnings
 }
 
-async function diagnoseEnvironment(
+/** Whether the schema holds another environment than the configuration's. */
+export async function diagnoseEnvironment(
   db: Database,
   expected: Environment | undefined,
 ): Promise<Diagnosis[]> {

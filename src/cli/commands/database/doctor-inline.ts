@@ -4,6 +4,7 @@ import { createTableSql } from '../../../engine/inbox/inline-table.ts'
 import {
   openInline,
   unreachableInline,
+  unsafeInline,
   type InlineOptions,
 } from '../../../library/inline/options.ts'
 import type { Database } from '../../../base/postgres/executor.ts'
@@ -13,13 +14,23 @@ import type { Output } from '../../format/output.ts'
 import { joinLines, plural } from '../../format/table.ts'
 
 export async function doctorInline(options: InlineOptions, out: Output): Promise<ExitCode> {
+  const refused = unsafeInline(options)
+  if (refused.length > 0) {
+    out.result({ healthy: false, refused, found: [], roles: [] }, (safe, style) =>
+      joinLines([
+        style.bad(`the setup has ${plural(refused.length, 'problem')}`),
+        ...safe.refused.map((line) => `${style.bad('refused')} ${line}`),
+      ]),
+    )
+    return 3
+  }
   const { connected, table } = openInline(options)
   const all = await diagnoseTable(connected.database, table).finally(() => connected.close?.())
   all.push(...unreachableInline(options).map(advice))
   const found = all.filter(({ isNote }) => !isNote)
   const notes = all.flatMap(({ isNote, message }) => (isNote ? message : []))
   // The fields have the names of the full report, whose notes are in `roles`.
-  out.result({ healthy: found.length === 0, found, roles: notes }, (safe, style) =>
+  out.result({ healthy: found.length === 0, refused, found, roles: notes }, (safe, style) =>
     joinLines([
       safe.healthy
         ? style.good('no problems found')

@@ -8,6 +8,7 @@ import type { Database } from '../../../base/postgres/executor.ts'
 import { advice, type Diagnosis } from '../../../base/postgres/schema/diagnosis.ts'
 import { otherLedgerWarnings } from '../../../base/postgres/schema/other-ledgers.ts'
 import { unreachableHandlers } from '../../../providers/shared/source/unreachable-handlers.ts'
+import { refusedSettings } from '../../refused-settings.ts'
 import { doctorInline } from './doctor-inline.ts'
 import { flag } from '../../args.ts'
 import { command } from '../../command.ts'
@@ -41,6 +42,10 @@ export const doctorCommand: CommandDef = command(
         doctorText(safe, style, args.verbose === true)
       out.result({ ...report, ...diagnosis }, text)
       return report.healthy ? 0 : 3
+    }).catch((error: unknown) => {
+      // These need no database.
+      for (const message of project.parts.config.unsafe) out.warn(message)
+      throw error
     })
   },
 )
@@ -51,6 +56,7 @@ async function examine(db: Database, parts: Parts, facts: Facts | undefined) {
   const { config } = parts
   const diagnoses = await checkDatabase(db, config, facts)
   diagnoses.push(...unreachableHandlers(config.handlers, config.sources).map(advice))
+  const refused = await refusedSettings(db, config)
   const found = diagnoses.filter(({ isNote }) => !isNote)
   const notes = await checkSetup(db, parts, facts)
   const open = found.filter(
@@ -61,7 +67,9 @@ async function examine(db: Database, parts: Parts, facts: Facts | undefined) {
     problems.flatMap((each) => (each.area === area ? each.message : []))
   const serious = facts?.findings.flatMap(({ kind, severity }) => (severity === 'high' ? kind : []))
   return {
-    healthy: open.length + problems.length === 0,
+    healthy: refused.length + open.length + problems.length === 0,
+    /** The settings with which the app does not start. */
+    refused,
     accept_durability: config.acceptDurability ?? null,
     found,
     destinations: problemsOf('destinations'),
@@ -110,12 +118,13 @@ function doctorText(report: DoctorReport, style: Style, isVerbose: boolean): str
   const verdict = report.healthy
     ? passed
     : style.bad(
-        `the setup has ${plural(open.length + fence.length + destinations.length, 'problem')}`,
+        `the setup has ${plural(report.refused.length + open.length + fence.length + destinations.length, 'problem')}`,
       )
   const notes = report.roles.slice(0, isVerbose ? undefined : mostNotes)
   const more = report.roles.length - notes.length
   return joinLines([
     verdict,
+    ...report.refused.map((line) => `${style.bad('refused')} ${line}`),
     ...lines,
     ...fence,
     ...destinations,

@@ -28,7 +28,7 @@ export function configFile(
     checkout: ['custom, hold, stripe', checkoutDeclarations, checkoutOptions(new Date())],
     orders: call
       ? ['http, stripe, type TransactionClient', '', orders('shop', shopRoute(call))]
-      : ['custom, stripe, type TransactionClient', '', orders('warehouse', warehouse)],
+      : ['custom, NotDone, stripe, type TransactionClient', '', orders('warehouse', warehouse)],
     billing: ['stripe', '', catalogue],
   }[way]
   const hasOwnNames = hasOldEndpoint || Object.keys(names).length > 0
@@ -51,8 +51,6 @@ ${way === 'checkout' ? checkoutImports : ''}
 ${variables}
 
 ${before}export const hookledger = createHookledger({${hasOwnNames ? '\n  database,' : ''}
-  // Live or test, from the API key or HOOKLEDGER_ENVIRONMENT. The first migration fixes it.
-  environment: 'auto',
   sources: { stripe: stripe({ signingSecrets: [STRIPE_WEBHOOK_SECRET], apiKey, apiBase }) },
 ${options}
 
@@ -89,11 +87,15 @@ export const simulatedPrices = {
   // team: { amount: 2000, interval: 'month' },
 }`
 
-const warehouse = `    // Called after the commit. Replace the call with your own, or use http({ url }).
+const warehouse = `    // Called after the commit. Replace the call with your own, or use http({ url, contract }).
     // A call is repeated after a timeout or a crash, so the warehouse must ship each key only once.
     warehouse: custom({
       contract: { idempotency: 'key' },
-      call: async ({ key, body }) => console.warn('No warehouse is connected. It would ship', key, body),
+      async call({ key, body }) {
+        // A real parcel waits in the outbox until you have replaced this.
+        if (!apiKey?.includes('_test_')) throw new NotDone('no warehouse is connected')
+        console.warn('No warehouse is connected. It would ship', key, body)
+      },
     }),`
 
 const shopRoute = ({
@@ -118,14 +120,13 @@ ${destination}
   // Give each payment metadata: hookledger.orders.tag(id).
   orders: {
     app: 'shop',
-    // Your table, with the total in minor units. A closed order is never fulfilled.
+    // Your table, with the total in minor units. A closed order is never fulfilled,
+    // and a payment from before created_at is held, because a restore can reuse an id.
     rows: \`select id, total, currency, created_at,
              case when status = 'pending' then 'open'
                   when status in ('paid', 'shipped') then 'paid'
                   else 'closed' end as state
            from public.orders\`,
-    // A restore can give a new order the id of a lost one. This keeps the old payment from paying for it.
-    columns: { notBefore: 'created_at' },
     // Runs once per order, in the transaction that locks its row and records the payment.
     async fulfill({ db, order, outbox }) {
       await db.query("update public.orders set status = 'paid' where id = $1", [order.id])

@@ -58,8 +58,6 @@ ${header ? hmacHandler : handler}
 
 export const hookledger = ${isInline ? 'createInline' : 'createHookledger'}({
   database: ${variableText(names, 'DATABASE_URL')},
-  // Live or test, from HOOKLEDGER_ENVIRONMENT.
-  environment: 'auto',
   sources: {
     ${header ? hmacText(header) : `stripe: stripe({ signingSecrets: [${secret}] })`},
   },

@@ -65,8 +65,8 @@ export interface HttpOptions<Body = unknown> extends UrlRules, AnswerReading {
   readonly lookup?: ((lookup: HttpLookup) => LookupOutcome | Promise<LookupOutcome>) | undefined
   /** CA certificates in PEM, in addition to Node's. */
   readonly ca?: string | readonly string[] | undefined
-  /** What the service guarantees, and how to call it. Always set its `idempotency`. */
-  readonly contract?: DeclaredContract | undefined
+  /** What the service guarantees, and how to call it. It must include `idempotency`. */
+  readonly contract: DeclaredContract & Pick<DestinationContract, 'idempotency'>
 }
 
 /** The options, checked. */

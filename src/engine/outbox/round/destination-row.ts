@@ -94,12 +94,6 @@ export async function registerDestinations(
       order by 1`,
     values: [rows.map(([name]) => name)],
   })
-  const assumed = rows
-    .filter(([, { assumesIdempotency }]) => assumesIdempotency === true)
-    .map(
-      ([name]) =>
-        `destination "${name}" does not state whether it honors idempotency keys, so a retry may repeat an operation: set contract.idempotency to 'key' or 'none'`,
-    )
   const raised = rows
     .filter(([, { contract }]) => contract.idempotency === 'key')
     .filter(([, { contract }]) => marginMsOf(contract) > contract.marginMs)
@@ -111,5 +105,5 @@ export async function registerDestinations(
     ({ destination }) =>
       `operations wait for destination "${destination}", which this configuration does not have: add it to destinations, or start a process that has it`,
   )
-  return [...assumed, ...raised, ...waiting]
+  return [...raised, ...waiting]
 }

@@ -22,7 +22,6 @@ export function checkWorkflow(workflow: Workflow, sends: SentTypes, outbox?: Out
   return [
     ...checkStates(workflow),
     ...checkTypes(workflow, sends),
-    ...checkOpening(workflow),
     ...checkHistories(workflow, outbox),
   ].map((text) => `workflow "${workflow.name}": ${text}`)
 }
@@ -56,15 +55,6 @@ function checkTypes(workflow: Workflow, sends: SentTypes): string[] {
   }
   const unsent = [...workflow.handlers.keys()].filter((type) => !known.has(type))
   return unsent.map((type) => `none of its sources sends "${type}"${suggestion(type, known)}`)
-}
-
-function checkOpening(workflow: Workflow): string[] {
-  if (workflow.opens !== 'event' || workflow.accepts !== undefined) return []
-  // a mirror records no payment
-  if ([...workflow.handlers.values()].every(({ mirror }) => mirror !== undefined)) return []
-  return [
-    'events open its orders and it has no accepts function, so any payment amount is accepted',
-  ]
 }
 
 function checkHistories(workflow: Workflow, outbox: OutboxPort | undefined): string[] {

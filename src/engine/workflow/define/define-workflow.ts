@@ -86,6 +86,7 @@ export interface WorkflowOptions<
   /** Default: a hash of states, transitions, types and effects. */
   readonly version?: string | undefined
   readonly compare?: Compare<EventOf<Events, EventNameOf<Events>>> | undefined
+  /** Whether a payment's amount is right for an order that has no expected amount. `opens: 'event'` requires it. */
   readonly accepts?: Accepts<EventOf<Events, EventNameOf<Events>>> | undefined
   /** Runs after the effects in each transaction that changes an order's state, including a repair's. */
   readonly changed?: Workflow['changed']

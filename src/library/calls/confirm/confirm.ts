@@ -115,7 +115,6 @@ async function ask(
     )
   } catch (error) {
     tell(signals, 'the provider request failed', error)
-    if (needsAPerson(error)) warn(signals, error.message)
     return 'no_answer'
   }
 }
@@ -194,22 +193,6 @@ async function notYet({ db }: ConfirmContext, question: ConfirmQuestion): Promis
       ? order.hasOthers && !order.hasSubject
       : order.subject !== question.subject
   return isOthers ? unknown : pending
-}
-
-/** Whether asking again cannot help: the answer would be pending for ever, and nobody would know why. */
-function needsAPerson(error: unknown): error is RecordsError {
-  return error instanceof RecordsError && ['refused', 'garbage'].includes(error.trouble)
-}
-
-const warned = new WeakSet<Signals>()
-
-/** Where nothing listens, the process itself says it, once. */
-function warn(signals: Signals, message: string): void {
-  if (signals.has('worker.loop.failed') || warned.has(signals)) return
-  warned.add(signals)
-  process.emitWarning(`confirm returned pending because the provider request failed: ${message}`, {
-    type: 'HookledgerWarning',
-  })
 }
 
 function tell(signals: Signals, what: string, error: unknown): void {

@@ -49,6 +49,10 @@ const startAdvice: Readonly<Record<string, Advice>> = {
     reason: 'The API key and the database are of different modes, test and live.',
     action: 'Set the key or the DATABASE_URL of the right mode, and deploy.',
   },
+  HKL_CONFIG_UNSAFE: {
+    reason: 'A setting could lose a sale or serve it twice.',
+    action: 'Change the settings that hookledger doctor lists, and deploy.',
+  },
   HKL_CONFIG_SECRET: {
     reason: 'A secret is missing or malformed.',
     action: 'Set its environment variable, and deploy.',

@@ -12,6 +12,7 @@ import type { Job } from '../../../base/runtime/jobs.ts'
 import { load } from '../../../base/runtime/load.ts'
 import { watchesConnect } from '../setup/watches-connect.ts'
 import type { NotifyContext } from './changes.ts'
+import { newProblemsJob } from './new-problems.ts'
 import type * as Diagnosis from './diagnosis.ts'
 
 const diagnosis = (): Promise<typeof Diagnosis> => load(import('./diagnosis.ts'))
@@ -100,6 +101,8 @@ export class Watch {
           condition: `not ${recent('endpoints', hourSeconds)}`,
           turn: () => this.#checkEndpoints(),
         },
+      this.#parts.signals.has('findings.opened') &&
+        newProblemsJob(this.#parts.database(), this.#parts.signals),
       this.#hasChannels && {
         ...periodic,
         name: 'notifications',

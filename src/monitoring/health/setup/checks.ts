@@ -55,7 +55,7 @@ export async function checkDatabase(
       code: 'HKL_CONFIG_ENVIRONMENT',
       message: liveEventsSteps(evidenceOf(live)['cause_detail']),
     })
-  found.push(...(await diagnoseInlineTable(db, config.inlineTable)))
+  found.push(...(await diagnoseInlineTable(db, config.inlineTable, config.statesInlineTable)))
   return [...found, ...(await diagnoseUpkeep(db))]
 }
 

@@ -211,14 +211,15 @@ export interface OrdersOptions {
         /** The `https` or `http` address of the order's page in your app, for `explain` and the console. */
         readonly link?: string | undefined
         /**
-         * A `timestamptz`, such as the row's creation. A payment made over a minute earlier is held.
+         * A `timestamptz`, such as the row's creation. A payment made over a minute earlier is held. `false` turns
+         * that off. Default: `created_at`, if `rows` returns it as a `timestamptz`.
          *
          * That keeps the payment of an order which a restore has lost from paying for a new order with its
          * id. Such a payment does not count toward the total, so the order's own buyer can still pay. It is
          * part of `order.kept` until you refund it, so a refund of the buyer's own payment makes the order
          * `held`, and a row that stays `paid` then opens `row_differs`.
          */
-        readonly notBefore?: string | undefined
+        readonly notBefore?: string | false | undefined
       }
     | undefined
   /**
@@ -305,7 +306,7 @@ export interface OrdersOptions {
    * A fixed time, which `creates` requires. Sales that were paid earlier are ignored, and those
    * that only began earlier are held.
    *
-   * Give whole seconds. If you move it forward, a sale that was still waiting for its fetch is
+   * If you move it forward, a sale that was still waiting for its fetch is
    * held. If you move it back or add `accounts`, the sales that were excluded are held. So are
    * those of the last 30 days that lie between this time and the first migration.
    */

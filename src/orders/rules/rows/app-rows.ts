@@ -39,6 +39,8 @@ interface Shape {
   readonly idType: string
   readonly numberType: string
   readonly columns: readonly string[]
+  /** The column that says when a row was made, if there is one. */
+  readonly notBefore: string | undefined
 }
 
 /** The statements for some ids. Each is sent when it is called, so that several can share a round trip. */
@@ -122,7 +124,8 @@ export class AppRows {
   /** @throws HookledgerError HKL_CONFIG_INVALID if the query lacks a column */
   async shape(sql: Sql): Promise<Shape> {
     if (this.#shape !== undefined && this.#isReadable) return this.#shape
-    const { number, description, link, notBefore } = this.#columns
+    const { number, description, link } = this.#columns
+    const notBefore = this.#columns.notBefore || undefined
     const nulls = `from (select) one left join ${this.from} on false`
     const [row = {}] = await sql.query({ text: `select r.* ${nulls}` })
     const missing = [
@@ -141,12 +144,16 @@ export class AppRows {
         'HKL_CONFIG_INVALID',
         `orders.rows returns no column ${missing.map((column) => `"${column}"`).join(' and no ')}: add it, or rename one with "as"`,
       )
+    // Prisma and Drizzle make this column without a zone, and such a time cannot be compared.
+    const isImplied = this.#columns.notBefore === undefined && 'created_at' in row
+    const time = isImplied ? 'created_at' : notBefore
     const typeOf = (column: string | undefined): string =>
       `format_type(pg_typeof(${named(column)}), -1)`
     const [types] = await sql.query<{ id: string; number: string; time: string }>({
-      text: `select ${typeOf('id')} as id, ${typeOf(number)} as number, ${typeOf(notBefore)} as time ${nulls}`,
+      text: `select ${typeOf('id')} as id, ${typeOf(number)} as number, ${typeOf(time)} as time ${nulls}`,
     })
-    if (notBefore !== undefined && types?.time !== 'timestamp with time zone')
+    const hasZone = types?.time === 'timestamp with time zone'
+    if (notBefore !== undefined && !hasZone)
       throw new HookledgerError(
         'HKL_CONFIG_INVALID',
         `orders.columns.notBefore must be a timestamptz, but "${notBefore}" is a ${types?.time}: convert it in orders.rows, as with "at time zone 'UTC'"`,
@@ -157,6 +164,7 @@ export class AppRows {
       idType: wide(types?.id),
       numberType: wide(types?.number),
       columns: Object.keys(row),
+      notBefore: hasZone ? time : undefined,
     })
   }
 
@@ -178,11 +186,11 @@ export class AppRows {
   }
 
   async select(sql: Sql, given: readonly string[]): Promise<Selection> {
-    const { idType, columns } = await this.shape(sql)
+    const { idType, columns, notBefore } = await this.shape(sql)
     const values = [await this.#usable(sql, given)]
     const from = `from ${this.from} where r.id = any ($1::${idType}[])`
     const optional = (column: string): string => (columns.includes(column) ? `r.${column}` : 'null')
-    const { number, description, link, notBefore } = this.#columns
+    const { number, description, link } = this.#columns
     return {
       read: async () => {
         const rows = await this.#query<

@@ -81,12 +81,14 @@ export function perAccount<Options extends object, S extends Source>(
   return withDeferredProblem<Source<string, never>>('per-account', () => {
     checkOptions(make, options)
     const setup = { make: make as unknown as Setup['make'], options }
-    const { provider, standIn, misspelled } = templateOf(setup, 'test')
+    const { provider, standIn, misspelled, sends } = templateOf(setup, 'test')
     return Object.freeze({
       ...shell(provider),
       standIn,
       misspelled,
-      configure: (name: string, environment: Environment) => configured(setup, name, environment),
+      sends,
+      configure: (name: string, environment: Environment, use = { hasOrders: false }) =>
+        configured(setup, name, environment, use),
     })
   })
 }
@@ -143,12 +145,22 @@ function templateOf(setup: Setup, environment: Environment): Source {
   }
 }
 
-function configured(setup: Setup, name: string, environment: Environment): Source {
+type Use = Parameters<NonNullable<Source['unsafe']>>[0]
+
+/** The start cannot see a merchant's options, so unsafe ones count as invalid when they are found. */
+function refusingUnsafe(source: Source, use: Use): Source {
+  const why = source.problem ? undefined : source.unsafe?.(use)
+  return why === undefined
+    ? source
+    : { ...source, problem: invalid('perAccount()', 'the result of find', why) }
+}
+
+function configured(setup: Setup, name: string, environment: Environment, use: Use): Source {
   const { find, list, cacheMs = 30_000 } = setup.options
   const template = templateOf(setup, environment)
   const merchants = new Merchants(
     find,
-    (options) => checkingPayee(template, build(setup, environment, options)),
+    (options) => checkingPayee(template, refusingUnsafe(build(setup, environment, options), use)),
     cacheMs,
   )
   const { sends, misspelled, isThin, requestKey, invalidSignatureStatus, standIn, payments } =

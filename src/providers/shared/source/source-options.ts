@@ -79,15 +79,11 @@ export function resolveSourceOptions(maker: string, options: SourceOptions): Res
  * The members of a source that come straight from its options. A source with a problem keeps them, because
  * the first `migrate` often runs before there is a signing secret, and it fixes the environment.
  */
-export function givenMembers({
-  payments,
-  records,
-  environment,
-  apiKey,
-}: SourceOptions & { readonly apiKey?: unknown } = {}): Pick<
-  SourceOptions,
-  'payments' | 'records' | 'environment'
-> & { readonly hasLiveKey?: true; readonly hasTestKey?: true } {
+export function givenMembers(
+  options: SourceOptions & { readonly apiKey?: unknown } = {},
+): Pick<SourceOptions, 'payments' | 'records' | 'environment'> &
+  Partial<Record<'hasLiveKey' | 'hasTestKey' | 'hasEmptyKey', true>> {
+  const { payments, records, environment, apiKey } = options
   const key = typeof apiKey === 'string' ? apiKey.trim() : ''
   const mode = /^(?:[a-z]+_(?:org_)?)??(live|test|sdbx)_/.exec(key)?.[1]
   return {
@@ -95,6 +91,7 @@ export function givenMembers({
     ...(records && { records }),
     ...((environment === 'live' || environment === 'test') && { environment }),
     ...(mode && (mode === 'live' ? { hasLiveKey: true } : { hasTestKey: true })),
+    ...('apiKey' in options && key === '' && { hasEmptyKey: true }),
   }
 }
 

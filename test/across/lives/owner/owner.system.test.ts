@@ -34,7 +34,7 @@ beforeAll(async () => {
   // The certificate of the PayPal mock is valid for a year from today.
   const firstDay = Math.ceil(Date.now() / day) * day + 9 * hour
   world = await openWorld(server.url, { firstDay, release })
-  await world.pool.query(`${tables}; set local search_path = public; ${release.inlineTableSql}`)
+  await world.pool.query(tables)
 })
 afterAll(async () => {
   await world?.close()
@@ -43,9 +43,9 @@ afterAll(async () => {
 
 async function play(script, story = []) {
   await world.reset()
-  await world.pool.query(
-    'delete from shop.served; delete from shop.carts; delete from hookledger_events',
-  )
+  await world.pool
+    .query(`delete from shop.served; delete from shop.carts; set local search_path = public;
+    drop table if exists hookledger_events; ${script.shop.from === 'inline' ? release.inlineTableSql : ''}`)
   const shop = new shops[script.kind]({
     ...{ world, release, lastRelease, url: server.url, drawn: script.shop },
     till: await tills[script.shop.provider](),

@@ -21,8 +21,11 @@ export class RowsShop extends Shop {
       handlers: watches ? [this.release.handle('shop', type, () => {})] : [],
       orders: {
         app: 'shop',
-        rows: 'select * from shop.carts',
-        ...(this.drawn.notBefore && { columns: { notBefore: 'created_at' } }),
+        rows: 'select id, total, currency, state from shop.carts',
+        ...(this.drawn.notBefore && {
+          rows: 'select * from shop.carts',
+          columns: { notBefore: 'created_at' },
+        }),
         fulfill: async ({ db, order, onCommit }) => {
           this.failIfBroken()
           await db.query(`update shop.carts set state = 'paid' where id = $1`, [order.id])

@@ -347,16 +347,17 @@ export class Shop {
     const dump = execFileSync('pg_dump', ['-n', 'hookledger', '-n', 'shop', this.url], {
       maxBuffer: 1 << 28,
     })
-    const [{ ids }] = await this.rows(
-      'select array(select e::text from hookledger_events e) as ids',
-    )
+    const [{ ids } = {}] =
+      this.drawn.from === 'inline'
+        ? await this.rows('select array(select e::text from hookledger_events e) as ids')
+        : []
     await this.lostPeriod(step)
     await this.app.stop()
     // A connection keeps the plans of dropped functions, which would make each restore slower than the last.
     while (this.world.pool.idleCount > 0) (await this.world.pool.connect()).release(true)
     await this.rows('drop schema hookledger, shop cascade')
     execFileSync('psql', ['-Xq1', '-v', 'ON_ERROR_STOP=1', this.url], { input: dump })
-    await this.rows('delete from hookledger_events e where e::text <> all ($1)', [ids])
+    if (ids) await this.rows('delete from hookledger_events e where e::text <> all ($1)', [ids])
     for (const purchase of this.purchases) purchase.isInDoubt ||= !known.includes(purchase)
     this.expected.add('database_went_back')
     this.hasLostWebhooks = true

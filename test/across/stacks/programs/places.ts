@@ -67,7 +67,7 @@ async function stored(pool, run, program, type, hasWorker) {
         await run(db, order.id % 10)
       },
     },
-    inlineTable: program.client && 'public.hookledger_events',
+    inlineTable: program.client ? 'public.hookledger_events' : false,
     reconcile: false,
     limits: { partitionsAheadDays: 3, maxAttempts: 1, lockTimeoutMs: 4000, workBatchMs: 5000 },
   })

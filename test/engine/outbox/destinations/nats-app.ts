@@ -15,7 +15,13 @@ export function natsApp(database, servers) {
   }
   return createHookledger({
     database,
-    sources: { any: hmac({ signingSecrets: ['secret'], header: 'x-signature' }) },
+    sources: {
+      any: hmac({
+        signingSecrets: ['secret'],
+        header: 'x-signature',
+        describe: ({ field }) => ({ type: field('type') ?? field('event') }),
+      }),
+    },
     destinations: {
       bus: nats({ connection: { servers }, stream: 'SALES', subject: 'sales.paid', contract }),
     },

@@ -1,4 +1,14 @@
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest'
+import {
+  afterAll,
+  afterEach,
+  beforeAll,
+  beforeEach,
+  describe,
+  expect,
+  it,
+  onTestFinished,
+  vi,
+} from 'vitest'
 import {
   createConfirm,
   type Confirm,
@@ -216,22 +226,14 @@ describe('confirm', () => {
     expect(told).toEqual(['the provider request failed: the key lacks a right'])
   })
 
-  it('says once to the process what a person must mend, where nothing else listens', async () => {
+  it('prints a refused key if the app has no logger', async () => {
     onFetch = async () => {
       throw new RecordsError('refused', 'is the key still valid?')
     }
-    const warnings: string[] = []
-    const hear = (warning: Error): void => void warnings.push(`${warning.name}: ${warning.message}`)
-    process.on('warning', hear)
-    const unheard = bench.another({ sources })
-    for (const order of ['a', 'b'])
-      expect(await unheard.confirm(question({ order }))).toEqual({ outcome: 'pending' })
-    await bench.hookledger.confirm(question())
-    await new Promise(setImmediate)
-    process.off('warning', hear)
-    expect(warnings).toEqual([
-      'HookledgerWarning: confirm returned pending because the provider request failed: is the key still valid?',
-    ])
+    const printed = vi.spyOn(console, 'error').mockImplementation(() => {})
+    onTestFinished(() => printed.mockRestore())
+    expect(await bench.another({ sources }).confirm(question())).toEqual({ outcome: 'pending' })
+    expect(printed.mock.calls).toEqual([[expect.stringContaining('is the key still valid?')]])
   })
 
   it('answers pending while somebody holds the order, and a worker decides it later', async () => {

@@ -20,7 +20,8 @@ const config = `
 import { createHookledger, stripe } from 'hookledger'
 import { hmac } from 'hookledger/providers'
 export const hookledger = createHookledger({
-  sources: { stripe: stripe({ signingSecrets: ['${secret}'] }), other: hmac({ signingSecrets: ['other'], header: 'x-signature' }) },
+  environment: 'test',
+  sources: { stripe: stripe({ signingSecrets: ['${secret}'] }), other: hmac({ signingSecrets: ['other'], header: 'x-signature', describe: ({ field }) => ({ type: field('type') ?? field('event') }) }) },
   orders: {
     app: 'shop',
     rows: "select id, total, currency, case status when 'pending' then 'open' when 'paid' then 'paid' else 'closed' end as state from orders",

@@ -1,15 +1,6 @@
-import {
-  createHookledger,
-  custom,
-  customRecords,
-  money,
-  standardWebhooks,
-  stripe,
-} from 'hookledger'
+import { custom, customRecords, money, standardWebhooks, stripe } from 'hookledger'
 import * as providers from 'hookledger/providers'
 import { expect, it } from 'vitest'
-import { partsOf } from '../../../../src/hookledger.ts'
-import { sourceNeeds } from '../../../../src/monitoring/health/setup/source-needs.ts'
 import {
   decimalMoney,
   decimalText,
@@ -85,26 +76,6 @@ it.each([
 
 it.each(['1.005', '1,00', '-1.00', '1e3', '', 49, undefined])('refuses the amount %j', (value) => {
   expect(() => decimalMoney(value, 'EUR')).toThrow('decimal string')
-})
-
-it('warns of hashed bodies, and of PayPal orders without a merchant id', () => {
-  const sources = {
-    hashed: providers.hmac({ ...valid, account: 'a' }),
-    described: providers.hmac({
-      ...valid,
-      describe: ({ field }) => ({ id: field('id'), type: 'paid' }),
-    }),
-    anyone: providers.paypal(valid),
-    ours: providers.paypal({ ...valid, merchantId: 'M' }),
-  }
-  const warned = (more = {}) =>
-    sourceNeeds(partsOf(createHookledger({ sources, ...more })).config).flatMap(
-      ({ source, warning }) => (warning ? source : []),
-    )
-  expect(warned()).toEqual(['hashed'])
-  expect(
-    warned({ orders: { app: 'shop', rows: 'select * from orders', async fulfill() {} } }),
-  ).toEqual(['hashed', 'anyone'])
 })
 
 it.each([

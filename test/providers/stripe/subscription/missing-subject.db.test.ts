@@ -9,6 +9,7 @@ it('opens one finding five minutes after the payment, and closes it when the sub
   const workflow = defineWorkflow('plans', {
     sources: ['stripe'],
     opens: 'event',
+    accepts: () => true,
     ...parts.workflow,
     effects: { receipt: {} },
   })
