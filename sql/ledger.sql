@@ -117,12 +117,15 @@ begin
   end if;
 end $$;
 
--- A worker of 0.12.0 compares all of a finding's evidence, including what only selects its advice. This undoes the
--- reopening that follows if nothing else differs.
+-- Undoes the reopening of a finding that differs only in its wording. That is what selects its advice, which a worker of
+-- 0.12.0 compares too, and the sentence about an error. A dead event is the same problem whatever it died of.
 create or replace function /* schema */keep_dismissal() returns trigger language plpgsql
 set search_path = pg_catalog, pg_temp as $$
 declare
-  uncompared constant text[] := '{fix,cause_code,cause_detail}';
+  uncompared constant text[] := case
+    when new.kind = 'dead_event' then '{fix,cause_code,reason}'
+    when new.kind = 'endpoint_unfit' and old.dismissed_evidence ? 'cause_code' and new.evidence ? 'cause_code' then '{problem}'
+    else '{fix,cause_code,cause_detail}' end;
 begin
   if old.dismissed_until > now() and old.dismissed_evidence - uncompared = new.evidence - uncompared then
     new.state := old.state;

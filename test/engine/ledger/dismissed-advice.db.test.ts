@@ -18,8 +18,14 @@ const older = {
 const present = { prices: 'price_1', cause_code: 'catalogue' }
 
 /** The statement of 0.12.0 is the same, but compares all of the evidence. */
-async function find(release: '0.12.0' | 'present', figures) {
-  const draft = { kind, class: 'contradiction', severity: 'medium', about: 'order:1', figures }
+async function find(release: '0.12.0' | 'present', { kind: other = kind, ...figures }) {
+  const draft = {
+    kind: other,
+    class: 'contradiction',
+    severity: 'medium',
+    about: 'order:1',
+    figures,
+  }
   const found = [{ draft, source: 'stripe', orderId: null, eventKey: null }]
   const part = findingsPart(bench.db.schema, '00000000-0000-4000-8000-000000000000', policy, found)
   const statement = conditionalFindings(part, 'true')
@@ -59,6 +65,31 @@ describe.each([
     expect(await find(second, found)).toMatchObject({ state: 'open', escalations: 0 })
   })
 })
+
+it.each([
+  ['dead_event', { reason: 'failed' }, { reason: 'has failed' }, 'dismissed'],
+  ['endpoint_unfit', { problem: 'a', cause_code: 'none' }, { problem: 'b' }, 'dismissed'],
+  [
+    'endpoint_unfit',
+    { problem: 'a', cause_code: 'none' },
+    { problem: 'b', cause_code: 'disabled' },
+    'open',
+  ],
+  [
+    'endpoint_unfit',
+    { cause_code: 'types', cause_detail: 'a' },
+    { problem: 'b', cause_detail: 'a, b' },
+    'open',
+  ],
+  ['endpoint_unfit', { problem: 'a' }, { cause_code: 'none' }, 'dismissed'],
+  ['endpoint_unfit', { problem: 'a' }, { problem: 'b', cause_code: 'none' }, 'open'],
+])(
+  'judges a dismissed %s with %j by its cause, when it gains %j',
+  async (kind, stored, changed, state) => {
+    await dismissed('present', { kind, ...stored })
+    expect(await find('present', { kind, ...stored, ...changed })).toMatchObject({ state })
+  },
+)
 
 it('gives an older finding the advice of today, and never shows its stored text', () => {
   expect(evidenceOf({ kind, evidence: older })).toEqual(present)

@@ -117,6 +117,20 @@ describe('a missing permission', () => {
     expect(await findings()).toEqual([])
   })
 
+  it.each(['open', 'dismissed'])('stays one %s problem if it is reworded', async (state) => {
+    const { deploy, double, rows } = await open()
+    double.setKey('rk_test_1', { permissions: { '*': 'read', subscription: 'none' } })
+    const app = await deploy({ apiKey: 'rk_test_1' })
+    await app.reconcile()
+    await rows(`update findings set finding_id = gen_random_uuid(), state = '${state}',
+      evidence = evidence || '{"cause_detail": "earlier words"}', dismissed_evidence = evidence,
+      dismissed_until = now() + interval '1 day' where kind = 'key_refused'`)
+    await app.reconcile()
+    expect(
+      await rows(`select state from findings where kind = 'key_refused' and state <> 'closed'`),
+    ).toEqual([{ state }])
+  })
+
   it('does not matter if no workflow needs it', async () => {
     const { deploy, double, findings } = await open()
     double.setKey('rk_test_1', {

@@ -6,7 +6,7 @@ import { callCodeIn } from '../../../base/core/codes-in-text.ts'
 
 type Evidence = Readonly<Record<string, unknown>>
 
-/** SQL for the part of a finding's evidence whose change ends a dismissal. `keep_dismissal` in sql/ledger.sql agrees. */
+/** SQL for the part of a finding's evidence whose change ends a dismissal. `keep_dismissal` in sql/ledger.sql also spares errors' sentences. */
 export const comparedSql = (evidence: string): string =>
   `(${evidence} - '{fix,cause_code,cause_detail}'::text[])`
 

@@ -2,6 +2,7 @@
 import { callCodeIn } from '../../../base/core/codes-in-text.ts'
 import { carriedCode } from '../../../base/core/failure-codes.ts'
 import { finding } from '../../../engine/workflow/finding-kinds.ts'
+import { presentEvidence } from '../../../engine/workflow/kinds/causes.ts'
 import type { KeyRefused } from '../../../engine/workflow/provider-reads/records.ts'
 import { discrepancy, type Discrepancy } from '../findings/discrepancy.ts'
 import { openFindings, type OpenFinding } from '../findings/read.ts'
@@ -50,10 +51,41 @@ export class KeyFindings {
     if (!this.#found.has(id)) this.#found.set(id, found)
   }
 
+  /**
+   * A finding's id follows the wording of its fix. So that new words change nothing, a step whose refusal is dismissed
+   * gets no second finding, and a new finding replaces the open one of its step.
+   */
   async write(): Promise<WrittenFindings> {
+    const dismissed = await this.#dismissed()
+    const found = [...this.#found]
+      .filter(
+        ([id, { draft }]) =>
+          !dismissed.some((each) => each.id !== id && isSame(each.evidence, draft.figures)),
+      )
+      .map(([, each]) => each)
     const resolved = (await this.open())
-      .filter(({ id, evidence }) => !this.#found.has(id) && this.#succeeded.has(evidence['step']))
-      .map(({ id }) => ({ id, because: 'the API key works again' }))
-    return this.#deps.findings.write({ found: [...this.#found.values()], resolved })
+      .filter(({ id }) => !this.#found.has(id))
+      .flatMap(({ id, evidence }) => {
+        if (this.#succeeded.has(evidence['step'])) return { id, because: 'the API key works again' }
+        const isReplaced = found.some(({ draft }) => isSame(evidence, draft.figures))
+        return isReplaced ? { id, because: 'a newer problem reports this refusal' } : []
+      })
+    return this.#deps.findings.write({ found, resolved })
   }
+
+  async #dismissed(): Promise<readonly Pick<OpenFinding, 'id' | 'evidence'>[]> {
+    if (this.#found.size === 0) return []
+    const { db } = this.#deps
+    return db.query({
+      text: `select finding_id::text as id, evidence from ${db.schema}findings
+        where kind = 'key_refused' and state = 'dismissed' and dismissed_until > now() and evidence ->> 'source' = $1`,
+      values: [this.#source],
+    })
+  }
+}
+
+/** Whether a stored finding reports the same step and code as these figures. */
+function isSame(stored: unknown, figures: OpenFinding['evidence']): boolean {
+  const { step, cause_code: code } = presentEvidence('key_refused', stored)
+  return code != null && code === figures['cause_code'] && step === figures['step']
 }
