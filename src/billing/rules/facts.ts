@@ -150,6 +150,8 @@ export interface Bill<L extends Line = Line> {
   /** `failed` needs a failed attempt. `waived` was written off without one. */
   readonly status: 'paid' | 'pending' | 'failed' | 'waived'
   readonly createdAt: string
+  /** For a pending bill: true if it is not issued yet, so that nobody collects it. */
+  readonly isDraft?: boolean | undefined
   /** When the buyer must have paid an invoice that was sent. */
   readonly dueAt?: string | undefined
   /** `start` created the subscription. */
@@ -223,6 +225,8 @@ export interface Subscription extends SubscriptionTerms {
   readonly hidesPause?: boolean | undefined
   /** Identifies the items' prices where events lack their intervals. Renewals compare it instead. */
   readonly pricing?: string | undefined
+  /** True if it is `unpaid` because the provider has paused it after a failed payment, which can skip `past_due`. */
+  readonly isPausedUnpaid?: boolean | undefined
   /** Of its newest unpaid bill, if the provider says. */
   readonly failure?: PaymentFailure | undefined
   /** When it actually ended. */

@@ -14,7 +14,7 @@ import type { TopUpStopped } from './top-ups.ts'
  *   reconciliation also opens `refund_failed`.
  * - `disputed`: each change of `fact.status`, which is `inquiry`, `open`, `won` or `lost`.
  * - `subscribed` and `ended`: each subscription, once.
- * - `pastDue`: each time that a subscription becomes past due, except on import.
+ * - `pastDue`: each time that a subscription becomes past due, or Stripe pauses it for a failed payment, except on import.
  * - `trialEnding`: the provider's notice that a trial ends, once per end date and not after it. Stripe sends
  *   it three days before.
  */

@@ -357,8 +357,19 @@ describe('access_unpaid and access_missing', () => {
     const active = (memo, sales) => lacksBill(subscription('active', [], memo, sales), now)
     expect(active({}, [earlier])).toBe(true)
     expect(active({}, [earlier, sale([seats(4)], { id: 'b' })])).toBe(false)
-    expect(active({ bills: [bill('pending', [seats(4)])] }, [earlier])).toBe(false)
-    expect(active({}, [])).toBe(false)
+    const pending = (more) => ({ bills: [bill('pending', [seats(4)], more)] })
+    expect(active(pending({ isDraft: false }), [earlier])).toBe(false)
+    // An earlier release has not recorded whether it is a draft.
+    expect(active(pending({}), [earlier])).toBe(true)
+    expect(active({}, [])).toBe(true)
+    expect(active({ periodStart: at(-4) }, [])).toBe(false)
+  })
+
+  it('asks once for the bills of a period that began before billing saw it', () => {
+    const lacks = (memo, more = {}) =>
+      lacksBill({ ...subscription('active', [], memo), openedMs: ms(-1), ...more }, now)
+    expect([lacks({}), lacks({ bills: [] })]).toEqual([true, false])
+    expect(lacks({}, { orderId: 'polar:subscription:1' })).toBe(false)
   })
 })
 

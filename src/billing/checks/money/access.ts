@@ -7,6 +7,7 @@
  * - A stopped subscription gives more than its paid lines, or lasts over a day longer, or a grace period is
  *   longer than configured. A bill for today that is pending or waived exempts it.
  * - An active subscription has only failed bills for today, and its collection is not paused.
+ * - An active subscription's renewal has been a draft for five days, and its collection is not paused.
  * - Paused collection that is not in `pausedBy` gives a third period without payment. This has low severity.
  *
  * `access_missing` opens if:
@@ -52,7 +53,7 @@ export function accessMismatches(terms: Terms, of: Subscription, nowMs: number):
   let unpaid: Figures | undefined
   let missing: Figures | undefined
   if (of.state === 'active') {
-    unpaid = activeButFailed(facts)
+    unpaid = activeButFailed(facts) ?? leftAsDraft(facts)
   } else if (of.state === 'ended') {
     missing = paidAfterEnd(facts) ?? endedEarly(facts)
   } else if (isStopped(facts)) {
@@ -105,19 +106,30 @@ function longPause({ of, bills, held, nowMs }: Facts): Mismatch[] {
   ]
 }
 
-/** True if a paying subscription renewed over a day ago, and no sale or bill shows how. Its bills will tell. */
+/** Stripe itself may hold a draft for three days. */
+const draftPatienceMs = 5 * dayMs
+
+/**
+ * True if no sale or bill shows how the present period is paid. Its bills will tell. A paying subscription is asked a
+ * day after its renewal. Any other is asked only where its bill can be a draft, and once that would be a problem.
+ */
 export function lacksBill(of: Subscription, nowMs: number): boolean {
   const { periodStart = '', periodEnd = '', pause, items = [] } = of.memo
   const startMs = Date.parse(periodStart)
+  const isRenewed = startMs > of.openedMs
+  const isPaying = isRenewed && startMs < nowMs - dayMs && of.sales.some(({ total }) => total > 0)
+  const mayBeDraft = of.orderId.startsWith('stripe:') && startMs < nowMs - draftPatienceMs
+  const bills = allBills(of).filter(({ lines }) => lines.some((line) => covers(line, nowMs)))
+  const isUnknown =
+    bills.length === 0
+      ? isPaying || (mayBeDraft && (isRenewed || of.memo.bills === undefined))
+      : mayBeDraft && bills.every((bill) => bill.status === 'pending' && bill.isDraft === undefined)
   return (
     of.state === 'active' &&
     pause === undefined &&
-    startMs > of.openedMs &&
-    startMs < nowMs - dayMs &&
     Date.parse(periodEnd) > nowMs &&
     items.some(({ isUsage }) => isUsage !== true) &&
-    of.sales.some(({ total }) => total > 0) &&
-    !allBills(of).some(({ lines }) => lines.some((line) => covers(line, nowMs)))
+    isUnknown
   )
 }
 
@@ -201,6 +213,23 @@ function activeButFailed({ of, bills, held, nowMs }: Facts): Figures | undefined
   if (of.memo.pause !== undefined || held.length === 0 || statuses.length === 0) return undefined
   if (!statuses.every((status) => status === 'failed')) return undefined
   return { has: describe(held), paidFor: 'nothing: the bill for the current period failed' }
+}
+
+/** Of several drafts in a row the first one counts, so that the problem does not pause at each renewal. */
+function leftAsDraft({ of, bills, held, nowMs }: Facts): Figures | undefined {
+  const periods = bills.filter(
+    ({ reason, lines }) => reason !== 'change' && lines.some((line) => buysTime(line) && line.amount !== 0),
+  )
+  const drafts = periods.slice(
+    periods.findLastIndex(({ status, isDraft }) => status !== 'pending' || isDraft !== true) + 1,
+  )
+  const isOld = Date.parse(drafts[0]?.createdAt ?? '') < nowMs - draftPatienceMs
+  if (of.memo.pause !== undefined || !isOld) return undefined
+  return {
+    has: describe(held),
+    paidFor: `nothing: the invoice ${drafts.at(-1)?.id} is still a draft`,
+    fix: 'finalize the draft invoices at the provider and collect them, or cancel the subscription, or dismiss this finding if the period is a gift',
+  }
 }
 
 function beyondPaidTime(facts: Facts, dueMs = facts.nowMs): Figures | undefined {

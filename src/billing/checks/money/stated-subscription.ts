@@ -12,7 +12,8 @@ const states = new Map<string | undefined, readonly string[]>([
   ['active', ['active']],
   ['past_due', ['past_due']],
   ['unpaid', ['unpaid']],
-  ['paused', ['paused']],
+  // Stripe can pause a subscription because its payment has failed.
+  ['paused', ['paused', 'unpaid']],
   ['canceled', ['ended']],
   ['expired', ['ended']],
   // Lemon Squeezy's word for a subscription that runs until its end, paid or not. It also hides a pause.
@@ -42,7 +43,7 @@ export function subscriptionDifferences(terms: Terms, of: Subscription): Differe
   const held: Units = new Map()
   for (const { product, quantity, isUsage } of memo.items)
     addUnits(held, product, isUsage === true ? 0 : quantity)
-  const returnsTime = status === 'paused' && orderId.startsWith('stripe:')
+  const returnsTime = status === 'paused' && state !== 'unpaid' && orderId.startsWith('stripe:')
   return [
     ...unequal('pause', memo.pause ?? null, pause ?? null),
     ...unequal('unused time returned', memo.returnsUnusedTime === true, returnsTime),

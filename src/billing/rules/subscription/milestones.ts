@@ -64,7 +64,9 @@ function notices(progress: Progress): Notice[] {
   const { id, trialEnd, isTrialEnding, failure } = subscription
   // Reconciliation can find a subscription that was past due before billing started.
   const isOldNews = event.synthetic && order.subject === null && isBeforeCutover(progress)
-  if (to === 'past_due' && order.state !== to && !isOldNews) {
+  const hasFailed =
+    to === 'past_due' || (subscription.isPausedUnpaid === true && order.state !== 'past_due')
+  if (hasFailed && order.state !== to && !isOldNews) {
     const fact = {
       id,
       ...(graceUntil && { graceUntil: graceUntil.toISOString() }),

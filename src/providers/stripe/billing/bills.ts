@@ -84,6 +84,7 @@ export function readBills(
       status,
       reason,
       createdAt: timeIn(invoice, 'created'),
+      ...(status === 'pending' && { isDraft: invoice['status'] === 'draft' }),
       ...(invoice['due_date'] != null && { dueAt: timeIn(invoice, 'due_date') }),
       lines: invoice.lines.map((line, at) => readInvoiceLine(line, at, invoice, subscription)),
       ...(total > 0 && credited >= total && { isReturned: true }),

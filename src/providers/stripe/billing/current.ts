@@ -16,7 +16,7 @@ import { amountOf, taxOf } from './price-terms.ts'
 import { fetchReturns, returnFacts } from './returns.ts'
 import { readSchedule, scheduledTerms, type Current } from './schedules.ts'
 import { sumOf, usageLines } from './stakes.ts'
-import { statusOf } from './subscriptions.ts'
+import { isOverdue, statusOf } from './subscriptions.ts'
 
 /** Fetches the subscription, and its schedule and coupons if it has any. */
 export async function currentSubscription(api: Stripe, id: string): Promise<Current> {
@@ -54,7 +54,7 @@ export async function currentSubscription(api: Stripe, id: string): Promise<Curr
     customer: idOf(subscription.customer) ?? undefined,
     plan: { price, quantity },
     itemCount: items.length + Number(hasMoreItems === true),
-    status: statusOf(status),
+    status: statusOf(subscription),
     pause: pausedCollection(subscription) ?? undefined,
     ends: isOver ? 'ended' : end,
     scheduled: scheduledItems?.[0],
@@ -196,9 +196,9 @@ async function billOf(
 
 function billStatus(
   invoice: Stripe.Invoice,
-  { status }: Stripe.Subscription,
+  subscription: Stripe.Subscription,
 ): CurrentBill['status'] {
-  const isLate = status === 'past_due' || status === 'unpaid'
+  const isLate = isOverdue(subscription)
   const isFirst = invoice.billing_reason === 'subscription_create'
   const wasAttempted = invoice.attempt_count > 0 || (isFirst && invoice.attempted)
   if (invoice.status === 'paid') return 'paid'

@@ -77,7 +77,7 @@ export const subscriptionEvents: SubscriptionEvents<Stripe> = {
     const isStopped =
       ['paused', 'unpaid'].includes(found.status) || pausedCollection(found) !== null
     const detailed = await withDetails(api, found, withBills === true || isStopped || isInDoubt)
-    const owed = ['past_due', 'unpaid'].includes(found.status)
+    const owed = isOverdue(found)
       ? detailed.recent_invoices?.find((each) => each['status'] === 'open')
       : undefined
     return {
@@ -116,7 +116,8 @@ export const subscriptionEvents: SubscriptionEvents<Stripe> = {
       endedAt: timeOf(found.ended_at),
       trialEnd: timeOf(found.trial_end),
       isTrialEnding: event['type'] === 'customer.subscription.trial_will_end',
-      status: statusOf(found.status),
+      status: statusOf(found),
+      ...(isPausedUnpaid(found) && { isPausedUnpaid: true, returnsUnusedTime: false }),
       schedule: idIn(found, 'schedule') ?? undefined,
       scheduled: found['scheduled_change'] as Subscription['scheduled'],
       unpaidChange: found.pending_update
@@ -159,8 +160,22 @@ function buyersOf(
 }
 
 /** Translates a subscription's status. */
-export function statusOf(status: string): Subscription['status'] {
+export function statusOf(subscription: Stripe.Subscription): Subscription['status'] {
+  const { status } = subscription
+  if (isPausedUnpaid(subscription)) return 'unpaid'
   return statuses.get(status) ?? { unknown: String(status) }
+}
+
+/** Whether a failed payment has changed the subscription's status. */
+export function isOverdue(subscription: Stripe.Subscription): boolean {
+  const status = statusOf(subscription)
+  return status === 'past_due' || status === 'unpaid'
+}
+
+/** An account can have Stripe pause a subscription when its payment fails. That invoice stays payable. */
+function isPausedUnpaid({ status, status_details: details }: Stripe.Subscription): boolean {
+  const reason = details?.paused?.subscription?.type ?? ''
+  return status === 'paused' && ['first_payment_failure', 'final_payment_failure'].includes(reason)
 }
 
 function hasItems(subscription: Json): boolean {

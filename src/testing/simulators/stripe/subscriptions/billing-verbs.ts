@@ -163,6 +163,9 @@ export function renewSubscription(
   id: string,
   input: RenewInput = {},
 ): Stripe.Subscription {
+  const { pending_update: update, latest_invoice: latest } = tx.get('subscription', id)
+  // Stripe lets an unpaid change expire with its period at the latest, so paying the renewal cannot apply it.
+  if (update !== null) voidInvoice(tx, latest as string)
   const subscription = tx.get('subscription', id)
   const { status } = subscription
   if (status !== 'active' && status !== 'trialing' && status !== 'past_due')
@@ -251,18 +254,32 @@ function endWithInvoice(
 
 /**
  * The last attempt to collect what is past due fails. As the account's settings say, the subscription stays as
- * `unpaid` (`customer.subscription.updated`) or ends (`customer.subscription.deleted`); its invoice stays open.
+ * `unpaid` (`customer.subscription.updated`), is paused until that invoice is paid (also `customer.subscription.paused`),
+ * or ends (`customer.subscription.deleted`). Its invoice stays open.
  */
 export function giveUpPayment(
   tx: Transaction,
   id: string,
-  becomes: 'unpaid' | 'canceled',
+  becomes: 'unpaid' | 'paused' | 'canceled',
 ): Stripe.Subscription {
   const subscription = tx.get('subscription', id)
   if (subscription.status !== 'past_due')
     throw refused(`A subscription that is ${subscription.status} is not past due.`)
   if (becomes === 'canceled') return end(tx, subscription, 'payment_failed')
-  return tx.update('customer.subscription.updated', subscription, { status: 'unpaid' })
+  if (becomes === 'unpaid')
+    return tx.update('customer.subscription.updated', subscription, { status: 'unpaid' })
+  const isFirst = tx.get('invoice', subscription.latest_invoice as string).attempt_count === 1
+  const paused = tx.update('customer.subscription.updated', subscription, {
+    status: 'paused',
+    status_details: {
+      paused: {
+        type: 'subscription',
+        subscription: { type: isFirst ? 'first_payment_failure' : 'final_payment_failure' },
+        transitioned_at: tx.billingNow,
+      },
+    },
+  })
+  return tx.emit('customer.subscription.paused', paused)
 }
 
 /** A day has passed without its first payment: `invoice.voided`, `customer.subscription.updated` (incomplete_expired). */
