@@ -21,6 +21,7 @@ import type { SaleFacts } from '../rules/facts.ts'
 import { advancesOf } from '../rules/sale/advances.ts'
 import { itemOfLine } from '../rules/sale/changes.ts'
 import { describeLots } from '../rules/sale/describe.ts'
+import { isFee } from '../rules/sale/fees.ts'
 import { recordOf, type ItemData, type SaleData } from '../rules/sale/record.ts'
 import { claimOf } from '../rules/subject.ts'
 import { billingOf, type BillingParts } from './sellers.ts'
@@ -153,7 +154,7 @@ function missingItems(
   for (const line of sale.lines.filter(({ id }) => !granted.some((item) => item.line === id))) {
     const product = productOf(catalogue, source, line)
     if (product === undefined) return undefined
-    items.push(itemOfLine(catalogue, sale, line, product))
+    if (!isFee(catalogue, source, sale, line)) items.push(itemOfLine(catalogue, sale, line, product))
   }
   return items
 }

@@ -12,6 +12,7 @@ import type { SaleEvents } from '../rules/adapter.ts'
 import { productOf, type Catalogue } from '../rules/catalogue.ts'
 import { findOpening } from '../rules/openings.ts'
 import { billingOrderId, workflowName, type OrderKind, type SyncProblem } from '../rules/routing.ts'
+import { productOfLine } from '../rules/sale/fees.ts'
 import {
   entitlementsOfSale,
   recordOf,
@@ -335,7 +336,7 @@ function saleChanges(
   const { sale, items } = record
   if (order.subject === null && (sale.app ?? catalogue.app) !== catalogue.app) return []
   const fresh = sale.lines.flatMap((line) => {
-    const product = productOf(catalogue, source, line)
+    const product = productOfLine(catalogue, source, sale, line)
     if (product === undefined || items.some((item) => item.line === line.id)) return []
     const sold = `${product.name} × ${line.quantity}`
     return isReturned(catalogue, record)

@@ -17,6 +17,7 @@ import { productOf, type Catalogue } from '../rules/catalogue.ts'
 import { findOpening, identityOf } from '../rules/openings.ts'
 import { workflowName } from '../rules/routing.ts'
 import { advancesOf } from '../rules/sale/advances.ts'
+import { isFee } from '../rules/sale/fees.ts'
 import { recordOf } from '../rules/sale/record.ts'
 
 const returnedStates: readonly string[] = ['refunded', 'lost']
@@ -201,6 +202,7 @@ function mustGrant(
   return sale.lines.some(
     (line) =>
       !items.some((item) => item.line === line.id) &&
+      !isFee(catalogue, source, sale, line) &&
       (isNew || productOf(catalogue, source, line) !== undefined),
   )
 }

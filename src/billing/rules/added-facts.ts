@@ -3,7 +3,7 @@
 /** Fields of an effect's data that an earlier release did not record. */
 const addedFields = new Set([
   ...['amount', 'unitAmount', 'total', 'trial', 'isUsage', 'interval', 'balance'],
-  ...['perUnit', 'rates', 'lines', 'tax', 'dueMs', 'createdMs', 'owed'],
+  ...['perUnit', 'rates', 'lines', 'tax', 'dueMs', 'createdMs', 'owed', 'subscribed'],
 ])
 
 /**

@@ -20,6 +20,7 @@ export type FindingKind =
   | keyof typeof refundKinds
   | 'unknown_proration'
   | 'unknown_trial'
+  | 'unlisted_fee'
   | 'hook_withheld'
   | 'refunded_but_running'
   | 'late_cancellation'
@@ -80,6 +81,16 @@ export const billingFindingKinds: KindTable<FindingKind> = {
       'An invoice with a free price was processed after that price had left its subscription, and the key may not list [trial offers](../providers/stripe.md#billing). It granted the paid credits.',
     cause: 'A free invoice granted the paid credits, but may have been a trial offer.',
     advice: `Allow the Stripe key to read trial offers. If the price belongs to one, take back what exceeds the trial's credits with hookledger credits take-back SUBJECT CREDIT AMOUNT --apply --key KEY --reason TEXT. Then dismiss this.`,
+  },
+  unlisted_fee: {
+    ...contradiction('medium'),
+    label: 'a fee granted nothing',
+    meaning:
+      "A subscription's invoice had a one-time price, such as a setup fee, that matches its plan only by the product's id. That line granted nothing. It opens once for each price.",
+    cause: 'The one-time price {price} was billed with its plan, and granted nothing.',
+    plainCause: 'A one-time price was billed with its plan, and granted nothing.',
+    advice:
+      'If it is a fee, dismiss this. If it should grant something, have a developer list the price in the ids of a product, run hookledger billing sync --apply, and then dismiss this.',
   },
   hook_withheld: {
     ...contradiction('high'),

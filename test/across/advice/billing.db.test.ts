@@ -269,3 +269,23 @@ row('usage_withheld', 'link the customer and invoice the units', {
   follow: (problem, shop, subscription) => link(shop, subscription).then(() => problem.dismiss()),
   money: { ada: solo },
 })
+
+row('unlisted_fee', 'say once that it is a fee', {
+  app: {
+    kind: 'billing',
+    billing: { products: { solo: { ids: { stripe: 'prod_plan' }, credits: { tokens: 1000 } } } },
+  },
+  cause(shop) {
+    const product = shop.stripe.createProduct({ id: 'prod_plan', name: 'Plan' }).id
+    const terms = { product, unitAmount: 1000 }
+    shop.stripe.createPrice({ ...terms, id: 'price_plan', interval: 'month' })
+    const fee = { oneTime: [{ price: shop.stripe.createPrice(terms).id }] }
+    for (const buyer of ['ada', 'bob']) shop.subscribe(buyer, 'plan', fee)
+    return fee
+  },
+  async follow(problem, shop, fee) {
+    await problem.dismiss()
+    shop.subscribe('eve', 'plan', fee)
+  },
+  money: { ada: { tokens: 1000 }, bob: { tokens: 1000 }, eve: { tokens: 1000 } },
+})

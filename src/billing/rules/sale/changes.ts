@@ -3,12 +3,13 @@ import { PermanentError } from '../../../base/core/errors.ts'
 import type { Money } from '../../../base/core/money.ts'
 import type { GivenCredits } from '../../../engine/ledger/hand-deliveries.ts'
 import type { AnyEffectClaim } from '../../../engine/workflow/decision.ts'
-import { productOf, type Catalogue, type CatalogueProduct } from '../catalogue.ts'
+import type { Catalogue, CatalogueProduct } from '../catalogue.ts'
 import { lotsOfLine } from '../credits/line-lots.ts'
 import type { Dispute, Line, Refund, SaleFacts } from '../facts.ts'
 import type { Announcement } from '../hooks.ts'
 import type { Hook } from '../options.ts'
 import { advanceReference, advanceType, creditsToTakeBack, type Advance } from './advances.ts'
+import { productOfLine } from './fees.ts'
 import { withLateCredits } from './late-credits.ts'
 import {
   isSplit,
@@ -36,7 +37,7 @@ export class SaleChanges {
     const catalogue = this.#catalogue
     const { sale, items } = this.#record
     const listed = sale.lines.flatMap((line): ItemData[] => {
-      const found = productOf(catalogue, source, line)
+      const found = productOfLine(catalogue, source, sale, line)
       if (found === undefined || items.some((item) => item.line === line.id)) return []
       return [itemOfLine(catalogue, sale, line, found)]
     })

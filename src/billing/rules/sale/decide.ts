@@ -45,6 +45,7 @@ import { takeOverEffects } from '../take-over.ts'
 import { advancesOf, givenFor, isSuspended } from './advances.ts'
 import { SaleChanges } from './changes.ts'
 import { describeSale } from './describe.ts'
+import { feeFindings } from './fees.ts'
 import { lateReturnsFlag } from './late-returns.ts'
 import {
   emptyRecord,
@@ -182,7 +183,10 @@ function newRecord(
     throw new PermanentError(`two lines of sale ${sale.id} have the same id`)
   const lines = recalled(sale.lines, context?.memo)
   const app = /^([^:]+):./s.exec(buyer.metadata['hookledger'] ?? '')?.[1]
-  return emptyRecord({ ...sale, lines, imported, app }, total.amount, total.currency)
+  const subscribed = lines.every(({ recurring }) => recurring)
+    ? undefined
+    : context?.memo?.items?.flatMap(({ price }) => price ?? [])
+  return emptyRecord({ ...sale, lines, imported, app, subscribed }, total.amount, total.currency)
 }
 
 function apply(
@@ -262,6 +266,7 @@ function apply(
   return withExtras(decision, {
     learn: binds ? (context?.freeNames ?? names) : [],
     flags: [...flags, ...unknown, ...skips, ...(isOver ? [] : hooks.flags)],
+    findings: delivers && !isOver ? feeFindings(catalogue, source, record) : [],
     settles: [
       ...(isResolved && !isNew ? ['unknown_price'] : []),
       ...(facts.sale !== undefined && unknown.length === 0 ? ['unknown_status'] : []),

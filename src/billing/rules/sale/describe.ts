@@ -1,6 +1,7 @@
 /** The reason of a sale's decision, which `explain` and the console show. */
 import { formatMoney } from '../../../base/core/money.ts'
 import { unknownIds, type Catalogue } from '../catalogue.ts'
+import { feePrices } from './fees.ts'
 import { standingOfSale, type ItemData, type SaleRecord } from './record.ts'
 
 /** What was sold and what has gone back, such as `2 × pack (1000 tokens); 5.00 USD of 20.00 USD returned`. */
@@ -19,6 +20,7 @@ export function describeSale(
     items.map(describeItem).join(', '),
     isDeliveredByHand && 'delivered by hand',
     unknown.length > 0 && `not in the catalogue: ${unknown.join(', ')}`,
+    ...feePrices(catalogue, source, record).map((price) => `the fee ${price} grants nothing`),
     sale.reason === 'trial' && 'trial',
     sale.imported &&
       (items.some(({ lots }) => lots.length > 0)

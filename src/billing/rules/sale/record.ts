@@ -1,9 +1,10 @@
 /** A sale as its order's effects record it, and the state that follows from all of them. */
 import { viewEffects } from '../../../engine/workflow/fold/fold-context.ts'
 import type { Effect, OrderLedger } from '../../../engine/workflow/order.ts'
-import { presentName, productOf, sumEntitlements, type Catalogue } from '../catalogue.ts'
+import { presentName, sumEntitlements, type Catalogue } from '../catalogue.ts'
 import type { CreditRule, SaleLot } from '../credits/line-lots.ts'
 import type { Dispute, Line, Refund, Sale } from '../facts.ts'
+import { productOfLine } from './fees.ts'
 import { totalOfLine } from './line-total.ts'
 
 /** The data of the effect `sale`. Its amount is the total. */
@@ -12,6 +13,8 @@ export type SaleData = Omit<Sale, 'buyer' | 'total'> & {
   readonly imported: boolean
   /** The app that its tag names. */
   readonly app?: string | undefined
+  /** For a subscription's invoice with a one-time line: the listed ids of the subscription's items. See `fees.ts`. */
+  readonly subscribed?: readonly string[] | undefined
 }
 
 /** The data of the effect `item`: a line that the catalogue listed. */
@@ -200,7 +203,7 @@ export function entitlementsOfSale(
       .map((line) => {
         const item = items.find((each) => each.line === line.id)
         const product =
-          productOf(catalogue, source, line) ?? (item && catalogue.products.get(item.product))
+          productOfLine(catalogue, source, sale, line) ?? (item && catalogue.products.get(item.product))
         return {
           entitlements: {},
           ...item,
