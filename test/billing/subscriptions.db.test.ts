@@ -225,13 +225,13 @@ describe('credits of a subscription', () => {
     expect(await store.column('select payment_id from ledger_payments')).toEqual([])
   })
 
-  test('freeze and go with a disputed invoice, while access follows the subscription', async () => {
+  test('freeze with a disputed invoice, and go with the access once that is lost', async () => {
     const store = await open()
     const { id } = store.stripe.openDispute(store.paymentOf(store.subscribe('solo')))
     expect(await store.settled()).toEqual({ pro: 1 })
     store.stripe.closeDispute(id, 'lost')
     await store.reconcile()
-    expect(await store.holdings()).toEqual({ pro: 1 })
+    expect(await store.holdings()).toEqual({})
     expect(await store.findings()).toEqual(['refunded_but_running'])
     store.stripe.reverseDispute(id)
     await store.reconcile()

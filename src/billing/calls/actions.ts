@@ -20,7 +20,7 @@ import type { Reading, SubscriptionRequest } from './commands/command-types.ts'
 import { refund, type RefundRequest } from './refunds.ts'
 import { checkFields } from './request-fields.ts'
 import { checkedSubject, type BillingParts } from './sellers.ts'
-import { findSubscription, requireChargeable } from './commands/subscription-commands.ts'
+import { findCancelable, findSubscription, requireChargeable } from './commands/subscription-commands.ts'
 import type { Found, SubscriptionChoice } from './commands/subscription-commands.ts'
 
 /** The argument of `billing.resume`. */
@@ -160,7 +160,7 @@ export function createActions(parts: BillingParts): Actions {
       const when = checkedWhen(request?.when ?? 'period_end')
       const feedback = checkedFeedback(request?.feedback)
       return command(parts, 'cancel', request, [when], async () => {
-        const found = await withCataloguePlan(parts, await findSubscription(parts, request))
+        const found = await withCataloguePlan(parts, await findCancelable(parts, request))
         const planned = supported(found, { kind: 'cancel', when, feedback })
         // The attempt reads again and reports a failure, which must not keep the buyer from canceling.
         return withReading(parts, planned).catch(() => planned)

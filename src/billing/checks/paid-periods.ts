@@ -11,7 +11,7 @@ import { readPaidSubscriptions } from '../rules/subscription/payments.ts'
 import type { BillingCheckDeps } from '../with-billing.ts'
 import { readClock } from './money/read.ts'
 import { overlapsOf } from './overlaps.ts'
-import { refundedTimes, type RefundedTime } from './refunded-time.ts'
+import { refundedTimes, type RefundedTime } from '../rules/subscription/refunded-time.ts'
 import { isLeftBehind } from './removed-sources.ts'
 
 interface Candidate {

@@ -2,7 +2,7 @@
 import type { Database, Executor } from '../../base/postgres/executor.ts'
 import type { ResolvedBilling } from '../../library/config/billing.ts'
 import { readClock } from '../checks/money/read.ts'
-import { refundedTimes } from '../checks/refunded-time.ts'
+import { refundedTimes } from '../rules/subscription/refunded-time.ts'
 import type { Unfinished } from '../import/commands.ts'
 import { lacksEndSql, leftBehindSql } from '../rules/subscription/left-behind.ts'
 import type { EndingProblem, Memo } from '../rules/subscription/memo.ts'

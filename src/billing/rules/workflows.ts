@@ -24,6 +24,7 @@ import { decideSubscription, standings } from './subscription/decide.ts'
 import type { SubscriptionInput } from './subscription/input.ts'
 import { isUnreadableAnswer, unreadableAnswer } from './subscription/left-behind.ts'
 import type { Memo } from './subscription/memo.ts'
+import { withPayments } from './subscription/returned-access.ts'
 import { meterNames, usageProjection } from './usage/terms.ts'
 import { withoutAddedFacts } from './added-facts.ts'
 
@@ -85,7 +86,7 @@ export function subscriptionWorkflow(setup: BillingSetup): Workflow {
     lookup: withInlineDoubts(
       setup,
       (input, context) => subscribedAt(setup, input, context),
-      lookup,
+      withPayments(setup, lookup),
     ),
     decide: (input: SubscriptionInput) => decideSubscription(setup, withErasure(input)),
   }

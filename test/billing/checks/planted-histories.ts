@@ -92,7 +92,7 @@ export const histories = {
   ),
   paddleChargeback: paid(
     mockPaddle,
-    { seats: 1 },
+    {},
     (seller, { sale }) => seller.dispute(sale, 'lost'),
     { findings: ['refunded_but_running'] },
   ),

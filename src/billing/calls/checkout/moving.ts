@@ -2,7 +2,7 @@
 import { dayMs } from '../../../base/core/durations.ts'
 import { traitsOf } from '../../../base/core/provider-traits.ts'
 import { isSourceName } from '../../../engine/workflow/events/own-accounts.ts'
-import { refundedTimes } from '../../checks/refunded-time.ts'
+import { refundedTimes } from '../../rules/subscription/refunded-time.ts'
 import { presentName, type Catalogue } from '../../rules/catalogue.ts'
 import type { Memo } from '../../rules/subscription/memo.ts'
 import { periodSlackMs } from '../../rules/subscription/paid-time.ts'

@@ -5,6 +5,7 @@ import { planOf, type CatalogueProduct } from '../../rules/catalogue.ts'
 import { isOver } from '../../rules/commands/conditions.ts'
 import { mergedSubjectsSql, subscriptionsOf, withoutReplaced } from '../../rules/overview.ts'
 import { standings } from '../../rules/subscription/decide.ts'
+import { memoSql } from '../../rules/subscription/memo.ts'
 import { HookledgerError } from '../../../base/core/errors.ts'
 import { actionsOf, invalid, objectId, sellerOfOrder } from '../action-operations.ts'
 import { billingOf, checkedSubject, type BillingParts, type Seller } from '../sellers.ts'
@@ -33,6 +34,20 @@ export async function findSubscription(
   const seller = await sellerOfOrder(parts, order)
   const current = await seller.call((api) => actionsOf(seller).subscription(api, objectId(order)))
   return { seller, order, current }
+}
+
+/** A subscription whose access went with its refund counts as ended, but can still be ended at its provider. */
+export async function findCancelable(parts: BillingParts, choice: SubscriptionChoice): Promise<Found> {
+  if (choice.subscription !== undefined) return findSubscription(parts, choice)
+  const db = parts.database()
+  const s = db.schema
+  const [row] = await db.query<{ order: string }>({
+    text: `select min(o.order_id) as "order" from ${s}orders o cross join lateral (select ${memoSql(s, 'o.order_id')} as memo offset 0) l
+      where o.subject = any (${mergedSubjectsSql(s, '$1::text')}) and o.workflow like 'billing-%-subscription' and o.state = any ($2::text[])
+      having count(*) = 1 and bool_and(l.memo ? 'returned')`,
+    values: [checkedSubject(choice.subject), Object.keys(standings)],
+  })
+  return findSubscription(parts, { subject: choice.subject, subscription: row?.order })
 }
 
 /** The order of the subscription that a request means, from the database alone. */

@@ -9,7 +9,7 @@ import type { StoredAccount, StoredSubscription } from './stored.ts'
  *
  * - `confirming`: the first payment is not confirmed. Offer to pay, but no second checkout.
  * - `paused`: any paid time ends at `accessUntil`.
- * - `lapsed`: a payment failed, and access has ended.
+ * - `lapsed`: a payment failed or was charged back, and access has ended.
  * - `past_due`: a payment failed, and access ends at `accessUntil`.
  * - `ending`: it is canceled, with access until `accessUntil`.
  * - `trialing` and `active`: it is running.
@@ -114,7 +114,9 @@ export function abilitiesOf(
   const isChangeable = standing === undefined && !(hasCredits && actions?.hidesShare)
   // The portal cannot collect a first invoice that was voided, so that buyer starts again.
   const isNeverPaid = plan?.state === 'unpaid' && plan.memo?.needsBills === true
-  const isOwing = status === 'confirming' || standings[status] === 'overdue'
+  // A chargeback leaves no invoice that the buyer could pay.
+  const isOverdue = standings[status] === 'overdue' && plan?.memo?.returned === undefined
+  const isOwing = status === 'confirming' || isOverdue
   const portal = linked.some((each) => adapters.get(each) !== undefined)
   return {
     checkout: plan === undefined ? status !== 'confirming' : isNeverPaid,

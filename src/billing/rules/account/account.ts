@@ -147,7 +147,7 @@ function standingOf(
   if (current === null) {
     const status = statusOf(stored, undefined)
     const ends = stored.subscriptions.flatMap(({ state, memo }) =>
-      state === 'ended' ? (memo?.endedAt ?? memo?.endsAt ?? []) : [],
+      state === 'ended' ? (memo?.returned?.at ?? memo?.endedAt ?? memo?.endsAt ?? []) : [],
     )
     return {
       ...{ status, plan: null, scheduled: null, unpaidChange: null },

@@ -40,7 +40,7 @@ import type { Sale, SaleFacts } from '../facts.ts'
 import { hookEffects, lastHookSubject, type Announcement } from '../hooks.ts'
 import { commandOf, subscriberName, type BillingSetup } from '../routing.ts'
 import { awaitSubject, orBySync, ownershipOf, subjectOf } from '../subject.ts'
-import { recalled } from '../subscription/memo.ts'
+import { awaitsPayment, recalled } from '../subscription/memo.ts'
 import { takeOverEffects } from '../take-over.ts'
 import { advancesOf, givenFor, isSuspended } from './advances.ts'
 import { SaleChanges } from './changes.ts'
@@ -254,7 +254,7 @@ function apply(
     entitle: entitlementClaims(catalogue, input, record, assessment),
     // The provider may report a subscription's first payment, or a change of it, only as this sale.
     ...(isNew &&
-      (context?.memo?.needsBills === true || (facts.changesSubscription === true && !isSilent)) && {
+      (awaitsPayment(context?.memo) || (facts.changesSubscription === true && !isSilent)) && {
         evidence: { refetches: sale.subscription ?? null },
       }),
   })

@@ -21,6 +21,8 @@ export interface AccessInput<I extends Item> {
   /** `stopped` is paused or unpaid: only what is paid for remains. */
   readonly standing: 'current' | 'past_due' | 'stopped'
   readonly graceDays: number
+  /** Set if access ends before the subscription does, because its payment has gone back. */
+  readonly returnedAt?: string | undefined
   /** The entitlements of these items, and the ids that are not listed. */
   readonly grants: (items: readonly I[]) => {
     readonly quantities: ReadonlyMap<string, number>
@@ -60,7 +62,8 @@ export function accessOf<I extends Item>(input: AccessInput<I>): Access {
   const { terms, standing, before, subject } = input
   const items = countedItems(recalled(terms.items, before.memo), input.keyOf)
   const { quantities, unknown } = input.grants(items)
-  const end = terms.endsAt === undefined ? Infinity : Date.parse(terms.endsAt)
+  const ends = [terms.endsAt, input.returnedAt].filter((time) => time !== undefined)
+  const end = Math.min(...ends.map((time) => Date.parse(time)))
   const grace = standing === 'past_due' ? graceEnd(input) : -Infinity
   const until = standing === 'current' ? end : Math.min(grace, end)
   const result = { unknown, until: dateOf(until), graceUntil: dateOf(grace) }
@@ -102,9 +105,10 @@ function keepCurrent<I extends Item>(
 ): void {
   for (const { entitlement, quantity, validUntil, active } of before.entitlements) {
     if (!active) continue
+    const wasUnpaid = before.state === 'past_due' || before.memo?.returned !== undefined
     const isLifted =
       validUntil === null ||
-      (standing === 'current' && (before.state === 'past_due' || validUntil > (at ?? validUntil)))
+      (standing === 'current' && (wasUnpaid || validUntil > (at ?? validUntil)))
     hold(held, entitlement, quantity, isLifted ? until : Math.min(validUntil.getTime(), until))
   }
 }

@@ -6,11 +6,14 @@ import { unlessUnreadable, type BillingContext } from '../context.ts'
 import type { Bill, Line } from '../facts.ts'
 import { billingOrderId, type BillingSetup } from '../routing.ts'
 import { isTrialLine, recordOf, standingOfSale, type SaleRecord } from '../sale/record.ts'
+import type { PaidSubscription } from './payments.ts'
 
 /** The `context` of a subscription's decision. */
 export interface SubscriptionContext extends BillingContext {
   /** The completed bills, if any of them is paid. */
   readonly bills?: readonly Bill[] | undefined
+  /** The subject's subscriptions with their sales, if a returned payment may end this one's access. */
+  readonly payments?: readonly PaidSubscription[] | undefined
 }
 
 /** Adds `bills` to the context. A subscription without paid bills costs no statement. */

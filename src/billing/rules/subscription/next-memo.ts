@@ -13,7 +13,7 @@ export function productKey(catalogue: Catalogue, source: string): ItemKey<Item> 
 }
 
 /** What this decision could not see stays as the previous memo has it. */
-export function nextMemo(followed: Followed, hasPaidTime: boolean): Memo {
+export function nextMemo(followed: Followed, access: Pick<Memo, 'hasPaidTime' | 'returned'>): Memo {
   const { setup, input, subscription, source } = followed
   const { catalogue, adapter, version } = setup
   const before = input.context?.memo
@@ -34,11 +34,12 @@ export function nextMemo(followed: Followed, hasPaidTime: boolean): Memo {
     adapter.subscriptions.snapshot !== undefined &&
     followed.to === subscription.status &&
     followed.subject !== undefined &&
-    bills.needsBills !== true
+    bills.needsBills !== true &&
+    access.returned === undefined
   const { createdAt, prices, scheduled, unpaidChange } = subscription
   return {
     keys: rememberedKeys(items, before, isListed),
-    hasPaidTime,
+    ...access,
     items: known.length > 0 ? known : (before?.items ?? []),
     givesOnlyAccess: items.every((item) => givesOnlyAccess(catalogue, source, item)),
     ...{ periodStart, periodEnd, endsAt, endedAt, trialEnd, pause, returnsUnusedTime },

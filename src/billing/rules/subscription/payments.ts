@@ -19,6 +19,9 @@ import { paidTime, periodSlackMs, type Paid } from './paid-time.ts'
 /** So many days may be paid at two sources without a problem. */
 export const toleratedDays: number = 3
 
+/** The last migration of 0.12.0, in which no refund or dispute ended a subscription's access. */
+const lastLenientMigration = 102
+
 /** A recurring line, with its product's present name and plan. */
 interface PlanLine extends Line {
   readonly product: string
@@ -49,6 +52,14 @@ export interface SubscriptionSale {
   /** False after a full refund or a lost dispute. With `partialRefund: 'revoke'`, also after a refund of more than half. */
   readonly isKept: boolean
   readonly isDisputed: boolean
+  readonly isLost: boolean
+  /**
+   * Whether it has a refund or dispute that billing may end access for. One from before release 0.13.0 is left to the
+   * owner, and so is one that an import brought along, because the buyer may have been promised the time.
+   */
+  readonly hasOwnReturn: boolean
+  /** Whether the owner has settled its `refunded_but_running`, and so accepted the time as a gift. */
+  readonly isGift: boolean
   /** Undefined for a trial, and for a change within a period. */
   readonly period: BoughtPeriod | undefined
   /** Set for a change within a period: the rest of that period, with the lines that it charges. */
@@ -64,18 +75,20 @@ export interface PaidSubscription {
   readonly source: string
   readonly state: SubscriptionStatus
   readonly memo: Memo | null
+  /** The plans of its items. */
+  readonly plans: readonly string[]
   readonly openedMs: number
   readonly sales: readonly SubscriptionSale[]
 }
 
-type SaleRow = Pick<SubscriptionSale, 'order' | 'openedMs'> & {
+type SaleRow = Pick<SubscriptionSale, 'order' | 'openedMs' | 'hasOwnReturn' | 'isGift'> & {
   /** When each of its refunds was made, by the reference of its effect. */
   readonly refundTimes: Readonly<Record<string, number>>
 }
 
-type Payment = Omit<SubscriptionSale, 'order' | 'openedMs' | 'priceCutBefore'>
+type Payment = Omit<SubscriptionSale, keyof SaleRow | 'priceCutBefore'>
 
-type Row = Omit<PaidSubscription, 'sales'> & { readonly sales: readonly SaleRow[] }
+type Row = Omit<PaidSubscription, 'sales' | 'plans'> & { readonly sales: readonly SaleRow[] }
 
 /** Each subject's subscriptions, oldest first. */
 export async function readPaidSubscriptions(
@@ -116,7 +129,10 @@ export async function readPaidSubscriptions(
       for (const payment of paymentsBefore(Infinity))
         sales.push({ ...sale, ...payment, priceCutBefore })
     }
-    bySubject.get(asked)?.push({ ...row, sales })
+    const plans = (row.memo?.items ?? []).map(({ product, price = '' }) =>
+      planOfName(catalogue, presentName(catalogue, product, [price])),
+    )
+    bySubject.get(asked)?.push({ ...row, plans, sales })
   }
   return bySubject
 }
@@ -130,9 +146,15 @@ function subscriptionsSql(s: string): string {
       coalesce((r.data ->> 'createdMs')::float8, extract(epoch from d.decided_at)::float8 * 1000)), '{}')
     from (select * from ${s}fulfillment_effects where order_id = p.order_id and effect_type = 'refund' offset 0) r
     cross join lateral (select decided_at from ${s}ledger_decisions where decision_id = r.decision_id offset 0) d)`
+  const hasOwnReturn = `exists (select from ${s}fulfillment_effects r where r.order_id = p.order_id and r.effect_type in ('refund', 'dispute')
+    and r.recorded_at >= (select min(applied_at) from ${s}migrations where migration_id > ${lastLenientMigration})
+    and not (r.decision_id = f.decision_id and f.data @> '{"imported": true}') offset 0)`
+  const isGift = `exists (select from ${s}findings x where x.order_id = p.order_id and x.kind || '' = 'refunded_but_running'
+    and x.state = 'dismissed' and x.dismissed_until > now() + interval '5 years' offset 0)`
   return `select k.asked, o.order_id as "order", o.subject, ${presentStateSql(s, 'o.state', 'l.memo')} as state, l.memo,
       concat(o.source_id, ' ', l.memo ->> 'isUnreadable') as source, ${openedMs('o')} as "openedMs",
-      (select coalesce(json_agg(json_build_object('order', p.order_id, 'openedMs', ${openedMs('p')}, 'refundTimes', ${refundTimes})
+      (select coalesce(json_agg(json_build_object('order', p.order_id, 'openedMs', ${openedMs('p')}, 'refundTimes', ${refundTimes},
+          'hasOwnReturn', ${hasOwnReturn}, 'isGift', ${isGift})
           order by f.data ->> 'paidAt', f.decision_id), '[]')
         from (select * from ${s}orders where subject = any (m.subjects) and workflow like 'billing-%-sale' offset 0) p
         cross join lateral (select * from ${s}fulfillment_effects where order_id = p.order_id and effect_type = 'sale' offset 0) f
@@ -186,6 +208,7 @@ function paymentsOf(
       returnedShare: Math.min(1, ...(shares ?? [Number(returned) / total || 0])),
       isKept: isSaleKept && part.every(isKept),
       isDisputed: [...disputes.values()].some(({ status }) => status === 'open'),
+      isLost: state === 'lost',
       period,
       change: period ? undefined : bought(lines, total),
       bill: { id: sale.id, status: 'paid', createdAt: sale.paidAt, reason, lines },

@@ -4,19 +4,19 @@
  * A sale either buys a period, or changes the seats or the product within one. Each sale that is not kept is compared
  * with the subscriptions that run on its time: its own, and one that continues it at another source.
  */
-import { dayMs } from '../../base/core/durations.ts'
-import { periodSlackMs } from '../rules/subscription/paid-time.ts'
-import { keptUnits, paidUntilMs } from '../rules/subscription/payments.ts'
+import { dayMs } from '../../../base/core/durations.ts'
+import { periodSlackMs } from './paid-time.ts'
+import { keptUnits, paidUntilMs } from './payments.ts'
 import type {
   BoughtPeriod,
   PaidSubscription,
   SubscriptionSale,
-} from '../rules/subscription/payments.ts'
+} from './payments.ts'
 
 type PeriodSale = SubscriptionSale & { readonly period: BoughtPeriod }
 type BoughtLine = BoughtPeriod['lines'][number]
 
-/** A refunded month that is set to end may run out without a problem. */
+/** So much time may run out without a problem after a partial refund, or one that billing may not act on. */
 const quietMs = 31 * dayMs
 
 /** A subscription that runs on the time of a refunded or lost sale. Other money can still cover all of that time. */
@@ -25,7 +25,7 @@ export interface RefundedTime {
   readonly subscription: PaidSubscription
   /** False if the sale bills the subscription that this one has replaced. */
   readonly isOwn: boolean
-  /** Whether more than 31 days are left that no kept payment covers. */
+  /** Whether enough time is left for a problem that no kept payment covers. See `runsLong`. */
   readonly isLong: boolean
   /** Set while a kept payment still covers the subscription, which must then not end now. */
   readonly paidUntil: string | undefined
@@ -92,13 +92,16 @@ function refundedPeriod(
     const keptMs = Math.max(paidUntilMs(units), coveredMs)
     const wholeMs = Math.max(nowMs, coveredMs, wholeUntilMs(billed, period, subscription))
     const fromMs = Math.max(wholeMs, period.startMs, paidByOthersMs(others, period))
+    const [isOwn, isPartlyPaid] = [subscription === billed, keptMs > wholeMs]
+    // Where billing ends the access by itself, a problem would only be open until the next fetch.
+    const isUrgent = isWhollyReturned(sale) && (!isOwn || isPartlyPaid)
     return {
       sale: order,
       subscription,
-      isOwn: subscription === billed,
-      isLong: runsLong(subscription, fromMs, period.endMs),
+      isOwn,
+      isLong: runsLong(subscription, fromMs, period.endMs, isUrgent),
       paidUntil: keptMs > nowMs ? new Date(Math.round(keptMs)).toISOString() : undefined,
-      isPartlyPaid: keptMs > wholeMs,
+      isPartlyPaid,
     }
   })
 }
@@ -134,7 +137,7 @@ function refundedChange(
       sale: sale.order,
       subscription,
       isOwn: subscription === billed,
-      isLong: runsLong(subscription, nowMs, endMs),
+      isLong: runsLong(subscription, nowMs, endMs, isWhollyReturned(sale)),
       paidUntil: new Date(endMs).toISOString(),
       isPartlyPaid: true,
     }))
@@ -153,10 +156,24 @@ function runningOn(
     .filter((each) => each === billed || continues(each, billed, bought))
 }
 
-/** Whether more than 31 days lie between `fromMs` and the first of `endMs`, the subscription's end and its renewal. */
-function runsLong({ memo }: PaidSubscription, fromMs: number, endMs: number): boolean {
-  const ends = [memo?.endsAt, memo?.periodEnd].map((time) => Date.parse(time ?? '') || Infinity)
-  return Math.min(endMs, ...ends) - fromMs > quietMs
+/** Whether all of its money for this time went back, in a way that billing may act on. */
+export function isWhollyReturned({ returnedShare, hasOwnReturn }: SubscriptionSale): boolean {
+  return returnedShare >= 1 && hasOwnReturn
+}
+
+/**
+ * Whether more than 31 days, or four if it `isUrgent`, lie between `fromMs` and the first of `endMs`, the end of the
+ * subscription's access and its renewal.
+ */
+function runsLong(
+  { memo }: PaidSubscription,
+  fromMs: number,
+  endMs: number,
+  isUrgent: boolean,
+): boolean {
+  const times = [memo?.endsAt, memo?.returned?.at, memo?.periodEnd]
+  const ends = times.map((time) => Date.parse(time ?? '') || Infinity)
+  return Math.min(endMs, ...ends) - fromMs > (isUrgent ? periodSlackMs : quietMs)
 }
 
 function heldOf({ memo }: PaidSubscription, product: string): number | undefined {
@@ -267,17 +284,20 @@ function paidByOthersMs(others: readonly PaidSubscription[], { lines }: BoughtPe
   return Math.min(...ends)
 }
 
-/** Whether `next` runs on this time. After an import or a move by checkout, the new source charges nothing until it ends. */
+/**
+ * Whether `next` runs on this time. After an import or a move by checkout, the new source charges nothing until it ends,
+ * also if the buyer changes to another product of the plan.
+ */
 function continues(
   next: PaidSubscription,
   billed: PaidSubscription,
   bought: Pick<BoughtPeriod, 'lines' | 'endMs'>,
 ): boolean {
-  const { items = [], periodEnd = '' } = next.memo ?? {}
+  const { periodEnd = '' } = next.memo ?? {}
   return (
     next.source !== billed.source &&
     next.sales.every(({ period }) => period === undefined) &&
     Math.abs(Date.parse(periodEnd) - bought.endMs) <= periodSlackMs &&
-    items.some(({ product }) => bought.lines.some((line) => line.product === product))
+    bought.lines.some(({ plan }) => next.plans.includes(plan))
   )
 }
