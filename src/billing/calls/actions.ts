@@ -89,11 +89,11 @@ export interface Actions<Product extends string = string> {
    * lists them. Open invoices stay, because writing off a debt is your decision. A buyer who
    * resumes after the retries were stopped pays in the portal.
    *
-   * A cancellation at the period's end applies at once if the subscription is paused, or its
-   * renewal has failed and no paid time is left. On Stripe, so does one during a paused collection
-   * that `pausedBy` lists, if no paid time is left. A renewal that is still a draft is charged at
-   * once, and the subscription ends if that fails. A cancellation now leaves such a draft
-   * uncharged, apart from its usage and deferred prorations.
+   * A cancellation at the period's end applies at once if the subscription is paused, though its
+   * paid time keeps its access, or if its renewal has failed and no paid time is left. On Stripe,
+   * so does one during a paused collection that `pausedBy` lists, if no paid time is left. A
+   * renewal that is still a draft is charged at once, and the subscription ends if that fails. A
+   * cancellation now leaves such a draft uncharged, apart from its usage and deferred prorations.
    *
    * A bank debit under way continues. If it fails, Stripe does not retry it, unless it bills only
    * usage or you called `resume` first. Reconciliation reports the usage and deferred prorations

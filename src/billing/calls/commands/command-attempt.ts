@@ -301,6 +301,9 @@ class CommandAttempt {
       this.#forecast &&
       (await settleLosses(this.#attempt, this.#request, this.#forecast, reading, result))
     const held = { ...result, ...lossesAsFields(losses) }
+    // No event follows if the provider had ended it already, but its paused order may still give access.
+    if (command.kind === 'cancel' && current.ends === 'ended' && !this.#isAccepted)
+      await queueRefetch(this.#attempt, current.id)
     if (command.kind !== 'change' || held.status === 'refused') return held
     if (command.when === 'period_end') await queueRefetch(this.#attempt, current.id)
     const { ends, periodEnd, endsAt = ends === 'period_end' ? periodEnd : undefined } = current

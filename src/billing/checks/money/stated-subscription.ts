@@ -29,7 +29,9 @@ const billStatuses = new Map<string | undefined, readonly string[]>([
 ])
 
 export function subscriptionDifferences(terms: Terms, of: Subscription): Difference[] {
-  const { stated, state, memo, orderId } = of
+  const { stated, memo, orderId } = of
+  // A paused subscription that the provider has ended keeps its paid time.
+  const state = of.state === 'paused' && memo.endedAt !== undefined ? 'ended' : of.state
   if (stated === undefined || !memo.items?.some(({ price }) => price !== undefined)) return []
   const { status, pause, endsAt, bills } = stated
   const isAllowed =
