@@ -43,7 +43,7 @@ export interface Buyer extends Pick<
 interface Access extends Pick<Buyer, 'orderId' | 'state' | 'openedMs'> {
   readonly account: string
   readonly rows: AccessRow[]
-  /** By entitlement whose quantities add up, what the subject's other purchases and subscriptions give. */
+  /** By entitlement whose quantities add up, what the subject's other purchases and subscriptions add. A replaced one adds less than it has. */
   readonly others: Record<string, number>
 }
 
@@ -108,10 +108,11 @@ export async function readBuyers(
 function accessSql(s: string): string {
   return `select o.order_id as "orderId", o.state, ${ms('o.opened_at')} as "openedMs", o.provider_account as account,
       (select coalesce(json_agg(a), '[]') from ${s}subject_access(o.subject, false, false) a) as rows,
-      (select coalesce(json_object_agg(r.entitlement, (select coalesce(sum(e.quantity), 0) from ${s}entitlements e
+      (select coalesce(json_object_agg(r.entitlement, (select coalesce(sum(a.amount), 0) from ${s}subject_access(o.subject, false, false) a
+          where a.name = r.entitlement collate "default") - (select coalesce(sum(e.quantity), 0) from ${s}entitlements e
           where e.subject = any (${mergedSubjectsSql(s, 'o.subject')}) and e.entitlement = r.entitlement and e.active
-            and e.order_id <> o.order_id and e.order_id ~ '^[^:]+:(sale|subscription):' and not exists (select from ${s}fulfillment_effects f
-              where f.order_id = e.order_id and f.effect_type = 'sale' and ${accountOfSale} = o.order_id offset 0)
+            and (e.order_id = o.order_id or e.order_id !~ '^[^:]+:(sale|subscription):' or exists (select from ${s}fulfillment_effects f
+              where f.order_id = e.order_id and f.effect_type = 'sale' and ${accountOfSale} = o.order_id offset 0))
             and (e.valid_until <= ${s}billing_time()) is not true)), '{}')
         from ${s}entitlement_rules r where r.combine = 'sum') as others
     from unnest($1::text[]) k(id) cross join lateral (select * from ${s}orders where order_id = k.id collate "C" offset 0) o

@@ -1,5 +1,5 @@
 /** Builds the memo of a decision about one of the catalogue's subscriptions. Pure. */
-import { productOf, type Catalogue } from '../catalogue.ts'
+import { planOfName, productOf, type Catalogue } from '../catalogue.ts'
 import type { Item } from '../facts.ts'
 import type { Followed } from './input.ts'
 import { recalled, rememberedKeys, type Memo, type MemoItem } from './memo.ts'
@@ -41,6 +41,7 @@ export function nextMemo(followed: Followed, access: Pick<Memo, 'hasPaidTime' | 
     keys: rememberedKeys(items, before, isListed),
     ...access,
     items: known.length > 0 ? known : (before?.items ?? []),
+    plans: known.length > 0 ? known.map(({ product }) => planOfName(catalogue, product)) : before?.plans,
     givesOnlyAccess: items.every((item) => givesOnlyAccess(catalogue, source, item)),
     ...{ periodStart, periodEnd, endsAt, endedAt, trialEnd, pause, returnsUnusedTime },
     scheduled: scheduled && { at: scheduled.at, items: listed(recalled(scheduled.items, before)) },
