@@ -120,6 +120,14 @@ export interface Provider {
   failRefund?(id: string): void
   dispute(bill: Bill, status: 'open' | 'won' | 'lost'): void
   pause?(of: Subscription): void
+  /** Pauses within a paid period. */
+  pauseNow?(of: Subscription): void
+  /** Pauses a subscription that is past due. */
+  pauseUnpaid?(of: Subscription): void
+  /** Whether the provider goes on to collect a draft. */
+  setAdvancing?(draft: Bill, advances: boolean): Promise<unknown>
+  /** Bills a one-time price of the product of `pro` to the subscription. */
+  chargeFee?(of: Subscription): void
   schedule?(of: Subscription, choice: Choice): void
   discountCustomer?(of: Subscription): void
   extendTrial?(of: Subscription): void

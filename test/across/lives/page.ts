@@ -5,7 +5,7 @@ import { minute, type Bill, type Subscription } from './books.ts'
 import type { Life } from './life.ts'
 import { demand } from './oracle/history.ts'
 import type { Statement } from './oracle/statements.ts'
-import { plans, priceOf, productsOf } from './script.ts'
+import { plans, priceOf, productOfFee, productsOf } from './script.ts'
 
 interface Reply extends Statement, Record<'id' | 'code' | 'revision' | 'status', string> {
   readonly quantities: Record<string, number>
@@ -37,7 +37,7 @@ async function openPage(
 /** The page with every plan and `support`. It manages the plan, whichever subscription is newer or healthier. */
 async function openFullPage(life: Life) {
   const products = productsOf(life.history.shop, 0)
-  const offer = (product: string) => ({ product, prices: [products[product]!.ids['shop']!].flat() })
+  const offer = (product: string) => ({ product, prices: [products[product]!.ids['shop']!].flat().filter((id) => id !== productOfFee) })
   const units = { quantity: { min: 1, max: 50 }, addOns: { servers: { max: 3 } } }
   const page = await openPage(life, {
     offers: [...plans.map((plan) => ({ ...offer(plan), ...units })), offer('support')],

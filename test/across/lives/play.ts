@@ -12,6 +12,7 @@ import { isStripe, type Script } from './script.ts'
 import { openSeller } from './sellers.ts'
 import { steps } from './steps.ts'
 import { openStripe } from './stripe.ts'
+import { leaveReturned } from './unpaid.ts'
 import type { World } from './world.ts'
 
 export interface Failure {
@@ -23,6 +24,9 @@ export interface Failure {
 
 /** The steps after which an announced charge still holds. */
 const passive = ['wait', 'renewal', 'redeploy', 'reconcile', 'sendInvoice', 'declineCard']
+
+/** The steps that can follow while a canceled subscription has lost its access to a refund. */
+const besideReturned = [...passive, 'portalResume', 'closeDispute', 'spend', 'pack', 'merge']
 
 export async function play(
   world: World,
@@ -39,6 +43,7 @@ export async function play(
     for (const step of script.steps) {
       await life.pass(7 * minute)
       trace(`step ${++played}`, step)
+      if (!besideReturned.includes(step.do)) await leaveReturned(life)
       life.webhooks = step.webhooks
       if (!passive.includes(step.do)) life.announced = []
       const checkExpiry = ['wait', 'renewal'].includes(step.do)
@@ -53,6 +58,7 @@ export async function play(
         await life.reconcile()
       }
       await life.checkHoldings()
+      if (life.support()) await leaveReturned(life)
       await life.checkStatement()
       await checkExpiry?.()
       await life.reconcileLoss()
@@ -83,6 +89,7 @@ export async function play(
 /** Lets the provider bill and collect all usage, and then judges the findings. Returns the open ones. */
 async function finish(life: Life): Promise<Finding[]> {
   const { history } = life
+  await leaveReturned(life)
   await life.pass(5 * day)
   let open = await life.checkCover()
   await life.checkHoldings()

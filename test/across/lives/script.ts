@@ -42,6 +42,8 @@ export interface Shop {
   readonly receipts?: boolean
   /** The shop had `orders` before it added billing, and keeps them. Its `creates` declines every sale. */
   readonly orders?: boolean
+  /** `pro` is also listed by its product's id, and that product has a fee: on Stripe's Payment Link, or as a charge on Paddle. */
+  readonly fee?: boolean
   /** At the end of the life, the shop adds this provider. */
   readonly movesTo?: 'flexible' | 'polar' | 'paddle'
   /** How the subscriber gets there. Default: not at all. */
@@ -72,7 +74,7 @@ export interface Step extends Choice {
   readonly hours?: number
   /** Counts back from the newest sale. */
   readonly nth?: number
-  /** For `failRefund`: `billing.refund` makes it, and support repeats it. */
+  /** For `failRefund` and `cancelPause`: the app makes the call. With `again`, support repeats the refund. */
   readonly byApp?: boolean
   readonly again?: boolean
   readonly won?: boolean
@@ -121,12 +123,16 @@ export const prices: readonly Price[] = [
   { product: 'pack', kind: 'once', interval: 'once', amount: 1000 } as const,
   { product: 'course', kind: 'once', interval: 'once', amount: 5000 } as const,
   { product: 'support', kind: 'addOn', interval: 'month', amount: 700 } as const,
+  { product: 'fee', kind: 'once', interval: 'once', amount: 2500 } as const,
 ].map((price, at) => ({ ...price, id: String(7001 + at) }))
 
 export const priceOf = (product: string, interval: string): Price =>
   prices.find((each) => each.product === product && each.interval === interval)!
 
 export const priceById = (id: unknown): Price => prices.find((each) => each.id === String(id))!
+
+/** The provider's product that has the fee. */
+export const productOfFee = `pro_${priceOf('pro', 'month').id}`
 
 export const isStripe = ({ provider }: Shop): boolean => ['flexible', 'classic'].includes(provider)
 
@@ -149,7 +155,12 @@ export function productsOf(
         source === 'shop' && shop.euros === 'ids' && kind !== 'once' ? [`usd${id}`, id] : id,
       )
   const ids = (product: string) =>
-    Object.fromEntries(sources.map((source) => [source, idsAt(source, product)]))
+    Object.fromEntries(
+      sources.map((source) => {
+        const hasFee = shop.fee && source === 'shop' && product === 'pro'
+        return [source, [...idsAt(source, product), ...(hasFee ? [productOfFee] : [])]]
+      }),
+    )
   const expiry = shop.packDays && { expires: { days: shop.packDays } }
   const products: Record<string, Product> = {
     servers: { ids: ids('servers'), entitlements: { servers: 1 } },
@@ -187,6 +198,7 @@ const corrections = [
   'dashboardRefund',
   'failRefund',
   'dispute',
+  'chargeBack',
   'closeDispute',
   'move',
   'merge',
@@ -383,10 +395,25 @@ export function generate(seed: number): Script {
     movesBy: maybe(0.65, 'import', 'checkout', 'checkout'),
     retires: maybe(0.7, true),
   }
+  const fee = maybe((stripe.link === true || provider === 'paddle') && 0.5, true)
+  const unpaid = [
+    maybe(provider === 'paddle' && fee === true, { do: 'chargeFee' }),
+    maybe(onStripe && 0.5, { do: 'holdDraft' }),
+    maybe(provider === 'flexible' && 0.5, { do: 'pauseUnpaid' }),
+    maybe(provider === 'paddle' && 0.5, { do: 'cancelPause', byApp: maybe(0.5, true) }),
+    maybe(hasCorrections && provider !== 'lemon' && 0.4, { do: 'chargeBack' }),
+  ]
+  for (const step of unpaid) if (step) insert(step)
+  if (maybe(hasCorrections && 0.4, true)) {
+    const last = steps.findIndex((each) => each.do === 'addSupport')
+    const left = [{ do: 'portalCancel' }, { do: 'dashboardRefund' }, { do: 'reconcile' }]
+    const at = Math.floor(random() * (last < 0 ? steps.length : last))
+    steps.splice(at, 0, ...left.map((step) => ({ ...step, webhooks: undefined })))
+  }
   // JSON drops the undefined fields.
   return JSON.parse(
     JSON.stringify({
-      shop: { ...shop, ...priced, ...page, ...stripe, ...move },
+      shop: { ...shop, ...priced, ...page, ...stripe, ...move, fee },
       steps: [{ do: 'subscribe', ...subscribe() }, ...steps],
     }),
   )

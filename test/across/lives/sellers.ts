@@ -6,7 +6,7 @@ import { Rejection } from '../../../src/testing/simulators/simulated-account.ts'
 import { addMonths, day, sum, termsOf } from './books.ts'
 import type { Bill, Line, Provider, Subscription, Terms } from './books.ts'
 import { answerFetches, type Call, type Reply } from './direct-fetch.ts'
-import { meterOf, priceById, priceOf, prices, type Price, type Shop } from './script.ts'
+import { meterOf, priceById, priceOf, prices, productOfFee, type Price, type Shop } from './script.ts'
 
 /** What differs between the three. A request is a path and the body of a PATCH. */
 interface Dialect {
@@ -92,6 +92,17 @@ export async function openSeller(shop: Shop): Promise<Provider> {
       isCanceling ? seller.cancel(id) : inPortal(id, 'subscriptions', dialect.resume),
     end: ({ id }) => seller.end(id),
     pause: ({ id }) => (seller.schedulePause ? seller.schedulePause(id) : seller.pause(id)),
+    ...(shop.provider === 'paddle' && {
+      pauseNow: ({ id }) => seller.pause(id),
+      chargeFee({ id }) {
+        const { id: price_id } = priceOf('fee', 'once')
+        const deferred = seller.takeUnbilled(id)
+        seller.get('prices', price_id).product_id = productOfFee
+        const charge = { origin: 'subscription_charge', status: 'completed', billing_period: null }
+        seller.bill(id, charge, [{ price_id, quantity: 1 }])
+        seller.addUnbilled(id, deferred)
+      },
+    }),
     refund: ({ id }, amount) =>
       seller.refund(
         id,
@@ -153,6 +164,8 @@ function onPaddle(seller: any): Dialect {
         const isSplit = refunded > 0 && refunded < Number(sale.details.totals.total) && named > 0
         return {
           ...headOf(sale),
+          // A fee buys none of the subscription's time.
+          ...(sale.origin === 'subscription_charge' && { subscription: undefined }),
           status: statuses[sale.status],
           total: Number(sale.details.totals.total),
           due: Number(sale.details.totals.grand_total),

@@ -28,6 +28,7 @@ import { demand } from './oracle/history.ts'
 import { checkMonthlyLimit, checkTopUp } from './oracle/statements.ts'
 import { actOnPage, buySupport, checkoutOnPage, chooseSupport } from './page.ts'
 import { isStripe, priceOf, type Step } from './script.ts'
+import { cancelPause, holdDraft, pauseUnpaid } from './unpaid.ts'
 
 export type Act = (life: Life, step: Step) => unknown
 
@@ -479,6 +480,22 @@ export const steps: Record<string, Act> = {
     (life, _, running) =>
       running.status === 'active' && !running.endsAt && life.provider.pause?.(running),
   ),
+  cancelPause,
+  pauseUnpaid,
+  holdDraft,
+  chargeFee: subscribed(
+    (life, _, running) =>
+      life.history.shop.fee && running.status === 'active' && life.provider.chargeFee?.(running),
+  ),
+  /** The bank takes the newest payment of the plan back. */
+  async chargeBack(life) {
+    const bill = life.books().bills.findLast(({ subscription }) => subscription)
+    if (bill?.status !== 'paid' || bill.due < 100 || bill.refunded > 0 || bill.dispute) return
+    dispute(life, bill, 'open')
+    await life.settle()
+    if (life.books().bills.find(({ id }) => id === bill.id)!.dispute === 'open')
+      dispute(life, bill, 'lost')
+  },
   discountCustomer: subscribed((life, _, running) => life.provider.discountCustomer?.(running)),
   movePrice: subscribed((life, _, running) => life.provider.movePrice?.(running)),
   sendInvoice: subscribed((life, _, running) => life.provider.sendInvoice?.(running)),

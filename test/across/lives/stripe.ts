@@ -20,7 +20,7 @@ import {
   type Subscription,
 } from './books.ts'
 import { answerFetches, type Call, type Reply } from './direct-fetch.ts'
-import { coupons, meterOf, priceById, priceOf, prices, type Price, type Shop } from './script.ts'
+import { coupons, meterOf, priceById, priceOf, prices, productOfFee, type Price, type Shop } from './script.ts'
 
 const signingSecret = 'whsec_lives_0123456789abcdef'
 const olderVersion = '2025-02-24.acacia'
@@ -84,6 +84,7 @@ export async function openStripe(shop: Shop): Promise<Provider> {
       const meter = meterOf(shop, plan)
       const price = (product: string) => keyed(double, priceOf(product, 'month')).id
       const lines = [{ price: price(plan), quantity }, ...(meter ? [{ price: price(meter) }] : [])]
+      if (shop.fee) lines.push({ price: keyed(double, priceOf('fee', 'once')).id })
       return double.createSession({ lines, clientReferenceId: reference }).id
     },
     *collect({ id, customer }) {
@@ -190,6 +191,14 @@ export async function openStripe(shop: Shop): Promise<Provider> {
       double.createInvoice({ customer, lines: [{ price }], metadata: { unrelated: 'yes' } })
     },
     pauseCollection: ({ id }, isPaused) => double.pauseCollection(id, isPaused ? 'void' : null),
+    pauseUnpaid: ({ id }) => double.giveUpPayment(id, 'paused'),
+    setAdvancing: ({ id }, advances) =>
+      replyOf(double, {
+        url: new URL(`/v1/invoices/${id}`, served.url),
+        method: 'POST',
+        headers: { authorization: 'Bearer sk_test_lives_0123456789' },
+        body: `auto_advance=${advances}`,
+      }),
     close: () => served.close(),
   }
 }
@@ -261,6 +270,7 @@ function openBank(
 function stock(double: StripeDouble, shop: Shop): void {
   double.createMeter({ eventName: 'events' })
   for (const [id, coupon] of Object.entries(coupons)) double.createCoupon({ id, ...coupon })
+  if (shop.fee) double.createProduct({ id: productOfFee, name: 'pro' })
   for (const price of prices) stockPrice(double, shop, price)
   for (const { id } of double.all('event')) double.forget(id)
 }
@@ -272,6 +282,7 @@ function stockPrice(double: StripeDouble, shop: Shop, price: Price, version = ''
   const create = (unitAmount: number, fields: object): Stripe.Price =>
     double.createPrice({
       ...{ nickname: product, unitAmount, transferLookupKey: true, ...fields },
+      ...(shop.fee && ['pro', 'fee'].includes(product) && { product: productOfFee }),
       ...(shop.inclusiveTax && { taxBehavior: 'inclusive' }),
       ...(interval !== 'once' && { interval }),
       ...(kind === 'usage' && { meter: double.all('billing.meter')[0]!.id }),
@@ -408,6 +419,7 @@ function billOf(double: StripeDouble, invoice: Stripe.Invoice): Bill {
     lines: data
       .filter((line) => !isUsage(line))
       .map((line) => lineOf(double, asPaid(double, line)))
+      .filter(({ price }) => price.product !== 'fee')
       .filter(({ kind }) => !waived || kind !== 'period'),
     usage: sum(data.filter(isUsage), ({ quantity, period }) =>
       period.start < invoice.created ? (quantity ?? 0) : 0,

@@ -37,16 +37,16 @@ export function checkCover(
       const isRunning = each.status !== 'ended'
       const isInGrace = ({ status, dueAt, at }: Bill) =>
         status !== 'paid' && now < (dueAt ?? at) + graceMs
-      // The manual's exemptions: a payment under way, and a refunded month that is set to end.
-      const isUnderWay = bills.some(({ status }) => status === 'pending' || status === 'draft')
-      const runsOut =
-        bills.some(({ status }) => status === 'paid') && (each.endsAt ?? Infinity) <= now + 31 * day
+      // The manual's exemption: a payment under way. Nobody collects a draft that is five days old.
+      const isUnderWay = bills.some(
+        ({ status, at }) => status === 'pending' || (status === 'draft' && now < at + 5 * day),
+      )
       // The payment of a subscription that has ended covers only its successor at the next source.
       const isContinued = books === all[0] && all[1]?.subscriptions[0] !== undefined
       return (
         ((isRunning || isContinued) && bills.some((bill) => keptShare(bill) > 0)) ||
         (isRunning &&
-          (each.status === 'trialing' || bills.some(isInGrace) || isUnderWay || runsOut))
+          (each.status === 'trialing' || bills.some(isInGrace) || isUnderWay))
       )
     }),
   )

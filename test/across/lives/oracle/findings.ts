@@ -168,6 +168,7 @@ export function checkFindings(
     database_went_back: facts.has('restored'),
     usage_deducted: facts.has('repeatedUsage'),
     refunded_but_running: isReturned,
+    unlisted_fee: history.shop.fee,
     credit_debt: facts.has('spent'),
     // Polar bills the usage of a former product if the buyer returns to it. The finding must then close.
     usage_mismatch:

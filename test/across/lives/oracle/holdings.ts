@@ -4,6 +4,7 @@ import { addMonths, billsOf, day, hour, keptShare, minute, paidUntil, sum } from
 import type { Bill, Books, Line } from '../books.ts'
 import { tokensOf, trialTokens } from '../script.ts'
 import { demand, type History } from './history.ts'
+import { accessAfterReturns } from './returned.ts'
 
 const held = (all: Readonly<Record<string, number>>) =>
   Object.fromEntries(Object.entries(all).filter(([, count]) => count > 0))
@@ -33,6 +34,9 @@ export function checkAccess(
         (bill.total > 0 || bill.lines.some(({ kind }) => kind === 'period')),
     )
   if (status === 'active' && isNeverPaid) return demand(!hasAny, 'access without payment', has)
+  const returned = accessAfterReturns(books, running)
+  if (returned === 'ends') return demand(!hasAny, 'access after its payment went back', has)
+  if (returned === 'either' && !hasAny) return
   if (status === 'active' || status === 'trialing')
     return demand(isDeepStrictEqual(has, items), 'access differs from the items', { has, items })
   const now = Date.now()
