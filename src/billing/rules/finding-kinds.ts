@@ -54,13 +54,13 @@ function refundedAdvice({
 }: Evidence): string {
   const [name, gift] = [String(subscription), 'If the time is a gift, dismiss this.']
   if (code === 'running')
-    return 'Cancel the subscription at the provider, or dismiss this if the period is a gift.'
+    return 'Cancel the subscription at the provider, or dismiss this if the period is a gift. Access that a chargeback has ended returns only with the next period.'
   if (isPartlyPaid === true)
     return `A kept payment covers only some of the seats or items of ${name}. Reduce it to those at the provider, without a proration, or refund that payment too. ${gift}`
   if (typeof paidUntil === 'string')
     return `A kept payment covers ${name} until ${paidUntil.slice(0, 10)}, but the time after that was refunded. Move its end to that date at the provider, without a proration, or come back on that date, when this advice changes. ${gift}`
   if (endsBy === 'cancel')
-    return `Cancel ${name} now, because an end with its period leaves the access. Use the provider's dashboard, or run hookledger billing cancel SUBJECT --subscription ${name} --now --apply --key KEY --reason TEXT. ${gift}`
+    return `Cancel ${name} now, because an end with its period can leave the access. Use the provider's dashboard, or run hookledger billing cancel SUBJECT --subscription ${name} --now --apply --key KEY --reason TEXT. ${gift}`
   if (endsBy === 'repair')
     return `The provider cannot end ${name} at once. If it still renews, cancel it. ${gift} Otherwise run hookledger billing sync --apply --problem refunded_but_running, which ends the access now for each open problem with this advice.`
   return 'Cancel the subscription, or dismiss this if it should go on.'
@@ -106,7 +106,7 @@ export const billingFindingKinds: KindTable<FindingKind> = {
   refunded_but_running: {
     ...contradiction('medium'),
     meaning:
-      'A subscription still runs although a period or an upgrade was refunded or charged back. If it is set to end, this opens only while more than 31 days are left that no kept payment covers. A partial refund counts if it returns the unused time of a subscription that is set to end. It also counts if it returns more than half, unless fewer seats or a cheaper product explain it.',
+      'A subscription still runs although a period or an upgrade was refunded or charged back. If it is set to end, this opens only for time that no kept payment covers and whose [access has not ended](../guides/entitlements.md#refunds). After a partial refund, or a return from before 0.13.0, more than 31 days must be left. A partial refund counts if it returns the unused time of a subscription that is set to end. It also counts if it returns more than half, unless fewer seats or a cheaper product explain it.',
     cause: 'An invoice was refunded or charged back, but its subscription still runs.',
     advice: refundedAdvice,
   },

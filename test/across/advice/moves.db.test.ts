@@ -9,10 +9,12 @@ const { row } = useTable(MovingShop)
 const fill = { SUBJECT: subject, KEY: 'advised', TEXT: 'advised' }
 const month = { ada: { seats: 1, tokens: 1000 } }
 
+/** A later refund would end the access by itself. */
 const refundedYear = (from) => ({
   app: { from },
   async cause(shop) {
     await shop.start({ interval: 'year', days: 2, adds: false })
+    await shop.upgradeAt()
     await shop.cancelOld()
     shop.old.refund(shop.first.sale, 1000)
   },

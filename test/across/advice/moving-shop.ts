@@ -158,6 +158,12 @@ export class MovingShop extends Shop {
     return moved
   }
 
+  /** The refunds and disputes until then count as recorded by release 0.12.0, and so end no access. */
+  upgradeAt = (ms = Date.now() + 1000 * day) =>
+    this.rows(`update ${this.schema}.migrations set applied_at = $1 where migration_id > 102`, [
+      new Date(ms),
+    ])
+
   cancelOld() {
     this.old.cancel(this.first.subscription)
     return this.deliver()

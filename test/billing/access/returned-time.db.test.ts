@@ -30,10 +30,6 @@ async function chargeBack(shop) {
 
 const seen = async (shop) => [await shop.problems(), await shop.seats()]
 
-/** Everything so far has happened on release 0.12.0. */
-const upgrade = (shop) =>
-  shop.edit(`update ${shop.schema}.migrations set applied_at = now() where migration_id > 102`)
-
 describe.each(everyProvider)('on %s', (from) => {
   test('a canceled and refunded month ends, and the buyer can check out again', async () => {
     const shop = await subscribed(from)
@@ -192,7 +188,7 @@ test.each([
   const shop = await subscribed('stripe', interval)
   await refund(shop)
   await shop.pass(day)
-  await upgrade(shop)
+  await shop.upgradeAt(Date.now())
   await shop.cancelOld()
   await shop.pass(2 * day)
   expect(await seen(shop)).toEqual([problems, 1])

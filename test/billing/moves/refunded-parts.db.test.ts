@@ -61,11 +61,10 @@ describe('a refund that names one line of an invoice', () => {
     return { shop, refundLine, drop }
   }
 
-  test('is reported if it is the year beside a fee', async () => {
+  test('ends the access if it is the year beside a fee', async () => {
     const { shop, refundLine } = await twoLines()
     refundLine(1000)
-    expect(await shop.problems()).toEqual([kind])
-    expect(await adviceOf(shop)).toMatch(/^Cancel \S+ now/)
+    expect([await shop.problems(), await shop.seats()]).toEqual([[], 0])
   })
 
   test('stays quiet if it is a fee', async () => {

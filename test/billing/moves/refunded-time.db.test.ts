@@ -102,8 +102,9 @@ test.each([
   expect([shop.next.charges(), await shop.problems()]).toEqual([charges, []])
 })
 
-test('a cancellation at the end of the refunded year does not close the problem', async () => {
+test('a cancellation of a year that was refunded before the upgrade does not close the problem', async () => {
   const shop = await subscribed('stripe', 'year')
+  await shop.upgradeAt()
   refund(shop)
   expect(await shop.problems()).toEqual([kind])
   await shop.cancelOld()
@@ -112,6 +113,7 @@ test('a cancellation at the end of the refunded year does not close the problem'
 
 test('while a kept month covers the subscription, the advice waits for its end', async () => {
   const shop = await subscribed('stripe', 'month')
+  await shop.upgradeAt()
   await shop.billing.change({ subject, product: 'pro', price: '1004', key: 'yearly' })
   await shop.cancelOld()
   const { id, amount_paid: amount } = shop.old.api.all('invoice').at(-1)
@@ -138,6 +140,7 @@ test('a kept payment for an added seat covers no others, and is not canceled now
 
 test('a dismissal from before the upgrade holds, also after a cancellation', async () => {
   const shop = await subscribed('stripe', 'year')
+  await shop.upgradeAt()
   refund(shop)
   await shop.problems()
   const fix =
@@ -154,6 +157,7 @@ test('a dismissal from before the upgrade holds, also after a cancellation', asy
 
 test('on Lemon Squeezy, the repair needs a cancellation, and lasts until the buyer resumes', async () => {
   const shop = await subscribed('lemonSqueezy', 'year')
+  await shop.upgradeAt()
   refund(shop)
   await shop.problems()
   const repair = () => shop.cli(`billing sync --apply --problem ${kind}`)
@@ -178,13 +182,13 @@ test('on Lemon Squeezy, the repair needs a cancellation, and lasts until the buy
   expect([await shop.problems(), await shop.seats()]).toEqual([[kind], 1])
 })
 
-test('a refund after a move also reports the new subscription, which runs on the same payment', async () => {
+test('a refund after a move reports the new subscription, which runs on the same payment', async () => {
   const shop = await open({ from: 'paddle', to: 'stripe' })
   await shop.start({ interval: 'year' })
   await shop.cancelOld()
   const moved = await shop.checkout()
   refund(shop)
-  expect(await shop.problems()).toEqual([kind, kind])
+  expect(await shop.problems()).toEqual([kind])
   shop.old.end(shop.first.subscription)
   expect(await shop.problems()).toEqual([kind])
   expect(await adviceOf(shop)).toContain(`Cancel stripe:subscription:${moved.subscription} now`)

@@ -31,6 +31,7 @@ test.each([false, true])(
   'a refunded year that has moved stays a problem (withheld: %s)',
   async (isWithheld) => {
     const shop = await year(isWithheld)
+    await shop.upgradeAt()
     await shop.cancelOld()
     await shop.checkout()
     shop.old.refund(shop.first.sale, 1000)

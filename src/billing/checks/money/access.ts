@@ -228,7 +228,7 @@ function leftAsDraft({ of, bills, held, nowMs }: Facts): Figures | undefined {
   return {
     has: describe(held),
     paidFor: `nothing: the invoice ${drafts.at(-1)?.id} is still a draft`,
-    fix: 'finalize the draft invoices at the provider and collect them, or cancel the subscription, or dismiss this finding if the period is a gift',
+    cause: { cause_code: 'draft_invoice' },
   }
 }
 

@@ -17,19 +17,25 @@ export type FindingKind = GenericKind | (typeof moneyFindingKinds)[number]
 const collectDraft =
   "finalize and collect the subscription's latest invoice at the provider, which makes it active again"
 
+function unpaidAdvice({ cause_code: code, cause_detail: pause }: Evidence): string {
+  const gift = 'or dismiss this if the access is a gift.'
+  if (code === 'paused')
+    return `Resume collection at the provider, add '${String(pause)}' to billing.pausedBy so that such a pause ends access, ${gift}`
+  if (code === 'draft_invoice')
+    return `Finalize and collect the subscription's draft invoices at the provider, which shows what holds them back. Otherwise cancel the subscription, ${gift}`
+  return `Collect the payment or cancel the subscription at the provider, ${gift}`
+}
+
 export const moneyCheckKinds: KindTable<FindingKind> = {
   ...genericKinds,
   access_unpaid: {
     ...contradiction('high'),
     label: 'access without payment',
     meaning:
-      'A subscription gives more than its paid invoices cover. See [money checks](../operations/reconciliation.md#money-checks).',
+      'A subscription gives more than its paid invoices cover, or its renewal has been a draft for five days. See [money checks](../operations/reconciliation.md#money-checks).',
     cause: 'The customer has {has}, but paid for {paid_for}.',
     plainCause: 'A subscription gives more than its paid invoices cover.',
-    advice: ({ cause_code: code, cause_detail: pause }) =>
-      code === 'paused'
-        ? `Resume collection at the provider, add '${String(pause)}' to billing.pausedBy so that such a pause ends access, or dismiss this if the access is a gift.`
-        : 'Collect the payment or cancel the subscription at the provider, or dismiss this if the access is a gift.',
+    advice: unpaidAdvice,
   },
   access_missing: {
     ...contradiction('high'),
