@@ -20,7 +20,11 @@ import type { Reading, SubscriptionRequest } from './commands/command-types.ts'
 import { refund, type RefundRequest } from './refunds.ts'
 import { checkFields } from './request-fields.ts'
 import { checkedSubject, type BillingParts } from './sellers.ts'
-import { findCancelable, findSubscription, requireChargeable } from './commands/subscription-commands.ts'
+import {
+  findCancelable,
+  findSubscription,
+  requireChargeable,
+} from './commands/subscription-commands.ts'
 import type { Found, SubscriptionChoice } from './commands/subscription-commands.ts'
 
 /** The argument of `billing.resume`. */

@@ -154,7 +154,8 @@ function missingItems(
   for (const line of sale.lines.filter(({ id }) => !granted.some((item) => item.line === id))) {
     const product = productOf(catalogue, source, line)
     if (product === undefined) return undefined
-    if (!isFee(catalogue, source, sale, line)) items.push(itemOfLine(catalogue, sale, line, product))
+    if (!isFee(catalogue, source, sale, line))
+      items.push(itemOfLine(catalogue, sale, line, product))
   }
   return items
 }

@@ -72,7 +72,8 @@ export function subscriptionWorkflow(setup: BillingSetup): Workflow {
             ...input,
             known: event && commandOf(event)?.buyer,
             ...buyerSearch(setup.catalogue, input.source, input.subject),
-            withBills: input.state === 'unpaid' || input.state === 'paused' || input.isSuspect === true,
+            withBills:
+              input.state === 'unpaid' || input.state === 'paused' || input.isSuspect === true,
           })
         } catch (error) {
           const order = billingOrderId(setup.provider, 'subscription', input.object.value)

@@ -37,7 +37,10 @@ async function openPage(
 /** The page with every plan and `support`. It manages the plan, whichever subscription is newer or healthier. */
 async function openFullPage(life: Life) {
   const products = productsOf(life.history.shop, 0)
-  const offer = (product: string) => ({ product, prices: [products[product]!.ids['shop']!].flat().filter((id) => id !== productOfFee) })
+  const offer = (product: string) => ({
+    product,
+    prices: [products[product]!.ids['shop']!].flat().filter((id) => id !== productOfFee),
+  })
   const units = { quantity: { min: 1, max: 50 }, addOns: { servers: { max: 3 } } }
   const page = await openPage(life, {
     offers: [...plans.map((plan) => ({ ...offer(plan), ...units })), offer('support')],

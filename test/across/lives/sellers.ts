@@ -6,7 +6,15 @@ import { Rejection } from '../../../src/testing/simulators/simulated-account.ts'
 import { addMonths, day, sum, termsOf } from './books.ts'
 import type { Bill, Line, Provider, Subscription, Terms } from './books.ts'
 import { answerFetches, type Call, type Reply } from './direct-fetch.ts'
-import { meterOf, priceById, priceOf, prices, productOfFee, type Price, type Shop } from './script.ts'
+import {
+  meterOf,
+  priceById,
+  priceOf,
+  prices,
+  productOfFee,
+  type Price,
+  type Shop,
+} from './script.ts'
 
 /** What differs between the three. A request is a path and the body of a PATCH. */
 interface Dialect {

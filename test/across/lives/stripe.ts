@@ -20,7 +20,16 @@ import {
   type Subscription,
 } from './books.ts'
 import { answerFetches, type Call, type Reply } from './direct-fetch.ts'
-import { coupons, meterOf, priceById, priceOf, prices, productOfFee, type Price, type Shop } from './script.ts'
+import {
+  coupons,
+  meterOf,
+  priceById,
+  priceOf,
+  prices,
+  productOfFee,
+  type Price,
+  type Shop,
+} from './script.ts'
 
 const signingSecret = 'whsec_lives_0123456789abcdef'
 const olderVersion = '2025-02-24.acacia'

@@ -29,7 +29,11 @@ export async function holdDraft(life: Life): Promise<void> {
   await life.pass(6 * day)
   life.history.facts.add('activeUnpaid')
   const open = await life.checkCover()
-  demand(open.some(({ kind }) => kind === 'access_unpaid'), 'a draft is not reported', open)
+  demand(
+    open.some(({ kind }) => kind === 'access_unpaid'),
+    'a draft is not reported',
+    open,
+  )
   await life.provider.setAdvancing(draft, true)
   await life.pass(2 * hour)
   life.history.pendingUntil.set(draft.id, Date.now())
@@ -64,7 +68,8 @@ export async function cancelPause(life: Life, { byApp }: Step): Promise<void> {
   const isPaid = !isReturned && paidUntil(life.books(), of) > Date.now() + 2 * day
   life.provider.pauseNow(of)
   await life.settle()
-  const held = async () => JSON.stringify((await life.app.billing.access(life.subject)).entitlements)
+  const held = async () =>
+    JSON.stringify((await life.app.billing.access(life.subject)).entitlements)
   const had = await held()
   if (byApp) await life.app.billing.cancel({ subject: life.subject, key: life.key() })
   else life.provider.setCanceling(of, true)

@@ -26,7 +26,12 @@ async function subscribeAtNext(shop, key, quantity) {
   const { api } = shop.next
   const price = api.all('price').find(({ lookup_key }) => lookup_key === key).id
   const metadata = shop.billing.tag(subject)
-  const { id } = api.createSubscription({ customer: api.createCustomer().id, price, quantity, metadata })
+  const { id } = api.createSubscription({
+    customer: api.createCustomer().id,
+    price,
+    quantity,
+    metadata,
+  })
   await shop.deliver()
   return id
 }

@@ -194,19 +194,24 @@ test.each([
   expect(await seen(shop)).toEqual([problems, 1])
 })
 
-test.each(['month', 'year'])('a mover who downgrades is reported for a refunded %s', async (interval) => {
-  const shop = await open({ from: 'paddle', to: 'stripe' })
-  await shop.start({ interval })
-  await shop.cancelOld()
-  const { subscription } = await shop.checkout()
-  const price = shop.next.api.createPrice({ unitAmount: 300, interval: 'month' }).id
-  const small = { ids: { next: price }, group: 'plan', entitlements: { seats: 1 } }
-  await shop.deploy({ billing: { products: { ...shop.app.options.billing.products, small } } })
-  await shop.billing.change({ subject, product: 'small', key: 'down' })
-  await refund(shop)
-  expect(await shop.problems()).toEqual([kind])
-  const problem = await findProblem(shop, kind)
-  problem.says(subscription)
-  await problem.run(/^billing cancel/, { fill: { SUBJECT: subject, KEY: 'end', TEXT: 'refunded' } })
-  expect(await seen(shop)).toEqual([[], 0])
-})
+test.each(['month', 'year'])(
+  'a mover who downgrades is reported for a refunded %s',
+  async (interval) => {
+    const shop = await open({ from: 'paddle', to: 'stripe' })
+    await shop.start({ interval })
+    await shop.cancelOld()
+    const { subscription } = await shop.checkout()
+    const price = shop.next.api.createPrice({ unitAmount: 300, interval: 'month' }).id
+    const small = { ids: { next: price }, group: 'plan', entitlements: { seats: 1 } }
+    await shop.deploy({ billing: { products: { ...shop.app.options.billing.products, small } } })
+    await shop.billing.change({ subject, product: 'small', key: 'down' })
+    await refund(shop)
+    expect(await shop.problems()).toEqual([kind])
+    const problem = await findProblem(shop, kind)
+    problem.says(subscription)
+    await problem.run(/^billing cancel/, {
+      fill: { SUBJECT: subject, KEY: 'end', TEXT: 'refunded' },
+    })
+    expect(await seen(shop)).toEqual([[], 0])
+  },
+)

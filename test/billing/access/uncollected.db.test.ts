@@ -90,7 +90,10 @@ test('paying a renewal does not grant an upgrade that was never paid', async () 
   const upgrade = latestOf(shop, subscription)
   shop.stripe.renewSubscription(subscription.id, { early: true, outcome: 'failed' })
   await shop.deliver()
-  expect([status, (await shop.billing.account('ada')).status]).toEqual(['needs_payment', 'past_due'])
+  expect([status, (await shop.billing.account('ada')).status]).toEqual([
+    'needs_payment',
+    'past_due',
+  ])
 
   shop.stripe.setCard(subscription.customer, 'works')
   shop.stripe.payInvoice(latestOf(shop, subscription))

@@ -90,12 +90,9 @@ export const histories = {
   paddleRefund: paid(mockPaddle, { seats: 1, tokens: 10 }, (seller, { sale }) =>
     seller.refund(sale, 900),
   ),
-  paddleChargeback: paid(
-    mockPaddle,
-    {},
-    (seller, { sale }) => seller.dispute(sale, 'lost'),
-    { findings: ['refunded_but_running'] },
-  ),
+  paddleChargeback: paid(mockPaddle, {}, (seller, { sale }) => seller.dispute(sale, 'lost'), {
+    findings: ['refunded_but_running'],
+  }),
   paddleTrial: paid(mockPaddle, { seats: 1, tokens: 7 }, undefined, { isTrial: true }),
   paddleRenewal: paid(mockPaddle, { seats: 1, tokens: 200 }, (seller, { subscription }) =>
     seller.renew(subscription, true),

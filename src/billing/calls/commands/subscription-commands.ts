@@ -37,7 +37,10 @@ export async function findSubscription(
 }
 
 /** A subscription whose access went with its refund counts as ended, but can still be ended at its provider. */
-export async function findCancelable(parts: BillingParts, choice: SubscriptionChoice): Promise<Found> {
+export async function findCancelable(
+  parts: BillingParts,
+  choice: SubscriptionChoice,
+): Promise<Found> {
   if (choice.subscription !== undefined) return findSubscription(parts, choice)
   const db = parts.database()
   const s = db.schema

@@ -218,7 +218,8 @@ function activeButFailed({ of, bills, held, nowMs }: Facts): Figures | undefined
 /** Of several drafts in a row the first one counts, so that the problem does not pause at each renewal. */
 function leftAsDraft({ of, bills, held, nowMs }: Facts): Figures | undefined {
   const periods = bills.filter(
-    ({ reason, lines }) => reason !== 'change' && lines.some((line) => buysTime(line) && line.amount !== 0),
+    ({ reason, lines }) =>
+      reason !== 'change' && lines.some((line) => buysTime(line) && line.amount !== 0),
   )
   const drafts = periods.slice(
     periods.findLastIndex(({ status, isDraft }) => status !== 'pending' || isDraft !== true) + 1,

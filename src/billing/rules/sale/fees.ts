@@ -39,11 +39,17 @@ export function feePrices(
   return sale.lines
     .filter(({ id }) => !items.some((item) => item.line === id))
     .filter((line) => isFee(catalogue, source, sale, line))
-    .flatMap(({ ids, price, hasCustomPrice }) => (hasCustomPrice ? ids.at(-1) : (price ?? ids[0])) ?? [])
+    .flatMap(
+      ({ ids, price, hasCustomPrice }) => (hasCustomPrice ? ids.at(-1) : (price ?? ids[0])) ?? [],
+    )
 }
 
 /** Its evidence names no sale, so that one dismissal covers all buyers. */
-export function feeFindings(catalogue: Catalogue, source: string, record: SaleRecord): FindingDraft[] {
+export function feeFindings(
+  catalogue: Catalogue,
+  source: string,
+  record: SaleRecord,
+): FindingDraft[] {
   return feePrices(catalogue, source, record).map((price) =>
     finding('unlisted_fee', `price:${source}:${price}`, { source, price }),
   )

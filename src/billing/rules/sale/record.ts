@@ -203,7 +203,8 @@ export function entitlementsOfSale(
       .map((line) => {
         const item = items.find((each) => each.line === line.id)
         const product =
-          productOfLine(catalogue, source, sale, line) ?? (item && catalogue.products.get(item.product))
+          productOfLine(catalogue, source, sale, line) ??
+          (item && catalogue.products.get(item.product))
         return {
           entitlements: {},
           ...item,

@@ -41,7 +41,8 @@ export function nextMemo(followed: Followed, access: Pick<Memo, 'hasPaidTime' | 
     keys: rememberedKeys(items, before, isListed),
     ...access,
     items: known.length > 0 ? known : (before?.items ?? []),
-    plans: known.length > 0 ? known.map(({ product }) => planOfName(catalogue, product)) : before?.plans,
+    plans:
+      known.length > 0 ? known.map(({ product }) => planOfName(catalogue, product)) : before?.plans,
     givesOnlyAccess: items.every((item) => givesOnlyAccess(catalogue, source, item)),
     ...{ periodStart, periodEnd, endsAt, endedAt, trialEnd, pause, returnsUnusedTime },
     scheduled: scheduled && { at: scheduled.at, items: listed(recalled(scheduled.items, before)) },

@@ -7,11 +7,7 @@
 import { dayMs } from '../../../base/core/durations.ts'
 import { periodSlackMs } from './paid-time.ts'
 import { keptUnits, paidUntilMs } from './payments.ts'
-import type {
-  BoughtPeriod,
-  PaidSubscription,
-  SubscriptionSale,
-} from './payments.ts'
+import type { BoughtPeriod, PaidSubscription, SubscriptionSale } from './payments.ts'
 
 type PeriodSale = SubscriptionSale & { readonly period: BoughtPeriod }
 type BoughtLine = BoughtPeriod['lines'][number]

@@ -30,11 +30,16 @@ export async function returnsOfPaidTime(
       billingOrderId(setup.provider, 'subscription', ''),
     ],
   })
-  return causes.map((cause) => rows.find(({ id, kind }) => id === cause?.id && kind === cause.kind)?.id)
+  return causes.map(
+    (cause) => rows.find(({ id, kind }) => id === cause?.id && kind === cause.kind)?.id,
+  )
 }
 
 function causeOf({ provider, catalogue }: BillingSetup, change: Change): Cause | undefined {
-  const { outcome: { from, to, effects }, order } = change
+  const {
+    outcome: { from, to, effects },
+    order,
+  } = change
   if (order.workflow.endsWith('-subscription')) {
     const id = order.id.slice(billingOrderId(provider, 'subscription', '').length)
     return to === 'active' && (from ?? 'pending') === 'pending' ? { id, kind: 'start' } : undefined

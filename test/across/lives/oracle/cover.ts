@@ -45,8 +45,7 @@ export function checkCover(
       const isContinued = books === all[0] && all[1]?.subscriptions[0] !== undefined
       return (
         ((isRunning || isContinued) && bills.some((bill) => keptShare(bill) > 0)) ||
-        (isRunning &&
-          (each.status === 'trialing' || bills.some(isInGrace) || isUnderWay))
+        (isRunning && (each.status === 'trialing' || bills.some(isInGrace) || isUnderWay))
       )
     }),
   )

@@ -1,5 +1,13 @@
 /** Time whose whole payment went back gives no access, once the dispute is lost or the subscription is set to end. */
-import { billsOf, day, keptShare, minute, type Bill, type Books, type Subscription } from '../books.ts'
+import {
+  billsOf,
+  day,
+  keptShare,
+  minute,
+  type Bill,
+  type Books,
+  type Subscription,
+} from '../books.ts'
 
 /** `either` if other money has paid for a part of the period, or the bills do not show which part. */
 export function accessAfterReturns(books: Books, of: Subscription): 'stays' | 'ends' | 'either' {
@@ -13,7 +21,8 @@ export function accessAfterReturns(books: Books, of: Subscription): 'stays' | 'e
   const counts = ({ dispute }: Bill): boolean => isEnding || dispute === 'lost'
   // Polar takes a refund without tax, so its sum can be a cent off.
   const mayBeWhole = ({ total, refunded, dispute, lines }: Bill): boolean =>
-    total > 0 && (dispute === 'lost' || refunded >= total - 1 || lines.some(({ kept }) => kept === 0))
+    total > 0 &&
+    (dispute === 'lost' || refunded >= total - 1 || lines.some(({ kept }) => kept === 0))
   if (of.status !== 'active' || !present.some((bill) => counts(bill) && mayBeWhole(bill)))
     return 'stays'
   const hasPeriod = present.some(({ lines }) =>

@@ -69,7 +69,11 @@ export function followInvoice(
   const subscription = billedSubscription(tx, invoice)
   if (!subscription || resolveUpdate(tx, invoice)) return
   const reason = subscription.status_details?.paused.subscription.type
-  if (subscription.status === 'paused' && reason?.endsWith('_payment_failure') && invoice.status === 'paid') {
+  if (
+    subscription.status === 'paused' &&
+    reason?.endsWith('_payment_failure') &&
+    invoice.status === 'paid'
+  ) {
     const active = tx.update('customer.subscription.updated', subscription, { status: 'active' })
     return void tx.emit('customer.subscription.resumed', active)
   }
