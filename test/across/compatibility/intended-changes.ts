@@ -5,6 +5,8 @@
 
 /** For `surface.system.test.ts`: lines of `print-surface.ts` that are gone. */
 export const changedSurface: RegExp[] = [
+  // A grant states its end.
+  /^field post \/api\/grants body\.until (is optional|default null)$/,
   // `quote` and `statement` replace these.
   /^method billing\.(previewChange|upcoming)$/,
   // These commands are named `payments` and `problems`.

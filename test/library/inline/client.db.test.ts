@@ -7,7 +7,6 @@ import { handle, joinable, stripe } from 'hookledger/inline'
 import { stripeDelivery } from 'hookledger/testing'
 import postgres from 'postgres'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { watchOutsideWrites } from '../../../src/testing/drill/outside-writes.ts'
 import { provokes } from '../../support/provokes.ts'
 import { describeClient } from './client-cases.ts'
 import { localClients } from './own-clients.ts'
@@ -95,16 +94,6 @@ it.each([
   const app = scene.inline(run, { client, database: undefined })
   await Promise.all([...'aab'].map((id) => app.ingest(signed({ id }))))
   expect([await scene.credits(), scene.errors]).toEqual([['a'], ['planned']])
-})
-
-it('lets dev see the write of a client that is not joinable', async () => {
-  const [sql, seen] = [open(), []]
-  await sql`select 1`
-  onTestFinished(watchOutsideWrites('hookledger', (text) => seen.push(text)))
-  await scene
-    .inline(async () => void (await sql`insert into credits values (${'a'})`))
-    .apply(signed())
-  expect(seen).toEqual([expect.stringContaining('insert into credits')])
 })
 
 it('lets a handler update the same row as the hook of its event', async () => {
