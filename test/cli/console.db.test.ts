@@ -38,9 +38,9 @@ describe('hookledger console beside a running `dev`', () => {
     return stdout.trim()
   }
 
-  it('leads to that, which asks for no key', async () => {
-    expect(await address()).toBe('http://127.0.0.1:4000/console')
-    expect(await address('--url', 'http://127.0.0.1:4000/')).toBe('http://127.0.0.1:4000/console')
+  it('leads to that, with the key that it may ask for', async () => {
+    for (const line of [[], ['--url', 'http://127.0.0.1:4000/']])
+      expect(await address(...line)).toContain('http://127.0.0.1:4000/console/auth/key?key=')
   })
 
   it('gives the key of another server on the same database', async () => {

@@ -41,6 +41,14 @@ test('prints the store first, redirects its first address, and reconciles once w
   expect(await column('select kind from hookledger.findings')).toEqual([])
 })
 
+test("asks for the printed key on a database that is not dev's own", async () => {
+  const { dev, ready } = await startProject('--orders', ['--no-worker'])
+  const { url } = await ready()
+  const key = await dev.until(() => /console +\S+\/auth\/key\?key=(\S+)/.exec(dev.stdout)?.[1])
+  const status = async (headers) => (await fetch(`${url}/api/overview`, { headers })).status
+  expect([await status({}), await status({ authorization: `Bearer ${key}` })]).toEqual([401, 200])
+})
+
 test('with --no-worker, stores events and starts no process', async () => {
   const { dev, env, column, ready } = await startProject('--handlers', ['--no-worker'])
   await ready()

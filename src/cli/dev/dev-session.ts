@@ -38,6 +38,7 @@ import {
 } from './session-messages.ts'
 import { requireMigratable } from '../refused-settings.ts'
 import { serve, type Serving } from '../serve.ts'
+import { consoleUrlOf, localAccess } from './console-access.ts'
 import { requireDemoShop, simulate } from '../demo/simulate.ts'
 import { simulatedSources } from '../../testing/simulators/stripe/simulated-sources.ts'
 import { joinLines } from '../format/table.ts'
@@ -134,6 +135,7 @@ export class DevSession {
       this.#out.warn(
         'checkouts are not simulated: that needs a stripe() source with apiBase: process.env.STRIPE_API_BASE, and that variable unset or equal to the provider address below',
       )
+    const consoleUrl = plan.console ? await consoleUrlOf(project.parts, plan) : undefined
     if (signal.aborted) return
     const serving = await this.#serve(project, hasStore ? `${provider.url}/` : '/healthz')
     if (signal.aborted) return
@@ -150,7 +152,6 @@ export class DevSession {
     const path = `/webhooks/${stripeSource(project)}`
     // They bypass the relay, which would hold them while this session waits for them to end.
     const sender = provider.deliverTo(plan.forwardTo ?? serving.url + path, serving.url)
-    const consoleUrl = plan.console ? `${plan.url}/console` : undefined
     const sendsEmails = project.parts.config.destinations.has('email')
     const where: Where = {
       url: plan.url,
@@ -258,7 +259,7 @@ export class DevSession {
         ...(options.simulated === null ? [] : (['reconcile'] as const)),
         ...(options.console ? (['console'] as const) : []),
       ],
-      localConsole: 'open',
+      localConsole: localAccess(project.parts, options),
       home: options.console ? '/console' : otherHome,
       // The relay has the port. The address is the same, because it decides who may open the console.
       host: options.host,

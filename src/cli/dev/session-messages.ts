@@ -22,6 +22,8 @@ export interface SessionPlan extends DevOptions {
   readonly url: string
   readonly providerUrl: string
   readonly emailUrl: string
+  /** False if `DATABASE_URL` has named the database. */
+  readonly hasOwnDatabase: boolean
   /** How far the simulated clock has been advanced. */
   readonly aheadMs: number
   /** The addresses that the last session printed. Null until one has been ready. */

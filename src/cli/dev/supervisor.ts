@@ -68,6 +68,7 @@ export class DevSupervisor {
       const { host, port } = options
       const code = await this.#keepLoaded({
         ...options,
+        hasOwnDatabase: this.#postgres !== undefined,
         url: await server.listen(host, port ?? defaultPort, port !== undefined),
         providerUrl: await provider.listen('127.0.0.1', lastProviderPort(dataDir)),
         emailUrl: `${await mail.listen('127.0.0.1', 0)}/emails`,

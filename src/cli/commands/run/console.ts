@@ -21,11 +21,9 @@ export const consoleCommand: CommandDef = databaseCommand(
     if (!URL.canParse(given) || !/^https?:$/.test(new URL(given).protocol))
       throw usageError(`--url must be an http or https URL, not "${given}"`)
     const hasOwnDoor = saysWhoMayEnter(parts.config.console)
-    // that of `dev` asks for no key; beside it another server may run on the same database
-    const isDev = dev !== null && new URL(given).origin === new URL(dev.url).origin
     const page = `${hasOwnDoor && publicUrl !== null ? publicUrl : new URL(given).origin}/console`
     const url =
-      hasOwnDoor || isDev ? page : `${page}/${keyPath}?key=${localKey(await consoleSecret(db))}`
+      hasOwnDoor ? page : `${page}/${keyPath}?key=${localKey(await consoleSecret(db))}`
     out.result({ url }, (safe) => safe.url)
   },
 )

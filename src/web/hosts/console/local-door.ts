@@ -1,7 +1,7 @@
 /**
  * Authenticates requests to a console that only this machine can reach. Any local user with the key is an admin.
- * The Host header is checked against DNS rebinding. Not every proxy identifies itself, so a console without a key,
- * as in `dev`, must never be behind one.
+ * The Host header is checked against DNS rebinding. Not every proxy identifies itself, so only a `dev` with nothing
+ * real in it goes without the key.
  */
 import { randomBytes } from 'node:crypto'
 import { userInfo } from 'node:os'
