@@ -2,6 +2,7 @@
  * The HTTP side of `dev` and `start`: the server over the receiver, readiness, metrics that include
  * what the worker process reports, and the worker process itself.
  */
+import { providerKey } from '../engine/inbox/large-bodies.ts'
 import { bulkLoop } from '../operator/bulk/run.ts'
 import type { TransactionLike } from '../hookledger.ts'
 import { logSignals, type Log, type LogLevel } from '../base/telemetry/log.ts'
@@ -67,7 +68,9 @@ export async function serve(options: ServeOptions): Promise<Serving> {
   const receiver = parts.receiver()
   closing.add('metrics', () => metrics.stop())
   const server = new HookledgerServer({
-    ingest: (request) => receiver.ingest(request),
+    ingest: Object.assign(receiver.ingest.bind(receiver), {
+      [providerKey]: receiver.providerOf.bind(receiver),
+    }),
     hasSource: (name) => roles.includes('receive') && receiver.hasSource(name),
     hasAccounts: (name) => receiver.hasAccounts(name),
     onRefused: (source, reason, status) => void receiver.refuse(source, reason, { status }),

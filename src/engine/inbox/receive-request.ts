@@ -6,6 +6,7 @@ import { Buffer } from 'node:buffer'
 import { reach } from '../../base/core/failpoints.ts'
 import type { Limits } from '../../base/core/limits.ts'
 import { warnUnknown } from '../../base/core/unknown-options.ts'
+import { bodyLimit, BodyReading } from './large-bodies.ts'
 import type { IngestOutcome, Receiver } from './receiver.ts'
 import { tooLarge, unavailable, type IngestRefusal } from './verify.ts'
 
@@ -24,7 +25,7 @@ export interface ReceiveOptions {
 
 /** What receiving Fetch requests needs. */
 export interface RequestReceiverOptions {
-  readonly receiver: Pick<Receiver, 'ingest' | 'refuse' | 'hasSource'>
+  readonly receiver: Pick<Receiver, 'ingest' | 'refuse' | 'providerOf'>
   readonly limits: Pick<Limits, 'bodyBytes' | 'requestTimeoutMs'>
   /** Works off these events; what fails is tried again by the next worker. */
   readonly workOff: (eventKeys: readonly bigint[]) => Promise<unknown>
@@ -77,13 +78,14 @@ async function receive(
   account: string | undefined,
 ): Promise<Outcome> {
   await reach('R1')
-  const objection = judge(request, limits.bodyBytes)
+  const provider = receiver.providerOf(source)
+  const objection = judge(request, bodyLimit(limits.bodyBytes, provider))
   if (objection !== undefined) return receiver.refuse(source, ...objection)
   // an unknown source is told so before its body is read
-  if (!receiver.hasSource(source)) {
+  if (provider === undefined) {
     return receiver.ingest({ source, headers: request.headers, rawBody: new Uint8Array() })
   }
-  const body = await readBody(request, limits)
+  const body = await readBody(request, limits, provider)
   if (!(body instanceof Uint8Array)) return receiver.refuse(source, ...body)
   await reach('R2')
   return receiver.ingest({ source, account, headers: request.headers, rawBody: body })
@@ -103,6 +105,7 @@ function judge(request: Request, bodyBytes: number): [string, RequestRefusal] | 
 export async function readBody(
   request: Request,
   limits: RequestReceiverOptions['limits'],
+  provider?: string,
 ): Promise<Uint8Array | [string, RequestRefusal]> {
   if (request.body === null) return new Uint8Array()
   let reader: ReadableStreamDefaultReader<Uint8Array>
@@ -116,22 +119,24 @@ export async function readBody(
     late = true
     reader.cancel().catch(() => {})
   }, limits.requestTimeoutMs)
+  const reading = new BodyReading(limits, provider)
   try {
     const chunks: Uint8Array[] = []
-    let size = 0
-    while (size <= limits.bodyBytes) {
+    let failure: ReturnType<BodyReading['add']>
+    while (failure === undefined) {
       const { done, value } = await reader.read()
       if (late) return ['too_slow', tooSlow]
-      if (done) return Buffer.concat(chunks, size)
-      size += value.byteLength
+      if (done) return Buffer.concat(chunks, reading.size)
+      failure = reading.add(value.byteLength)
       chunks.push(value)
     }
     reader.cancel().catch(() => {})
-    return ['too_large', tooLarge]
+    return [failure, failure === 'too_large' ? tooLarge : unavailable(failure)]
   } catch {
     return ['aborted', cutOff]
   } finally {
     clearTimeout(timer)
+    reading.end()
   }
 }
 

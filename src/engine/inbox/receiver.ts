@@ -69,6 +69,10 @@ export class Receiver {
     return this.#options.sources.has(name)
   }
 
+  providerOf(name: string): string | undefined {
+    return this.#options.sources.get(name)?.provider
+  }
+
   /** Whether this source's routes name a merchant. */
   hasAccounts(name: string): boolean {
     return this.#options.sources.get(name)?.forAccount !== undefined

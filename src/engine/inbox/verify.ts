@@ -10,6 +10,7 @@ import { warnUnknown } from '../../base/core/unknown-options.ts'
 import { toIncoming } from './intake-events.ts'
 import type { IncomingDelivery } from './intake-statement.ts'
 import type { NotStored } from './intake.ts'
+import { bodyLimit } from './large-bodies.ts'
 import { headerLookup, type HeadersInput } from './request-headers.ts'
 import { VerificationFailure, type InboxSource, type RawRequest } from './source.ts'
 
@@ -64,7 +65,8 @@ export function verifyRequest(
   warnUnknown('ingest()', request, ['source', 'account', 'headers', 'rawBody'], 'body')
   if (configured === undefined) return { reason: 'unknown_source', outcome: notFound }
   if (!isBytes(request.rawBody)) return { reason: 'not_bytes', outcome: notBytes }
-  if (request.rawBody.byteLength > bodyBytes) return { reason: 'too_large', outcome: tooLarge }
+  if (request.rawBody.byteLength > bodyLimit(bodyBytes, configured.provider))
+    return { reason: 'too_large', outcome: tooLarge }
   const delivery = { headers: headerLookup(request.headers), rawBody: request.rawBody }
   const unpack = (signer: InboxSource | string): Checked | Promise<Checked> => {
     if (typeof signer === 'string') {

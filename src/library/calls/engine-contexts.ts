@@ -97,5 +97,8 @@ export function gatherContextOf(
 
 /** How stored events are matched to their sources and parsed. */
 export function readingOf({ sources, limits }: AppConfig): EventReading {
-  return { sources: sourceLookup(sources), parse: (bytes, via) => contentOf(bytes, limits, via) }
+  return {
+    sources: sourceLookup(sources),
+    parse: (bytes, via, provider) => contentOf(bytes, limits, via, provider),
+  }
 }

@@ -6,6 +6,7 @@ import { warnOnce } from '../../base/core/warn-once.ts'
 import { fewestDays, pruneIds } from '../../engine/inbox/inline-table.ts'
 import { createRequestReceiver, type ReceiveOptions } from '../../engine/inbox/receive-request.ts'
 import type { IngestOutcome } from '../../engine/inbox/receiver.ts'
+import { providerKey } from '../../engine/inbox/large-bodies.ts'
 import { countRefusal } from '../../engine/inbox/rejection-reasons.ts'
 import type { IngestRequest } from '../../engine/inbox/verify.ts'
 import { processWide } from '../../base/runtime/process-wide.ts'
@@ -120,15 +121,16 @@ export function createInline(options: InlineOptions): Inline {
     }
   }
 
-  const hasSource = (name: string): boolean => Object.hasOwn(options.sources, name)
+  const providerOf = (name: string): string | undefined => options.sources[name]?.provider
   const inline = Object.freeze<Inline>({
     limits,
     receive: createRequestReceiver({
-      receiver: { ...reporter, ingest, hasSource },
+      receiver: { ...reporter, ingest, providerOf },
       limits,
       workOff: async () => {},
     }),
     ingest: Object.assign(ingest, {
+      [providerKey]: providerOf,
       [countRefusal]: (source: string, reason: string, status: number) =>
         reporter.refuse(source, reason, { status }),
     }),

@@ -192,7 +192,7 @@ function match(
   if (foreign)
     throw invalid(`account ${foreign.account} is not allowed by source ${foreign.source}`)
   const parse = (): Plain => {
-    const content = contentOf(rawBody, limits)
+    const content = contentOf(rawBody, limits, 'webhook', source.provider)
     if (!content.readable) throw new PermanentError(content.reason)
     const event = {
       key,

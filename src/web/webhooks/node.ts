@@ -5,6 +5,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { areStepsPlanned, reach } from '../../base/core/failpoints.ts'
 import type { Limits } from '../../base/core/limits.ts'
+import { providerKey } from '../../engine/inbox/large-bodies.ts'
 import { countRefusal } from '../../engine/inbox/rejection-reasons.ts'
 import { warnUnknownInMount } from './mount-options.ts'
 import type { IngestAnswer, Refusal } from './answer.ts'
@@ -26,6 +27,8 @@ export type Ingest = (request: {
   readonly headers: (name: string) => string | undefined
   readonly rawBody: Uint8Array
 }) => Promise<IngestAnswer>
+
+type ProviderOf = (source: string) => string | undefined
 
 /** What every mount needs. */
 export interface MountOptions {
@@ -89,7 +92,8 @@ async function receive(
     judgeMethod(request) ?? judgeHead(request) ?? (unknown ? sourceUnknown : undefined)
   if (objection !== undefined) return refuse(objection)
 
-  const body = await readRawBody(request, options.limits)
+  const providerOf = Reflect.get(options.ingest, providerKey) as ProviderOf | undefined
+  const body = await readRawBody(request, options.limits, providerOf?.(source))
   if ('failure' in body) {
     if (body.failure !== 'aborted') return refuse(bodyRefusals[body.failure])
     count(options, source, 'aborted', 499)

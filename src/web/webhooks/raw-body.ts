@@ -5,6 +5,7 @@
 import { Buffer } from 'node:buffer'
 import type { IncomingMessage } from 'node:http'
 import type { Limits } from '../../base/core/limits.ts'
+import { bodyLimit, BodyReading } from '../../engine/inbox/large-bodies.ts'
 
 /** How much and how long to read. */
 export type RawBodyLimits = Pick<Limits, 'bodyBytes' | 'requestTimeoutMs'>
@@ -12,16 +13,21 @@ export type RawBodyLimits = Pick<Limits, 'bodyBytes' | 'requestTimeoutMs'>
 /** The bytes, or why there are none. `aborted`: the sender left, there is nobody to answer. */
 export type RawBody =
   | { readonly bytes: Buffer }
-  | { readonly failure: 'too_large' | 'too_slow' | 'aborted' | 'consumed' }
+  | { readonly failure: 'too_large' | 'overloaded' | 'too_slow' | 'aborted' | 'consumed' }
 
 /** A request of a framework whose body parsers ran before us. */
 type ParsedRequest = IncomingMessage & { readonly body?: unknown; readonly rawBody?: unknown }
 
 /** Reads the body. Stops reading, without ending the connection, when a limit is passed. */
-export function readRawBody(request: IncomingMessage, limits: RawBodyLimits): Promise<RawBody> {
+export function readRawBody(
+  request: IncomingMessage,
+  limits: RawBodyLimits,
+  provider: string | undefined,
+): Promise<RawBody> {
+  const largest = bodyLimit(limits.bodyBytes, provider)
   const kept = bytesOfParser(request)
   if (kept !== undefined) {
-    const fits = kept.byteLength <= limits.bodyBytes
+    const fits = kept.byteLength <= largest
     return Promise.resolve(fits ? { bytes: kept } : { failure: 'too_large' })
   }
   if (request.readableDidRead || request.readableEnded) {
@@ -29,8 +35,8 @@ export function readRawBody(request: IncomingMessage, limits: RawBodyLimits): Pr
   }
   if (request.destroyed) return Promise.resolve({ failure: 'aborted' })
   const announced = Number(request.headers['content-length'] ?? 0)
-  if (announced > limits.bodyBytes) return Promise.resolve({ failure: 'too_large' })
-  return collect(request, limits)
+  if (announced > largest) return Promise.resolve({ failure: 'too_large' })
+  return collect(request, limits, new BodyReading(limits, provider))
 }
 
 /** The copy that a parser or a host kept. Text will do, because the signature still decides whether it is exact. */
@@ -45,12 +51,16 @@ function bytesOfParser(request: ParsedRequest): Buffer | undefined {
   return text && request.readableEnded ? Buffer.from(text) : undefined
 }
 
-function collect(request: IncomingMessage, limits: RawBodyLimits): Promise<RawBody> {
+function collect(
+  request: IncomingMessage,
+  limits: RawBodyLimits,
+  reading: BodyReading,
+): Promise<RawBody> {
   return new Promise((resolve) => {
     const chunks: Buffer[] = []
-    let size = 0
     const finish = (result: RawBody): void => {
       clearTimeout(timer)
+      reading.end()
       request.off('data', onData)
       request.off('end', onEnd)
       request.off('close', onClose)
@@ -58,14 +68,15 @@ function collect(request: IncomingMessage, limits: RawBodyLimits): Promise<RawBo
       resolve(result)
     }
     const onData = (chunk: Buffer): void => {
-      size += chunk.byteLength
-      if (size > limits.bodyBytes) finish({ failure: 'too_large' })
+      const failure = reading.add(chunk.byteLength)
+      if (failure) finish({ failure })
       else chunks.push(chunk)
     }
     const onEnd = (): void => {
       const [only] = chunks
       finish({
-        bytes: chunks.length === 1 && only !== undefined ? only : Buffer.concat(chunks, size),
+        bytes:
+          chunks.length === 1 && only !== undefined ? only : Buffer.concat(chunks, reading.size),
       })
     }
     const onClose = (): void => {

@@ -39,9 +39,15 @@ export function judgeHead({ rawHeaders, headers }: IncomingMessage): Refusal | u
 }
 
 /** The refusals that reading a body can end in. */
-export const bodyRefusals: Readonly<Record<'too_large' | 'too_slow' | 'consumed', Refusal>> = {
+export const bodyRefusals: Readonly<
+  Record<'too_large' | 'overloaded' | 'too_slow' | 'consumed', Refusal>
+> = {
   too_large: refusal(413, 'too_large', "the body exceeds this endpoint's size limit", {
     code: 'HKL_INBOX_BODY_TOO_LARGE',
+  }),
+  overloaded: refusal(503, 'overloaded', 'too many large bodies are arriving; retry it', {
+    code: 'HKL_INBOX_UNAVAILABLE',
+    headers: { 'retry-after': '5' },
   }),
   /** The body did not come in time. */
   too_slow: refusal(408, 'too_slow', 'the body did not arrive in time'),

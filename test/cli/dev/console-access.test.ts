@@ -14,8 +14,18 @@ it.each([
   ['open', 'simulated webhooks alone', { stripe: stripe({ signingSecrets }) }, true],
   ['key', "the user's database", { stripe: stripe(simulated) }, false],
   ['key', "Stripe's API", { stripe: stripe({ ...simulated, apiBase: undefined }) }, true],
-  ['key', 'real webhooks', { stripe: stripe({ ...simulated, signingSecrets: [`whsec_${'a'.repeat(32)}`] }) }, true],
-  ['key', 'another provider', { stripe: stripe(simulated), github: github({ signingSecrets }) }, true],
+  [
+    'key',
+    'real webhooks',
+    { stripe: stripe({ ...simulated, signingSecrets: [`whsec_${'a'.repeat(32)}`] }) },
+    true,
+  ],
+  [
+    'key',
+    'another provider',
+    { stripe: stripe(simulated), github: github({ signingSecrets }) },
+    true,
+  ],
 ])('is %s with %s', (access, _, sources, hasOwnDatabase) => {
   const parts = partsOf(createHookledger({ environment: 'test', sources }))
   expect(localAccess(parts, { providerUrl, hasOwnDatabase } as never)).toBe(access)

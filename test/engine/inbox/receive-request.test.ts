@@ -24,7 +24,7 @@ function create(outcome?: IngestOutcome, workOff?: RequestReceiverOptions['workO
   }
   const receive = createRequestReceiver({
     receiver: {
-      hasSource: (name) => name === 'stripe',
+      providerOf: (name) => (name === 'stripe' ? name : undefined),
       ingest: (request) => {
         received.push(request)
         if (request.source === 'stripe') return Promise.resolve(outcome ?? stored)

@@ -22,8 +22,7 @@ export const consoleCommand: CommandDef = databaseCommand(
       throw usageError(`--url must be an http or https URL, not "${given}"`)
     const hasOwnDoor = saysWhoMayEnter(parts.config.console)
     const page = `${hasOwnDoor && publicUrl !== null ? publicUrl : new URL(given).origin}/console`
-    const url =
-      hasOwnDoor ? page : `${page}/${keyPath}?key=${localKey(await consoleSecret(db))}`
+    const url = hasOwnDoor ? page : `${page}/${keyPath}?key=${localKey(await consoleSecret(db))}`
     out.result({ url }, (safe) => safe.url)
   },
 )

@@ -71,7 +71,8 @@ export async function readClaimed(
       unread.push(row.key)
       continue
     }
-    const content = body === undefined ? expired : reading.parse(body, stored.via)
+    const content =
+      body === undefined ? expired : reading.parse(body, stored.via, source.identity.provider)
     const event = eventOf(row.key, stored, source, content)
     claimed.push({ row, event, decisionId: BigInt(stored.decision_id) })
   }

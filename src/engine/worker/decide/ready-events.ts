@@ -109,7 +109,7 @@ async function* readEvents(
     })
     for (const row of rows) {
       const source = identifyRow(reading.sources, row)
-      yield eventOf(BigInt(row.key), row, source, reading.parse(row.body, row.via))
+      yield eventOf(BigInt(row.key), row, source, reading.parse(row.body, row.via, row.provider))
     }
   }
 }

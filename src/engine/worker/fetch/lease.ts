@@ -145,7 +145,7 @@ function requestingEvent(
   row: TakenRow,
   source: DueAccount['identity'],
 ): ReturnType<LeasedFetch['event']> {
-  const content = row.body === null ? undefined : reading.parse(row.body, row.via)
+  const content = row.body === null ? undefined : reading.parse(row.body, row.via, source.provider)
   if (content?.readable !== true) return null
   const stored = { ...row, event_type: row.stored_type }
   const event = eventOf(BigInt(row.event_key), stored, reading.sources.identify(source), content)

@@ -1,5 +1,6 @@
 /** Turns stored rows and bodies into the events that workflows decide. */
 import type { KnownSource, SourceLookup } from '../../inbox/known-source.ts'
+import { keyLimit } from '../../inbox/large-bodies.ts'
 import { readStoredBody } from '../../inbox/stored-body.ts'
 import { passContext } from '../../../base/runtime/own-context.ts'
 import { operationOfKey } from '../../workflow/events/caused-by.ts'
@@ -22,8 +23,9 @@ export function contentOf(
   bytes: Uint8Array,
   limits: { readonly jsonDepth: number; readonly jsonKeys: number },
   via: string = 'webhook',
+  provider?: string,
 ): EventContent {
-  const keys = via === 'webhook' || via === 'app' ? limits.jsonKeys : Infinity
+  const keys = via === 'webhook' || via === 'app' ? keyLimit(limits.jsonKeys, provider) : Infinity
   const read = readStoredBody(bytes, { depth: limits.jsonDepth, keys })
   if (!read.ok) return { readable: false, reason: unreadable[read.reason], errorCode: 'unreadable' }
   return { readable: true, value: read.value }
@@ -33,7 +35,7 @@ export function contentOf(
 export interface EventReading {
   readonly sources: SourceLookup
   /** Parses stored bytes; never throws. */
-  readonly parse: (bytes: Uint8Array, via: string) => EventContent
+  readonly parse: (bytes: Uint8Array, via: string, provider?: string) => EventContent
 }
 
 /** The columns of `sources` that name a source. */

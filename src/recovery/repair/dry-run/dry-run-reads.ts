@@ -184,7 +184,8 @@ async function readBodies(
   return events.map((each) => {
     const body = bodies.get(each.event.key.toString()) ?? null
     if (body === null) return each
-    const content = reading.parse(body, each.event.synthetic ? 'fetch' : 'webhook')
+    const { synthetic, source } = each.event
+    const content = reading.parse(body, synthetic ? 'fetch' : 'webhook', source.provider)
     return { ...each, event: { ...each.event, content } }
   })
 }

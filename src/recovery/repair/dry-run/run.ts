@@ -29,7 +29,7 @@ export async function runConfiguredDryRun(
       ledger: new Ledger(db, installed, findings),
       reading: {
         sources: sourceLookup(sources),
-        parse: (bytes, via) => contentOf(bytes, limits, via),
+        parse: (bytes, via, provider) => contentOf(bytes, limits, via, provider),
       },
       registry,
       environment,

@@ -131,7 +131,12 @@ export async function readEventAgain(
     )
   }
   const source = reading.sources.identify(row)
-  const event = eventOf(BigInt(eventKey), row, source, reading.parse(row.body, row.via))
+  const event = eventOf(
+    BigInt(eventKey),
+    row,
+    source,
+    reading.parse(row.body, row.via, row.provider),
+  )
   return { event, source: `${row.provider}:${row.account}` }
 }
 
