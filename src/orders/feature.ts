@@ -9,6 +9,7 @@ import { unexpectedEvents } from './checks/unexpected-events.ts'
 import { requestDestinations, requireCapture } from './requests/destinations.ts'
 import { createsFromMs } from './rules/options/setup.ts'
 import { requestsJob } from './requests/follow.ts'
+import { earlierReturnsJob } from './start/earlier-returns.ts'
 import { startOrders } from './start/first-start.ts'
 import { ordersChecks } from './checks/checks.ts'
 import { doubtListedSales } from './checks/missed-sales.ts'
@@ -28,7 +29,7 @@ export function ordersFeature(
       ),
     },
     setup: (db) => checkOrdersSetup(parts.config, db),
-    jobs: () => [requestsJob({ db: parts.database(), orders, sources: parts.config.sources })],
+    jobs: () => [requestsJob({ db: parts.database(), orders, sources: parts.config.sources }), earlierReturnsJob(parts.database(), orders)],
     destinations: () => requestDestinations(parts.database(), orders),
     checksWithoutApi: (source) => orders.sources.has(source),
     checks: ordersChecks.map((each) => ({

@@ -18,6 +18,7 @@ import { isApprovedAgain, requestAutomatically, wantedRequest } from '../request
 import { requestFindings } from '../requests/findings.ts'
 import { noHistory } from '../requests/history.ts'
 import { hasReturns, type Command, type Report } from '../route/read-report.ts'
+import { addEarlierFulfillment, isEarlierReturn, isWhole, refusePart, skipEarlier } from './earlier-payments.ts'
 import { recordExclusions } from './exclusions.ts'
 import type { FactData, Snapshot } from '../facts/fact-data.ts'
 import { numbered, OrderFacts, statusOf } from '../facts/order-facts.ts'
@@ -96,9 +97,10 @@ export function decideOrder(input: OrderInput, report: Report, setup: OrdersSetu
       input.context?.sameSources,
     )
   const hadPayments = facts.payments.length > 0
-  if (!hadPayments && command === undefined && facts.last('sale') === undefined) {
-    if (isFromBefore(input, report, facts))
-      return unopened('the order was settled before Hookledger took over')
+  const isEarlier = row && payment && isEarlierReturn(facts, context, payment)
+  if (isEarlier && !isWhole(row, payment)) return refusePart(payment)
+  if (!isEarlier && !hadPayments && command === undefined && facts.last('sale') === undefined) {
+    if (isFromBefore(input, report, facts)) return skipEarlier(context, payment)
     if (row === undefined && ageMs < rowWaitMs)
       throw new NotYet(
         `waits for the row of order ${order.id}`,
@@ -108,6 +110,7 @@ export function decideOrder(input: OrderInput, report: Report, setup: OrdersSetu
   const origin = { event, sourceId, isFetched, account, lostPeriods }
   const captured = payment === null ? undefined : recordPayment(facts, payment, origin)
   if (captured !== undefined) recordIfLate(facts, row, { source: sourceId, payment: captured.id })
+  if (isEarlier) addEarlierFulfillment(facts, row, payment)
   if (command?.notLost !== undefined) recordNotLost(facts, command.notLost)
   advanceRequests(facts, report, context, event.receivedAt.getTime(), autoCapture)
   followHandDelivery(facts, context, command?.action)
