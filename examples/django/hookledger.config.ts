@@ -5,7 +5,6 @@ const { STRIPE_WEBHOOK_SECRET, STRIPE_API_KEY: apiKey, STRIPE_API_BASE: apiBase 
 const shop = new URL(process.env['SHOP_URL'] ?? 'http://127.0.0.1:8000')
 
 export const hookledger = createHookledger({
-  environment: 'auto',
   sources: { stripe: stripe({ signingSecrets: [STRIPE_WEBHOOK_SECRET], apiKey, apiBase }) },
   destinations: {
     shop: http({

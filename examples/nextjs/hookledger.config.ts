@@ -7,7 +7,6 @@ import { notices } from '@/lib/schema'
 const { STRIPE_WEBHOOK_SECRET, STRIPE_API_KEY: apiKey, STRIPE_API_BASE: apiBase } = process.env
 
 export const hookledger = createHookledger({
-  environment: 'auto',
   sources: { stripe: stripe({ signingSecrets: [STRIPE_WEBHOOK_SECRET], apiKey, apiBase }) },
   billing: {
     free: {

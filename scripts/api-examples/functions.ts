@@ -68,7 +68,6 @@ export const examples = {
   createHookledger() {
     const { STRIPE_WEBHOOK_SECRET, STRIPE_API_KEY: apiKey } = process.env
     return createHookledger({
-      environment: 'auto',
       sources: { stripe: stripe({ signingSecrets: [STRIPE_WEBHOOK_SECRET], apiKey }) },
     })
   },

@@ -106,7 +106,6 @@ export const examples = {
     perRequest(
       (env: { HYPERDRIVE?: { connectionString: string }; SECRET: string; KEY: string }) => ({
         database: env.HYPERDRIVE?.connectionString,
-        environment: 'auto',
         sources: { stripe: stripe({ signingSecrets: [env.SECRET], apiKey: env.KEY }) },
       }),
     )

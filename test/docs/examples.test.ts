@@ -88,12 +88,8 @@ describe.each(withRunnable)('the examples of $path that say they run', (document
   })
 })
 
-it('sets the environment in every configuration file, because the first migration fixes it', () => {
-  const files = examples.filter(({ file }) => file === 'hookledger.config.ts')
-  expect(files).not.toEqual([])
-  const unset = files.filter(({ text }) => !text.includes('environment:'))
-  expect(unset.map(({ page }) => page)).toEqual([])
-  // Without a key, such a guess makes production a test schema. `environment: 'auto'` makes migrate ask.
+it('never guesses the environment, because the first migration fixes it', () => {
+  // Without a key, such a guess makes production a test schema. By default, migrate asks.
   const guessing = examples.filter(({ text }) => /environment: .*\? 'live' : 'test'/.test(text))
   expect(guessing.map(({ page }) => page)).toEqual([])
 })

@@ -130,7 +130,6 @@ function impliedConfiguration(found: readonly Block[]): Block[] {
 ${hasBilling ? "import { billing } from './billing.ts'" : ''}
 const { STRIPE_WEBHOOK_SECRET, STRIPE_API_KEY: apiKey, STRIPE_API_BASE: apiBase } = process.env
 export const hookledger = createHookledger({
-  environment: 'auto',
   sources: { stripe: stripe({ signingSecrets: [STRIPE_WEBHOOK_SECRET], apiKey, apiBase }) },
   ${hasBilling ? 'billing,' : ''}
 })`

@@ -10,7 +10,6 @@ let app: INestApplicationContext
 export const useApp = (running: INestApplicationContext) => (app = running)
 
 export const hookledger = createHookledger({
-  environment: 'auto',
   sources: { stripe: stripe({ signingSecrets: [STRIPE_WEBHOOK_SECRET], apiKey, apiBase }) },
   async prepare() {
     app ??= await NestFactory.createApplicationContext(ShopModule, {
