@@ -6,7 +6,7 @@ import {
   schemaEnvironment,
   schemaVersion,
 } from '../base/postgres/schema/migrate.ts'
-import { refuseUnsafe } from '../library/config/unsafe-settings.ts'
+import { refuseUnsafe } from '../base/core/config-problem.ts'
 import { databaseRefusals, type SafetyConfig } from '../library/start/refusals.ts'
 
 /** One message for each, with its fix. It works on a missing or older schema too. */

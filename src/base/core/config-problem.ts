@@ -21,3 +21,10 @@ export function requireKnownKeys(what: string, given: object, names: readonly st
 export function invalid(message: string, options?: ErrorOptions): HookledgerError {
   return new HookledgerError('HKL_CONFIG_INVALID', message, options)
 }
+
+/** @throws HookledgerError HKL_CONFIG_UNSAFE with all of these messages, if there are any */
+export function refuseUnsafe(messages: readonly string[]): void {
+  if (messages.length === 0) return
+  const list = messages.map((message, index) => `\n${index + 1}. ${message}`).join('')
+  throw new HookledgerError('HKL_CONFIG_UNSAFE', `these settings are unsafe:${list}`)
+}

@@ -4,7 +4,6 @@
  */
 import { minuteMs } from '../../base/core/durations.ts'
 import type { Environment } from '../../base/core/environment.ts'
-import { HookledgerError } from '../../base/core/errors.ts'
 import { printable } from '../../base/telemetry/printable.ts'
 import type { Workflow } from '../../engine/workflow/workflow.ts'
 import type { Source } from '../../providers/shared/source/provider.ts'
@@ -43,13 +42,6 @@ export function unsafeSettings(
     ...creditsInShadow(options),
   ]
   return [...new Set(found.map(printable))]
-}
-
-/** @throws HookledgerError HKL_CONFIG_UNSAFE with all of these messages, if there are any */
-export function refuseUnsafe(messages: readonly string[]): void {
-  if (messages.length === 0) return
-  const list = messages.map((message, index) => `\n${index + 1}. ${message}`).join('')
-  throw new HookledgerError('HKL_CONFIG_UNSAFE', `these settings are unsafe:${list}`)
 }
 
 function ofSource(source: Source, environment: Environment, hasOrders: boolean): string[] {

@@ -28,7 +28,7 @@ import {
 } from '../../providers/shared/source/configured-source.ts'
 import { refuseOldSdk } from '../../providers/stripe/sdk.ts'
 import { unreachableHandlers } from '../../providers/shared/source/unreachable-handlers.ts'
-import { refuseUnsafe } from '../config/unsafe-settings.ts'
+import { refuseUnsafe } from '../../base/core/config-problem.ts'
 import { databaseRefusals, type SafetyConfig } from './refusals.ts'
 import { retryOnLocks } from '../../base/postgres/lock-retry.ts'
 import { sqlstateOf } from '../../base/postgres/sqlstate.ts'
