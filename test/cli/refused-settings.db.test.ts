@@ -11,6 +11,8 @@ import {
   schemaVersion,
 } from '../../src/base/postgres/schema/migrate.ts'
 import { createTableSql } from '../../src/engine/inbox/inline-table.ts'
+import { configFile } from '../../src/cli/commands/init/init-files.ts'
+import { partsOf } from '../../src/hookledger.ts'
 import { root } from '../docs/pages.ts'
 import { createHookledgerDatabase } from '../support/hookledger-database.ts'
 import { createTestDatabase } from '../support/test-database.ts'
@@ -119,4 +121,22 @@ it('stops a first start at an inline table too, but never a later one', async ()
   await start({ inlineTable: false })
   await pool.query('update hookledger.workflow_versions set stamp = null')
   await start()
+})
+
+it.each([
+  ['sk_test_1', 'sent'],
+  ['rk_live_1', 'retry'],
+])('gives the warehouse of init --orders with the key %s the result %s', async (key, kind) => {
+  const cwd = mkdtempSync(join(tmpdir(), 'hookledger-template-'))
+  onTestFinished(() => rmSync(cwd, { recursive: true }))
+  symlinkSync(join(root, 'node_modules'), join(cwd, 'node_modules'))
+  const file = join(cwd, 'hookledger.config.ts')
+  writeFileSync(file, configFile({}, false, 'orders'))
+  vi.stubEnv('STRIPE_API_KEY', key)
+  onTestFinished(() => vi.unstubAllEnvs())
+  const { hookledger } = await import(file)
+  const { encode, call } = partsOf(hookledger).config.destinations.get('warehouse')
+  const request = encode({ operationId: 'op', orderId: '1', body: { order: '1' } })
+  const operation = { operationId: 'op', key: 'op', request }
+  expect(await call(operation, AbortSignal.timeout(60_000))).toMatchObject({ kind })
 })
