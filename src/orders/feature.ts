@@ -29,7 +29,10 @@ export function ordersFeature(
       ),
     },
     setup: (db) => checkOrdersSetup(parts.config, db),
-    jobs: () => [requestsJob({ db: parts.database(), orders, sources: parts.config.sources }), earlierReturnsJob(parts.database(), orders)],
+    jobs: () => [
+      requestsJob({ db: parts.database(), orders, sources: parts.config.sources }),
+      earlierReturnsJob(parts.database(), orders),
+    ],
     destinations: () => requestDestinations(parts.database(), orders),
     checksWithoutApi: (source) => orders.sources.has(source),
     checks: ordersChecks.map((each) => ({

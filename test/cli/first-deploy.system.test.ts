@@ -14,7 +14,7 @@ import { runProcess } from './spawned-dev.ts'
 it('explains a rollback', async () => {
   const database = await createTestDatabase()
   onTestFinished(() => database.drop())
-  const config = join(import.meta.dirname, 'no-key.config.ts')
+  const config = join(import.meta.dirname, 'plain.config.ts')
   const cli = (...line: string[]) =>
     run([...line, '--config', config], { variables: { DATABASE_URL: database.url } })
   const pool = database.pool()
@@ -54,6 +54,7 @@ it('asks for the environment if no key tells it, and doctor reports ignored live
   const forgotten = await cli({ HOOKLEDGER_SCHEMA: 'production' }, 'migrate')
   expect(forgotten.stderr).toMatch(/holds the live environment.*HOOKLEDGER_ENVIRONMENT/)
 
+  await database.pool().query('drop schema production cascade')
   expect((await cli({}, 'migrate', '--environment', 'test')).code).toBe(0)
   const app = createHookledger({ ...noKeyOptions, database: database.pool() })
   await app.ingest(stripeDelivery({ ...invoicePaid({}), livemode: true }, { secret }))

@@ -7,7 +7,12 @@ import type { HookledgerOptions } from '../config/options.ts'
 import { resolveLimits } from '../config/resolve-limits.ts'
 import { statedEnvironment } from '../config/schema-environment.ts'
 import { configuredSources, verifyingSources } from '../config/sources.ts'
-import { invalid, refuseUnsafe, requireKnown, requireKnownKeys } from '../../base/core/config-problem.ts'
+import {
+  invalid,
+  refuseUnsafe,
+  requireKnown,
+  requireKnownKeys,
+} from '../../base/core/config-problem.ts'
 import { HookledgerError } from '../../base/core/errors.ts'
 import { defaultLimits, type Limits } from '../../base/core/limits.ts'
 import { createSignals } from '../../base/core/signals.ts'

@@ -86,13 +86,13 @@ async function follow(db: Database, orders: OrdersSetup, wait: Wait): Promise<nu
       throw error
     },
   )
-  if (!payment || !isReturnedFromBefore(payment, await readStartMs(db)))
-    return 0
+  if (!payment || !isReturnedFromBefore(payment, await readStartMs(db))) return 0
   const order = namedOrder(orders, payment, name, account)
   if (!order) return 0
   const rows = await inSnapshot(db, (tx) => orders.rows.read(tx, [order]))
   if (rows.get(order)?.wasPaidEarlier !== true) return 0
   // With this action, a worker of the previous release follows the refund too, and does not skip it.
   const event = commandEvent({ order, action: 'delivered' }, 'earlier', payment)
-  return (await injectEvents(db, db.schema, [{ sourceId: wait.sourceId, event }], 'reconciliation')).length
+  return (await injectEvents(db, db.schema, [{ sourceId: wait.sourceId, event }], 'reconciliation'))
+    .length
 }

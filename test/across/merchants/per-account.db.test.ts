@@ -115,7 +115,7 @@ describe('a merchant', () => {
   ])('has its own secret on %s', async (name) => {
     const make = providers[name] ?? standardWebhooks
     const extra = {
-      hmac: { header: 'x-signature' },
+      hmac: { header: 'x-signature', describe: () => ({ type: 'ping' }) },
       square: { url: 'https://shop.example/' },
     }
     const find = (id: string) => ({

@@ -18,7 +18,13 @@ import { isApprovedAgain, requestAutomatically, wantedRequest } from '../request
 import { requestFindings } from '../requests/findings.ts'
 import { noHistory } from '../requests/history.ts'
 import { hasReturns, type Command, type Report } from '../route/read-report.ts'
-import { addEarlierFulfillment, isEarlierReturn, isWhole, refusePart, skipEarlier } from './earlier-payments.ts'
+import {
+  addEarlierFulfillment,
+  isEarlierReturn,
+  isWhole,
+  refusePart,
+  skipEarlier,
+} from './earlier-payments.ts'
 import { recordExclusions } from './exclusions.ts'
 import type { FactData, Snapshot } from '../facts/fact-data.ts'
 import { numbered, OrderFacts, statusOf } from '../facts/order-facts.ts'

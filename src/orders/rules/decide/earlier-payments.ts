@@ -45,7 +45,11 @@ export function refusePart({ id }: ProviderPayment): Decision {
 }
 
 /** Call it after the payment is recorded. What the previous code has accepted is no overpayment. */
-export function addEarlierFulfillment(facts: OrderFacts, row: AppRow, payment: ProviderPayment): void {
+export function addEarlierFulfillment(
+  facts: OrderFacts,
+  row: AppRow,
+  payment: ProviderPayment,
+): void {
   facts.add('fulfillment', '', {
     ...snapshotOf(facts, row),
     state: 'paid',
@@ -60,7 +64,10 @@ export function addEarlierFulfillment(facts: OrderFacts, row: AppRow, payment: P
  * Skips an event about a payment that the previous code has dealt with. A tagged refund that lacks its payment leaves a
  * copy without the tag. That waits for the payment, as an untagged refund does, so `start/earlier-returns.ts` fetches it.
  */
-export function skipEarlier({ row, sourceId }: RowContext, payment: ProviderPayment | null): Decision {
+export function skipEarlier(
+  { row, sourceId }: RowContext,
+  payment: ProviderPayment | null,
+): Decision {
   const reason = 'the order was settled before Hookledger took over'
   if (!row?.wasPaidEarlier || !payment || payment.amount || !hasReturns(payment))
     return unopened(reason)

@@ -1,0 +1,3 @@
+import { createHookledger, stripe } from 'hookledger'
+
+export default createHookledger({ sources: { stripe: stripe({ signingSecrets: [undefined] }) } })
