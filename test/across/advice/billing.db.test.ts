@@ -273,7 +273,11 @@ row('usage_withheld', 'link the customer and invoice the units', {
 row('unlisted_fee', 'say once that it is a fee', {
   app: {
     kind: 'billing',
-    billing: { products: { solo: { ids: { stripe: 'prod_plan' }, credits: { tokens: 1000 } } } },
+    billing: {
+      products: {
+        solo: { ids: { stripe: ['price_plan', 'prod_plan'] }, credits: { tokens: 1000 } },
+      },
+    },
   },
   cause(shop) {
     const product = shop.stripe.createProduct({ id: 'prod_plan', name: 'Plan' }).id

@@ -94,6 +94,7 @@ export class Life {
     this.app = createHookledger({
       database: this.world.pool,
       acceptDurability: 'a test',
+      log: { debug() {}, info() {}, warn() {}, error() {} },
       sources,
       ...(shop.orders && !this.next && { orders }),
       ...(catalogue === 'none'

@@ -25,9 +25,12 @@ const subscribe = (store, subject = 'ada', prices = ['price_setup']) =>
     metadata: { hookledger: `app:${subject}` },
   })
 
-async function sync(store, products) {
+async function sync(store, products, options = {}) {
   await store.deploy({ billing: { products } })
-  const report = await syncBilling(store.parts, { apply: { reason: 'test', actor: 'test' } })
+  const report = await syncBilling(store.parts, {
+    ...options,
+    apply: { reason: 'test', actor: 'test' },
+  })
   await store.deliver()
   return report
 }
@@ -68,4 +71,14 @@ test('it grants nothing if the product is listed after the sale', async () => {
   store.stripe.cancelSubscription(id)
   expect(await store.settled()).toEqual({ tokens: 1000 })
   expect(await store.findings()).toEqual(['unlisted_fee'])
+})
+
+test('a fee that has granted keeps that, until its price is listed without entitlements', async () => {
+  const store = await shop({ plan: { ...plan, ids: { stripe: ['prod_plan', 'price_setup'] } } })
+  store.stripe.cancelSubscription(subscribe(store).id)
+  await store.deliver()
+  await sync(store, { plan })
+  expect([await store.holdings(), await store.findings()]).toEqual([{ pro: 1, tokens: 2000 }, []])
+  await sync(store, { plan, setup: { ids: { stripe: 'price_setup' } } }, { lower: true })
+  expect(await store.holdings()).toEqual({ tokens: 2000 })
 })

@@ -7,9 +7,20 @@ import type { FindingDraft } from '../../../engine/workflow/outcome.ts'
 import { planOf, productOf, type Catalogue, type CatalogueProduct } from '../catalogue.ts'
 import type { Line } from '../facts.ts'
 import { finding } from '../finding-kinds.ts'
-import type { SaleData, SaleRecord } from './record.ts'
 
-export function isFee(catalogue: Catalogue, source: string, sale: SaleData, line: Line): boolean {
+/** The part of a recorded sale that tells its fees. */
+interface SaleLines {
+  readonly lines: readonly Line[]
+  readonly subscribed?: readonly string[] | undefined
+}
+
+/** A sale with the lines that it has granted. */
+interface GrantedSale {
+  readonly sale: SaleLines
+  readonly items: readonly { readonly line: string }[]
+}
+
+export function isFee(catalogue: Catalogue, source: string, sale: SaleLines, line: Line): boolean {
   const product = productOf(catalogue, source, line)
   // The last of several ids is the product's.
   const ofPrice = { ...line, ids: line.ids.slice(0, Math.max(1, line.ids.length - 1)) }
@@ -24,7 +35,7 @@ export function isFee(catalogue: Catalogue, source: string, sale: SaleData, line
 export function productOfLine(
   catalogue: Catalogue,
   source: string,
-  sale: SaleData,
+  sale: SaleLines,
   line: Line,
 ): CatalogueProduct | undefined {
   return isFee(catalogue, source, sale, line) ? undefined : productOf(catalogue, source, line)
@@ -34,7 +45,7 @@ export function productOfLine(
 export function feePrices(
   catalogue: Catalogue,
   source: string,
-  { sale, items }: SaleRecord,
+  { sale, items }: GrantedSale,
 ): string[] {
   return sale.lines
     .filter(({ id }) => !items.some((item) => item.line === id))
@@ -48,7 +59,7 @@ export function feePrices(
 export function feeFindings(
   catalogue: Catalogue,
   source: string,
-  record: SaleRecord,
+  record: GrantedSale,
 ): FindingDraft[] {
   return feePrices(catalogue, source, record).map((price) =>
     finding('unlisted_fee', `price:${source}:${price}`, { source, price }),
