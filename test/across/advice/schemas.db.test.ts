@@ -1,7 +1,7 @@
 // @module-tag long
 // @module-tag isolated
 /** The advice about a schema that is missing, damaged or of the wrong environment. */
-import { expect } from 'vitest'
+import { expect, onTestFinished } from 'vitest'
 import { hour, minute, Shop } from './shop.ts'
 import { useTable } from './table.ts'
 
@@ -17,6 +17,7 @@ row('environment_differs', 'go live in a new schema, and reconcile', {
     problem.says(/also serves buyers who are served already.+reconcile --from/)
     await shop.skip(hour)
     shop.app = { ...shop.app, options: { environment: 'live', schema: 'live' } }
+    onTestFinished(() => shop.rows('drop schema if exists live cascade'))
     await problem.run(/^migrate/)
     await shop.deploy()
     await problem.run(/^reconcile --from/, { more: '--unserved' })
@@ -34,6 +35,7 @@ row('environment_differs', 'record the served buyers of billing as the troublesh
   async follow(problem, shop, [ada, bob]) {
     await shop.skip(hour)
     shop.app = { ...shop.app, options: { environment: 'live', schema: 'live_billing' } }
+    onTestFinished(() => shop.rows('drop schema if exists live_billing cascade'))
     await problem.run(/^migrate/)
     await shop.cli(`payments delivered ${ada.paymentIntent} --rest --given tokens=200`)
     await shop.cli(`payments delivered ${bob.invoice} --rest --given tokens=0`)

@@ -1,6 +1,6 @@
 // @module-tag slow
 import { adviceFor } from '../../../src/monitoring/registry/finding-kinds.ts'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished } from 'vitest'
 import { handle } from 'hookledger'
 import { license } from '../../../examples/shop/license.ts'
 import { migrate } from '../../../src/base/postgres/schema/migrate.ts'
@@ -28,6 +28,7 @@ describe('going live', () => {
       found('key_refused', 'cause_detail', 'belongs to the live environment'),
     ])
     await migrate(createDatabase(pool, 'live'), { environment: 'live', partitionsAheadDays: 1 })
+    onTestFinished(() => pool.query('drop schema live cascade'))
     const after = await deploy({ apiKey }, { environment: 'live', schema: 'live' })
     const from = new Date(/--from ([\d-]+)/.exec(adviceFor(raised[0]))![1]!)
     await after.reconcile({ how: 'range', from })
