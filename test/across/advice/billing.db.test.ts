@@ -271,18 +271,13 @@ row('usage_withheld', 'link the customer and invoice the units', {
 })
 
 row('unlisted_fee', 'say once that it is a fee', {
-  app: {
-    kind: 'billing',
-    billing: {
-      products: {
-        solo: { ids: { stripe: ['price_plan', 'prod_plan'] }, credits: { tokens: 1000 } },
-      },
-    },
-  },
-  cause(shop) {
+  app: { kind: 'billing' },
+  async cause(shop) {
     const product = shop.stripe.createProduct({ id: 'prod_plan', name: 'Plan' }).id
     const terms = { product, unitAmount: 1000 }
     shop.stripe.createPrice({ ...terms, id: 'price_plan', interval: 'month' })
+    const solo = { ids: { stripe: product }, credits: { tokens: 1000 } }
+    await shop.deploy({ billing: { products: { solo } } })
     const fee = { oneTime: [{ price: shop.stripe.createPrice(terms).id }] }
     for (const buyer of ['ada', 'bob']) shop.subscribe(buyer, 'plan', fee)
     return fee
