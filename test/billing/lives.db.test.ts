@@ -88,7 +88,7 @@ function* live(store: Store, life: Life, below: (n: number) => number) {
     current().status === 'past_due' && stripe.payInvoice(current().latest_invoice as string)
   Object.assign(life, {
     customer,
-    trialTokens: trialDays && first.price === 'price_solo' ? 50 * first.quantity : 0,
+    trialTokens: trialDays && first.price === 'price_solo' ? 50 : 0,
   })
   for (let period = 0; period < periods; period++) {
     if (period > 0 || trialDays)

@@ -226,8 +226,7 @@ function checkCreditRule(at: string, rule: unknown): void {
   const known = ['amount', 'every', 'expires', 'trial']
   const { amount, every, expires, trial = 0 } = Object.fromEntries(fields(at, rule, known))
   requireInteger(`${at}.amount`, amount, 1)
-  if (typeof trial !== 'object') requireInteger(`${at}.trial`, trial, 0)
-  else requireInteger(`${at}.trial.flat`, fields(`${at}.trial`, trial, ['flat'])[0]?.[1], 1)
+  checkTrialCredits(`${at}.trial`, trial)
   check(every === undefined || every === 'month', `${at}.every must be 'month'`)
   if (expires === undefined || expires === 'period' || expires === 'renewal') return
   check(typeof expires === 'object', `${at}.expires must be 'period', 'renewal' or { days }`)
@@ -236,6 +235,14 @@ function checkCreditRule(at: string, rule: unknown): void {
     typeof days === 'number' && days > 0 && days <= 36_600,
     `${at}.expires.days must be a positive number up to 36600`,
   )
+}
+
+function checkTrialCredits(at: string, trial: unknown): void {
+  if (typeof trial !== 'object') return requireInteger(at, trial, 0)
+  fields(at, trial, ['flat', 'perUnit'])
+  const [only, another] = Object.entries(trial ?? {})
+  check(only !== undefined && !another, `${at} must be a number, { flat } or { perUnit }`)
+  requireInteger(`${at}.${only?.[0]}`, only?.[1], 1)
 }
 
 function resolveHooks(at: string, hooks: Hooks, { destinations }: Surroundings): Hooks {

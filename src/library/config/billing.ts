@@ -1,6 +1,7 @@
 /** Turns the `billing` option into workflows, a destination and entitlement rules. */
 import type { BillingAdapter } from '../../billing/rules/adapter.ts'
 import type { Catalogue } from '../../billing/rules/catalogue.ts'
+import type { CreditRule } from '../../billing/rules/credits/line-lots.ts'
 import { hookDestinations } from '../../billing/rules/hooks.ts'
 import { joinableWorkflow, joinBilling } from '../../billing/rules/joined-transaction.ts'
 import type { BillingOptions } from '../../billing/rules/options.ts'
@@ -149,7 +150,8 @@ function versionOf({
     // Even an empty list counts, so that dropping `with` never returns to a version of 0.6.0, which ignored it.
     const plans = [...products.values()].filter((plan) => plan.with?.includes(name))
     const metered = meter ? [meter, plans.map((plan) => plan.name).sort()] : []
-    return JSON.stringify([name, [...ids], entitlements, credits, ...more, ...metered])
+    const rules = Object.fromEntries(Object.entries(credits).map(withFlatTrial))
+    return JSON.stringify([name, [...ids], entitlements, rules, ...more, ...metered])
   })
   return fingerprint([
     sold.sort(),
@@ -160,4 +162,11 @@ function versionOf({
     sharedAccount,
     pausedBy,
   ])
+}
+
+/** Release 0.12.0 multiplies a plain number by the quantity, so the same text must not give the same version. */
+function withFlatTrial([credit, rule]: [string, CreditRule]): [string, CreditRule] {
+  if (typeof rule === 'number' || typeof rule.trial !== 'number' || rule.trial === 0)
+    return [credit, rule]
+  return [credit, { ...rule, trial: { flat: rule.trial } }]
 }

@@ -34,7 +34,7 @@ export const livesBilling = {
         {
           ids: { stripe: id },
           entitlements: { [id]: 1 },
-          credits: { tokens: { amount, trial: 7 } },
+          credits: { tokens: { amount, trial: { perUnit: 7 } } },
         },
       ]),
   ),

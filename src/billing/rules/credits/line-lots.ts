@@ -47,13 +47,15 @@ export type CreditRule =
        */
       readonly expires?: 'period' | 'renewal' | { readonly days: number } | undefined
       /**
-       * Credits for a trial, once per subject and product: per unit, or `{ flat }` for any number.
-       * Default: 0.
+       * Credits for a trial, once per subject and product. Default: 0.
+       *
+       * A number, like `{ flat }`, is the same for any quantity, because a buyer can choose 500 free
+       * seats. `{ perUnit }` is multiplied by the quantity.
        *
        * A second trial of the product's `group` grants none either. Nor does one that starts in a period
        * that another of the subject's subscriptions has paid for, as after a change of provider.
        */
-      readonly trial?: number | { readonly flat: number } | undefined
+      readonly trial?: number | { readonly flat: number } | { readonly perUnit: number } | undefined
     }
 
 /** One lot of a sale, as plain JSON. */
@@ -155,7 +157,8 @@ function installments({ quantity, share, period, trial }: CreditLine, rule: Rule
 }
 
 function trialCredits({ trial = 0 }: Rule, quantity: number): number {
-  return typeof trial === 'number' ? trial * quantity : trial.flat * Math.sign(quantity)
+  if (typeof trial === 'object' && 'perUnit' in trial) return trial.perUnit * quantity
+  return (typeof trial === 'number' ? trial : trial.flat) * Math.sign(quantity)
 }
 
 function expiry(

@@ -12,7 +12,7 @@ const products = {
   solo: {
     ids: { shop: solo },
     entitlements: { solo: 1 },
-    credits: { tokens: { amount: 500, trial: 50 } },
+    credits: { tokens: { amount: 500, trial: { perUnit: 50 } } },
   },
   team: { ids: { shop: team }, entitlements: { team: 1 }, credits: { tokens: 1500 } },
 }

@@ -166,9 +166,9 @@ describe('credits', () => {
     })
     const more = [{ price: 'price_calls' }]
     const { id } = store.subscribe('solo', { quantity: 2, trialDays: 7, start: ago(8), more })
-    expect(await store.settled()).toEqual({ pro: 2, tokens: 100 })
+    expect(await store.settled()).toEqual({ pro: 2, tokens: 50 })
     store.stripe.renewSubscription(id)
-    await expectSettled(store, { pro: 2, tokens: 2100 })
+    await expectSettled(store, { pro: 2, tokens: 2050 })
     const paid = store.hooks.filter(({ hook }) => hook === 'paid')
     expect(paid.map(({ fact }) => fact.reason)).toEqual(['trial', 'period'])
   })
