@@ -100,7 +100,7 @@ async function measure({ server, options, log }: BenchContext, rows: number): Pr
 /** Runs the command in a process of its own, so that its memory is its own. */
 async function runImport(file: string, env: NodeJS.ProcessEnv): Promise<Run> {
   const path = (name: string): string => fileURLToPath(new URL(name, import.meta.url))
-  const args = ['billing', 'import', '--rows', file, '--apply', '--json']
+  const args = ['billing', 'import', '--rows', file, '--exported', 'now', '--apply', '--json']
   const started = performance.now()
   const child = spawn(
     process.execPath,

@@ -21,6 +21,8 @@ import { isQuery, readRows, UnreadableRows } from './read-rows.ts'
 export interface RowsOptions extends Omit<ImportOptions, 'link' | 'scope'> {
   /** A query (`.sql`), CSV or JSON. */
   readonly file: string
+  /** When the rows were exported. A data file with balances needs it, because a copy looks newer than its rows. */
+  readonly exportedAt?: Date | undefined
   /**
    * How long before the rows were read a sale or refund must have happened.
    *
@@ -122,7 +124,7 @@ export async function importRows(parts: BillingParts, options: RowsOptions): Pro
 }
 
 async function takeSnapshot({ parts, seller, options }: Run): Promise<Snapshot> {
-  const { file, settleMs, onProgress } = options
+  const { file, exportedAt, settleMs, onProgress } = options
   const rows = new AppRows(billingOf(parts.config).catalogue)
   const ofFile = (message: string): InvalidRows =>
     new InvalidRows([...rows.problems, { row: null, column: null, message }])
@@ -134,9 +136,15 @@ async function takeSnapshot({ parts, seller, options }: Run): Promise<Snapshot> 
     throw error instanceof UnreadableRows ? ofFile(error.message) : error
   })
   if (rows.subjects.size + rows.problems.length === 0) throw ofFile(`${file} gives no rows`)
+  const hasBalances = rows.subjects.values().some(({ balances }) => balances.length > 0)
+  if (hasBalances && exportedAt === undefined && !isQuery(file))
+    throw ofFile(
+      `${file} has balances, and would take back the credits of a sale that it does not show yet: pass the time at which its export began, with its zone, as in --exported 2027-01-31T14:00+01:00`,
+    )
   const plan = await planLinks(parts.database(), seller, rows)
   if (rows.problems.length > 0) throw new InvalidRows(rows.problems)
-  return { rows, plan, since: new Date(readAt.getTime() - settleMs) }
+  const readMs = Math.min(readAt.getTime(), exportedAt?.getTime() ?? Infinity)
+  return { rows, plan, since: new Date(readMs - settleMs) }
 }
 
 /** `kept` is the snapshot, unless a newer one is worth its time and memory. */

@@ -46,7 +46,7 @@ export function isQuery(file: string): boolean {
   return /\.sql$/i.test(file)
 }
 
-/** Calls `add` for each row, and returns when the rows were read. @throws UnreadableRows */
+/** Calls `add` for each row, and returns the latest time that the rows can be from. @throws UnreadableRows */
 export async function readRows(
   db: Database,
   file: string,

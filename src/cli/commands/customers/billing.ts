@@ -23,7 +23,7 @@ import {
   syncLines,
 } from '../../format/import-text.ts'
 import { withDatabase, type Parts } from '../../project.ts'
-import { timeOption } from '../../time-option.ts'
+import { optionalTime, timeOption } from '../../time-option.ts'
 import { cancelCommand, refundCommand } from './billing-actions.ts'
 import { moveCommand } from './corrections.ts'
 import { actorOf } from '../../actor.ts'
@@ -51,6 +51,10 @@ const importCommand: CommandDef = command(
       "Link, grant and match balances from the app's rows: a .sql query, CSV or JSON",
       'FILE',
     ),
+    exported: option(
+      'With --rows, state when the export began, in UTC unless it has a zone (required for a data file with balances)',
+      'TIME',
+    ),
     settle: option(
       'With --rows, skip customers with a sale or refund this recent (default: 60s)',
       'TIME',
@@ -59,13 +63,16 @@ const importCommand: CommandDef = command(
   },
   async (input) => {
     const { 'take-over': takeOver, link, rows: file, settle, finish, apply } = input.args
+    const exportedAt = optionalTime('exported', input.args.exported)
     if (file === undefined) {
-      if (settle !== undefined || finish === true)
-        throw usageError('--settle and --finish need --rows')
+      if (exportedAt !== undefined || settle !== undefined || finish === true)
+        throw usageError('--exported, --settle and --finish need --rows')
       return run(input, 'import', importBilling, { takeOver, link }, importLines)
     }
     if (link === true) throw usageError('--rows excludes --link: the rows say whom to link')
     if (finish === true && apply !== true) throw usageError('--finish needs --apply')
+    if (exportedAt !== undefined && exportedAt.getTime() > Date.now())
+      throw usageError('--exported is in the future: add its zone, as in 2027-01-31T14:00+01:00')
     const settledAt = timeOption('settle', settle ?? '60s').getTime()
     const settleMs = Date.now() - settledAt
     if (settleMs < 0) throw usageError('--settle must be a duration such as 60s or 5m')
@@ -74,7 +81,7 @@ const importCommand: CommandDef = command(
         input,
         'import',
         importRows,
-        { takeOver, file, settleMs, finish },
+        { takeOver, file, exportedAt, settleMs, finish },
         (report) => [...importLines(report), ...rowsLines(report, finish === true)],
         isMatched,
       )
