@@ -50,11 +50,9 @@ function callsOf(product: Hookledger) {
       return link
     },
     spend: (request: Request) => billing.spend({ ...request, credit: 'renders', amount: 250 }),
-    /** A repeat would restart a stopped rule, so a request that arrives late must not make it. */
     async setTopUp({ subject }: Request) {
       const rule = { credit: 'renders', product: 'renders', below: 100, maxPerMonth: 5 }
-      const { topUps } = await billing.overview(subject)
-      if (topUps.length === 0) await billing.setTopUp({ subject, ...rule, ...by })
+      await billing.setTopUp({ subject, ...rule, ...by })
       return rule
     },
     buy: (request: Request) => final(billing.buy({ ...request, product: 'renders' })),

@@ -30,8 +30,9 @@ end $$;
 
 -- Books a spend with an audit record. Unlike the app's spends, it leaves allowances alone and starts no top-up.
 -- The caller holds the account's lock, and has checked with `owned_credits` that the lots have enough.
+-- `first_lots` lists the lots to take from before all others, each as {lot, most?}.
 create or replace function /* schema */withdraw_credits(account /* schema */credit_accounts, credit_name text, wanted bigint, spend_key text,
-  why text, who text, grants_first boolean) returns void
+  why text, who text, first_lots jsonb) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
   perform /* schema */settle_credit_debt(account.account_id);
@@ -40,11 +41,13 @@ begin
     values ('credit take-back', 'subject:' || account.subject, why, who, jsonb_build_object('credit', credit_name, 'amount', wanted))
     returning act_id),
   shares as (
-    select l.lot_id, least(l.remaining, wanted - (sum(l.remaining) over earlier - l.remaining)) as taken, row_number() over earlier as part
+    select l.lot_id, least(c.most, wanted - (sum(c.most) over earlier - c.most)) as taken, row_number() over earlier as part
     from /* schema */credit_lots l
-    where l.account_id = account.account_id and l.credit = credit_name and l.live and l.remaining > 0 and not l.free and not l.closed
+    left join rows from (jsonb_to_recordset(first_lots) as (lot bigint, most bigint)) with ordinality f(lot, most, place) on f.lot = l.lot_id
+    cross join lateral (select least(l.remaining, f.most) as most) c
+    where l.account_id = account.account_id and l.credit = credit_name and l.live and c.most > 0 and not l.free and not l.closed
       and l.starts_at <= /* schema */billing_time(statement_timestamp())
-    window earlier as (order by l.frozen, case when grants_first and l.order_id is null then -l.lot_id end, l.expires_at, l.lot_id)),
+    window earlier as (order by l.frozen, f.place, l.expires_at, l.lot_id)),
   drawn as (
     update /* schema */credit_lots l set spent = l.spent + s.taken from shares s where l.lot_id = s.lot_id and s.taken > 0 returning s.*)
   insert into /* schema */credit_entries (account_id, credit, lot_id, kind, amount, key, part, act_id)
@@ -70,8 +73,23 @@ begin
   group by e.account_id order by 1 limit 1;
   outcome := coalesce(outcome, case when available < wanted then 'refused' else 'done' end);
   if applies and outcome = 'done' then
-    perform /* schema */withdraw_credits(account, credit_name, wanted, spend_key, why, who, true);
+    perform /* schema */withdraw_credits(account, credit_name, wanted, spend_key, why, who, (
+      select jsonb_agg(jsonb_build_object('lot', l.lot_id) order by l.lot_id desc) from /* schema */credit_lots l
+      where l.account_id = account.account_id and l.credit = credit_name and l.live and l.order_id is null));
   end if;
+end $$;
+
+-- Lets the monthly credits of a subscription that have not started expire at their start. Revoking them would make an
+-- earlier downgrade take its credits from the months that were used. The caller holds the lock of the subscription's order.
+create or replace function /* schema */end_later_months(subscription text) returns void
+language plpgsql security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set jit = off as $$
+declare
+  account constant /* schema */credit_accounts :=
+    /* schema */lock_credit_account((select o.subject from /* schema */orders o where o.order_id = subscription), false);
+begin
+  update /* schema */credit_lots l set expires_at = l.starts_at, closed = true, usual_expiry = null
+  where l.account_id = account.account_id and l.starts_at > /* schema */billing_time(statement_timestamp())
+    and split_part(l.order_id, ':', 1) || ':subscription:' || l.subscription_id = subscription;
 end $$;
 
 -- The lots that follow these orders to `target`. A sale's lots stay together. Those of a sale that is over, with

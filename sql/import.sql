@@ -64,8 +64,41 @@ begin
       outcome := (/* schema */grant_credits(subject, credit, booked, entry_key, why, who, null)).outcome;
       if outcome <> 'done' then raise exception 'an opening balance was not granted: %', outcome using errcode = '22003'; end if;
     elsif booked < 0 then
-      perform /* schema */withdraw_credits(/* schema */find_credit_account(subject), credit, -booked, entry_key, why, who, false);
+      perform /* schema */withdraw_credits(/* schema */find_credit_account(subject), credit, -booked, entry_key, why, who, '[]');
     end if;
     return next;
   end loop;
+end $$;
+
+-- Makes `due` the total that the refunds of an imported sale have taken from the subject's opening balance. It takes
+-- only what remains of that, so it leaves no debt and no later sale loses credits. A lower `due` returns the difference.
+create or replace function /* schema */take_opening_credits(asked text, credit_name text, sale_id text, due bigint) returns void
+language plpgsql security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set jit = off as $$
+declare
+  account constant /* schema */credit_accounts := /* schema */lock_credit_account(asked, false);
+  prefix constant text := 'returned:' || sale_id || ':';
+  balances constant jsonb := /* schema */top_up_balances(account);
+  missing numeric;
+  lot record;
+  amount bigint;
+begin
+  perform /* schema */settle_credit_debt(account.account_id);
+  -- `moved_from` counts what was taken before the sale's subscription moved to this subject.
+  for lot in
+    select l.lot_id, l.account_id, l.remaining, t.taken, sum(t.taken) over () as total from /* schema */credit_entries e,
+      lateral (select * from /* schema */credit_lots x where x.lot_id = e.lot_id offset 0) l,
+      lateral (select coalesce(-sum(x.amount), 0) as taken from /* schema */credit_entries x
+        where x.lot_id = e.lot_id and x.kind in ('revoke', 'restore') and starts_with(x.key, prefix)) t
+    where e.account_id = any (account.merged_ids || account.account_id || account.moved_from) and e.credit = credit_name
+      and e.key > 'import:' and e.key < 'import;' and e.kind = 'grant' order by l.lot_id
+  loop
+    missing := coalesce(missing, least(due - lot.total, greatest(0, (/* schema */owned_credits(asked, credit_name)).available)));
+    amount := greatest(least(missing, lot.remaining), -lot.taken);
+    continue when amount = 0 or lot.account_id <> account.account_id;
+    missing := missing - amount;
+    update /* schema */credit_lots l set revoked = l.revoked + amount where l.lot_id = lot.lot_id;
+    insert into /* schema */credit_entries (account_id, credit, lot_id, kind, amount, key)
+    values (account.account_id, credit_name, lot.lot_id, case when amount > 0 then 'revoke' else 'restore' end, -amount, prefix || gen_random_uuid());
+  end loop;
+  if balances is not null then perform /* schema */stop_drained_top_ups(account, balances); end if;
 end $$;

@@ -178,7 +178,8 @@ async function manualGrants(db: Database, subject: string, since: string): Promi
   const s = db.schema
   const rows = await db.query<{ text: string }>({
     text: `select text from (
-        select format('%s %s (%s)', amount, credit, reason) as text, recorded_at as at from ${s}credit_history
+        select format('%s %s%s (%s)', amount, credit, (select ' until ' || (l.expires_at at time zone 'UTC')::date
+            from ${s}credit_lots l where l.lot_id = h.lot_id and isfinite(l.expires_at)), reason) as text, recorded_at as at from ${s}credit_history h
           where subject = ${presentSubject(s, '$1::text')} and kind = 'grant' and actor is not null and key is not null and recorded_at >= $2::timestamptz
         union all select format('${phrases.accessTo} %s %s', e.entitlement, coalesce('until ' || (e.valid_until at time zone 'UTC')::date, 'without an end')), o.opened_at
           from ${s}entitlements e join ${s}orders o using (order_id)

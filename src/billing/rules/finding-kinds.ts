@@ -153,7 +153,7 @@ export const billingFindingKinds: KindTable<FindingKind> = {
     meaning:
       'Stripe rejected an [automatic top-up](../guides/credits.md#top-up-automatically), or its product left the catalogue. The rule has stopped, unless `detail` says otherwise.',
     cause: 'An automatic top-up could not be charged.',
-    advice: `Fix the cause in the evidence, ask the customer to turn the top-up on again (setTopUp), and ${thenDismiss}`,
+    advice: `Fix the cause in the evidence, ask the customer to turn the top-up on again (removeTopUp, then setTopUp), and ${thenDismiss}`,
   },
   usage_mismatch: {
     ...contradiction('high'),

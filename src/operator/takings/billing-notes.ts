@@ -55,6 +55,6 @@ export function takenBackNotes(taken: readonly TakenBack[]): string[] {
   return taken.map(({ credit, taken: amount, remainder }) =>
     remainder === 0
       ? `It has taken back the ${amount} ${credit} that were given in advance.`
-      : `It has taken back ${amount} of the ${amount + remainder} ${credit} that were given in advance. The other ${remainder} were not taken, because the buyer had too few left, or the sale's own had expired.`,
+      : `It has taken back ${amount} of the ${amount + remainder} ${credit} that were given in advance. The other ${remainder} were not taken, because the buyer had too few left, or they or the sale's own had expired.`,
   )
 }

@@ -240,6 +240,8 @@ async function topUp(visit: Visit, body: z.infer<typeof topUpSwitch>): Promise<u
     const cost = await topUpCost(parts, buyer.subject, { product, quantity })
     if (cost?.amount !== body.amount) throw stale()
   }
+  if (topUps.some((each) => each.credit === rule.credit && each.state === 'stopped'))
+    await billing.removeTopUp({ ...by, credit: rule.credit })
   await billing.setTopUp({ ...by, ...rule, product, quantity })
   return {}
 }

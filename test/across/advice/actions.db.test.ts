@@ -91,7 +91,8 @@ row('top_up_failed', 'fix the cause, and turn the top-up on again', {
   },
   async follow(problem, shop, fault) {
     fault.remove()
-    problem.says(/setTopUp/)
+    problem.says(/removeTopUp, then setTopUp/)
+    await shop.billing.removeTopUp({ subject: 'ada', credit: 'tokens', actor: by.actor })
     await shop.billing.setTopUp({ ...topUp, actor: by.actor })
     await problem.dismiss()
     await shop.pass(minute)

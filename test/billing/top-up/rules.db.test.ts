@@ -122,7 +122,7 @@ it.each([
 })
 
 describe('the rule stops', () => {
-  it.each(['declines', 'authenticates'])('if the card %s, until it is set again', async (card) => {
+  it.each(['declines', 'authenticates'])('if the card %s, until it is renewed', async (card) => {
     const { store, customer, spend, set, settle, shown, statuses, stops } = await withRule()
     store.stripe.setCard(customer, card)
     const payments = store.stripe.fault({ match: pay, delayMs: 1 })
@@ -139,6 +139,10 @@ describe('the rule stops', () => {
     expect(stops).toMatchObject([{ ...tokens, reason: 'declined', key: expect.any(String) }])
     store.stripe.setCard(customer, 'works')
     await set()
+    await settle()
+    expect([statuses(), (await shown()).state, stops.length]).toEqual([['void'], 'stopped', 1])
+    if (card === 'declines') await store.billing.removeTopUp({ ...tokens, actor: 'buyer' })
+    await set(card === 'declines' ? {} : { maxPerMonth: 6 })
     await settle()
     expect([statuses(), (await shown()).state]).toEqual([['void', 'paid'], 'on'])
   })

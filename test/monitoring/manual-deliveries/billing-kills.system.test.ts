@@ -14,10 +14,10 @@ const stores = '(insert into|delete from) \\S*hand_deliveries'
 it.each([
   [[], rest, 'insert into \\S*operator_acts', 700, 1],
   [[], rest, 'pg_locks', 500, 0],
-  [[], rest, 'take_back_credits', 500, 0],
+  [[], rest, 'take_back_advance', 500, 0],
   [[{}], rest, 'pg_locks', 500, 0],
   [[{}], rest, 'set event_key = excluded', 500, 0],
-  [[{}], rest, 'take_back_credits', 500, 0],
+  [[{}], rest, 'take_back_advance', 500, 0],
   [[rest], { undo: true }, 'pg_locks', 700, 1],
   [[rest], { undo: true }, 'unspend_credits', 700, 1],
   [[rest], { undo: true }, 'hook_runs', 700, 1],

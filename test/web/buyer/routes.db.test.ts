@@ -292,6 +292,15 @@ it("applies the app's quantity, refusal and return address, and switches top-up"
   }
 })
 
+it('restarts a stopped top-up when the buyer switches it on', async () => {
+  const { post, enter, store, billing } = await open()
+  await enter.active('ada')
+  await post('ada', 'top-up', { product: 'pack', on: true })
+  await store.bench.rows(`update top_up_rules set stop_reason = 'declined'`)
+  expect((await post('ada', 'top-up', { product: 'pack', on: true })).status).toBe(200)
+  expect((await billing.account('ada')).topUps).toMatchObject([{ state: 'on' }])
+})
+
 it("limits a subject's provider requests, and withholds the provider's words", async () => {
   const { ask, post, enter, outage } = await open()
   for (let count = 0; count < 20; count++) expect((await ask('bob', 'invoices')).status).toBe(200)

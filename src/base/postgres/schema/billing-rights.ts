@@ -46,6 +46,9 @@ export const creditWrites: readonly Right[] = execute(
   'advance_billing_clock(bigint)',
   // These correct or import credits, usage and links.
   'take_back_credits(text, text, bigint, text, text, text, boolean)',
+  'take_back_advance(text, text, bigint, text, text, text, text[], timestamptz)',
+  'take_opening_credits(text, text, text, bigint)',
+  'end_later_months(text)',
   'movable_credit_lots(text[], text)',
   'move_credit_lots(text[], text, bigint)',
   'move_usage(text, text)',

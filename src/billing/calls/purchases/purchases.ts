@@ -107,8 +107,10 @@ export interface Purchases<Product extends string = string, Credit extends strin
    */
   buy(request: BuyRequest<Product>): Promise<Action>
   /**
-   * Records the buyer's consent to automatic purchases. It replaces the credit's rule, and restarts
-   * a stopped one.
+   * Records the buyer's consent to automatic purchases. It replaces the credit's rule.
+   *
+   * A stopped rule restarts only if this call changes it, so that a repeated call does not charge a
+   * declined card again. To restart it unchanged, call `removeTopUp` first.
    *
    * A purchase starts when this call, or a `spend`, `reserve` or `settle`, leaves the balance below
    * `below`, also if the spend was refused. It is recorded in that call's transaction, which never

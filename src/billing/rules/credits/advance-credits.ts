@@ -33,34 +33,23 @@ function advanceOf({ effects }: OrderLedger, reference: string): AdvanceData {
     ?.data as AdvanceData
 }
 
-/**
- * It takes no more than the buyer has. Credits of the sale that expired before this grant count as taken, because the
- * advance stood in for them: an answer in the second month must not take that month's credits for the first one's.
- */
 async function takeBack(sql: BuiltInSql, order: OrderLedger, reference: string): Promise<void> {
-  const s = sql.schema
   const { lines, credits } = advanceOf(order, reference)
-  const items = recordOf(order)?.items.filter(({ line }) => lines.includes(line)) ?? []
-  if (order.subject === null || Object.keys(credits).length === 0) return
-  await callLocking(sql, {
-    text: `select from ${s}lock_credit_accounts($1::text::jsonb)`,
-    values: [JSON.stringify([order.subject])],
-  })
+  const record = recordOf(order)
+  if (order.subject === null || record === undefined) return
+  const items = record.items.filter(({ line }) => lines.includes(line))
   for (const [credit, amount] of Object.entries(credits))
-    await sql.query({
-      text: `select t.outcome from (select least(p.available, $3::bigint - (select coalesce(sum(granted - revoked), 0) from ${s}credit_lots
-            where order_id = $4 and credit = $2 and lot_key = any ($5::text[]) and closed))::bigint as amount
-          from ${s}take_back_credits($1::text, $2::text, 1, null, null, null, false) p offset 0) due
-        cross join lateral (select (${s}take_back_credits($1::text, $2::text, due.amount, $6, $7, 'billing', true)).outcome
-          where due.amount > 0 offset 0) t`,
+    await callLocking(sql, {
+      text: `select ${sql.schema}take_back_advance($1, $2, $3::bigint, $4, $5, $6, $7::text[], $8::timestamptz)`,
       values: [
         order.subject,
         credit,
         String(amount),
-        order.id,
-        items.flatMap(({ lots }) => lots.map(({ key }) => key)),
         advanceKey(order.id, reference),
         `given in advance for ${order.id}, which billing has now granted`,
+        order.id,
+        items.flatMap(({ lots }) => lots.map(({ key }) => key)),
+        record.sale.paidAt,
       ],
     })
 }

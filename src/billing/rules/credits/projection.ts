@@ -6,13 +6,15 @@ import { recordOf, returnedOfLots, standingOfSale } from '../sale/record.ts'
 import { applyTakeOvers } from '../take-over.ts'
 import { followAdvances } from './advance-credits.ts'
 import type { SaleLot } from './line-lots.ts'
+import { followImportedReturns } from './opening-refunds.ts'
 import { stateSaleCredits, type SaleCredits } from './sale-credits.ts'
 
 /** The projection of both of billing's workflows. */
 export function creditProjection(catalogue: Catalogue): Projection {
   return async (sql, changes) => {
     await applyTakeOvers(sql, changes)
-    const sales = [...new Set(changes.map(({ order }) => order))].flatMap((order) => {
+    const orders = [...new Set(changes.map(({ order }) => order))]
+    const sales = orders.flatMap((order) => {
       const hasLots = order.effects.some(({ data: { lots } }) => Array.isArray(lots) && lots.length)
       if (!hasLots || order.subject === null) return []
       const sale = soldCredits(catalogue, order) ?? unbilledCredits(order)
@@ -22,6 +24,7 @@ export function creditProjection(catalogue: Catalogue): Projection {
     })
     await stateSaleCredits(sql.schema, sql, sales)
     await followAdvances(sql, changes)
+    await followImportedReturns(catalogue, sql, orders)
   }
 }
 
