@@ -38,9 +38,9 @@ export async function keepTerms(
       text: `select f.finding_id::text as id, order_id as "order", o.subject, f.evidence ->> 'paid_for' as lacks
         from ${s}findings f join ${s}orders o using (order_id)
         where f.kind in ('entitlement_missing', 'credit_missing') and f.kind = coalesce($2::text, f.kind) and f.state = 'open'
-          and split_part(order_id, ':', 1) || ' ' || o.provider_account = any ($1::text[])
+          and ($1::text[] is null or split_part(order_id, ':', 1) || ' ' || o.provider_account = any ($1::text[]))
         order by f.finding_id ${by === undefined ? '' : 'for update of f'}`,
-      values: [sellers, problem ?? null],
+      values: [source === undefined ? null : sellers, problem ?? null],
     })
     if (by !== undefined && open.length > 0) {
       await tx.query({

@@ -12,14 +12,7 @@ import type { SaleEvents } from '../rules/adapter.ts'
 import { productOf, type Catalogue } from '../rules/catalogue.ts'
 import { findOpening } from '../rules/openings.ts'
 import { billingOrderId, workflowName, type OrderKind, type SyncProblem } from '../rules/routing.ts'
-import { productOfLine } from '../rules/sale/fees.ts'
-import {
-  entitlementsOfSale,
-  recordOf,
-  standingOfSale,
-  type SaleRecord,
-} from '../rules/sale/record.ts'
-import { isReturned } from '../rules/sale/skipped-paid.ts'
+import { recordOf, type SaleRecord } from '../rules/sale/record.ts'
 import { isBilledDeliveredSql } from '../../engine/ledger/hand-deliveries.ts'
 import { Ledger } from '../../engine/ledger/ledger.ts'
 import type { OrderLedger } from '../../engine/workflow/order.ts'
@@ -31,6 +24,8 @@ import { accountOfSale } from '../checks/money/read.ts'
 import { creditGaps, lacksOnlyPastCredits, type CreditGap } from './credit-gaps.ts'
 import { closeDismissedPrices, isSettledByHandSql, reopenPrice } from './dismissed-prices.ts'
 import { RenamedCredits, type RenamedCredit, type Sold } from './renamed-credits.ts'
+import { syncRetiredBuyers } from './retired-buyers.ts'
+import { changesAfterHandDelivery, lossOf, saleChanges, withoutNewLines, wouldEnd } from './sale-changes.ts'
 
 /** The options of {@link syncBilling}. */
 export interface SyncOptions extends CommandOptions {
@@ -52,6 +47,8 @@ export interface SyncOptions extends CommandOptions {
    * `grantCredits`, and grants the sales that would be in `reopened`.
    */
   readonly includeSkipped?: boolean | undefined
+  /** Also takes from past purchases the access that the catalogue no longer gives, instead of listing them. */
+  readonly lower?: boolean | undefined
   /** Changes only the orders with this problem, and gives them only what they lack. Only `unknown_price` counts while it is dismissed. */
   readonly problem?: SyncProblem | undefined
 }
@@ -74,6 +71,8 @@ export interface SyncReport {
   checked: number
   /** `warning` says that a change may repeat what the owner has given by hand. */
   readonly changes: (Entry & { readonly change: string; readonly warning?: string })[]
+  /** Purchases that keep more access than the catalogue now gives. `change` is what `lower` would take. */
+  readonly not_lowered: (Entry & { readonly change: string })[]
   /** Sales that lack a credit of their product. It may have been forgotten, or be meant for new sales only. */
   readonly missing_credits: (Entry & Gap & { readonly skipped: boolean })[]
   /** Sales whose product now gives another amount. They keep what they were sold with. */
@@ -92,6 +91,7 @@ interface Planned {
   readonly waiting?: readonly string[]
   readonly grantsCredits?: boolean
   readonly problem?: SyncProblem | undefined
+  readonly lowers?: boolean
 }
 
 interface ListedOrder extends Omit<Sold, 'source'> {
@@ -118,18 +118,22 @@ export async function syncBilling(parts: BillingParts, options: SyncOptions): Pr
     applied: options.apply !== undefined,
     checked: 0,
     changes: [],
+    not_lowered: [],
     missing_credits: [],
     changed_amounts: [],
     renamed_credits: [],
     reopened: [],
     unfinished: [],
   }
+  if (options.source === undefined) await syncRetiredBuyers(parts, options, report)
+  // A source with another account's key cannot fetch them.
+  const retired = new Set([...report.changes, ...report.not_lowered].map(({ order }) => order))
   const keys: bigint[] = []
   const renamed = new RenamedCredits(catalogue)
   for (const seller of sellers) {
     for (const kind of ['subscription', 'sale'] as const) {
       for await (const all of ordersOf(parts, seller, kind, options.problem)) {
-        const page = all.filter(({ hasProblem }) => hasProblem || options.problem === undefined)
+        const page = all.filter(({ order, hasProblem }) => !retired.has(order.id) && (hasProblem || !options.problem))
         const orders = page
           .map(({ order }) => order)
           .filter(
@@ -140,7 +144,9 @@ export async function syncBilling(parts: BillingParts, options: SyncOptions): Pr
           const { id: order, subject } = each.order
           const credits = creditsToGrant(each, gaps.get(order), options, report)
           if (gaps.get(order)?.missing) renamed.add({ ...each, source: seller.name })
-          const step = plan(catalogue, seller, kind, each, credits, options.problem)
+          const change = options.lower ? '' : lossOf(catalogue, seller.name, each.order)
+          if (change !== '') report.not_lowered.push({ order, subject, change })
+          const step = plan(catalogue, seller, kind, each, credits, options)
           if (step === undefined) return []
           const mayRepeat = mayRepeatGrant(catalogue, seller.name, each)
           if (mayRepeat && options.problem && !options.includeSkipped) {
@@ -271,7 +277,7 @@ function plan(
   kind: OrderKind,
   { order, isCurrent, isServedByOrders, isDeliveredByHand, waiting }: ListedOrder,
   credits: string,
-  problem: SyncProblem | undefined,
+  { problem, lower: lowers = false }: SyncOptions,
 ): Planned | undefined {
   if (problem === 'credit_missing' && credits === '') return undefined
   if (waiting.length > 0) return { order, waiting, change: 'retry finding its subject' }
@@ -286,9 +292,10 @@ function plan(
   const record = recordOf(order)
   // Its price has joined the catalogue only after `orders` took it, so a grant would be a second delivery.
   if (record === undefined || (isServedByOrders && record.items.length === 0)) return undefined
+  if (!lowers && wouldEnd(catalogue, order, record)) return undefined
   const grantsCredits = credits !== ''
   const changesOf = (each: SaleRecord): string[] =>
-    saleChanges(catalogue, seller.name, order, each, problem)
+    saleChanges(catalogue, seller.name, order, each, lowers)
   const changes =
     problem === 'credit_missing'
       ? []
@@ -300,63 +307,7 @@ function plan(
   const change = [...changes, ...(grantsCredits ? [`add ${credits}`] : [])].join(', ')
   return change === ''
     ? undefined
-    : { order, change, record: record.sale.record, grantsCredits, problem }
-}
-
-/** The sale as if the catalogue listed only the lines that it has granted. */
-function withoutNewLines(record: SaleRecord): SaleRecord {
-  const { sale, items } = record
-  const lines = sale.lines.map((line) =>
-    items.some((item) => item.line === line.id) ? line : { ...line, ids: [] },
-  )
-  return { ...record, sale: { ...sale, lines } }
-}
-
-/** The lines that a person has delivered grant nothing. One decision still gives the sale its buyer, and ends `unknown_price`. */
-function changesAfterHandDelivery(
-  changesOf: (record: SaleRecord) => string[],
-  order: OrderLedger,
-  record: SaleRecord,
-  isCurrent: boolean,
-): string[] {
-  if (changesOf(record).length === 0) return []
-  return [
-    ...(isCurrent && order.state !== 'foreign' ? [] : ['record its delivery by hand']),
-    ...(record.items.length === 0 ? [] : changesOf(withoutNewLines(record))),
-  ]
-}
-
-function saleChanges(
-  catalogue: Catalogue,
-  source: string,
-  order: OrderLedger,
-  record: SaleRecord,
-  problem: SyncProblem | undefined,
-): string[] {
-  const { sale, items } = record
-  if (order.subject === null && (sale.app ?? catalogue.app) !== catalogue.app) return []
-  const fresh = sale.lines.flatMap((line) => {
-    const product = productOfLine(catalogue, source, sale, line)
-    if (product === undefined || items.some((item) => item.line === line.id)) return []
-    const sold = `${product.name} × ${line.quantity}`
-    return isReturned(catalogue, record)
-      ? `record ${sold} (its payment has gone back)`
-      : `grant ${sold}`
-  })
-  const isUnlisted = order.subject === null && items.length + fresh.length === 0
-  if (isUnlisted)
-    return catalogue.sharedAccount && order.state !== 'foreign' ? ['mark as foreign'] : []
-  const wanted = entitlementsOfSale(catalogue, source, record)
-  const stated = new Map(
-    order.entitlements.filter((row) => row.stated).map((row) => [row.entitlement, row.quantity]),
-  )
-  const restated = [...new Set([...stated.keys(), ...wanted.keys()])]
-    .filter((name) => stated.get(name) !== wanted.get(name))
-    .filter((name) => problem === undefined || (wanted.get(name) ?? 0) > (stated.get(name) ?? 0))
-    .map((name) => `${name}: ${stated.get(name) ?? 0} to ${wanted.get(name) ?? 0}`)
-  const { state } = standingOfSale(catalogue, record)
-  const moved = [state, 'foreign'].includes(order.state) ? [] : [`${order.state} to ${state}`]
-  return [...fresh, ...restated, ...moved]
+    : { order, change, record: record.sale.record, grantsCredits, problem, lowers }
 }
 
 async function apply(
@@ -371,7 +322,7 @@ async function apply(
   const groups: readonly Pick<SaleEvents, 'types' | 'route'>[] =
     kind === 'sale' ? adapter.sales : [adapter.subscriptions]
   const events: MadeEvent[] = []
-  for (const { order, record, waiting = [], grantsCredits, problem } of planned) {
+  for (const { order, record, waiting = [], grantsCredits, problem, lowers } of planned) {
     if (record === undefined) {
       await retryWaiting(parts, order.id, waiting.map(BigInt))
       continue
@@ -381,7 +332,7 @@ async function apply(
     const opening = found && findOpening(groups, seller, records.eventsOf(found))
     if (opening)
       events.push(
-        commandEvent(opening, { action: 'sync', run: randomUUID(), grantsCredits, problem }),
+        commandEvent(opening, { action: 'sync', run: randomUUID(), grantsCredits, problem, lowers }),
       )
     else
       unfinished.push({

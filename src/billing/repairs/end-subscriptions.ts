@@ -42,11 +42,7 @@ export async function endSubscriptions(
     requireRecordable(by)
     await parts.registration.ensure()
   }
-  const sales = billing.providers.map(({ sale }) => sale)
-  if ((await findNewerCatalogue(db, sales)) === 'running')
-    throw invalid(
-      'a newer catalogue is running, and may have a source that this one lacks: run this command with the deployed configuration',
-    )
+  await requireDeployed(parts)
   const rule = endingRules[problem]
   const groups = await rule.select(db, billing)
   const chosen = groups.filter(({ name, account }) => [undefined, name, account].includes(source))
@@ -67,18 +63,30 @@ export async function endSubscriptions(
   return { applied: by !== undefined, ending, unfinished }
 }
 
+/** A source that only this configuration lacks must not count as removed. */
+export async function requireDeployed(parts: BillingParts): Promise<void> {
+  const sales = billingOf(parts.config).providers.map(({ sale }) => sale)
+  if ((await findNewerCatalogue(parts.database(), sales)) === 'running')
+    throw invalid(
+      'a newer catalogue is running, and may have a source that this one lacks: run this command with the deployed configuration',
+    )
+}
+
 interface Batch {
   readonly ids: readonly string[]
   readonly plan: (tx: Executor) => Promise<Plan>
   readonly problem: EndingProblem
   readonly target: string
+  /** For the audit log. Default: `billing sync`. */
+  readonly action?: 'billing cancel'
+  readonly details?: object
 }
 
 /** It plans under the orders' locks, so a decision that has just committed is not overwritten. */
-async function applyBatch(parts: BillingParts, batch: Batch, by: ActReason): Promise<Plan> {
+export async function applyBatch(parts: BillingParts, batch: Batch, by: ActReason): Promise<Plan> {
   const db = parts.database()
   const s = db.schema
-  const { ids, plan, problem, target } = batch
+  const { ids, plan, problem, target, action = 'billing sync' } = batch
   const apply = async (tx: Executor): Promise<Plan> => {
     await tx.query({
       text: `select from ${s}orders where order_id = any ($1::text[]) order by order_id for no key update`,
@@ -94,8 +102,8 @@ async function applyBatch(parts: BillingParts, batch: Batch, by: ActReason): Pro
         select * from jsonb_to_recordset($1::text::jsonb) n("order" text, subject text, memo jsonb) order by subject offset 0) n`,
       values,
     })
-    const details = { problem, subscriptions: ends.length }
-    await recordAction(s, tx, { action: 'billing sync', target, by, details })
+    const details = { problem, subscriptions: ends.length, ...batch.details }
+    await recordAction(s, tx, { action, target, by, details })
     return planned
   }
   const isBusy = (error: unknown): boolean => ['55P03', '40P01'].includes(sqlstateOf(error) ?? '')

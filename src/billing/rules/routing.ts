@@ -67,6 +67,8 @@ export interface Command {
   readonly fetched?: unknown
   /** `--grant-credits`. */
   readonly grantsCredits?: boolean | undefined
+  /** `--lower`: the sale loses what the catalogue no longer lists. */
+  readonly lowers?: boolean | undefined
   /** `--problem`: the sale gets only what this problem says that it lacks, and loses nothing. */
   readonly problem?: SyncProblem | undefined
   /** The owner's answer about the sale has changed. `undo` reverses its advances. */
@@ -84,8 +86,8 @@ export function commandOf(event: AnyEvent): Command | undefined {
 
 /** How the table `command_events` names a catalogue. The version alone does not cover `billing.subject`. */
 export function catalogueMark(version: string, { subject }: Catalogue): string {
-  // The mark differs from that of earlier releases, whose workers would ignore a command's `problem`.
-  return `${version} ${fingerprint([String(subject), 'problem'])}`
+  // The mark differs from that of earlier releases, whose workers would lower a sale without `lowers`.
+  return `${version} ${fingerprint([String(subject), 'lowers'])}`
 }
 
 /** The name of a generated workflow. */

@@ -115,6 +115,10 @@ export function syncLines(report: SyncReport, problem?: string): string[] {
       'Sales that get nothing, and whose settled problem reopens, because manual credits were granted since to the buyer, or to anyone if the sale has no subject yet. If those were for the sale, run "hookledger payments delivered SALE --rest --given CREDIT=NUMBER". Then grant the others by repeating this sync with --include-skipped',
       report.reopened.map(({ order, subject }) => `${order} (${subject ?? 'no subject'})`),
     ),
+    ...section(
+      'Purchases that keep access which the catalogue no longer gives; a sync with --lower takes it',
+      report.not_lowered.map(({ order, subject, change }) => `${order} (${subject}): ${change}`),
+    ),
     ...report.renamed_credits.flatMap(({ product, from, to, bought_since: bought }) => [
       `${product} gave ${from}, and now gives ${to}. If that is a rename, restore the name ${from}, because balances stay under it.`,
       ...section(

@@ -204,7 +204,7 @@ it('lists the sales of an earlier amount, with the manual grants since', async (
 describe('a sync for one problem', () => {
   const workshop = { ids: { stripe: 'workshop' }, entitlements: ['workshop'] }
 
-  it('takes nothing from earlier buyers, and a plain one still does', async () => {
+  it('takes nothing from earlier buyers, and only one with lower does', async () => {
     const store = await open({ lifetime: { entitlements: ['pro', 'updates'] } })
     store.buy('lifetime')
     store.buy('workshop', as('bob'))
@@ -217,7 +217,7 @@ describe('a sync for one problem', () => {
     expect(changes).toMatchObject([{ change: 'ai: 0 to 1' }])
     expect(await store.access()).toEqual(['ada ai', 'ada pro', 'ada updates', 'bob workshop'])
     expect(await store.problems()).toEqual([])
-    await store.sync({ apply })
+    await store.sync({ apply, lower: true })
     expect(await store.access()).toEqual(['ada ai', 'ada pro', 'bob workshop'])
   })
 

@@ -2,7 +2,7 @@
  * Compares what buyers can use with what the running catalogue promises for their payments. It reads every buyer after
  * a deploy and once a day, and repairs nothing.
  *
- * It skips sales that were delivered by hand, orders in shadow mode, and those under a source's former name.
+ * It skips sales that were delivered by hand, orders in shadow mode, and the credits that a retired source's sales lack.
  * Manual grants count as access. It checks the dates of credits only while the catalogue that granted them is
  * running, and tolerates an end that is up to a day early.
  */
@@ -84,7 +84,7 @@ async function* everyBuyer(
   }
   const most = run.options.isDue ? batchesPerRun : Infinity
   for (let { after } = round, batches = 0; after !== null && batches < most; batches++) {
-    const page = await buyersAfter(deps, billing, after)
+    const page = await buyersAfter(deps, after)
     const next = { ...round, after: page.after }
     after = page.after
     yield {
@@ -98,15 +98,13 @@ async function* everyBuyer(
 /** A renewal is left out, because it is read with its subscription. The range covers `:sale:` and `:subscription:`. */
 function buyersAfter(
   { db }: BillingCheckDeps,
-  { providers }: ResolvedBilling,
   after: string,
 ): Promise<{ ids: string[]; after: string | null }> {
-  const text = `select o.order_id as id from unnest($2::text[]) p(name) cross join lateral (select order_id from ${db.schema}orders
+  const text = `select o.order_id as id from (select distinct provider from ${db.schema}sources) p(name) cross join lateral (select order_id from ${db.schema}orders
     where order_id > greatest($1 collate "C", p.name || ':s') and order_id < (p.name || ':t') collate "C" order by 1 limit ${batchSize}) o
     order by 1 limit ${batchSize}`
-  const values = [after, providers.map(({ provider }) => provider)]
   return inSnapshot(db, async (tx) => {
-    const page = (await tx.query<{ id: string }>({ text, values })).map(({ id }) => id)
+    const page = (await tx.query<{ id: string }>({ text, values: [after] })).map(({ id }) => id)
     const accounts = new Set(await accountIds(db.schema, tx, page))
     return { ids: page.filter((id) => accounts.has(id)), after: page[batchSize - 1] ?? null }
   })

@@ -47,7 +47,7 @@ interface Access extends Pick<Buyer, 'orderId' | 'state' | 'openedMs'> {
   readonly others: Record<string, number>
 }
 
-/** Omits the orders in shadow mode, and those of a source that no longer sells, which `billing sync` skips too. */
+/** Omits the orders in shadow mode. The products of a source that no longer sells are found by their names. */
 export async function readBuyers(
   { db: { schema: s }, sources, billing }: RunDeps & { readonly billing: ResolvedBilling },
   tx: Query,
@@ -79,7 +79,7 @@ export async function readBuyers(
         (each) => each.account === account && order.orderId.startsWith(`${each.source.provider}:`),
       )
       .flatMap(({ name }) => catalogue.byId.get(name) ?? [])
-    if (of === undefined || listed === undefined) return []
+    if (of === undefined) return []
     const { entitlements, isFree } = combineHoldings(catalogue, rows, false)
     const free = new Map(Object.entries((isFree && catalogue.free?.entitlements) || {}))
     return [
@@ -93,7 +93,7 @@ export async function readBuyers(
         isDeliveredByHand: (orderId) => marked.some(({ id }) => id === orderId),
         partialRefund: catalogue.partialRefund,
         productOf: (known, name = '') =>
-          known.flatMap((id) => listed.get(id) ?? [])[0] ?? catalogue.products.get(name),
+          known.flatMap((id) => listed?.get(id) ?? [])[0] ?? catalogue.products.get(name),
         addsUp: (name) => Object.hasOwn(others, name),
         quantityOf(name) {
           const all = entitlements.get(name) ?? 0
@@ -119,6 +119,7 @@ function accessSql(s: string): string {
     where o.subject is not null and not exists (select from ${s}shadow_workflows w where w.workflow = o.workflow and w.ended_at is null)`
 }
 
+/** It omits the months that `billing cancel --now` has ended before their start. */
 function lotsSql(s: string): string {
   const finite = (time: string): string => `case when isfinite(${time}) then ${ms(time)} end`
   return `select l.order_id as "orderId", l.lot_key as key, l.credit, (l.granted - l.revoked)::float8 as amount, l.frozen as "isFrozen",
@@ -126,5 +127,6 @@ function lotsSql(s: string): string {
       (select bool_and((select d.workflow_version = $2 from ${s}ledger_decisions d where d.decision_id = f.decision_id) is true)
         from ${s}fulfillment_effects f where f.order_id = l.order_id and f.effect_type = 'item') is true as "isCurrent"
     from unnest($1::text[]) k(id) cross join lateral (
-      select * from ${s}credit_lots where order_id = k.id collate "C" and not trial and remaining > 0 and moved_to is null offset 0) l`
+      select * from ${s}credit_lots where order_id = k.id collate "C" and not trial and remaining > 0 and moved_to is null
+        and not (closed and starts_at = expires_at) offset 0) l`
 }

@@ -79,6 +79,12 @@ function formerSql(s: string, selling: Selling): string {
           and not exists (select from ${s}findings x where x.finding_id = a.finding_id and x.state = 'dismissed' offset 0)) end)`
 }
 
+/** SQL for whether no source sells under the account of the order `o`, or its source got another account's key since. */
+export function isRetiredSql(s: string, selling: Selling): string {
+  return `not exists (select from ${sellingSql(selling)} left join ${s}source_accounts a using (provider, name)
+    where (t.provider, t.account) = (split_part(o.order_id, ':', 1), o.provider_account) and o.opened_at >= coalesce(a.key_accepted_at, '-infinity'))`
+}
+
 function sellingSql({ sources }: Selling): string {
   return `json_to_recordset(${literal(JSON.stringify(sources))}) t(provider text, name text, account text)`
 }

@@ -5,6 +5,7 @@ import { planCancel } from '../../../billing/calls/actions.ts'
 import { refundableOf } from '../../../billing/calls/refunds.ts'
 import { billingOf } from '../../../billing/calls/sellers.ts'
 import { chooseOrder } from '../../../billing/calls/commands/subscription-commands.ts'
+import { cancelLeftBehind, readLeftBehind } from '../../../billing/repairs/cancel-left-behind.ts'
 import { lossesField } from '../../../billing/rules/commands/losses.ts'
 import { formatMoney, money } from '../../../base/core/money.ts'
 import { readPlans } from '../../../operator/customers/account.ts'
@@ -49,22 +50,32 @@ export const refundCommand: CommandDef = command(
   },
 )
 
+const onlyHere =
+  'in Hookledger alone, with the credits of its later months, because no source can read it. Cancel it at its provider if it still renews. The credits that have arrived stay, unless you run "hookledger credits take-back".'
+
 /** The command `billing cancel`. */
 export const cancelCommand: CommandDef = command(
   'Cancel a subscription, if billing.operatorActions allows it',
   {
     subject: positional('The customer, such as user:42'),
     subscription: option('Cancel this subscription (default: the only one that is running)', 'ID'),
-    now: flag("End it at once (default: at the period's end)"),
+    now: flag("End it at once; at a retired source, only in Hookledger and with its later months' credits (default: at the period's end)"),
     ...actionArgs,
   },
   (input) => {
     const { subject, subscription, now } = input.args
     const when = now === true ? 'now' : 'period_end'
     return run(input, 'cancel', {
-      apply: (parts, by) => requireAllowed(parts, 'cancel')({ subject, subscription, when, ...by }),
+      async apply(parts, by) {
+        const request = { subject, subscription, ...by }
+        const ended = now === true ? await cancelLeftBehind(parts, request) : undefined
+        if (ended === undefined) return requireAllowed(parts, 'cancel')({ ...request, when })
+        return { order_id: ended, status: 'done', text: `Ended ${ended} ${onlyHere}` }
+      },
       async preview(parts) {
         const order = await chooseOrder(parts, { subject, subscription }, undefined)
+        if (now === true && (await readLeftBehind(parts, order)) !== undefined)
+          return { order_id: order, when, text: `Would end ${order} now ${onlyHere}` }
         const plans = await readPlans(parts.database(), billingOf(parts.config).catalogue, subject)
         const plan = plans.find((each) => each.order_id === order)
         const end = plan?.period_end ? ` (${moment(plan.period_end)})` : ''
@@ -90,9 +101,16 @@ function lossText(verb: string, losses: readonly { readonly detail: string }[] =
   return losses.map(({ detail }) => ` It ${verb} ${detail}.`).join('')
 }
 
+/** What was done without a provider. */
+interface LocalResult {
+  readonly order_id: string
+  readonly status: 'done'
+  readonly text: string
+}
+
 interface Steps {
   preview(parts: Parts): Promise<{ readonly text: string }>
-  apply(parts: Parts, by: Record<'key' | 'reason' | 'actor', string>): Promise<Action>
+  apply(parts: Parts, by: Record<'key' | 'reason' | 'actor', string>): Promise<Action | LocalResult>
 }
 
 const exitCodes = { done: 0, refused: 1, pending: 3 } as const
@@ -114,7 +132,12 @@ function run(
       )
       return 0
     }
-    const outcome = outcomeOf(await steps.apply(parts, { key, reason, actor }))
+    const result = await steps.apply(parts, { key, reason, actor })
+    if ('text' in result) {
+      out.result({ applied: true, ...result }, (safe) => safe.text)
+      return 0
+    }
+    const outcome = outcomeOf(result)
     out.result({ applied: true, ...outcome }, (safe) => {
       const operation = `operation ${safe.operation_id}`
       if (outcome.status === 'done')

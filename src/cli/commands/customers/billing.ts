@@ -103,6 +103,9 @@ const syncCommand: CommandDef = command(
     'include-skipped': flag(
       'With --grant-credits or --problem unknown_price, also grant to buyers who may have had those credits (default: list them and exit 3)',
     ),
+    lower: flag(
+      'Also take from past purchases the access that the catalogue no longer gives (default: list those purchases)',
+    ),
     problem: oneOf(
       'Give only what the orders with this problem lack, and take nothing from a sale; for source_removed and refunded_but_running, only end their subscriptions (default: all changes)',
       [...syncProblems, ...endingProblems],
@@ -113,7 +116,9 @@ const syncCommand: CommandDef = command(
   },
   (input) => {
     const { 'grant-credits': grantCredits, 'include-skipped': includeSkipped } = input.args
-    const { 'keep-terms': keeps, problem } = input.args
+    const { 'keep-terms': keeps, problem, lower } = input.args
+    if (lower === true && (keeps === true || problem !== undefined))
+      throw usageError('--lower excludes --keep-terms and --problem, which take nothing from a sale')
     if (includeSkipped === true && grantCredits !== true && problem !== 'unknown_price')
       throw usageError('--include-skipped needs --grant-credits or --problem unknown_price')
     if (grantCredits === true && (problem ?? 'credit_missing') !== 'credit_missing')
@@ -123,7 +128,7 @@ const syncCommand: CommandDef = command(
       return run(input, 'sync', endSubscriptions, { problem }, endedLines)
     }
     if (keeps !== true)
-      return run(input, 'sync', syncBilling, { grantCredits, includeSkipped, problem }, (report) =>
+      return run(input, 'sync', syncBilling, { grantCredits, includeSkipped, lower, problem }, (report) =>
         syncLines(report, problem),
       )
     if (grantCredits === true) throw usageError('--keep-terms excludes --grant-credits')
