@@ -67,3 +67,11 @@ test('the start needs an API key, and calls need the option', async () => {
     'billing is not configured',
   )
 })
+
+test('a plain number of trial credits has the version of a flat one', () => {
+  const [plain, flat, perUnit] = [7, { flat: 7 }, { perUnit: 7 }].map((trial) => {
+    const products = { pro: { ids, credits: { tokens: { amount: 1, trial } } } }
+    return resolve({ products })().billing.providers[0].sale.version
+  })
+  expect([plain === flat, plain === perUnit]).toEqual([true, false])
+})

@@ -144,7 +144,8 @@ function usable(of: {
         : { period: end + grace, renewal: end === line.end ? lastEnd : end, never: Infinity }[
             expires ?? 'never'
           ]
-    const trialAmount = typeof trial === 'number' ? trial * line.quantity : trial.flat
+    const given = typeof trial === 'number' ? { flat: trial } : trial
+    const trialAmount = 'flat' in given ? given.flat : given.perUnit * line.quantity
     if (start <= now && now < expiry)
       sum += of.isTrial ? trialAmount : rule.amount * line.quantity * share
   }
