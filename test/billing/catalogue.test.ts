@@ -29,8 +29,14 @@ test.each([
   [{ credits: { tokens: { amount: 1, every: 'week' } } }, 'pro.credits.tokens.every'],
   [{ credits: { tokens: { amount: 1, expires: { days: 0 } } } }, 'pro.credits.tokens.expires.days'],
   [{ credits: { tokens: { amount: 1, trial: {} } } }, 'pro.credits.tokens.trial must be'],
-  [{ credits: { tokens: { amount: 1, trial: { flat: 1, perUnit: 1 } } } }, 'pro.credits.tokens.trial must be'],
-  [{ credits: { tokens: { amount: 1, trial: { perUnit: 0.5 } } } }, 'pro.credits.tokens.trial.perUnit must be'],
+  [
+    { credits: { tokens: { amount: 1, trial: { flat: 1, perUnit: 1 } } } },
+    'pro.credits.tokens.trial must be',
+  ],
+  [
+    { credits: { tokens: { amount: 1, trial: { perUnit: 0.5 } } } },
+    'pro.credits.tokens.trial.perUnit must be',
+  ],
   [{ afterCommit: { paid: 'crm' } }, 'pro.afterCommit.paid "crm"'],
   [{ inTransaction: { paid: 'crm' } }, 'pro.inTransaction.paid must be a function'],
 ])('the product %j is refused', (fields, message) => {

@@ -30,7 +30,12 @@ test("matching rows and both corrections need only a worker's rights, and usage 
   const { id } = await billing.checkout({ subject, product: 'team', successUrl: 'https://a.test' })
   await simulated.pay(id)
   const file = writeTemporary('subject,balance.tokens\nada,130\n', 'rows.csv')
-  const report = await importRows(partsOf(hookledger), { file, exportedAt: new Date(), settleMs: -1000, apply: by })
+  const report = await importRows(partsOf(hookledger), {
+    file,
+    exportedAt: new Date(),
+    settleMs: -1000,
+    apply: by,
+  })
   expect(report).toMatchObject({ booked: 1, differences: [] })
   await billing.takeBackCredits({ subject, credit: 'tokens', amount: 10, key: 'a', ...by })
   const use = (who, amount) =>

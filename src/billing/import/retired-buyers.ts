@@ -123,7 +123,10 @@ async function restate(
     if (stated) quantities.set(entitlement, Math.max(quantity, wanted.get(entitlement) ?? 0))
   const claims = [...quantities].map(
     ([entitlement, quantity]) =>
-      [`${subject}\u0000${entitlement}`, { subject, entitlement, quantity, validUntil: until }] as const,
+      [
+        `${subject}\u0000${entitlement}`,
+        { subject, entitlement, quantity, validUntil: until },
+      ] as const,
   )
   const next = { ...order }
   const { granted, revoked, stated } = stateEntitlements(next, new Map(claims), true, 0n)

@@ -2,7 +2,12 @@
 import type { OrderLedger } from '../../engine/workflow/order.ts'
 import type { Catalogue } from '../rules/catalogue.ts'
 import { productOfLine } from '../rules/sale/fees.ts'
-import { entitlementsOfSale, recordOf, standingOfSale, type SaleRecord } from '../rules/sale/record.ts'
+import {
+  entitlementsOfSale,
+  recordOf,
+  standingOfSale,
+  type SaleRecord,
+} from '../rules/sale/record.ts'
 import { isReturned } from '../rules/sale/skipped-paid.ts'
 
 /** The sale as if the catalogue listed only the lines that it has granted. */
@@ -48,7 +53,10 @@ export function saleChanges(
   const isUnlisted = order.subject === null && items.length + fresh.length === 0
   if (isUnlisted)
     return catalogue.sharedAccount && order.state !== 'foreign' ? ['mark as foreign'] : []
-  const { raised, lowered } = compareEntitlements(order, entitlementsOfSale(catalogue, source, record))
+  const { raised, lowered } = compareEntitlements(
+    order,
+    entitlementsOfSale(catalogue, source, record),
+  )
   const { state } = standingOfSale(catalogue, record)
   const moved = [state, 'foreign'].includes(order.state) ? [] : [`${order.state} to ${state}`]
   return [...fresh, ...raised, ...(lowers ? lowered : []), ...moved]
@@ -64,8 +72,11 @@ export function wouldEnd(catalogue: Catalogue, order: OrderLedger, record: SaleR
 export function lossOf(catalogue: Catalogue, source: string, order: OrderLedger): string {
   const record = recordOf(order)
   if (record === undefined || order.state === 'refunded' || order.state === 'lost') return ''
-  if (wouldEnd(catalogue, order, record)) return `paid to ${standingOfSale(catalogue, record).state}`
-  return compareEntitlements(order, entitlementsOfSale(catalogue, source, record)).lowered.join(', ')
+  if (wouldEnd(catalogue, order, record))
+    return `paid to ${standingOfSale(catalogue, record).state}`
+  return compareEntitlements(order, entitlementsOfSale(catalogue, source, record)).lowered.join(
+    ', ',
+  )
 }
 
 /** Each change is a text such as `seats: 2 to 5`. */
@@ -74,7 +85,10 @@ export interface Restatement {
   readonly lowered: readonly string[]
 }
 
-export function compareEntitlements(order: OrderLedger, wanted: ReadonlyMap<string, number>): Restatement {
+export function compareEntitlements(
+  order: OrderLedger,
+  wanted: ReadonlyMap<string, number>,
+): Restatement {
   const stated = new Map(
     order.entitlements.filter((row) => row.stated).map((row) => [row.entitlement, row.quantity]),
   )

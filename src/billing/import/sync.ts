@@ -25,7 +25,13 @@ import { creditGaps, lacksOnlyPastCredits, type CreditGap } from './credit-gaps.
 import { closeDismissedPrices, isSettledByHandSql, reopenPrice } from './dismissed-prices.ts'
 import { RenamedCredits, type RenamedCredit, type Sold } from './renamed-credits.ts'
 import { syncRetiredBuyers } from './retired-buyers.ts'
-import { changesAfterHandDelivery, lossOf, saleChanges, withoutNewLines, wouldEnd } from './sale-changes.ts'
+import {
+  changesAfterHandDelivery,
+  lossOf,
+  saleChanges,
+  withoutNewLines,
+  wouldEnd,
+} from './sale-changes.ts'
 
 /** The options of {@link syncBilling}. */
 export interface SyncOptions extends CommandOptions {
@@ -133,7 +139,9 @@ export async function syncBilling(parts: BillingParts, options: SyncOptions): Pr
   for (const seller of sellers) {
     for (const kind of ['subscription', 'sale'] as const) {
       for await (const all of ordersOf(parts, seller, kind, options.problem)) {
-        const page = all.filter(({ order, hasProblem }) => !retired.has(order.id) && (hasProblem || !options.problem))
+        const page = all.filter(
+          ({ order, hasProblem }) => !retired.has(order.id) && (hasProblem || !options.problem),
+        )
         const orders = page
           .map(({ order }) => order)
           .filter(
@@ -332,7 +340,13 @@ async function apply(
     const opening = found && findOpening(groups, seller, records.eventsOf(found))
     if (opening)
       events.push(
-        commandEvent(opening, { action: 'sync', run: randomUUID(), grantsCredits, problem, lowers }),
+        commandEvent(opening, {
+          action: 'sync',
+          run: randomUUID(),
+          grantsCredits,
+          problem,
+          lowers,
+        }),
       )
     else
       unfinished.push({

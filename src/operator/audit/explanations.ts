@@ -207,6 +207,7 @@ export const explainedChecks = checksOf('P8', {
         and f.closed_at < now() - $1::bigint * interval '1 millisecond'`,
     values: (limits) => [String(limits.graceMs)],
   },
+  // `billing sync --keep-terms` records one entry for all the problems that it dismisses.
   dismissal_unexplained: {
     holds: 'every dismissed problem has an audit entry and an end date',
     sql: (
@@ -214,6 +215,8 @@ export const explainedChecks = checksOf('P8', {
     ) => `select f.finding_id::text as key, f.kind || ' dismissed without an audit entry' as detail
       from ${s}findings f
       where f.state = 'dismissed' and not exists (select 1 from ${s}operator_acts p
-        where p.target = 'finding:' || f.finding_id and btrim(p.reason) <> '')`,
+        where p.target = 'finding:' || f.finding_id and btrim(p.reason) <> '')
+        and not (f.kind in ('entitlement_missing', 'credit_missing')
+          and exists (select from ${s}operator_acts p where p.target = 'billing:catalogue' and p.details ? 'kept_terms'))`,
   },
 })

@@ -49,12 +49,15 @@ it.each([
   ['a pack', 700, pack, [100, 100]],
   ['a bonus', 300, bonus, [500, 500]],
   ['nothing else', 100, undefined, [200, 0]],
-])('leaves a buyer with %s who spends %i what a timely grant would', async (_, spent, had, left) => {
-  const { shop, answered } = await failing(had)
-  await grant(shop, 300, 'advance')
-  if (spent > 0) await spend(shop, spent)
-  expect(await answered()).toEqual(left)
-})
+])(
+  'leaves a buyer with %s who spends %i what a timely grant would',
+  async (_, spent, had, left) => {
+    const { shop, answered } = await failing(had)
+    await grant(shop, 300, 'advance')
+    if (spent > 0) await spend(shop, spent)
+    expect(await answered()).toEqual(left)
+  },
+)
 
 it('leaves a later bonus alone', async () => {
   const { shop, answered } = await failing()

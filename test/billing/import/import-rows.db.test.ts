@@ -17,7 +17,13 @@ const yearly = { ids: { stripe: 'annual' }, credits: { tokens: { amount: 700, ev
 
 const fileOf = (rows) => writeTemporary(JSON.stringify(rows), 'rows.json')
 const run = (parts, rows, options = {}) =>
-  importRows(parts, { file: fileOf(rows), exportedAt: new Date(), settleMs: -1000, apply, ...options })
+  importRows(parts, {
+    file: fileOf(rows),
+    exportedAt: new Date(),
+    settleMs: -1000,
+    apply,
+    ...options,
+  })
 const kinds = ({ differences }) => differences.map(({ kind, subject }) => `${kind} ${subject}`)
 
 /** An untagged subscription that the old app sold this many days ago. Its events are gone. */

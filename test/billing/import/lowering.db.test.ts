@@ -15,7 +15,10 @@ test('a purchase gains what is new, and keeps what the catalogue has dropped', a
   await store.deploy({ billing: { products: { ...products, bundle } } })
   for (const changes of [['videos: 0 to 1'], []]) {
     const report = await syncBilling(store.parts, { apply })
-    expect([report.changes, report.not_lowered].map(changesOf)).toEqual([changes, ['seats: 2 to 1']])
+    expect([report.changes, report.not_lowered].map(changesOf)).toEqual([
+      changes,
+      ['seats: 2 to 1'],
+    ])
     expect(await store.holdings()).toEqual({ seats: 2, videos: 1, tokens: 100 })
   }
   expect(await syncBilling(store.parts, { apply, lower: true })).toMatchObject({ not_lowered: [] })

@@ -33,24 +33,27 @@ function redefine(shop, name, changes) {
   return shop.deploy({ billing })
 }
 
-it.each(['stripe', 'lemonSqueezy'])('a paid year on %s gets a renamed entitlement', async (from) => {
-  const shop = await retired(from)
-  const { end } = shop.first
-  await redefine(shop, 'pro', { entitlements: { members: 1 } })
-  expect(await shop.problems()).toEqual(['entitlement_missing'])
-  expect((await shop.cli('billing sync')).stdout).toContain('members: 0 to 2')
-  expect(await held(shop)).toEqual([['seats', 2, end]])
+it.each(['stripe', 'lemonSqueezy'])(
+  'a paid year on %s gets a renamed entitlement',
+  async (from) => {
+    const shop = await retired(from)
+    const { end } = shop.first
+    await redefine(shop, 'pro', { entitlements: { members: 1 } })
+    expect(await shop.problems()).toEqual(['entitlement_missing'])
+    expect((await shop.cli('billing sync')).stdout).toContain('members: 0 to 2')
+    expect(await held(shop)).toEqual([['seats', 2, end]])
 
-  await shop.cli('billing sync --apply --problem entitlement_missing')
-  expect(await held(shop)).toEqual([
-    ['members', 2, end],
-    ['seats', 2, end],
-  ])
-  expect(await troubles(shop)).toEqual([])
-  await shop.cli('billing sync --apply --lower')
-  expect([await held(shop), await troubles(shop)]).toEqual([[['members', 2, end]], []])
-  expect((await shop.cli('billing sync --apply --lower')).stdout).toContain('nothing to change')
-})
+    await shop.cli('billing sync --apply --problem entitlement_missing')
+    expect(await held(shop)).toEqual([
+      ['members', 2, end],
+      ['seats', 2, end],
+    ])
+    expect(await troubles(shop)).toEqual([])
+    await shop.cli('billing sync --apply --lower')
+    expect([await held(shop), await troubles(shop)]).toEqual([[['members', 2, end]], []])
+    expect((await shop.cli('billing sync --apply --lower')).stdout).toContain('nothing to change')
+  },
+)
 
 it.each(['removed', 'rekeyed'])('a lifetime buyer of a %s source is reached', async (how) => {
   const shop = await open({ from: 'stripe', source: { account: undefined } })
@@ -65,7 +68,10 @@ it.each(['removed', 'rekeyed'])('a lifetime buyer of a %s source is reached', as
   await shop.pass(day)
   const name = how === 'removed' ? 'next' : 'old'
   if (how === 'removed')
-    await shop.deploy({ sources: { old: 'old', next: 'next' }, ...sells(['course'], 'old', 'next') })
+    await shop.deploy({
+      sources: { old: 'old', next: 'next' },
+      ...sells(['course'], 'old', 'next'),
+    })
   await shop.retire({ sources: { [name]: 'next' }, ...sells(['course'], name) })
   await shop.pass(day)
   if (how === 'rekeyed') await (await findProblem(shop, 'account_changed')).dismiss()
@@ -88,7 +94,9 @@ it.each(['stripe', 'lemonSqueezy'])('cancel --now ends a retired year on %s', as
   const apply = () => shop.cli(`${cancel} --apply --key chargeback --reason chargeback`)
   const tokens = () => shop.billing.balance(subject, 'tokens')
   expect((await shop.cli(cancel)).stdout).toContain('in Hookledger alone')
-  await expect(shop.billing.cancel({ subject, key: 'app', when: 'now' })).rejects.toThrow('no source')
+  await expect(shop.billing.cancel({ subject, key: 'app', when: 'now' })).rejects.toThrow(
+    'no source',
+  )
   expect(await shop.seats()).toBe(2)
 
   expect((await apply()).stdout).toContain(`Ended ${shop.first.order}`)

@@ -29,6 +29,8 @@ export interface Buyer extends Pick<
   /** Undefined for a purchase. */
   readonly memo: Subscription['memo'] | undefined
   readonly lots: readonly UnspentLot[]
+  /** Whether no source can read it, so that its prices have left the catalogue. */
+  readonly isRetired: boolean
   /** Whether the owner has marked the sale with this order as delivered. */
   isDeliveredByHand(orderId: string): boolean
   readonly partialRefund: 'keep' | 'revoke'
@@ -80,6 +82,7 @@ export async function readBuyers(
       )
       .flatMap(({ name }) => catalogue.byId.get(name) ?? [])
     if (of === undefined) return []
+    const isRetired = listed === undefined || ('memo' in of && of.memo?.isUnreadable === true)
     const { entitlements, isFree } = combineHoldings(catalogue, rows, false)
     const free = new Map(Object.entries((isFree && catalogue.free?.entitlements) || {}))
     return [
@@ -88,7 +91,8 @@ export async function readBuyers(
         subject: of.subject,
         sales: of.sales,
         memo: 'memo' in of ? of.memo : undefined,
-        isUnsettled: 'memo' in of && of.isUnsettled,
+        isRetired,
+        isUnsettled: 'memo' in of && of.isUnsettled && !isRetired,
         lots: of.sales.flatMap(({ orderId }) => lots.get(orderId) ?? []),
         isDeliveredByHand: (orderId) => marked.some(({ id }) => id === orderId),
         partialRefund: catalogue.partialRefund,

@@ -30,7 +30,10 @@ export async function followImportedReturns(
     const effects = viewEffects(order.effects, [])
     const record = readRecord(effects)
     if (record?.sale.imported !== true || order.subject === null) continue
-    const [later] = await sql.query<LaterReturns>({ text: laterSql(sql.schema), values: [order.id] })
+    const [later] = await sql.query<LaterReturns>({
+      text: laterSql(sql.schema),
+      values: [order.id],
+    })
     if (later === undefined) continue
     const earlier = effects.filter(
       ({ type, reference }) => !later.effects.includes(`${type} ${reference}`),
@@ -39,7 +42,12 @@ export async function followImportedReturns(
     for (const [credit, lost] of losses(catalogue, record, later.finishedMs))
       await callLocking(sql, {
         text: `select ${sql.schema}take_opening_credits($1, $2, $3, $4::bigint)`,
-        values: [order.subject, credit, order.id, String(Math.max(0, lost - (before.get(credit) ?? 0)))],
+        values: [
+          order.subject,
+          credit,
+          order.id,
+          String(Math.max(0, lost - (before.get(credit) ?? 0))),
+        ],
       })
   }
 }
@@ -69,14 +77,20 @@ function losses(catalogue: Catalogue, record: SaleRecord, finishedMs: number): M
   for (const item of record.items) {
     const share = returnedShareOf(record, returned, item.line)
     const granted = new Set(item.lots.map(({ key }) => key))
-    for (const [credit, lots] of Map.groupBy(soldLots(catalogue, record, item), (lot) => lot.credit)) {
+    for (const [credit, lots] of Map.groupBy(
+      soldLots(catalogue, record, item),
+      (lot) => lot.credit,
+    )) {
       // The months after the cutover are lots of the sale, and go first. What had expired is not in the opening balance.
       const months = size(item.lots.filter((lot) => lot.credit === credit))
       const opening = lots.filter(
         ({ key, amount, expiresAt = '' }) =>
           (amount < 0 || !granted.has(key)) && !(Date.parse(expiresAt) <= finishedMs),
       )
-      const loss = Math.min(size(opening), Math.max(0, Math.floor(size(lots) * share + 1e-6) - months))
+      const loss = Math.min(
+        size(opening),
+        Math.max(0, Math.floor(size(lots) * share + 1e-6) - months),
+      )
       lost.set(credit, (lost.get(credit) ?? 0) + loss * Math.sign(item.quantity))
     }
   }

@@ -59,7 +59,9 @@ export const cancelCommand: CommandDef = command(
   {
     subject: positional('The customer, such as user:42'),
     subscription: option('Cancel this subscription (default: the only one that is running)', 'ID'),
-    now: flag("End it at once; at a retired source, only in Hookledger and with its later months' credits (default: at the period's end)"),
+    now: flag(
+      "End it at once; at a retired source, only in Hookledger and with its later months' credits (default: at the period's end)",
+    ),
     ...actionArgs,
   },
   (input) => {

@@ -118,7 +118,9 @@ const syncCommand: CommandDef = command(
     const { 'grant-credits': grantCredits, 'include-skipped': includeSkipped } = input.args
     const { 'keep-terms': keeps, problem, lower } = input.args
     if (lower === true && (keeps === true || problem !== undefined))
-      throw usageError('--lower excludes --keep-terms and --problem, which take nothing from a sale')
+      throw usageError(
+        '--lower excludes --keep-terms and --problem, which take nothing from a sale',
+      )
     if (includeSkipped === true && grantCredits !== true && problem !== 'unknown_price')
       throw usageError('--include-skipped needs --grant-credits or --problem unknown_price')
     if (grantCredits === true && (problem ?? 'credit_missing') !== 'credit_missing')
@@ -128,8 +130,12 @@ const syncCommand: CommandDef = command(
       return run(input, 'sync', endSubscriptions, { problem }, endedLines)
     }
     if (keeps !== true)
-      return run(input, 'sync', syncBilling, { grantCredits, includeSkipped, lower, problem }, (report) =>
-        syncLines(report, problem),
+      return run(
+        input,
+        'sync',
+        syncBilling,
+        { grantCredits, includeSkipped, lower, problem },
+        (report) => syncLines(report, problem),
       )
     if (grantCredits === true) throw usageError('--keep-terms excludes --grant-credits')
     if (problem === 'unknown_price')
