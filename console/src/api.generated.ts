@@ -28,6 +28,7 @@ export const findingLabels = new Map([
   ["access_unpaid","access without payment"],
   ["access_missing","paid, but no access"],
   ["balance_unbacked","balance without payment"],
+  ["money_unchecked","ended subscription not checked"],
   ["delivery_unmatched","delivery by hand without its sale"],
 ])
 export const noteKinds: readonly string[] = ["credit_debt"]
@@ -412,6 +413,16 @@ interface Requests {
     }
     body: undefined
   }
+  'GET /export/unserved.csv': {
+    params: Record<string, never>
+    query: {
+      cause?: 'held' | 'unknown_price' | 'no_user' | 'failing' | 'stopped'
+      error?: string
+      subject?: string
+      order_id?: string
+    }
+    body: undefined
+  }
   'GET /export/usage.csv': {
     params: Record<string, never>
     query: {
@@ -724,6 +735,21 @@ interface Requests {
     params: Record<string, never>
     query: {
       id?: string
+    }
+    body: undefined
+  }
+  'GET /unserved': {
+    params: Record<string, never>
+    query: {
+      cursor?: string
+      /**
+       * @default 50
+       */
+      limit?: number
+      cause?: 'held' | 'unknown_price' | 'no_user' | 'failing' | 'stopped'
+      error?: string
+      subject?: string
+      order_id?: string
     }
     body: undefined
   }
@@ -1163,10 +1189,7 @@ interface Requests {
          */
         quantity?: number
       }[]
-      /**
-       * @default null
-       */
-      until?: string | null
+      until: string | null
       reason: string
       confirm: string
     }
@@ -2025,6 +2048,9 @@ interface Responses {
   'GET /export/takings.csv': {
     answer: string
   }
+  'GET /export/unserved.csv': {
+    answer: string
+  }
   'GET /export/usage.csv': {
     answer: string
   }
@@ -2781,7 +2807,31 @@ interface Responses {
           currency: string
         }[]
       }
-      unserved?: boolean
+      unserved?: {
+        id: string
+        order_id: string | null
+        sale: string | null
+        subject: string | null
+        buyer: string | null
+        address: string | null
+        product: string | null
+        line: string | null
+        amount: string | null
+        currency: string | null
+        since: string
+        cause: 'held' | 'unknown_price' | 'no_user' | 'failing' | 'stopped'
+        why: string
+        error: string | null
+        remind_at: string | null
+        problems: string[]
+        finding_id: string | null
+        event: {
+          kind: 'order' | 'event' | 'operation' | 'finding' | 'subject' | 'workflow'
+          id: string
+        } | null
+        customer_id: string | null
+        actions: ('delivered' | 'work_done' | 'refunded' | 'remind' | 'repair' | 'replay' | 'link')[]
+      }
       delivered_by_hand?: {
         sale: string
         choice: 'rest' | 'myself' | 'refunded'
@@ -2936,6 +2986,11 @@ interface Responses {
       at: string
       unserved: {
         count: number
+        sale_count: number
+        causes: {
+          cause: 'held' | 'unknown_price' | 'no_user' | 'failing' | 'stopped'
+          count: number
+        }[]
         orders: number
         events: number
         items: {
@@ -2945,6 +3000,7 @@ interface Responses {
           }
           order_id: string | null
           subject: string | null
+          cause: 'held' | 'unknown_price' | 'no_user' | 'failing' | 'stopped' | null
           why: string
           since: string
         }[]
@@ -3551,6 +3607,31 @@ interface Responses {
         }[]
       }[]
       operator_actions: ('cancel' | 'refund')[]
+      unserved: {
+        id: string
+        order_id: string | null
+        sale: string | null
+        subject: string | null
+        buyer: string | null
+        address: string | null
+        product: string | null
+        line: string | null
+        amount: string | null
+        currency: string | null
+        since: string
+        cause: 'held' | 'unknown_price' | 'no_user' | 'failing' | 'stopped'
+        why: string
+        error: string | null
+        remind_at: string | null
+        problems: string[]
+        finding_id: string | null
+        event: {
+          kind: 'order' | 'event' | 'operation' | 'finding' | 'subject' | 'workflow'
+          id: string
+        } | null
+        customer_id: string | null
+        actions: ('delivered' | 'work_done' | 'refunded' | 'remind' | 'repair' | 'replay' | 'link')[]
+      }[]
       problems: {
         cause: string
         fix: 'accept' | 'repair' | 'replay' | 'redecide' | 'retry' | 'link' | 'grant' | null
@@ -3787,6 +3868,36 @@ interface Responses {
         means: string
         lines: number
       }[]
+    }
+  }
+  'GET /unserved': {
+    answer: {
+      items: {
+        id: string
+        order_id: string | null
+        sale: string | null
+        subject: string | null
+        buyer: string | null
+        address: string | null
+        product: string | null
+        line: string | null
+        amount: string | null
+        currency: string | null
+        since: string
+        cause: 'held' | 'unknown_price' | 'no_user' | 'failing' | 'stopped'
+        why: string
+        error: string | null
+        remind_at: string | null
+        problems: string[]
+        finding_id: string | null
+        event: {
+          kind: 'order' | 'event' | 'operation' | 'finding' | 'subject' | 'workflow'
+          id: string
+        } | null
+        customer_id: string | null
+        actions: ('delivered' | 'work_done' | 'refunded' | 'remind' | 'repair' | 'replay' | 'link')[]
+      }[]
+      next: string | null
     }
   }
   'GET /workflows': {

@@ -28,7 +28,7 @@ export const saas = defineWorkflow('saas', {
   histories,
 })
   // any of these only says "look again"
-  .mirror([...subscription.types, 'invoice.voided'], subscription.mirror)
+  .mirror(subscription.types, subscription.mirror)
   .on('invoice.paid', {
     ...subscription.invoices,
     decide: ({ event, order }) => {

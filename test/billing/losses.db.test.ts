@@ -509,6 +509,13 @@ it('reports the deferred upgrades that an end in the Dashboard discards, and no 
     ],
   })
   fault.remove()
+  const rejection = stripe.fault({
+    match: { path: new RegExp(`^/v1/subscriptions/${buyers[0].id}`) },
+    respond: { status: 400, body: { error: { type: 'invalid_request_error' } } },
+  })
+  for (const _ of [1, 2]) expect(await store.hookledger.reconcile()).toMatchObject({ complete: true })
+  expect(await store.column(`select state from findings where kind = 'money_unchecked'`)).toEqual(['open'])
+  rejection.remove()
   for (const _ of [1, 2]) await store.reconcile()
   expect(
     await store.column(`select concat_ws(' ', kind, evidence ->> 'subject', round(split_part(evidence ->> 'lost_proration', ' ', 2)::numeric))

@@ -16,6 +16,10 @@ import { signStripe } from '../../src/testing/simulators/sign.ts'
 import { serveStripeDouble } from '../../src/testing/simulators/stripe/serve.ts'
 import { createStripeDouble } from '../../src/testing/simulators/stripe/stripe-double.ts'
 import { partsOf } from '../../src/hookledger.ts'
+import { runParts } from '../../src/base/postgres/write-parts.ts'
+import { findingsPart } from '../../src/engine/ledger/findings.ts'
+import { finding } from '../../src/engine/workflow/finding-kinds.ts'
+import { findCauses } from '../../src/monitoring/health/diagnose.ts'
 import { importBilling } from '../../src/billing/import/import.ts'
 import { appOrderChecks } from '../../src/orders/schema/audit.ts'
 import { audit } from '../../src/operator/audit/audit.ts'
@@ -381,8 +385,21 @@ it('works with separate roles, and names the right that is missing', async () =>
   await bench.admin.query(`grant update (status) on shop.carts to ${role}`)
   const warned = async (policy: string) => {
     await bench.admin.query(policy)
-    return (await partsOf(as('worker')).register()).warnings.join().includes('row-level security')
+    const parts = partsOf(as('worker'))
+    const isWarned = (await parts.register()).warnings.join().includes('row-level security')
+    // The advice for a stuck event has the same cause.
+    const { found } = await findCauses(parts.database(), parts.config)
+    const { action } = found.find(({ name }) => name === 'event_stuck')
+    expect(action.includes(`to ${role} using (true)`)).toBe(isWarned)
+    return isWarned
   }
+  const figures = { event: 'evt_1', type: 'paid', ready_since: new Date().toISOString() }
+  const db = partsOf(worker).database()
+  const { id: installationId } = await partsOf(worker).installation()
+  const stuck = findingsPart(db.schema, installationId, partsOf(worker).config.findings, [
+    { draft: finding('event_stuck', 'ready', figures), source: 'inbox', orderId: null, eventKey: null },
+  ])
+  await db.transaction((tx) => runParts(tx, [stuck]))
   expect([
     await warned('alter table shop.carts enable row level security'),
     await warned('create policy reads on shop.carts for select using (true)'),

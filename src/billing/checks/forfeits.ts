@@ -15,6 +15,7 @@ import {
 import { sum } from './money/lines.ts'
 import { describe, readUnbilled, type Change, type Unbilled } from './money/prorations.ts'
 import { newestMemoFirst, readAccounts } from './money/read.ts'
+import { uncheckedResult } from './unchecked.ts'
 import type { BillingCheckDeps } from '../with-billing.ts'
 import type { CheckRun } from '../../recovery/reconciliation/checks/runner.ts'
 import { Backlog } from '../../recovery/reconciliation/checks/select.ts'
@@ -36,6 +37,7 @@ export async function checkForfeits(deps: BillingCheckDeps, check: CheckRun): Pr
       )
       return readUnbilled(db.schema, tx, billing.catalogue, subscriptions)
     })
+    let isRejected = false
     for (const { name, account, source } of sources) {
       const { calls, provider, billing: { actions } = {} } = source
       const isOwn = order.startsWith(`${provider}:`) && billing.catalogue.byId.has(name)
@@ -43,17 +45,19 @@ export async function checkForfeits(deps: BillingCheckDeps, check: CheckRun): Pr
       const signal = await check.request(60_000)
       try {
         const api = calls.client(account, signal, priority.background)
-        return { found: await judge(deps, actions, api, suspect), save }
+        const found = await judge(deps, actions, api, suspect)
+        return { ...uncheckedResult(deps, order, 'prorations', false), found, save }
       } catch (error) {
         check.run.signal.throwIfAborted()
         const { kind, text, errorCode } = calls.failureOf(error)
         // Another source of the provider may have what this one lacks.
-        if (kind !== 'refused' && kind !== 'gone')
+        if (errorCode === 'refused') isRejected = true
+        else if (kind !== 'refused' && kind !== 'gone')
           check.run.leaveFetch(`fetching ${order}: ${text}`, errorCode)
         isDown = kind === 'later'
       }
     }
-    return { save }
+    return { ...(isRejected && uncheckedResult(deps, order, 'prorations', true)), save }
   })
   return { resolved: await settledForfeits(db) }
 }

@@ -12,6 +12,7 @@ import { minuteMs } from '../../base/core/durations.ts'
 import type { Cause, FoundCause } from './causes/cause.ts'
 import { databaseCause } from './causes/database.ts'
 import { causeSignals, type Facts } from './causes/facts.ts'
+import { withHiddenRows } from './causes/hidden-rows.ts'
 import { cannotStart, hostOf, neverRun, type Host, type NeverRun } from './causes/host.ts'
 import { causesOf } from './causes/rank.ts'
 import { readServer } from './signals/server.ts'
@@ -54,7 +55,8 @@ export async function findCauses<Also extends SignalName = never>(
   const snapshot = countsBacklog ? read : { ...read, waiting: null }
   const rollback = isWaiting(snapshot) ? await describeRollback(runningOf(db, config)) : undefined
   const facts = { ...snapshot, config, server, rollback, hidesProducts }
-  return { found: causesOf(facts), facts, unchecked: neverRun(facts, hostOf(facts)) }
+  const found = await withHiddenRows(db, config, causesOf(facts))
+  return { found, facts, unchecked: neverRun(facts, hostOf(facts)) }
 }
 
 function isWaiting({ now, waiting }: Snapshot<'waiting'>): boolean {

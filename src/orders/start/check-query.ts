@@ -1,5 +1,5 @@
 /** Checks the `rows` query, at the start and in `doctor`. It warns where a wrong result is likely but not certain. */
-import { withKeyedPlans } from '../../base/postgres/transactions.ts'
+import { withKeyedPlans, withLockTimeout } from '../../base/postgres/transactions.ts'
 import { HookledgerError } from '../../base/core/errors.ts'
 import type { Database, Executor } from '../../base/postgres/executor.ts'
 import { sqlstateOf } from '../../base/postgres/sqlstate.ts'
@@ -89,6 +89,14 @@ async function unlockedRows(tx: Executor, rows: AppRows): Promise<string | null>
   return isOwn
     ? null
     : `locks a joined table, but not the one that its id comes from, so a canceled order could be fulfilled: ${fix}`
+}
+
+/** The warning about row-level security alone. Null also if this role cannot run the query now. */
+export function checkPolicies(db: Database, rows: AppRows): Promise<string | null> {
+  return withLockTimeout(db, 1000, async (tx) => {
+    await rows.lock(tx, [], 'skip')
+    return hiddenRows(tx)
+  }).catch(() => null)
 }
 
 /** A policy hides a row from a read, or only from a lock. Call it after the query has run in this transaction. */

@@ -4,8 +4,10 @@ import { VerificationFailure } from '../../engine/inbox/source.ts'
 import type { PaymentRequest, Payments } from '../../orders/rules/options/payments.ts'
 import { NotDone } from '../../engine/outbox/destinations/not-done.ts'
 import {
+  EndpointUnmatched,
   KeyRefused,
   RecordsError,
+  type EndpointState,
   type Records,
 } from '../../engine/workflow/provider-reads/records.ts'
 import { eventRecords } from '../shared/records/event-records.ts'
@@ -70,12 +72,18 @@ export function paypalApi(
       throw new KeyRefused('request', 'the login failed', error.message)
     throw coded(carriedCode(error), new RecordsError('unavailable', error.message))
   }
+  const endpoints = async (signal: AbortSignal): Promise<EndpointState[]> => {
+    const webhooks = await fetchWebhooks(reader(signal), webhookIds).catch(failed)
+    if (webhooks.length > 0 || webhookIds.length === 0) return webhooks
+    const text = "the PayPal app of apiKey has no webhook with an id in the source's signingSecrets"
+    throw Object.assign(new EndpointUnmatched('refused', text), { option: 'signingSecrets' })
+  }
   const payments: Payments<PayPalEvent> = {
     ...paypalPaymentEvents(merchantId),
     fetch: (id, signal) => fetchPayment(reader(signal), id).catch(failed),
     operationOf: (refund, signal) => fetchOperation(reader(signal), refund).catch(failed),
     list: (query) => listPage(reader(query.signal), query).catch(failed),
-    endpoints: (signal) => fetchWebhooks(reader(signal), webhookIds).catch(failed),
+    endpoints,
     ...paypalRequests(failures, writer),
     apiForTakings: () =>
       Promise.resolve({
@@ -87,7 +95,7 @@ export function paypalApi(
     typeField: 'event_type',
     list: (query) => listEvents(reader(query.signal), query, webhookIds).catch(failed),
     fetch: (id, signal) => fetchEvent(reader(signal), id).catch(failed),
-    endpoints: (_, signal) => fetchWebhooks(reader(signal), webhookIds).catch(failed),
+    endpoints: (_, signal) => endpoints(signal),
   })
   return { payments, records }
 }

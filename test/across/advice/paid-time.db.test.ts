@@ -99,3 +99,22 @@ row('paid_time_cut', 'refund the rest after the end', {
   },
   money: { stripe: { refunded: 11_000 } },
 })
+
+row('money_unchecked', 'look at an ended subscription that keeps answering 400', {
+  app: billing,
+  async cause(shop) {
+    const { id } = await subscribed(shop)
+    await shop.pass(day)
+    shop.stripe.changeSubscription(id, { price: 'price_team', proration: 'next' })
+    await shop.pass(day)
+    shop.stripe.cancelSubscription(id)
+    await shop.deliver()
+    shop.stripe.fault({ match: { path: /^\/v1\/subscriptions\/sub_/ }, respond: { status: 400, body: { error: { type: 'invalid_request_error' } } } })
+  },
+  async follow(problem, shop) {
+    problem.says(/last invoices at the provider/)
+    expect(await shop.hookledger.reconcile()).toMatchObject({ complete: true })
+    await problem.dismiss()
+  },
+  money: { ada: { tokens: 1000 } },
+})

@@ -180,7 +180,6 @@ describe('on in plain JavaScript', () => {
     ],
     ['no types', [], handler, 'names no event types'],
     ['a type that is no text', [5], handler, 'an event type must be a string'],
-    ['one type twice', ['paid', 'paid'], handler, 'handles "paid" twice'],
   ]
 
   test.each(mistakes)('%s stops the start', (_, types, given, message) => {
@@ -190,6 +189,12 @@ describe('on in plain JavaScript', () => {
         message: expect.stringContaining(message),
       }),
     )
+  })
+
+  test('takes a type that one list repeats, but no second handler for it', () => {
+    const first = definePay('shop', good).on(['paid', 'paid'], handler)
+    expect([...first.handlers.keys()]).toEqual(['paid'])
+    expect(() => first.on('paid', handler)).toThrow('handles "paid" twice')
   })
 
   test('returns a new workflow and leaves the old one as it was', () => {

@@ -7,12 +7,13 @@ import {
 import {
   contradiction,
   findingMaker,
+  thenDismiss,
   type Evidence,
   type FindingMaker,
   type KindTable,
 } from '../../../engine/workflow/kinds/kind.ts'
 
-export type FindingKind = GenericKind | (typeof moneyFindingKinds)[number]
+export type FindingKind = GenericKind | (typeof moneyFindingKinds)[number] | 'money_unchecked'
 
 const collectDraft =
   "finalize and collect the subscription's latest invoice at the provider, which makes it active again"
@@ -108,6 +109,16 @@ export const moneyCheckKinds: KindTable<FindingKind> = {
     advice:
       'Cancel again with "hookledger billing cancel", which moves an end at another item\'s renewal to the paid date; otherwise refund the rest, or give it with "hookledger grant" and dismiss this.',
     remedy: 'grant',
+  },
+  money_unchecked: {
+    ...contradiction('low'),
+    label: 'ended subscription not checked',
+    meaning:
+      'The provider rejects the requests that show whether the prorations or usage of an ended subscription were billed. It closes if a later check succeeds.',
+    cause:
+      'The provider rejects the requests about an ended subscription as invalid, so its {unchecked} could not be compared with its invoices.',
+    plainCause: 'The provider rejects the requests about an ended subscription as invalid.',
+    advice: `Look at its last invoices at the provider, collect or write off what they lack, and ${thenDismiss}`,
   },
 }
 

@@ -203,7 +203,7 @@ function withHandlers(
     if (!Array.isArray(list) || list.length === 0)
       invalid(`workflow "${base.name}": ${verb} names no event types`)
     const next = new Map(handlers)
-    for (const type of list) {
+    for (const type of new Set(list)) {
       if (typeof type !== 'string' || type === '')
         invalid(`workflow "${base.name}": an event type must be a string`)
       if (next.has(type)) invalid(`workflow "${base.name}" handles "${type}" twice`)

@@ -179,7 +179,7 @@ export const decisionKinds: KindTable<DecisionKind> = {
     cause: 'The price is missing from the configuration, so it grants nothing.',
     advice: ({ cause_code: code }) =>
       code === 'catalogue'
-        ? 'Add the price to billing.products, or set billing.sharedAccount, then run "hookledger billing sync --apply --problem unknown_price". If you have given the buyer anything for it by hand, first answer with "hookledger payments delivered SALE --rest".'
+        ? 'Add the price to billing.products, or set billing.sharedAccount, then run "hookledger billing sync --apply --problem unknown_price". If you have given its credits or done the work of the paid hook by hand, first answer with "hookledger payments delivered SALE --rest", which skips that hook. Access that you have granted needs no answer.'
         : 'Have a developer add the price to the configuration. For a catalogue, then run hookledger billing sync --apply --problem unknown_price.',
     remedy: 'grant',
     unserved: 'a price is not in the catalogue, so it granted nothing',

@@ -326,4 +326,7 @@ export const noRecords: Records = {
 }
 
 /** The provider has endpoints, but none is the one that the source names. The message becomes a finding's problem. */
-export class EndpointUnmatched extends RecordsError {}
+export class EndpointUnmatched extends RecordsError {
+  /** The source's option that names it, unless that is `endpoint`. */
+  option?: string
+}

@@ -86,6 +86,7 @@ function endpointWords({
   problem,
   cause_code: stored,
   cause_detail: detail,
+  option = 'endpoint',
 }: Evidence): Partial<Words> {
   const own = endpointFailures.find((each) => each === stored)
   const { code, types } = own
@@ -100,8 +101,8 @@ function endpointWords({
       ],
       unmatched: [
         'The configured webhook endpoint was not found',
-        "The source's option endpoint matches none of the provider's endpoints, which the problem lists.",
-        "Set the option to your endpoint's id, or add the endpoint at the provider",
+        `The source's option ${String(option)} matches none of the provider's endpoints.`,
+        `Set the option ${String(option)} to your endpoint's id, or add the endpoint at the provider`,
       ],
       disabled: [
         'The webhook endpoint is disabled',

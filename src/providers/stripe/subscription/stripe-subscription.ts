@@ -59,7 +59,7 @@ export interface Correlation {
   readonly unclaimedAfterMs?: number
 }
 
-/** The mirror of a subscription, for `.mirror(types, mirror)`. It also takes `invoice.voided`. */
+/** The mirror of a subscription, for `.mirror(types, mirror)`. */
 export interface SubscriptionMirror extends Correlation {
   readonly object: (input: Carrying) => Name
   readonly fetch: (input: FetchInput) => Promise<Stripe.Subscription | null>
@@ -73,7 +73,8 @@ export interface SubscriptionMirror extends Correlation {
 export interface StripeSubscription {
   /** States and transitions, to be spread into `defineWorkflow`. */
   readonly workflow: SubscriptionStates
-  readonly types: readonly SubscriptionEventType[]
+  /** A subscription stays active when its first bank debit fails, and only `invoice.voided` shows that. */
+  readonly types: readonly (SubscriptionEventType | 'invoice.voided')[]
   readonly mirror: SubscriptionMirror
   /** For `invoice.…`: the order is the subscription that the invoice bills. */
   readonly invoices: Correlation
@@ -94,7 +95,7 @@ export interface StripeSubscription {
  * - `incomplete`, `unpaid` and `paused` give none until the subscription is active again.
  * - `canceled` and `incomplete_expired` give none.
  * - A subscription that Stripe leaves active after a failed first bank debit gives none, and has the
- *   state `unpaid`. Add `invoice.voided` to the mirror's types to learn that at once.
+ *   state `unpaid`.
  * - A subscription that is not found gives none, and has the state `gone`, if the key's account is
  *   verified. Otherwise nothing changes.
  * - An unknown status changes nothing, and opens `unknown_status`.
@@ -114,7 +115,7 @@ export function stripeSubscription(options: StripeSubscriptionOptions): StripeSu
   checkSubscriptionOptions(options)
   return Object.freeze({
     workflow: subscriptionStates,
-    types: subscriptionEventTypes,
+    types: Object.freeze([...subscriptionEventTypes, 'invoice.voided'] as const),
     mirror: mirrorOf(options),
     invoices: foreignSoon<InvoiceLike>((invoice) => billedOrder(options, invoice)),
     invoicePayments: foreignSoon<InvoicePaymentLike>(({ invoice }) =>

@@ -46,7 +46,7 @@ export async function checkEndpoints(
     // A key that may not read endpoints must not stop the comparison.
     if (!(error instanceof RecordsError)) throw error
     if (error instanceof EndpointUnmatched)
-      problem = handled.length === 0 ? null : { text: error.message, code: 'unmatched' }
+      problem = handled.length === 0 ? null : { text: error.message, code: 'unmatched', option: error.option }
     else if (error instanceof KeyRefused)
       problem = { text: `the endpoint cannot be checked: ${error.fix}`, code: 'unreadable' }
     else return null
@@ -59,6 +59,7 @@ export async function checkEndpoints(
     problem: problem.text,
     cause_code: problem.code,
     ...(problem.types !== undefined && { cause_detail: problem.types }),
+    ...(problem.option !== undefined && { option: problem.option }),
   }
   const draft = finding('endpoint_unfit', `endpoints:${source.account}`, figures)
   return [discrepancy(draft, { source: at.text, sourceId: at.sourceId })]
@@ -98,6 +99,7 @@ interface EndpointProblem {
   readonly code: EndpointFailure
   /** The event types that it lacks. */
   readonly types?: string
+  readonly option?: string | undefined
 }
 
 /** Null if every handled type is delivered. */

@@ -1,6 +1,7 @@
 // @module-tag slow
 /** Authorizations, partial disputes and holds, as shops have reported them, from each provider's webhooks to the row. */
 import { describe, expect, it } from 'vitest'
+import { findCauses } from '../../../../src/monitoring/health/diagnose.ts'
 import { requestsOf } from '../../../orders/requests/scene.ts'
 import { tag, type FullAccount } from './account.ts'
 import { adyenAccount, razorpayAccount } from './example-accounts.ts'
@@ -238,6 +239,16 @@ describe('PayPal', () => {
     account.capture(account.start({ outcome: 'approved' }))
     account.webhooks.reverse()
     expect([await deliver(), await reconcile()]).toEqual(['paid fulfilled', 'paid fulfilled'])
+  })
+
+  it("names signingSecrets if PayPal's app has no webhook with that id", async () => {
+    const { shop, reconcile } = await open(() => paypalAccount({ signingSecrets: ['efgh'] }))
+    expect(await reconcile()).toBe('endpoint_unfit')
+    const { found } = await findCauses(shop.parts.database(), shop.parts.config)
+    expect(found.find(({ name }) => name === 'endpoint_unfit')).toMatchObject({
+      title: 'The configured webhook endpoint was not found',
+      action: expect.stringContaining('signingSecrets'),
+    })
   })
 
   it('reports a webhook that lacks a needed event type', async () => {
