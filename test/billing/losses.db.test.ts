@@ -513,8 +513,11 @@ it('reports the deferred upgrades that an end in the Dashboard discards, and no 
     match: { path: new RegExp(`^/v1/subscriptions/${buyers[0].id}`) },
     respond: { status: 400, body: { error: { type: 'invalid_request_error' } } },
   })
-  for (const _ of [1, 2]) expect(await store.hookledger.reconcile()).toMatchObject({ complete: true })
-  expect(await store.column(`select state from findings where kind = 'money_unchecked'`)).toEqual(['open'])
+  for (const _ of [1, 2])
+    expect(await store.hookledger.reconcile()).toMatchObject({ complete: true })
+  expect(await store.column(`select state from findings where kind = 'money_unchecked'`)).toEqual([
+    'open',
+  ])
   rejection.remove()
   for (const _ of [1, 2]) await store.reconcile()
   expect(

@@ -397,7 +397,12 @@ it('works with separate roles, and names the right that is missing', async () =>
   const db = partsOf(worker).database()
   const { id: installationId } = await partsOf(worker).installation()
   const stuck = findingsPart(db.schema, installationId, partsOf(worker).config.findings, [
-    { draft: finding('event_stuck', 'ready', figures), source: 'inbox', orderId: null, eventKey: null },
+    {
+      draft: finding('event_stuck', 'ready', figures),
+      source: 'inbox',
+      orderId: null,
+      eventKey: null,
+    },
   ])
   await db.transaction((tx) => runParts(tx, [stuck]))
   expect([

@@ -51,8 +51,6 @@ export async function switchWarning(
   const meter = own?.meter
   if (meter === undefined) return undefined
   const others = [...(listed ?? [])].flatMap(([each, product]) => (each === id ? [] : product))
-  if (usage?.atSwitch === 'discards' && others.length > 0)
-    return `the provider never bills the period's usage of "${id}" if the buyer switches to another plan: turn off plan changes in its customer portal`
   const hasRival = others.some((each) => each !== own && each.meter === meter)
   if (usage?.atSwitch !== 'restarts' || !hasRival) return undefined
   const rate = await call(async (api) => {

@@ -82,7 +82,7 @@ export type Feature = Step | 'next_invoice' | 'none' | 'items' | 'endTrial' | 'c
  *   interval that a scheduled cancellation would cut short, unless you pass `resume`.
  * - `usage` is units on no invoice that is paid or being collected. It is lost by canceling while
  *   their invoice has failed. On Stripe, it is also lost by replacing a metered price now in
- *   classic billing mode or without proration, and on Polar by any change of product or an end now.
+ *   classic billing mode or without proration, and on Polar by ending an overdue or paused plan.
  * - `proration` is charges that wait for the next invoice. They are lost by canceling on Stripe if
  *   their renewal fails, by an end now on Polar, and by any cancellation on Paddle and Lemon
  *   Squeezy. Lemon Squeezy also loses a charge that is deferred while the subscription is set to
@@ -358,6 +358,8 @@ export interface BillingActions<Api = unknown, Subscribed = unknown, Sold = unkn
    * subscription has something of it at stake. It derives the loss of a schedule itself.
    */
   forfeits?(current: CurrentSubscription<Subscribed>, command: Command): readonly LossKind[]
+  /** True if the usage of an item that a command closes is on a later bill, which reconciliation checks. */
+  readonly defersUsage?: boolean | undefined
   /**
    * The prorations that wait for the next invoice, each in minor units and negative for a credit.
    * Without it, billing estimates them from its own changes with `prorate: 'next_invoice'`.

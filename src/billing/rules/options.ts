@@ -130,9 +130,8 @@ export interface Product extends Hooks {
    * a worker opens their periods after the deploy, and `usage_withheld` reports earlier units.
    *
    * On Stripe, a change in mid-period between plans with different metered prices bills the usage so
-   * far at the old price. A period cannot be rated at its last plan. On Polar, a change of product
-   * discards the period's usage even if both products share the meter, except that the units of the
-   * last 15 minutes are billed at the new price. A change of seats loses nothing.
+   * far at the old price. A period cannot be rated at its last plan. On Polar, the next renewal
+   * bills each unit at the price that applied when it was used.
    *
    * To retire a meter, stop reporting, and wait until the metric `hookledger_usage_unsent_periods` is
    * 0 and the outbox is empty. Then remove this option. A source without meters sends nothing, so

@@ -93,8 +93,6 @@ type Current = CurrentSubscription<{
   /** The field that holds the quantity, if the product has one. */
   readonly field: 'seats' | 'units' | undefined
   readonly trialStart: string | undefined
-  /** True if its meters have a cycle of their own. */
-  readonly hasMeterCycle: boolean
   readonly discount: CurrentDiscount | undefined
   readonly changedAt: string | undefined
 }>
@@ -143,6 +141,7 @@ function endsTrial(current: Current, change: Change, price?: CurrentPrice): bool
 function cannotChange(current: Current, change: Change, price?: CurrentPrice): string | undefined {
   const { plan, ends, status, raw } = current
   const { to, endTrial } = change
+  if (status === 'unpaid') return 'the trial has ended: have the buyer pay in billing.portal'
   if (ends !== 'never') return 'Polar cannot change a canceled subscription: pass resume: true'
   if (to.price === plan.price) {
     if (to.quantity === plan.quantity) return undefined
@@ -195,6 +194,8 @@ async function bills(
 ): Promise<CurrentBill[]> {
   const all = await ordersOf(api, id, isPaidRenewal)
   const present = presentBills(read(orders, all).flatMap((o) => billOf(o, status === 'past_due')))
+    // A lapsed trial has no paid time left, and Polar can only revoke it.
+    .filter((bill) => status !== 'unpaid' || bill.status !== 'paid')
   const order_id = present.flatMap((bill) => (bill.total > 0 ? bill.id : []))
   if (!needsReturns || order_id.length === 0) return present
   const list = (kind: string): Promise<Json[]> => allPages(api, pages(kind, { order_id }))
@@ -271,7 +272,6 @@ export const polarActions: BillingActions<RestApi, Current['raw'], Sold> = {
         trialStart: current.trial_start,
         discount: discountOf(current),
         changedAt: current.modified_at,
-        hasMeterCycle: current.current_meter_period_end !== undefined,
       },
     }
   },
@@ -285,12 +285,11 @@ export const polarActions: BillingActions<RestApi, Current['raw'], Sold> = {
     !change.endTrial && endsTrial(current, change, price)
       ? "Polar would end the trial and charge at once, because the new product's own trial does not last: pass when: 'period_end', or endTrial: true"
       : undefined,
-  forfeits({ plan, raw }, command) {
-    // A revocation has no closing order.
-    if (command.kind === 'cancel') return command.when === 'now' ? ['usage', 'proration'] : []
-    if (command.kind !== 'change' || command.to.price === plan.price) return []
-    // An order bills only the present prices. Polar settles a meter cycle first, but not for a scheduled change.
-    return raw.hasMeterCycle && command.when === 'now' ? [] : ['usage']
+  defersUsage: true,
+  forfeits({ status }, command) {
+    if (command.kind !== 'cancel' || command.when !== 'now') return []
+    // A revocation's order has only the usage, and only an active subscription gets one.
+    return status === 'active' ? ['proration'] : ['usage', 'proration']
   },
   async update(api, current, command) {
     const { id, plan, scheduled } = current

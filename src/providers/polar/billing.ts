@@ -150,7 +150,7 @@ async function portal(
 export const polarBilling: BillingAdapter<RestApi> = {
   sales,
   subscriptions,
-  internalTypes: ['dispute.updated', 'subscription.refresh'],
+  internalTypes: ['subscription.refresh'],
   kindOf: polarEventKind,
   records: { sales: ['order'], subscription: 'subscription' },
   permissions: {
@@ -186,11 +186,13 @@ export const polarBilling: BillingAdapter<RestApi> = {
   isOneTime: async (api, id) => (await findProduct(api, id))?.['is_recurring'] === false,
   async checkSetup(api, ids) {
     const remarks = await remarksOn(ids, async (id) => {
-      if ((await findProduct(api, id))?.['is_archived'] !== true) return undefined
-      return {
-        text: `Polar product "${id}" is archived, so checkout fails: list an active product first`,
-        isProblem: true,
-      }
+      const { is_archived, is_current } = (await findProduct(api, id)) ?? {}
+      if (is_archived !== true && is_current !== false) return undefined
+      const text =
+        is_archived === true
+          ? `Polar product "${id}" is archived, so checkout fails: list an active product first`
+          : `Polar product "${id}" is not the published version, so checkout fails: list the current version's id first, and keep this one for its buyers`
+      return { text, isProblem: true }
     })
     const lists = listings.map(({ kind }) => [`${kind}s:read`, `/v1/${kind}s/`] as const)
     remarks.push(...(await missingPermissions(api, Object.fromEntries(lists))))

@@ -237,8 +237,7 @@ export const sales: readonly SaleEvents<RestApi>[] = [
     facts: (event) => returnsOf({ refunds: [event['data']], disputes: [] }),
   },
   {
-    // Polar sends no such webhook. Reconciliation makes it from the list of disputes.
-    types: ['dispute.updated'],
+    types: ['dispute.created', 'dispute.updated'],
     route: toOrder,
     mirror: {
       object: (event) => name('dispute', read(returned, event['data']).id),
@@ -257,10 +256,12 @@ export const statuses: Readonly<Record<string, SubscriptionStatus>> = {
   past_due: 'past_due',
   paused: 'paused',
   unpaid: 'unpaid',
+  // A trial without a card has run out. The buyer can still pay until Polar revokes it.
+  trial_ended: 'unpaid',
   canceled: 'ended',
 }
 const isStopped = (status: unknown): boolean =>
-  status === 'past_due' || status === 'paused' || status === 'unpaid'
+  ['past_due', 'paused', 'unpaid'].includes(statuses[String(status)] ?? '')
 
 /**
  * The API subscribes a customer to a free product without a checkout, and creates no order for its

@@ -1,4 +1,4 @@
-/** Polar's lists. Disputes have no webhook, so every run rescans them. */
+/** Polar's lists. Every run rescans the disputes, because an older endpoint does not send their events. */
 import { allPages, type Json, type Listing } from '../shared/seller/newest-first.ts'
 import { path, type Query, type RestApi } from '../shared/seller/rest-api.ts'
 

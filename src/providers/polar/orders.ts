@@ -17,6 +17,7 @@ import {
 import { Vocabulary } from '../shared/payments/vocabulary.ts'
 import { intervalIn, price, recurrence, type Price } from './prices.ts'
 import { countsOf, followCounts, isCredit, type Entry } from './seats.ts'
+import { unitsOf } from './usage.ts'
 
 const counted = { seats: optional(z.int()), units: optional(z.int()) }
 const item = z.object({
@@ -131,7 +132,7 @@ function kindWithoutPrice(context: Context, item: OrderItem): Charge['kind'] {
   const renewed = order.items.filter((other) => !other.proration && isRenewal(context, other))
   if (wasBought || renewed.some(isSame)) return 'plan'
   const isOver = item.end_timestamp !== undefined && item.end_timestamp <= order.created_at
-  return renewed.length > 0 && isOver ? 'usage' : undefined
+  return renewed.length > 0 && (isOver || unitsOf(item.label) !== undefined) ? 'usage' : undefined
 }
 
 /** An order's product is that of its whole periods, and of the last charge of a change. */

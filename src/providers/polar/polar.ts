@@ -30,7 +30,7 @@ const fixes = {
   PaymentFailed: 'have the buyer add a working card in billing.portal',
   'body.customer_email': 'pass a valid address as params.customer_email',
   'body.product_id':
-    "choose an active product in the subscription's currency, and one with seats or units if the present one has them",
+    "choose the current version of an active product in the subscription's currency, and one with seats or units if the present one has them",
   'body.proration_behavior': "a change to a product with seats or units needs when: 'now'",
   'body.subscription_id':
     'only a free subscription is upgraded by a checkout, so use billing.change',
@@ -44,8 +44,8 @@ function versionOf({ apiVersion = '2027-01' }: PolarOptions): string {
 /**
  * Polar. It calls the sandbox unless the environment is live.
  *
- * Polar has no dispute webhook, so each reconciliation run reads the last 180 days of disputes. A free subscription
- * that you create through the API has no order, so its first period's credits come with the subscription. One that
+ * Each reconciliation run reads the last 180 days of disputes, in case the endpoint lacks their events. A free
+ * subscription that you create through the API has no order, so its first period's credits come with the subscription. One that
  * Polar has imported gives access once it has a subject, and credits with its first payment.
  */
 export function polar(options: PolarOptions): Source<'polar'> {

@@ -2,9 +2,9 @@
  * Usage on Polar. A metered price belongs to its plan's product, so that product's id stands for
  * it.
  *
- * Only a product whose meters have a cycle of their own bills its usage before a change now. A
- * pause keeps the usage for the order that resumes the subscription. Reconciliation allows for the
- * units that Polar has credited, so it can miss a difference that is smaller than they are.
+ * An order of a cycle bills all units that no order has yet, each at the price of its time, also
+ * after a change of product or a pause. So does the order that follows a merchant's revocation of
+ * an active subscription.
  */
 import * as z from 'zod'
 import type {
@@ -24,6 +24,7 @@ const prices = z.array(z.object({ id: optional(id), meter_id: optional(id) }))
 const product = z.object({ id, prices })
 const rated = z.object({ prices: z.array(price), benefits: optional(z.array(z.unknown())) })
 const subscription = z.object({
+  status: optional(z.string()),
   customer_id: id,
   product_id: id,
   prices: optional(prices),
@@ -43,28 +44,30 @@ const meter = z.object({
 const events = z.array(z.object({ timestamp: time, metadata: z.unknown() }))
 const item = z.object({
   label: optional(z.string()),
+  proration: optional(z.boolean()),
   product_price_id: optional(id),
   start_timestamp: optional(time),
   end_timestamp: optional(time),
 })
-const orders = z.array(
-  z.object({
-    id,
-    status: z.string(),
-    billing_reason: z.string(),
-    created_at: time,
-    customer_id: id,
-    product_id: optional(id),
-    items: z.array(item),
-  }),
-)
+const order = z.object({
+  id,
+  status: z.string(),
+  billing_reason: z.string(),
+  created_at: time,
+  customer_id: id,
+  product_id: optional(id),
+  subscription: optional(z.object({ ended_at: optional(time) })),
+  items: z.array(item),
+})
+type Order = z.infer<typeof order>
 
 /** The event that a meter counts, and the key in its metadata that the meter adds up. */
 type Counted = {
   readonly event: string
   readonly property: string
-  /** Set if the product has other meters too. The labels of this one's items start with it. */
-  readonly name?: string
+  /** The labels of its items start with it. */
+  readonly name: string
+  readonly hasSiblings?: boolean
 }
 
 /** Hourly batches fill 8 pages a month. Far more events are another sender's, which a part of them already shows. */
@@ -88,12 +91,12 @@ function meterOf(found: z.infer<typeof meter>): ProviderMeter<Counted> {
       : event === undefined
         ? `${named} filters by more than an event's name, so it may not count what is sent: use a meter whose only filter is "name equals"`
         : undefined
-  return { id: found.id, problem, raw: { event: event ?? '', property } }
+  return { id: found.id, problem, raw: { event: event ?? '', property, name: found.name } }
 }
 
-/** Only an item's label has its units, as in `Events — (1,200 consumed units) × $0.01`. */
+/** Only an item's label has its units, as in `Events — (1,200 consumed units - 500 credited units) × $0.01`. */
 export function unitsOf(label: string = ''): number | undefined {
-  const [, units] = /— \(([\d,.]+) consumed units\)/.exec(label) ?? []
+  const [, units] = /— \(([\d,.]+) consumed units\b/.exec(label) ?? []
   return units === undefined ? undefined : Number(units.replaceAll(',', ''))
 }
 
@@ -111,46 +114,68 @@ async function listEvents(
   return read(events, await allPages(api, pages('event', filter), undefined, isLast))
 }
 
+/** The start of the period that the order renews, or the subscription's end. A meter cycle's order states neither. */
+function cutoffOf({ items, subscription, created_at }: Order): string | undefined {
+  const renewed = items.find((each) => !each.proration && (each.end_timestamp ?? '') > created_at)
+  const endedAt = subscription?.ended_at
+  return renewed?.start_timestamp ?? (endedAt && endedAt <= created_at ? endedAt : undefined)
+}
+
+const statesCredits = ({ items }: Order): boolean =>
+  items.some(({ label }) => label?.includes(' credited units'))
+
 /** Only the order of a cycle bills usage. */
 async function invoiced(
   api: RestApi,
-  { subscription: subscription_id, since, meter }: Parameters<typeof polarUsage.invoiced>[1],
+  { subscription: subscription_id, since, meter, price }: Parameters<typeof polarUsage.invoiced>[1],
 ): Promise<InvoicedUsage[]> {
   const isOlder = (each: Json): boolean =>
     Date.parse(String(each['created_at'])) < Date.parse(since)
   const listed = await ordersOf(api, subscription_id, isOlder)
-  const recent = read(orders, listed).filter(
+  const recent = read(z.array(order), listed).filter(
     (o) => o.created_at >= since && o.status !== 'draft' && o.billing_reason.endsWith('cycle'),
   )
   const customer_id = recent[0]?.customer_id
   if (customer_id === undefined) return []
   // After a change, an order also bills the prices of the earlier product.
   const products = read(z.array(product), await allPages(api, pages('product', {})))
-  // A label shows the units less those that Polar has credited to the customer.
+  // Polar's older labels do not state the credited units, and have them deducted.
   const filter = { customer_id, source: 'system', name: 'meter.credited' }
-  const credits = await listEvents(api, filter, (each) => String(each['timestamp']) < since)
-  return recent.flatMap(({ id: invoice, created_at: issuedAt, status, product_id, items }) =>
-    items.map(({ product_price_id: sold, label, ...times }): InvoicedUsage => {
-      // An item without dates bills the period before its order, which may be the one before `since`.
-      const before = new Date(Date.parse(since) - 1).toISOString()
-      const { start_timestamp: start = before, end_timestamp: end = issuedAt } = times
+  const credits = recent.every(statesCredits)
+    ? []
+    : await listEvents(api, filter, (each) => String(each['timestamp']) < since)
+  return recent.flatMap((order, at) => {
+    const { id: invoice, created_at: issuedAt, status, product_id, items } = order
+    const previous = recent[at + 1]
+    // An item without dates bills the time since the previous order, which may be before `since`.
+    const from = previous
+      ? (cutoffOf(previous) ?? previous.created_at)
+      : new Date(Date.parse(since) - 1).toISOString()
+    return items.map(({ product_price_id: sold, label = '', ...times }): InvoicedUsage => {
+      const cutoff = times.end_timestamp === undefined ? cutoffOf(order) : undefined
+      const { start_timestamp: start = from, end_timestamp: end = cutoff ?? issuedAt } = times
       const owner = products.find(({ prices }) => prices.some(({ id }) => id === sold))
       const listed = owner?.prices.find(({ id }) => id === sold)
       const quantity = unitsOf(label) ?? null
-      const name = meter?.raw.name
+      const isNamed = meter !== undefined && label.startsWith(`${meter.raw.name} — `)
+      const isAlone = meter?.raw.hasSiblings !== true
       const isOwn = listed
-        ? listed.meter_id !== undefined && (name === undefined || listed.meter_id === meter?.id)
-        : quantity !== null && (name === undefined || label?.startsWith(`${name} — `))
-      const credited = credits
+        ? listed.meter_id !== undefined && (isAlone || listed.meter_id === meter?.id)
+        : quantity !== null && (isAlone || isNamed)
+      // No product lists an archived price, and the order's product may have replaced its own.
+      const former = isNamed ? price : undefined
+      const credited = (statesCredits(order) ? [] : credits)
         .filter(({ timestamp }) => timestamp >= start && timestamp <= end)
         .reduce((sum, { metadata }) => sum + creditTo(meter?.id, metadata), 0)
       return {
         ...{ invoice, issuedAt, quantity, credited, period: { start, end } },
-        price: (isOwn && (owner?.id ?? product_id)) || '',
+        isExact: cutoff !== undefined,
+        price: (isOwn && (owner?.id ?? former ?? product_id)) || '',
         unpaid: status === 'void' ? 'void' : status === 'pending' ? 'open' : undefined,
+        ...(isOwn && quantity === null && { unreadable: label }),
       }
-    }),
-  )
+    })
+  })
 }
 
 /** Usage on every Polar source. */
@@ -161,13 +186,15 @@ export const polarUsage: BillingUsage<RestApi, Counted> = {
   // Half of the 500 requests a minute are left to everything else.
   ratePerSecond: 4,
   billsOnArrival: true,
-  atSwitch: 'discards',
   items(object) {
     const current = read(subscription, object)
     const { product_id: price, customer_id: customer } = current
     const periodStart = current.current_meter_period_start ?? current.current_period_start
     const periodEnd = current.current_meter_period_end ?? current.current_period_end
-    if (!periodEnd || !current.prices?.some((each) => each.meter_id)) return { customer, items: [] }
+    // Polar bills nothing that is used after a trial has lapsed.
+    const isMetered =
+      current.status !== 'trial_ended' && current.prices?.some((each) => each.meter_id)
+    if (!periodEnd || !isMetered) return { customer, items: [] }
     // A product's meters can have a shorter cycle of their own, whose length the subscription does not state.
     const interval = current.current_meter_period_end ? undefined : intervalIn(current)
     return { customer, items: [{ ids: [price], price, interval, periodStart, periodEnd }] }
@@ -183,7 +210,7 @@ export const polarUsage: BillingUsage<RestApi, Counted> = {
     const named = meters.find(({ filter }) => eventOf(filter) === name)
     if (named === undefined) return { ...first, problem }
     const own = meterOf(named)
-    return { ...own, raw: { ...own.raw, name: named.name } }
+    return { ...own, raw: { ...own.raw, hasSiblings: true } }
   },
   async send(api, { raw }, { id, customer, amount, at }) {
     const metadata = { [raw.property]: amount }

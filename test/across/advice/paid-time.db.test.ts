@@ -109,7 +109,10 @@ row('money_unchecked', 'look at an ended subscription that keeps answering 400',
     await shop.pass(day)
     shop.stripe.cancelSubscription(id)
     await shop.deliver()
-    shop.stripe.fault({ match: { path: /^\/v1\/subscriptions\/sub_/ }, respond: { status: 400, body: { error: { type: 'invalid_request_error' } } } })
+    shop.stripe.fault({
+      match: { path: /^\/v1\/subscriptions\/sub_/ },
+      respond: { status: 400, body: { error: { type: 'invalid_request_error' } } },
+    })
   },
   async follow(problem, shop) {
     problem.says(/last invoices at the provider/)

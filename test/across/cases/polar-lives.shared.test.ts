@@ -91,13 +91,10 @@ async function checkHoldings(rows, { at, expected: { access, credits } = {} }) {
   expect(balance, at).toBeLessThanOrEqual(credits[1])
 }
 
-/** What a call must announce. */
+/** What a call must announce. Polar discarded usage when these were recorded, which only reconciliation now reports. */
 const announced = {
   'deferred-upgrade-cancel-now': ['proration'],
   'scheduled-declined': ['schedule'],
-  'usage-cancel-now': ['usage'],
-  'usage-scheduled-change': ['usage'],
-  'usage-upgrade': ['usage'],
 }
 
 /** A declined change now schedules the earlier one again. The recording has no response to that, so it is rejected. */

@@ -53,6 +53,13 @@ export async function openSeller(shop: Shop): Promise<Provider> {
     dialect.stock(price)
   }
   const rows = (): any[] => seller.all('subscriptions').toReversed()
+  const bills = (): Bill[] => {
+    // Polar makes the order for a revoked subscription's usage a moment after its response.
+    if (shop.provider === 'polar')
+      for (const row of seller.filter('subscriptions', { status: 'canceled' }))
+        seller.nextWork(row)?.run()
+    return dialect.bills()
+  }
   // A portal offers only what the provider accepts.
   const inPortal = (id: string, list: string, body: object): void => {
     try {
@@ -64,7 +71,7 @@ export async function openSeller(shop: Shop): Promise<Provider> {
   return {
     source: seller.source,
     books: () => ({
-      bills: dialect.bills().sort((a, b) => a.at - b.at),
+      bills: bills().sort((a, b) => a.at - b.at),
       subscriptions: rows().map((row) => {
         const deferred = seller.takeUnbilled(row.id)
         seller.addUnbilled(row.id, deferred)

@@ -239,8 +239,6 @@ const returning =
 
 function dispute(life: Life, bill: Bill, status: 'open' | 'won' | 'lost'): void {
   life.provider.dispute(bill, status)
-  // Polar has no webhook for a dispute.
-  if (life.history.shop.provider === 'polar') life.isBehind = true
 }
 
 const allCredits = async ({ app }: Life): Promise<number> =>

@@ -12,7 +12,7 @@ const line = (quantity, from = 0, to = 30, more = {}) => ({
 })
 const plan = (day, more = {}) =>
   line(1, day, day + 30, { price: 'plan', issuedAt: at(day), ...more })
-const ended = { next: null, state: 'ended', price: null }
+const ended = { next: null, state: 'ended' }
 
 /** A unit costs one cent. */
 async function compare(billsOnArrival, lines, { sent = [[700, 3]], ...period } = {}) {
@@ -21,7 +21,7 @@ async function compare(billsOnArrival, lines, { sent = [[700, 3]], ...period } =
     usage: { billsOnArrival, invoiced: async () => lines, rate },
     meter: {},
     period: {
-      ...{ order: 'shop:subscription:1', prices: ['price'], state: 'active', price: 'price' },
+      ...{ order: 'shop:subscription:1', prices: ['price'], state: 'active' },
       ...{ start: ms(0), end: ms(30), next: ms(30), now: ms(35), since: null, ...period },
     },
     batches: sent.map(([amount, day, prices = period.prices ?? ['price']]) => ({
@@ -83,8 +83,9 @@ const late = {
   ],
 }
 
+const exact = (units, from, to) => line(units, from, to, { issuedAt: at(to), isExact: true })
 const returned = (from) => line(40, from, 50, { price: 'left', issuedAt: at(60) })
-const carried = { sent: [[40, early(0), ['left']]], price: 'third' }
+const carried = { sent: [[40, early(0), ['left']]] }
 const both = {
   prices: ['left', 'price'],
   sent: [
@@ -115,9 +116,10 @@ it.each([
   ['the order after a pause', [line(700, 0, 3, { issuedAt: at(45) })], { next: ms(45) }, 'billed'],
   ['a restarted period', [], {}, 'waits'],
   ['the order after a restarted period', [line(900, 0, 50, { issuedAt: at(60) })], {}, 'billed'],
-  ['a switch to another interval', [], { price: 'yearly' }, '0 of 700'],
-  ['a return before the next order', [], { ...carried, price: 'left' }, 'waits'],
-  ['a switch with the last batches of the product before', [], carried, '0 of 40'],
+  ['a switch with the last batches of the product before', [], carried, 'waits'],
+  ['the order after a switch of the interval', [exact(700, 0, 395)], {}, 'billed'],
+  ['a loss on that order', [exact(600, 0, 395)], {}, '600 of 700'],
+  ['a loss, and the next period on its own order', [plan(30), exact(9, 30, 60)], {}, '0 of 700'],
   ['those batches after a return', [returned(early(0))], carried, 'billed'],
   ['those batches on a line without dates', [returned(-1e-8)], carried, 'billed'],
   ['a later line without those batches', [returned(40)], carried, '0 of 40'],

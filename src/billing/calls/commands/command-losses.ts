@@ -112,9 +112,9 @@ export async function settleLosses(
   const after = await readStakes(attempt, current, command, bills)
   const isPaid = status !== 'needs_payment'
   // Only a change that succeeds names the loss of billing's own schedule.
-  const seen = lostBetween(before, after, command).filter(
-    ({ kind }) => !isPaid || !named.includes(kind),
-  )
+  const seen = lostBetween(before, after, command)
+    .filter(({ kind }) => !isPaid || !named.includes(kind))
+    .filter(({ kind, bill }) => kind !== 'usage' || bill || !attempt.actions.defersUsage)
   const announced = expected.filter(
     ({ kind, bill }) => bill === undefined && !(kind === 'usage' && hasBilledUsage(before, after)),
   )

@@ -86,7 +86,16 @@ export function billedOnArrival(
   batches: readonly Units[],
 ): Billed {
   const { start, end, next } = span
-  const placeOf = ({ from, to, issuedAt }: Line): number => {
+  // An invoice also bills the periods that a change has cut short since the previous one.
+  const isLastUse = ({ from, to, price }: Line): boolean =>
+    from < end &&
+    !batches.some(
+      ({ reportedAt: at, prices }) =>
+        at >= (next ?? Infinity) && at <= to && prices.includes(price),
+    )
+  const placeOf = (line: Line): number => {
+    const { from, to, issuedAt, isExact } = line
+    if (isExact) return (isLastUse(line) ? Math.min(to, end) : to) - 1
     if (issuedAt === undefined) return to
     const issued = Date.parse(issuedAt)
     return Math.max(to > issued + hourMs ? 0 : from, issued - invoiceDelayMs)

@@ -11,6 +11,7 @@ import { priority } from '../../../base/core/priority.ts'
 import type { Database } from '../../../base/postgres/executor.ts'
 import { finding } from '../../rules/finding-kinds.ts'
 import { discrepancy } from '../../../recovery/reconciliation/findings/discrepancy.ts'
+import { uncheckedResult } from '../unchecked.ts'
 import { sum, type Units } from './billed-units.ts'
 import { withInvoices, type Comparison, type DuePeriod, type Result } from './with-invoices.ts'
 import type { BillingCheckDeps } from '../../with-billing.ts'
@@ -46,9 +47,15 @@ export async function compareUsage(deps: BillingCheckDeps, check: CheckRun): Pro
         result = { dueAt: period.now + 6 * hourMs }
       if (mayBillEarlier && !hasSurplus(result) && (await reopenEarlier(db, period)))
         hasReopened = true
+      if (period.state === 'ended')
+        await check.commit(uncheckedResult(deps, period.order, 'usage', false))
     } catch (error) {
       run.signal.throwIfAborted()
       const { kind, text, errorCode } = calls.failureOf(error)
+      if (errorCode === 'refused' && period.state === 'ended') {
+        const later = record(deps, period, { dueAt: period.now + 7 * dayMs })
+        return { ...later, ...uncheckedResult(deps, period.order, 'usage', true) }
+      }
       run.steps.report(`comparing usage: ${text}`, errorCode)
       if (kind === 'later') return 'stop'
     }
@@ -66,7 +73,7 @@ async function awaitsRepeats(db: Database): Promise<boolean> {
   return (await db.query({ text })).length > 0
 }
 
-/** Polar keeps the unbilled units of a product that was left, and bills them if the subscriber ever returns to it. */
+/** If a subscriber leaves a product and returns to it, Polar bills both periods on one line. */
 async function withEarlierPeriods(db: Database, comparison: Comparison): Promise<Result> {
   const { period } = comparison
   const batches = await batchesOf(db, { ...period, start: 0 })
@@ -98,8 +105,7 @@ function duePeriods(db: Database, source: string): Promise<DuePeriod[]> {
         ${ms(`coalesce((select min(o.starts_at) from ${s}usage_periods o join ${s}usage_checks using (period_id)
           where o.order_id = p.order_id and o.meter = p.meter and o.starts_at > p.starts_at),
           case when i.runs_until > p.ends_at then p.ends_at end)`)} as next,
-        (select x.state from ${s}orders x where x.order_id = p.order_id) as state,
-        i.price
+        (select x.state from ${s}orders x where x.order_id = p.order_id) as state
       from ${s}usage_checks c join ${s}usage_periods p using (period_id)
       left join ${s}usage_items i on i.order_id = p.order_id and i.meter = p.meter
       where c.due_at <= ${s}billing_time() and p.source = $1 order by c.due_at limit ${periodsPerRun}`,
@@ -145,7 +151,7 @@ async function withSummary({ api, usage, meter, period, batches }: Comparison): 
 function record(
   { db, findings }: BillingCheckDeps,
   period: DuePeriod,
-  { dueAt, figures, shortage }: Result,
+  { dueAt, figures, shortage, unreadable }: Result,
 ): CheckResult {
   const { id, order, meter, start } = period
   const { unpaid = [], worth, size } = shortage ?? {}
@@ -161,14 +167,26 @@ function record(
   }
   const severity = size === 'small' ? 'low' : 'high'
   const ended = figures?.agree ? ['usage_mismatch', ...(isInvoice ? ['usage_late'] : [])] : []
+  const unknown =
+    unreadable !== undefined &&
+    finding('unknown_status', about, { order, status: `usage line ${unreadable}`.slice(0, 400) })
   const differs = evidence && !figures.agree && size !== 'negligible'
   const draft = differs && finding('usage_mismatch', about, evidence)
   const changes: CheckResult = {
-    found: draft ? [discrepancy({ ...draft, severity }, { orderId: order })] : [],
-    resolved: ended.map((kind) => ({
-      id: findings.id(kind, 'app', about),
-      because: 'the provider has the reported usage',
-    })),
+    found: [
+      ...(draft ? [discrepancy({ ...draft, severity }, { orderId: order })] : []),
+      // Without its order, because the subscription's next decision would close it.
+      ...(unknown ? [discrepancy(unknown, {})] : []),
+    ],
+    resolved: [
+      ...ended.map((kind) => ({
+        id: findings.id(kind, 'app', about),
+        because: 'the provider has the reported usage',
+      })),
+      ...(isInvoice
+        ? [{ id: findings.id('unknown_status', 'app', about), because: 'the usage line was read' }]
+        : []),
+    ],
   }
   // A period that was cut short during the comparison stays due. The ends need only match to the millisecond,
   // because a server with `extra_float_digits = 0` rounds the one that was read.

@@ -35,7 +35,7 @@ function discrepancies(kind: FindingKind, troubles: readonly UsageTrouble[]): Di
 }
 
 /**
- * An action's lost units can still be billed: the buyer pays the open invoice, or returns to the old product on Polar.
+ * An action's lost units can still be billed: the buyer pays the open invoice, or a later invoice has them.
  * Nothing proves that for "this period's usage", which the app sends itself.
  */
 function billedAfterAll(db: BillingCheckDeps['db']): Promise<Resolution[]> {

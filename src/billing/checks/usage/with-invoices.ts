@@ -34,8 +34,6 @@ export interface DuePeriod extends Span, Record<'id' | 'order' | 'meter' | 'cust
   readonly now: number
   /** The state of the subscription's order. */
   readonly state: string
-  /** The subscription's present price for the meter. */
-  readonly price: string | null
 }
 
 export interface Comparison {
@@ -56,6 +54,8 @@ export interface Result {
   /** When to compare again. Null once nothing can change. */
   readonly dueAt: number | null
   readonly figures?: Figures | undefined
+  /** The text of a line whose units the adapter cannot read. */
+  readonly unreadable?: string | undefined
   /** Set if fewer units are billed than were reported. */
   readonly shortage?: {
     /** The invoices that have the units, but that nothing collects. */
@@ -80,6 +80,7 @@ export async function withInvoices(
     subscription,
     since: new Date(since).toISOString(),
     meter,
+    price: period.prices.at(-1),
   })
   const billed = (usage.billsOnArrival ? billedOnArrival : billedByTime)(period, all, batches)
   const age = now - end
@@ -92,7 +93,10 @@ export async function withInvoices(
   const figures = figuresOf(comparison, billed, lost)
   if (figures === undefined || figures.provider >= figures.reported) {
     const isOpen = billed.due > 0 && billed.lines.some((line) => line.unpaid && !isLost(line))
-    return { dueAt: isOpen ? again : null, figures }
+    const { unreadable } = billed.lines.find((line) => line.unreadable !== undefined) ?? {}
+    // A newer release may read it.
+    const isWaiting = unreadable !== undefined && age < 2 * patienceMs
+    return { dueAt: isOpen || isWaiting ? again : null, figures, unreadable }
   }
   if (!billed.isClosed && awaitsInvoice(comparison, all)) return { dueAt: again }
   const worth = await worthOf(comparison, figures)
@@ -135,22 +139,16 @@ function figuresOf(
 
 /**
  * Whether the subscription's next invoice may still bill the period. Stripe defers the usage of a price
- * that was removed. Polar keeps usage through a pause or a restarted period, but only with its price.
+ * that was removed. Polar keeps usage through a pause, a restarted period and a change of product.
  */
-function awaitsInvoice(
-  { usage, period, batches }: Comparison,
-  all: readonly InvoicedUsage[],
-): boolean {
-  const { state, end, next, now, price } = period
+function awaitsInvoice({ usage, period }: Comparison, all: readonly InvoicedUsage[]): boolean {
+  const { state, end, next, now } = period
   const isLater = (line: InvoicedUsage): boolean =>
     Date.parse(line.issuedAt ?? line.period.start) >= end - 60_000
   if (all.some(isLater)) return false
   if (state === 'paused') return now - end < patienceMs
   if (!['active', 'trialing', 'past_due'].includes(state)) return false
-  if (usage.billsOnArrival !== true) return next === null
-  const hasPrice = ({ prices }: Units | Span): boolean => prices.includes(price ?? '')
-  // A short time on another product may have no units but the last ones of the period before it.
-  return hasPrice(period) || batches.every((each) => each.reportedAt >= end || hasPrice(each))
+  return usage.billsOnArrival === true || next === null
 }
 
 /** What the missing units cost at the dearest of the period's list prices. */

@@ -36,8 +36,12 @@ export interface InvoicedUsage {
   readonly price: string
   /** The time whose usage it bills. With `billsOnArrival`, it may run from its first to its last event. */
   readonly period: { readonly start: string; readonly end: string }
+  /** With `billsOnArrival`: true if it has all units of its price up to the end of `period` that no earlier invoice has. */
+  readonly isExact?: boolean | undefined
   /** Including free units. Null if the line does not state it. */
   readonly quantity: number | null
+  /** The text that should state the quantity, if the adapter cannot read it. It opens a problem. */
+  readonly unreadable?: string | undefined
   /** The most units that the provider may have deducted from `quantity` as included. */
   readonly credited?: number | undefined
   /** In minor units. It shows what is unpaid if the quantity is unknown. */
@@ -82,6 +86,8 @@ export interface BillingUsage<Api = unknown, Raw = unknown> {
       readonly subscription: string
       readonly since: string
       readonly meter?: ProviderMeter<Raw>
+      /** For a line of the meter whose price the provider no longer lists. */
+      readonly price?: string | undefined
     },
   ): Promise<readonly InvoicedUsage[]>
   /** What one period's units cost at a price, in minor units before discounts. It sets a finding's severity. */
@@ -91,5 +97,5 @@ export interface BillingUsage<Api = unknown, Raw = unknown> {
     meter: ProviderMeter<Raw>,
   ): Promise<{ readonly currency: string; costOf(units: number): number | undefined } | undefined>
   /** What a switch between plans with their own metered prices does to the period's usage. `doctor` warns of it. */
-  readonly atSwitch?: 'restarts' | 'discards' | undefined
+  readonly atSwitch?: 'restarts' | undefined
 }

@@ -46,7 +46,10 @@ export async function checkEndpoints(
     // A key that may not read endpoints must not stop the comparison.
     if (!(error instanceof RecordsError)) throw error
     if (error instanceof EndpointUnmatched)
-      problem = handled.length === 0 ? null : { text: error.message, code: 'unmatched', option: error.option }
+      problem =
+        handled.length === 0
+          ? null
+          : { text: error.message, code: 'unmatched', option: error.option }
     else if (error instanceof KeyRefused)
       problem = { text: `the endpoint cannot be checked: ${error.fix}`, code: 'unreadable' }
     else return null

@@ -15,6 +15,10 @@ const totalOf = (items: readonly Item[]): number =>
 export abstract class SimulatedOrders extends SimulatedAccount {
   /** How long an event takes to become billable. Polar takes up to 15 minutes. */
   usageDelayMs = 0
+  /** The units that a benefit credits for each order. */
+  includedUnits = 0
+  /** By subscription, the metered price that it had up to each time. */
+  readonly #prices = new Map<string, { until: string; price: unknown }[]>()
   readonly #balances = new Map<unknown, number>()
 
   /** What the customer's next orders are paid with before the card. */
@@ -90,30 +94,40 @@ export abstract class SimulatedOrders extends SimulatedAccount {
     return item.amount === 0 ? [] : [{ ...item, counts }]
   }
 
-  /** Assigns the customer's new events to the subscription's metered price. No other price ever bills them. */
-  protected collectUsage({ id, customer_id, prices, trial_end, created_at }: Row): string {
-    const entry = `${id} ${String(fieldOf(prices, '1.id'))}`
+  /** Assigns the customer's new events to the subscription's metered price. An event that arrives late gets the price of its time. */
+  protected collectUsage({ id, customer_id, prices, trial_end, created_at, status }: Row): void {
+    const price = status === 'trial_ended' ? undefined : fieldOf(prices, '1.id')
+    const history = [...(this.#prices.get(id) ?? []), { until: this.now(), price }]
+    this.#prices.set(id, history)
     for (const event of this.filter('events', { customer_id, name: 'usage', entry: undefined })) {
       const dueMs = Date.parse(event.created_at) + this.usageDelayMs
+      const usedAt = String(event['timestamp'])
       // Polar reads each event once, so one that found no subscription is never billed.
       const isDue = Date.parse(created_at) <= dueMs && dueMs <= Date.parse(this.now())
-      if (isDue && event.created_at >= String(trial_end ?? '')) event['entry'] = entry
+      if (isDue && event.created_at >= String(trial_end ?? ''))
+        Object.assign(event, {
+          entry: id,
+          price: (history.find(({ until }) => usedAt < until) ?? { price }).price,
+        })
     }
-    return entry
   }
 
-  /** The item for the unbilled events of the present price. Its period runs from the first to the last of them. */
+  /** An item without dates for the unbilled events of each price. The included units come off the oldest first. */
   protected takeUsage(subscription: Row): Item[] {
-    const product_price_id = fieldOf(subscription, 'prices.1.id')
-    const entry = this.collectUsage(subscription)
-    const due = this.filter('events', { entry, isBilled: undefined })
-    if (due.length === 0 || product_price_id === undefined) return []
+    this.collectUsage(subscription)
+    const due = this.filter('events', { entry: subscription.id, isBilled: undefined })
     for (const event of due) event['isBilled'] = true
-    const amount = due.reduce((sum, each) => sum + Number(fieldOf(each, 'metadata.units')), 0)
-    const times = due.map(({ timestamp }) => String(timestamp)).sort()
-    const label = `Usage — (${amount.toLocaleString('en-US')} consumed units) × $0.01`
-    const period = { start_timestamp: times[0], end_timestamp: times.at(-1) }
-    return [{ label, product_price_id, amount, proration: false, ...period }]
+    const byPrice = Map.groupBy(due.toReversed(), ({ price }) => price)
+    byPrice.delete(undefined)
+    let included = this.includedUnits
+    return [...byPrice].map(([product_price_id, events]) => {
+      const units = events.reduce((sum, each) => sum + Number(fieldOf(each, 'metadata.units')), 0)
+      const credited = included > 0 ? ` - ${included.toLocaleString('en-US')} credited units` : ''
+      const label = `Usage — (${units.toLocaleString('en-US')} consumed units${credited}) × $0.01`
+      const amount = Math.max(0, units - included)
+      included = Math.max(0, included - units)
+      return { label, product_price_id, amount, proration: false }
+    })
   }
 
   protected emit(type: string, object: Row, changes: Json = {}): string {

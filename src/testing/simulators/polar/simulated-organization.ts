@@ -17,6 +17,10 @@ export function returned(order_id: string, total: number): Json {
 
 /** An empty organization. Each product has a seat price, and a price of one minor unit for the event `usage`. */
 export class SimulatedOrganization extends SimulatedOrders {
+  /** False makes trials lapse, as those do whose product collects no card. */
+  trialsHaveCard = true
+  readonly #closingUsage = new Map<string, Item[]>()
+
   addPrice(id: string, interval: string): void {
     const is_recurring = interval !== 'once'
     // The first plan has the short price ids, which tests pass to `bill`.
@@ -38,7 +42,14 @@ export class SimulatedOrganization extends SimulatedOrders {
     if (!this.find('meters', 'meter'))
       this.add('meters', { id: 'meter', name: 'Usage', filter, aggregation })
     const recurring_interval = is_recurring ? interval : null
-    this.add('products', { id, is_recurring, recurring_interval, is_archived: false, prices })
+    this.add('products', {
+      id,
+      is_recurring,
+      recurring_interval,
+      is_archived: false,
+      is_current: true,
+      prices,
+    })
   }
 
   /** The rest of the period is credited at the old price and billed at the new one. */
@@ -208,14 +219,16 @@ export class SimulatedOrganization extends SimulatedOrders {
     const money = returned(order_id, Number(total_amount))
     const [known] = this.filter('disputes', { order_id })
     const dispute = known ?? this.add('disputes', { ...money, created_at: this.now(-40) })
-    Object.assign(dispute, { status, modified_at: this.now() })
-    // Polar revokes the subscription whoever wins.
+    this.emit(known ? 'dispute.updated' : 'dispute.created', dispute, { status })
     const billed = this.find('subscriptions', String(subscription_id))
-    if (billed && billed['status'] !== 'canceled' && ['won', 'lost'].includes(status))
-      this.end(billed.id)
+    if (!billed || billed['status'] === 'canceled') return
+    if (status === 'lost') this.end(billed.id)
+    // After a win, the subscription runs to the end of its period.
+    const isRunning = ['active', 'trialing', 'past_due'].includes(String(billed['status']))
+    if (status === 'won' && isRunning && !billed['cancel_at_period_end']) this.cancel(billed.id)
   }
 
-  /** A scheduled change applies first, so the usage of the earlier product is left out. */
+  /** A scheduled change applies first. */
   renew(id: string, cardWorks: boolean): void {
     const subscription = this.get('subscriptions', id)
     this.collectUsage(subscription)
@@ -244,13 +257,18 @@ export class SimulatedOrganization extends SimulatedOrders {
     this.bill(subscription, { subscription, billing_reason, items, ...pending })
   }
 
-  /** Pays what is overdue. */
+  /** Pays what is overdue, or the first period after a lapsed trial. */
   recover(subscription_id: string): void {
+    const subscription = this.get('subscriptions', subscription_id)
+    if (subscription['status'] === 'trial_ended') {
+      subscription['ends_at'] = null
+      return this.renew(subscription_id, true)
+    }
     const paid = { status: 'paid', paid: true, next_payment_attempt_at: null }
     for (const order of this.filter('orders', { subscription_id, status: 'pending' }))
       this.emit('order.paid', order, paid)
     const active = { status: 'active', past_due_at: null }
-    this.emit('subscription.active', this.get('subscriptions', subscription_id), active)
+    this.emit('subscription.active', subscription, active)
   }
 
   /** One item bills the difference, and only its label has the counts. A failed payment changes nothing. */
@@ -281,7 +299,14 @@ export class SimulatedOrganization extends SimulatedOrders {
     this.emit('subscription.canceled', subscription, { ...scheduled, ...noPause })
   }
 
-  /** A revocation voids the unpaid orders, and bills neither usage nor deferred prorations. */
+  /** The merchant's revocation of an active subscription bills its usage, with an order that a job makes afterwards. */
+  protected revoke(subscription: Row): void {
+    const items = subscription['status'] === 'active' ? this.takeUsage(subscription) : []
+    this.end(subscription.id)
+    this.#closingUsage.set(subscription.id, items)
+  }
+
+  /** Polar's own revocation voids the unpaid orders, and bills neither usage nor deferred prorations. */
   end(id: string): void {
     const subscription = this.get('subscriptions', id)
     const ended = { status: 'canceled', ended_at: this.now(), ...noPause }
@@ -300,26 +325,32 @@ export class SimulatedOrganization extends SimulatedOrders {
     }
   }
 
-  /** Only an end at the period's end has a closing order. */
+  /** An end at the period's end bills all that is left. */
   #close(subscription: Row): void {
     const items = [...this.takeUnbilled<Item>(subscription.id), ...this.takeUsage(subscription)]
     this.end(subscription.id)
+    this.#billAtEnd(subscription, 'subscription_cycle', items)
+  }
+
+  #billAtEnd(subscription: Row, billing_reason: string, items: readonly Item[]): void {
     if (items.length === 0) return
     const fails = !this.cardsWork && this.needsCard(subscription, items)
     const unpaid = fails && { status: 'pending', paid: false }
-    this.bill(subscription, {
-      subscription,
-      billing_reason: 'subscription_cycle',
-      items,
-      ...unpaid,
-    })
+    this.bill(subscription, { subscription, billing_reason, items, ...unpaid })
     this.#voidOrders(subscription.id)
   }
 
   protected nextWork(subscription: Row): ScheduledWork | undefined {
     const { id, status, current_period_end: at, paused_at, resumes_at } = subscription
     const [owed] = this.filter('orders', { subscription_id: id, status: 'pending' })
+    const items = this.#closingUsage.get(id) ?? []
+    const billUsage = (): void => {
+      this.#closingUsage.delete(id)
+      this.#billAtEnd(subscription, 'subscription_meter_cycle', items)
+    }
+    if (items.length > 0) return { at: subscription['ended_at'], run: billUsage }
     if (status === 'canceled') return undefined
+    if (status === 'trial_ended') return { at: subscription['ends_at'], run: () => this.end(id) }
     if (owed) return { at: owed['next_payment_attempt_at'], run: () => this.#retry(id, owed) }
     const renew = (): void => {
       subscription['resumes_at'] = null
@@ -329,6 +360,16 @@ export class SimulatedOrganization extends SimulatedOrders {
     const isLate = Date.parse(String(resumes_at)) < Date.parse(String(paused_at))
     if (status === 'paused') return { at: isLate ? paused_at : resumes_at, run: renew }
     if (subscription['cancel_at_period_end']) return { at, run: () => this.#close(subscription) }
+    const lapsed = { status: 'trial_ended', ...noPause }
+    if (status === 'trialing' && !this.trialsHaveCard)
+      return {
+        at,
+        run: () =>
+          void this.emit('subscription.updated', subscription, {
+            ...lapsed,
+            ends_at: this.now(14),
+          }),
+      }
     return { at, run: subscription['pause_at_period_end'] ? () => this.pause(id) : renew }
   }
 

@@ -60,7 +60,8 @@ export class PolarSimulator extends SimulatedOrganization implements SellerSimul
     const subscription = this.get('subscriptions', id)
     const { status, cancel_at_period_end: isEnding } = subscription
     if (status === 'canceled') throw alreadyCanceled()
-    if (body['revoke']) this.end(id)
+    if (body['revoke']) this.revoke(subscription)
+    else if (status === 'trial_ended') throw alreadyCanceled()
     else if (body['cancel_at_period_end']) {
       if (status === 'paused' || isEnding) throw alreadyCanceled()
       this.cancel(id)
@@ -156,6 +157,8 @@ export class PolarSimulator extends SimulatedOrganization implements SellerSimul
     if (customer?.['deleted_at']) throw rejection('customer_id', 'Customer does not exist.')
     if (Number(this.find('subscriptions', String(body['subscription_id']))?.['amount'] ?? 0) > 0)
       throw rejection('subscription_id', 'Only free subscriptions can be upgraded.')
+    if (this.find('products', String(fieldOf(body, 'products.0')))?.['is_current'] === false)
+      throw rejection('products', 'Product is no longer sold. Use the current version.')
     if (list === 'customers' && this.customerWith(body['email']))
       throw rejection('email', 'A customer with this email address already exists.')
     if (list === 'customer-sessions') {

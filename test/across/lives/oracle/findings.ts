@@ -53,10 +53,6 @@ export function observe(before: Books, after: Books, history: History): void {
     if (history.isCanceled || was.deferred > 5) history.prorationsToReport++
   }
   if (isDeferredPastEnd(after, history)) history.endangered.add('proration')
-  const hasLeftMeter =
-    history.shop.provider === 'polar' &&
-    (was.terms.plan !== is.terms.plan || was.terms.interval !== is.terms.interval)
-  if (hasLeftMeter && billedUsage(after) < history.used) history.endangered.add('usage')
 }
 
 /** Lemon Squeezy's bill for a change has no lines. If it is the newest and is paid, so is the present period. */
@@ -170,11 +166,7 @@ export function checkFindings(
     refunded_but_running: isReturned,
     unlisted_fee: history.shop.fee,
     credit_debt: facts.has('spent'),
-    // Polar bills the usage of a former product if the buyer returns to it. The finding must then close.
-    usage_mismatch:
-      isUsageLost ||
-      facts.has('repeatedInNextPeriod') ||
-      (history.endangered.has('usage') && !open.some(({ kind }) => kind === 'usage_mismatch')),
+    usage_mismatch: isUsageLost || facts.has('repeatedInNextPeriod'),
     usage_late: isUsageLost,
     usage_withheld: isUsageLost && facts.has('moved'),
     balance_unbacked:

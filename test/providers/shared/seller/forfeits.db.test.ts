@@ -31,7 +31,7 @@ it.each(['paddle', 'lemonSqueezy'])(
   },
 )
 
-it('Polar loses usage with its product, and everything unbilled at an end now', async () => {
+it('Polar loses prorations at an end now, and usage only if it is overdue', async () => {
   const shop = await actingShop('polar', (all) => ({
     ...all,
     pro: { ...all.pro, meter: 'events' },
@@ -47,12 +47,11 @@ it('Polar loses usage with its product, and everything unbilled at an end now', 
 
   await billing.report({ subject: 'using', meter: 'events', amount: 700, key: 'job' })
   for (const when of ['now', 'period_end'])
-    expect(await change(when, { product: 'max', when })).toMatchObject({
-      code: 'would_lose',
-      losses: [loss('usage', '700')],
+    expect(await billing.quote({ subject: 'using', product: 'max', when })).toMatchObject({
+      losses: [],
     })
   expect(await change('seats', { quantity: 3 })).toMatchObject({ status: 'done' })
-  expect(await end('using')).toEqual([loss('usage', '700')])
+  expect(await end('using')).toBeUndefined()
 
   seller.proratesLater = true
   seller.changeProduct(sold.portal.id, ids.max)
@@ -77,7 +76,7 @@ it('Polar loses usage with its product, and everything unbilled at an end now', 
   })
   seller.renew(sold.overdue.id, false)
   expect(await end('overdue')).toEqual([loss('usage', '900 units (9.00 USD)')])
-  expect(await shop.findings()).toEqual(Array(3).fill('money_forfeited'))
+  expect(await shop.findings()).toEqual(Array(2).fill('money_forfeited'))
 })
 
 it.each(['paddle', 'polar', 'lemonSqueezy'])(

@@ -100,7 +100,8 @@ it('does not grant seats twice if the list of orders lags behind', () => {
 it.each([
   ['the end of the period bills', (polar, id) => polar.cancel(id), [1000, 1000]],
   ['a revocation drops', (polar, id) => polar.end(id), [1000]],
-  ['a won dispute drops', (polar) => polar.dispute(polar.all('orders')[0].id, 'won'), [1000]],
+  ['a won dispute bills', (polar) => polar.dispute(polar.all('orders')[0].id, 'won'), [1000, 1000]],
+  ['a lost dispute drops', (polar) => polar.dispute(polar.all('orders')[0].id, 'lost'), [1000]],
 ])('in the simulator, %s a deferred proration', (_, end, totals) => {
   const { polar, id, change } = subscribe('plain', 1)
   change(15, 3, 'prorate')

@@ -71,6 +71,6 @@ it.each([
       return respond(request)
     }
     expect(await catalogueProblems(config)).toEqual([expect.stringContaining(permission)])
-    expect(sourceNeeds(config)[0].event_types.join()).not.toMatch(/dispute|refresh/)
+    expect(sourceNeeds(config)[0].event_types.join()).not.toMatch(/refresh/)
   },
 )

@@ -1,10 +1,14 @@
 /** Usage on the simulated Polar: each unit is billed once, and a meter that would miscount is refused. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { readdirSync, readFileSync } from 'node:fs'
 import { createHookledger } from 'hookledger'
 import * as providers from 'hookledger/providers'
 import { expect, it } from 'vitest'
 import { simulatedSecret } from '../../../../src/testing/kit/simulate-seller.ts'
+import { Rejection } from '../../../../src/testing/simulators/simulated-account.ts'
+import { openFinding } from '../../../../src/billing/calls/action-attempt.ts'
+import { finding } from '../../../../src/billing/rules/finding-kinds.ts'
 import { partsOf } from '../../../../src/hookledger.ts'
 import { later } from '../../../billing/later.ts'
 import { backUpChecked } from '../../../support/backup.ts'
@@ -186,25 +190,143 @@ it("reports another sender's units on the order", async () => {
   ])
 })
 
-it('reports the usage that a switch in the portal discards, also with included units', async () => {
+const change = (shop, product, more) =>
+  shop.billing.change({ subject, key: product, product, ...more })
+const cancelNow = (shop) => shop.billing.cancel({ subject, key: 'end', when: 'now' })
+const matched = (shop) =>
+  shop.rows(
+    `select invoiced::int, is_matched from usage_checks where invoiced > 0 order by period_id`,
+  )
+
+it.each([
+  ['a change', (shop) => change(shop, 'max')],
+  ['a change without a bill', (shop) => change(shop, 'max', { prorate: 'next_invoice' })],
+  ['a scheduled change', (shop) => change(shop, 'max', { when: 'period_end' })],
+  ['a change to a year', (shop) => change(shop, 'yearly'), 366],
+  ['a cancellation now', cancelNow],
+])(
+  'advises collecting nothing after %s, because Polar bills the usage',
+  async (_, act, days = 31) => {
+    const shop = await meteredShop()
+    shop.seller.includedUnits = 1000
+    await shop.pass(0.1)
+    await shop.report(5000)
+    await shop.pass(0.1)
+    const result = await act(shop)
+    expect([result.status, result.losses, await shop.findings()]).toEqual([
+      expect.stringMatching(/done|scheduled/),
+      undefined,
+      [],
+    ])
+    await shop.pass(10)
+    expect(await shop.reconcile()).toEqual([])
+    await shop.pass(days - 3)
+    await shop.reconcile()
+    expect(
+      await shop.rows(`select kind from findings where kind ~ 'usage|forfeit|differs'`),
+    ).toEqual([])
+    expect([shop.billed(), await matched(shop)]).toEqual([
+      [4000],
+      [{ invoiced: 5000, is_matched: true }],
+    ])
+  },
+)
+
+it.each([
+  ['change', (shop) => change(shop, 'max'), []],
+  ['cancel', cancelNow, ['money_forfeited']],
+])(
+  "the upgrade ends an earlier release's advice to collect the usage after a %s",
+  async (action, act, atOnce) => {
+    const shop = await meteredShop()
+    await shop.report(900)
+    await act(shop)
+    await shop.pass(1)
+    await shop.rows('update usage_checks set due_at = null')
+    const parts = partsOf(shop.hookledger)
+    const draft = finding('money_forfeited', 'losses', { action, lost_usage: '900 unbilled units' })
+    await openFinding({ parts, order: `polar:subscription:${shop.current.id}` }, draft)
+    const file = readdirSync('migrations').find((name) => name.endsWith('_polar_usage.sql'))
+    await shop.pool.query(
+      readFileSync(`migrations/${file}`, 'utf8').replaceAll(
+        '/* schema */',
+        parts.database().schema,
+      ),
+    )
+    expect(await shop.findings()).toEqual(atOnce)
+    expect(await shop.reconcile()).toEqual([])
+  },
+)
+
+it('finds the usage of an archived price on the order of the product that has replaced it', async () => {
   const shop = await meteredShop()
-  const { seller, current } = shop
-  const credit = {
-    name: 'meter.credited',
-    source: 'system',
-    metadata: { meter_id: 'meter', units: 100 },
-  }
-  seller.add('events', { ...credit, customer_id: current.customer_id, timestamp: seller.now() })
   await shop.report(900)
   await shop.pass(1)
-  seller.changeProduct(current.id, ids.max)
-  await shop.settle()
+  const product = shop.seller.get('products', ids.pro)
+  product.prices = product.prices.map((each) => ({ ...each, id: `new ${each.id}` }))
+  await change(shop, 'max')
   await shop.pass(shop.days())
-  expect([shop.billed(), await shop.reconcile()]).toEqual([[], ['usage_mismatch']])
-  expect(await shop.rows('select severity, evidence from findings')).toMatchObject([
-    { severity: 'high', evidence: { reported: '900', provider: '0', worth: '9.00 USD' } },
+  expect([await shop.reconcile(), await matched(shop)]).toEqual([
+    [],
+    [{ invoiced: 900, is_matched: true }],
   ])
 })
+
+it('opens one problem if Polar rejects the comparison of an ended subscription, and completes the run', async () => {
+  const shop = await meteredShop()
+  await shop.report(900)
+  await cancelNow(shop)
+  await shop.pass(1)
+  const respond = shop.seller.respond.bind(shop.seller)
+  shop.seller.respond = (request) => {
+    if (request.url.searchParams.has('subscription_id')) throw new Rejection(400, {})
+    return respond(request)
+  }
+  expect(await shop.reconcile()).toEqual(['money_unchecked'])
+  expect(await shop.rows('select error from reconciliation_runs')).toEqual([{ error: null }])
+  shop.seller.respond = respond
+  await shop.pass(8)
+  expect(await shop.reconcile()).toEqual([])
+})
+
+it('reports the usage that a lost dispute leaves unbilled', async () => {
+  const shop = await meteredShop()
+  await shop.report(900)
+  await shop.pass(1)
+  shop.seller.dispute(shop.seller.all('orders')[0].id, 'lost')
+  await shop.settle()
+  await shop.pass(5)
+  expect(await shop.reconcile()).toContain('usage_mismatch')
+})
+
+it.each([
+  ['(5,000 consumed units - 1,000 credited units) × $0.01', []],
+  ['(5,000 consumed units, volume pricing) — Capped at $20.00', []],
+  ['(5,000 consumed units from the previous period)', []],
+  ['(4,500 consumed units - 1,000 credited units) × $0.01', ['usage_mismatch']],
+  ['(2,000 consumed units - 1,000 credited units, graduated pricing)', ['usage_mismatch']],
+  // Polar's older labels have the credited units deducted.
+  ['(4,000 consumed units) × $0.01', []],
+  ['5,000 used', ['unknown_status']],
+])(
+  'compares 5,000 units, of which 1,000 are included, with the label %s',
+  async (label, findings) => {
+    const shop = await meteredShop()
+    const { seller, current } = shop
+    const metadata = { meter_id: 'meter', units: 1000 }
+    const credit = { name: 'meter.credited', source: 'system', metadata }
+    seller.add('events', { ...credit, customer_id: current.customer_id, timestamp: seller.now() })
+    await shop.report(5000)
+    await shop.pass(1)
+    await shop.pass(shop.days())
+    const item = seller.all('orders')[0].items.at(-1)
+    item.label = `Usage — ${label}`
+    expect(await shop.reconcile()).toEqual(findings)
+    item.label = 'Usage — (5,000 consumed units) × $0.01'
+    await shop.pass(2)
+    expect(await shop.reconcile()).toEqual([])
+  },
+)
 
 it.each([
   [{}, undefined],
