@@ -28,6 +28,8 @@ export const changedResults: RegExp[] = [
   /^GET \/api\/overview \.output\.(verdict|first|duplicates_absorbed): .* became undefined$/,
   // The list has the same codes as the causes of `status`.
   /^GET \/api\/overview \.output\.todo\[\d+\]\.code: /,
+  // The advice for `unknown_price` says when an answer is needed, and what it skips.
+  /Add the price to billing\.products.* became .*Add the price to billing\.products/,
   // A problem has its advice only as `advice`.
   /\.evidence\.fix: .* became undefined$/,
   /^GET \/api\/export\/findings\.csv\S* \S+ evidence: "\{\\"fix\\":/,

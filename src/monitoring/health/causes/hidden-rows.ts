@@ -1,6 +1,7 @@
 /** A row that a policy hides looks locked or missing, so the problems that follow cannot name their cause. */
 import type { Database } from '../../../base/postgres/executor.ts'
 import type { ResolvedConfig } from '../../../library/config/options.ts'
+import { checkPolicies } from '../../../orders/start/check-query.ts'
 import type { FoundCause } from './cause.ts'
 
 const mayBeHidden = ({ code, name }: FoundCause): boolean =>
@@ -13,7 +14,6 @@ export async function withHiddenRows(
   causes: readonly FoundCause[],
 ): Promise<readonly FoundCause[]> {
   if (orders === null || !causes.some(mayBeHidden)) return causes
-  const { checkPolicies } = await import('../../../orders/start/check-query.ts')
   const warning = await checkPolicies(db, orders.rows)
   if (warning === null) return causes
   return causes.map((each) =>
