@@ -150,8 +150,8 @@ function approvalText(bulk: Bulk): ReactNode {
 }
 
 /** What the plan leaves out, and what it does beyond its items. */
-function Notes({ of: { details, notes: ofSales } }: { of: Bulk }): ReactNode {
-  const { until, skipped_settled: settled, skipped_conditions: conditions, releases } = details
+function Notes({ of: { details } }: { of: Bulk }): ReactNode {
+  const { until, skipped_settled: settled, skipped_conditions: conditions, skipped_unserved: unserved, releases } = details
   const notes = [
     typeof until === 'string' &&
       isSettled(until) &&
@@ -162,7 +162,8 @@ function Notes({ of: { details, notes: ofSales } }: { of: Bulk }): ReactNode {
       `This skips ${countOf(conditions, 'problem')} about a condition, which needs a date.`,
     Array.isArray(releases) &&
       `This releases ${countOf(releases.length, 'held sale')}, which the next reconciliation fulfills: ${visibleText(releases.join(', '))}.`,
-    ...ofSales.map(visibleText),
+    typeof unserved === 'number' &&
+      `This skips ${countOf(unserved, 'problem')} of unserved sales, which need an answer or a reminder within 31 days.`,
   ].filter(Boolean)
   if (notes.length === 0) return null
   return (

@@ -31,11 +31,11 @@ export async function failedWorkOf(
   const isHandler = `(hook like '${phrases.handlerOf} %') is true`
   // An event that failed under an earlier release has only its row in a queue.
   const rows = await db.query<FailedWork & { key: string }>({
-    text: `select event_key::text as key, bool_or(${isOwedSql('x')}) as "isOwed", bool_or(${isHandler}) as "isHandler",
+    text: `select event_key::text as key, bool_or(${isOwedSql('x')}) and not bool_or(is_returned) as "isOwed", bool_or(${isHandler}) as "isHandler",
         bool_or(${isHandler} or ${isSideHookSql('x')}) as "canSkip"
-      from (select event_key, workflow, hook, effect_type, effect_reference from ${s}event_failures
-        union all select event_key, workflow, hook, null, null from ${s}inbox_dead
-        union all select event_key, workflow, hook, null, null from ${s}inbox_delayed) x
+      from (select event_key, workflow, hook, effect_type, effect_reference, is_returned from ${s}event_failures
+        union all select event_key, workflow, hook, null, null, false from ${s}inbox_dead
+        union all select event_key, workflow, hook, null, null, false from ${s}inbox_delayed) x
       where event_key = any ($1::bigint[]) and not ${isFinishedSql(s, 'x.event_key')} group by event_key`,
     values: [keys],
   })

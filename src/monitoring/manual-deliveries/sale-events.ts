@@ -3,7 +3,6 @@ import type { ActReason } from '../../base/core/recorded-text.ts'
 import { isSettledEventSql, settledUntil } from '../../base/core/settled.ts'
 import type { Database, Executor } from '../../base/postgres/executor.ts'
 import {
-  isSettledSaleSql,
   orderScope,
   type HandDelivery,
 } from '../../engine/ledger/hand-deliveries.ts'
@@ -42,8 +41,6 @@ export interface SaleEvent {
   readonly hasFailed: boolean
   readonly isSettled: boolean
   readonly settledBy: SettledBy | null
-  /** The refund with which it was once settled, unless its buyer has got the sale after all. */
-  readonly refund: SettledBy | null
   /** A handler of the app has still to run for it. */
   readonly hasHandler: boolean
   /** `orders` or billing reads events of its type too. */
@@ -57,29 +54,22 @@ type Stored = Omit<SaleEvent, 'source' | 'hasHandler' | 'isShared'> & {
   readonly hasHandlerRun: boolean
 }
 
-/** SQL for whether the buyer gets a sale after all. `answer` is SQL for a {@link SettledBy}, and only a refund gives a result. */
-export function isPaidAgainSql(s: string, answer: string): string {
-  return `(select state = 'paid' and not ${isSettledSaleSql(s, 'o.order_id')} from ${s}orders o
-    where order_id = substring(${answer} from '^refund:(.*)'))`
-}
-
 /** An event that crashes its workers is left out, because nothing may run it unasked. */
 function unfinishedSql(s: string): string {
   const ofSale = `case when workflow = '${ordersWorkflowName}' or workflow like 'billing-%-sale' then order_id end`
-  const answer = `a.details ->> 'answer'`
-  const refund = `coalesce(a.details ->> 'also', ${answer})`
-  const latest = (value: string, condition: string): string =>
-    `(select ${value} from ${s}findings f join ${s}operator_acts a on a.target = 'finding:' || f.finding_id
-      where t.is_settled and f.event_key = x.event_key and f.kind = 'dead_event' and a.act = 'findings dismiss' and ${condition}
-      order by a.act_id desc limit 1)`
+  const settledBy = `(select a.details ->> 'answer' from ${s}findings f join ${s}operator_acts a on a.target = 'finding:' || f.finding_id
+    where t.is_settled and f.event_key = x.event_key and f.kind = 'dead_event' and a.act = 'findings dismiss' order by a.act_id desc limit 1)`
   return `select x.event_key::text as key, x.order_id as "order", x.has_failed as "hasFailed", e.event_id as id, e.event_type as type,
       e.via not in ('webhook', 'app') as "isMade", n.provider, n.provider_account as account, n.environment, t.is_settled as "isSettled",
-      ${latest(answer, 'true')} as "settledBy", ${latest(refund, `not ${isPaidAgainSql(s, refund)}`)} as refund,
+      ${settledBy} as "settledBy",
       exists (select from ${s}ledger_decisions d where d.event_key = x.event_key and not d.final and d.evidence -> 'handler' is not null) as "hasHandlerRun"
-    from (select event_key, ${ofSale} as order_id, true as has_failed from ${s}inbox_dead where rearmed_by = 'redelivery'
+    from (select event_key, ${ofSale} as order_id, true as has_failed from ${s}inbox_dead where rearmed_by = 'redelivery' or hook is not null
       union all select event_key, ${ofSale}, true from ${s}inbox_delayed
-      union all select event_key, null, attempts > 0 or overdue from ${s}inbox_ready where event_key = any ($1::bigint[])
-      union all select event_key, null, false from ${s}inbox_gathers where waiting and event_key = any ($1::bigint[])
+      -- An event that is being retried has left the queue that names its order.
+      union all select event_key, (select ${ofSale} from ${s}event_failures f where f.event_key = r.event_key), attempts > 0 or overdue
+        from ${s}inbox_ready r where event_key = any ($1::bigint[])
+      union all select event_key, null, exists (select from ${s}event_failures f where f.event_key = g.event_key)
+        from ${s}inbox_gathers g where waiting and event_key = any ($1::bigint[])
       union all select event_key, name, false from ${s}inbox_waits w where kind = 'order' and source_id = 0 and name = any ($2::text[])
         and name like '%:sale:%' and exists (select from ${s}inbox_deferred d where d.event_key = w.event_key)) x
     join ${s}inbox_events e using (event_key) join ${s}sources n using (source_id)
@@ -211,10 +201,9 @@ export async function settleEvents(
       }))
       await ctx.ledger.apply(tx, deadBatch(letters, by.actor, ctx.ledger), [])
     }
-    // A dismissal or the owner's word outlasts a refund that fails, so a later answer is only noted beside it.
+    // A dismissal or the owner's word outlasts a refund that fails, so a later answer does not replace it.
     const isKept = event.isSettled && !event.settledBy?.startsWith('refund:')
-    const answers = isKept ? { answer: event.settledBy, also: answer } : { answer }
-    const details = JSON.stringify({ from: 'open', until: settled, ...answers })
+    const details = JSON.stringify({ from: 'open', until: settled, answer: isKept ? event.settledBy : answer })
     await tx.query({
       text: `with settled as (update ${s}findings set state = 'dismissed', dismissed_until = $2::timestamptz, dismissed_evidence = evidence,
             order_id = coalesce(order_id, $6) where event_key = $1::bigint and kind = 'dead_event' returning finding_id)
@@ -225,11 +214,9 @@ export async function settleEvents(
   return escaped
 }
 
-/** The owner's word about a handler's work and a refund are both recorded, in either order, because each can end without the other. */
+/** The owner's word about a handler's work replaces a settlement by a refund, because that ends if the refund fails. */
 export function needsAnswer({ isSettled, settledBy }: SaleEvent, answer: SettledBy): boolean {
-  if (!isSettled) return true
-  if (answer === 'handler') return settledBy?.startsWith('refund:') === true
-  return answer.startsWith('refund:') && settledBy === 'handler'
+  return !isSettled || (answer === 'handler' && settledBy?.startsWith('refund:') === true)
 }
 
 const settled = settledUntil().toISOString()

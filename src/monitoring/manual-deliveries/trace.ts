@@ -77,6 +77,18 @@ function searchEvents(db: Database, scope: string, searched: string[][]): Promis
   })
 }
 
+/** The id of the sale that an event is about. */
+export async function saleOfEvent(
+  db: Database,
+  { key, provider, type }: Pick<NamingEvent, 'key' | 'provider' | 'type'>,
+): Promise<string | null> {
+  const [found] = await db.query<{ id: string | null }>({
+    text: `select (${db.schema}ids_of_event($1::bigint))[1] as id`,
+    values: [key],
+  })
+  return found?.id ? saleIdOf(provider, type, found.id) : null
+}
+
 /** The other ids of the sale. A PayPal order can have several captures, so a capture's id must not lead to its order's. */
 export function linkedIds(
   { sale, objects }: HandDelivery,

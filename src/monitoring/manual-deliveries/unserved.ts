@@ -114,13 +114,3 @@ export function orderOf({ id }: Pick<UnservedSale, 'id'>): string | null {
 export function ordersIn(sales: readonly Pick<UnservedSale, 'id'>[]): string[] {
   return sales.flatMap((sale) => (sale.id.includes(':subscription:') ? [] : (orderOf(sale) ?? [])))
 }
-
-/** What a dismissal must say about these sales. */
-export function dismissalNotes(sales: readonly UnservedSale[]): string[] {
-  return ordersIn(sales)
-    .slice(0, 20)
-    .map(
-      (order) =>
-        `The sale ${order} can still be delivered, because a dismissal does not stop its other events, reconciliation or a sync. If you have served its buyer, prevent that with "hookledger payments delivered ${order}".`,
-    )
-}

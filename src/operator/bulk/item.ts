@@ -4,9 +4,9 @@
  */
 import { HookledgerError } from '../../base/core/errors.ts'
 import { reach } from '../../base/core/failpoints.ts'
-import { settledUntil } from '../../base/core/settled.ts'
+import { isSettled } from '../../base/core/settled.ts'
 import type { Database, Executor } from '../../base/postgres/executor.ts'
-import { assignFinding, dismissFinding } from '../../recovery/reconciliation/findings/actions.ts'
+import { assignFinding } from '../../recovery/reconciliation/findings/actions.ts'
 import {
   replayKeys,
   type ReplayableState,
@@ -17,6 +17,8 @@ import type { AdminContext } from '../shared/config.ts'
 import type { BulkTarget, BulkWork } from './actions.ts'
 import { guarded } from './guarded-database.ts'
 import { hasRows } from '../shared/row-values.ts'
+import { dismissProblem } from '../findings/dismiss.ts'
+import { requireFinding } from '../findings/findings.ts'
 
 /** A bulk act that runs. */
 export interface RunningBulk {
@@ -188,8 +190,10 @@ async function onFinding(
     await answer(tx)
   }
   const over = guarded(db, { before, after })
-  if (work.act === 'assign') await assignFinding(over, id, work.details.owner, bulk)
-  else await dismissFinding(over, id, new Date(work.details.until ?? settledUntil()), bulk)
+  if (work.act === 'assign') return void (await assignFinding(over, id, work.details.owner, bulk))
+  const { until } = work.details
+  const date = until === undefined || isSettled(until) ? undefined : new Date(until)
+  await dismissProblem(db, await requireFinding(db, id), date, bulk, { name: 'a date', over })
 }
 
 /** Each plan is made as its turn comes: what it changes is what both sides say then. */

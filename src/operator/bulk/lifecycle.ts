@@ -80,6 +80,10 @@ function requireFitting(targets: number, noted: Selection['details']): void {
     throw invalid(
       `only settled events match this filter (${noted.skipped_settled}): set include_settled to replay them`,
     )
+  if (targets === 0 && noted?.skipped_unserved)
+    throw invalid(
+      `only problems of unserved sales or unrecorded events match this filter (${noted.skipped_unserved}): answer each, or give a date within 31 days for a reminder`,
+    )
   if (targets === 0 && noted?.skipped_conditions)
     throw invalid(
       'only problems about a condition match this filter: give the date until which to dismiss them',

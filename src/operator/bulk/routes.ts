@@ -4,11 +4,6 @@
  */
 import { z } from 'zod'
 import type { Database } from '../../base/postgres/executor.ts'
-import {
-  dismissalNotes,
-  unservedOf,
-  type SaleProblem,
-} from '../../monitoring/manual-deliveries/unserved.ts'
 import { replayResults, replayResultsView } from '../events/failures.ts'
 import { findingsWithIds } from '../findings/findings.ts'
 import { withPresentTitles } from '../findings/present-words.ts'
@@ -35,8 +30,6 @@ const bulkWithSample = bulkView.extend({
   sample: z.array(bulkItemView),
   /** For a replay: the current states of its events. `done` only counts those that were queued. */
   results: replayResultsView.nullable(),
-  /** For a dismissal: the sales that can still be delivered. */
-  notes: z.array(text),
 })
 
 const sampleSize = 20
@@ -44,18 +37,7 @@ const sampleSize = 20
 async function withSample(db: Database, view: BulkView): Promise<View<typeof bulkWithSample>> {
   const { items } = await listBulkItems(db, view.bulk_id, { limit: sampleSize })
   const results = view.act === 'replay' ? await replayResults(db, { bulkId: view.bulk_id }) : null
-  const notes = view.act === 'dismiss' ? await notesOf(db, view.bulk_id) : []
-  return { ...view, results, notes, sample: items }
-}
-
-async function notesOf(db: Database, bulkId: string): Promise<string[]> {
-  const problems = await db.query<SaleProblem>({
-    text: `select f.finding_id::text, f.kind, f.order_id, f.event_key::text from ${db.schema}bulk_items i
-      join ${db.schema}findings f on f.finding_id = case when i.target like 'finding:%' then split_part(i.target, ':', 2)::uuid end
-      where i.bulk_id = $1::uuid and f.state <> 'closed' and f.kind in ('dead_event', 'wait_overdue', 'unknown_price')`,
-    values: [bulkId],
-  })
-  return dismissalNotes(await unservedOf(db, problems))
+  return { ...view, results, sample: items }
 }
 
 const params = z.strictObject({ bulk_id: z.uuid() })

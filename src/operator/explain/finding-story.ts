@@ -21,6 +21,7 @@ import { findingSummary, summaryOf } from '../findings/summary.ts'
 import { isSettled } from '../../base/core/settled.ts'
 import { allKinds, conditionKinds } from '../../monitoring/registry/finding-kinds.ts'
 import { recordOf } from '../../engine/workflow/kinds/kind.ts'
+import { unfinishedOf } from '../../monitoring/manual-deliveries/dismissals.ts'
 
 export const findingDetail = z.strictObject({
   finding: findingView,
@@ -36,6 +37,8 @@ export const findingDetail = z.strictObject({
   releases: releasedHolds,
   /** The orders of the paid sales that it is about, if they are not served. A dismissal does not stop those. */
   unserved: z.array(text),
+  /** Set if it cannot be settled, and takes only a reminder of up to 31 days. It says what ends the problem. */
+  needs_date: text.nullable(),
   /** Whether it is about a handler that has failed. */
   handler_fails: flag,
 })
@@ -70,7 +73,8 @@ export async function findingStory(
     runs,
     omitted_decisions: 0,
   })
-  const unserved = finding.state === 'closed' ? [] : ordersIn(await unservedOf(db, [finding]))
+  const live = finding.state === 'closed' ? [] : [finding]
+  const unserved = ordersIn(await unservedOf(db, live))
   return {
     finding,
     summary,
@@ -80,6 +84,7 @@ export async function findingStory(
     timeline,
     releases,
     unserved,
+    needs_date: (await unfinishedOf(db, live)).get(id)?.advice ?? null,
     handler_fails: finding.kind === 'dead_event' && (await handlerFails(db, finding.event_key)),
     allowed: allowedIn(finding),
   }

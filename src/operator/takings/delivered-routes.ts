@@ -1,8 +1,7 @@
 /** The routes of the answer "Already delivered". */
 import { z } from 'zod'
-import { saleIdOf } from '../../monitoring/manual-deliveries/id-forms.ts'
 import { readEvents } from '../../monitoring/manual-deliveries/sale-events.ts'
-import { reportsPayment } from '../../monitoring/manual-deliveries/trace.ts'
+import { reportsPayment, saleOfEvent } from '../../monitoring/manual-deliveries/trace.ts'
 import { requireEvent } from '../events/event-named.ts'
 import { flag, text } from '../shared/columns.ts'
 import { eventParams, idText, reasonBody, reasonText } from '../shared/inputs.ts'
@@ -47,18 +46,13 @@ export const deliveredRoutes: readonly ApiRoute[] = [
       const [event] = await readEvents(readContext(parts), [key])
       if (!event || isServedByHandler(parts, event) || !reportsPayment(event.type))
         return { sale: null }
-      const [found] = await db.query<{ id: string | null }>({
-        text: `select (${db.schema}ids_of_event($1::bigint))[1] as id`,
-        values: [key],
-      })
-      const id = found?.id && saleIdOf(event.provider, event.type, found.id)
-      return { sale: event.order ?? (event.isShared ? (id ?? null) : null) }
+      return { sale: event.order ?? (event.isShared ? await saleOfEvent(db, event) : null) }
     },
   }),
   actionRoute({
     path: '/events/{source}/{event_id}/delivered',
     summary:
-      "Record that the work of an event's handler was done by hand. The rest of the event is processed without it.",
+      "Record that the work of an event's failing handler, or of a failing hook such as `refunded` or `changed`, was done by hand. The rest of the event is processed without it.",
     shape: { params: eventParams, body: reasonBody, answer: z.strictObject({ changed: flag }) },
     handle: async ({ db, parts }, { params, by }) => ({
       changed: await answerEvent(parts, (await requireEvent(db, params)).event_key, by),

@@ -32,7 +32,7 @@ import { listLines } from './lines.ts'
 type Sql = Pick<Executor, 'query'>
 
 /** The skipped sales `k` that meet this SQL condition. */
-export function skippedDeliveries(
+function skippedDeliveries(
   s: string,
   tx: Sql,
   where: string,

@@ -7,7 +7,6 @@ import type { HookledgerParts } from '../../wiring.ts'
 import {
   needsAnswer,
   readEvents,
-  requeueEvents,
   resumeEvents,
   settleEvents,
   type EventContext,
@@ -16,6 +15,8 @@ import {
   type SettledBy,
 } from '../../monitoring/manual-deliveries/sale-events.ts'
 import { processNow } from './process-now.ts'
+import { failedWorkOf } from '../../monitoring/manual-deliveries/failed-work.ts'
+import { skipFailingHook } from '../../monitoring/manual-deliveries/skip-hook.ts'
 
 export async function eventContext(parts: HookledgerParts): Promise<EventContext> {
   return { ...(await parts.contexts()).sweep, registry: parts.config.registry }
@@ -34,7 +35,7 @@ export function isServedByHandler({ config }: HookledgerParts, { source }: SaleE
 }
 
 /** @throws HookledgerError HKL_TAKINGS_INVALID, which ends the transaction, if a worker has run one of these handlers meanwhile */
-export async function stopHandlers(
+async function stopHandlers(
   ctx: EventContext,
   tx: Executor,
   events: readonly SaleEvent[],
@@ -76,34 +77,20 @@ export async function answerHandlers(
   return events.some((each) => needsAnswer(each, answer))
 }
 
+/** Records that the work of the function that fails for this event was done by hand. Returns whether that is new. */
 export async function answerEvent(
   parts: HookledgerParts,
   key: string,
   by: ActReason,
 ): Promise<boolean> {
-  const events = await readEvents(await eventContext(parts), [key])
-  return answerHandlers(parts, withHandler(events, 'this event'), by)
-}
-
-/**
- * Takes back the answers for these handlers, and returns whether there was one. A dismissal is no such answer.
- * A handler that was also settled with a refund returns to that settlement, and the others run.
- */
-export async function undoHandlers(
-  parts: HookledgerParts,
-  events: readonly SaleEvent[],
-  by: ActReason,
-): Promise<boolean> {
   const ctx = await eventContext(parts)
-  const stopped = events.filter(
-    ({ settledBy, refund }) => ![null, 'sale', refund].includes(settledBy),
-  )
-  const keys = await ctx.db.transaction(async (tx) => {
-    for (const each of stopped)
-      if (each.refund) await stopHandlers(ctx, tx, [{ ...each, isSettled: false }], by, each.refund)
-    const due = stopped.filter(({ refund }) => refund === null)
-    return requeueEvents(ctx.db, tx, due, by)
-  })
-  await processNow(parts, keys)
-  return stopped.length > 0
+  const queued = await skipFailingHook(ctx, key, by)
+  if (queued !== undefined) return processNow(parts, queued).then(() => true)
+  const events = await readEvents(ctx, [key])
+  if (!events.some(({ hasHandler }) => hasHandler) && (await failedWorkOf(ctx.db, [key])).get(key)?.isOwed)
+    throw new HookledgerError(
+      'HKL_TAKINGS_INVALID',
+      'no hook that can be skipped is known to fail for this event, so nothing was changed. For a sale, run "hookledger payments delivered SALE". If the event failed before the last upgrade, replay it while its hook still fails, and repeat this',
+    )
+  return answerHandlers(parts, withHandler(events, 'this event'), by)
 }

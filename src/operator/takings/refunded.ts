@@ -7,24 +7,29 @@ import { isSaleId } from '../../orders/rules/finding-kinds.ts'
 import type { HookledgerParts } from '../../wiring.ts'
 import {
   eventsOfSales,
+  readEvents,
   requeueEvents,
   type SaleEvent,
 } from '../../monitoring/manual-deliveries/sale-events.ts'
 import { setDelivered } from './delivered.ts'
 import { findDelivery } from './find-delivery.ts'
-import { answerHandlers, eventContext } from './handler-answers.ts'
+import { answerHandlers, eventContext, withHandler } from './handler-answers.ts'
 import { decisionMs, processNow } from './process-now.ts'
 import { featureOf, refundedPayments } from './question.ts'
+import { fetchIds, saleOfEvent } from '../../monitoring/manual-deliveries/trace.ts'
+import { orderOf, ordersIn, type UnservedSale } from '../../monitoring/manual-deliveries/unserved.ts'
 
 /** @throws HookledgerError HKL_TAKINGS_INVALID unless the provider shows a full refund of each of these orders */
 export async function settleRefunded(
   parts: HookledgerParts,
-  orders: readonly string[],
+  sales: readonly UnservedSale[],
   by: ActReason,
 ): Promise<void> {
-  if (orders.length === 0)
+  const orders = ordersIn(sales)
+  const handled = sales.filter((sale) => orderOf(sale) === null)
+  if (orders.length + handled.length === 0)
     throw invalid(
-      'this problem is not about an unserved sale: if its sale has a problem of its own, use --refunded on that, which also covers its handlers, and otherwise settle this one without --refunded',
+      'this problem is not about an unserved sale: if its sale has a problem of its own, use --refunded on that, which also covers its handlers, and otherwise leave out --refunded',
     )
   const steps: (() => Promise<unknown>)[] = []
   for (const order of orders) {
@@ -46,7 +51,23 @@ export async function settleRefunded(
         : recordRefund(parts, order, payments, events, by),
     )
   }
+  for (const sale of handled) {
+    const events = await refundedEvents(parts, sale)
+    steps.push(() => answerHandlers(parts, events, by))
+  }
   for (const step of steps) await step()
+}
+
+/** The events of a sale that only handlers serve. */
+async function refundedEvents(parts: HookledgerParts, sale: UnservedSale): Promise<SaleEvent[]> {
+  const events = withHandler(await readEvents(await eventContext(parts), sale.events), 'this sale')
+  const [{ key, provider, type }] = events as [SaleEvent]
+  const id = await saleOfEvent(parts.database(), { key, provider, type })
+  const fetched = id && (await fetchIds(parts.config, { scope: provider, sale: id, objects: [] }))
+  if (fetched && fetched.isRefunded) return events
+  throw invalid(
+    'the provider shows no full refund of this sale, or cannot be read, so nothing was changed: if its handler must not run, use --done',
+  )
 }
 
 function invalid(message: string): HookledgerError {

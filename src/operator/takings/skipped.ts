@@ -15,9 +15,6 @@ import { notFound } from '../shared/errors.ts'
 import { idText, reasonText } from '../shared/inputs.ts'
 import { actionRoute, readRoute, type ApiRoute } from '../shared/route.ts'
 import type { SaleToConfirm } from './confirm.ts'
-import { setDelivered } from './delivered.ts'
-import { recordedDeliveries } from '../../monitoring/manual-deliveries/ledger.ts'
-import { skippedDeliveries } from './find-delivery.ts'
 
 const skippedGroup = z.strictObject({
   group: text,
@@ -80,12 +77,12 @@ export async function salesOfGroup(db: Database, group: string): Promise<SaleToC
   })
 }
 
-export const answers = ['other_app', 'handler', 'handled', 'unanswered'] as const
+export const answers = ['other_app', 'handler', 'unanswered'] as const
 type Answer = (typeof answers)[number]
 
 /**
  * `other_app` and `handler` also cover future sales. `unanswered` takes back one answer, in the order of `answers`.
- * The result names the sales whose delivery by hand was recorded or taken back.
+ * Returns whether anything has changed.
  *
  * @throws HookledgerError HKL_NOT_FOUND
  */
@@ -94,7 +91,7 @@ export async function markGroup(
   group: string,
   answer: Answer,
   by: ActReason,
-): Promise<{ changed: boolean; sales: string[] }> {
+): Promise<boolean> {
   const db = parts.database()
   const source = await sourceOf(db, group)
   const isChanged = await db.transaction(async (tx) => {
@@ -102,36 +99,7 @@ export async function markGroup(
     return answerGroup(db.schema, tx, group, answer, by)
   })
   if (isChanged) await findSkipped(db, source)
-  if (isChanged || answer === 'other_app' || answer === 'handler')
-    return { changed: isChanged, sales: [] }
-  const deliveries =
-    answer === 'handled'
-      ? // The owner cannot have seen a `new` sale, and a handler's run is only a guess.
-        await skippedDeliveries(
-          db.schema,
-          db,
-          `group_id = $1 and state in ('open', 'earlier') and not handler_ran`,
-          group,
-        )
-      : // A delivery keeps the name that its source had.
-        await recordedDeliveries(
-          db.schema,
-          db,
-          `bool_or(question ->> 'state' = 'handled') and bool_or(question ->> 'group_id' = $1 or scope = $3 and question ->> 'source' <> all ($2::text[])
-            and substring(question ->> 'group_id' from ':.*') = substring($1 from ':.*'))`,
-          [
-            group,
-            [...parts.config.sources.keys()],
-            parts.config.sources.get(source)?.source.provider ?? '',
-          ],
-        )
-  // This state tells a group's marks from the sales that were delivered by name, which `unanswered` must leave.
-  const marks = deliveries.map((each) => ({
-    ...each,
-    question: { ...each.question, state: 'handled' },
-  }))
-  const sales = await setDelivered(parts, marks, answer === 'handled', by)
-  return { changed: sales.length > 0, sales }
+  return isChanged
 }
 
 /** Stores an answer that lasts, and has the group's sales classified again. Returns whether it is new. */
@@ -142,7 +110,6 @@ async function answerGroup(
   answer: Answer,
   by: ActReason,
 ): Promise<boolean> {
-  if (answer === 'handled') return false
   await tx.query({
     text: `insert into ${s}skipped_groups (group_id, state) values ($1, 'open') on conflict (group_id) do nothing`,
     values: [group],
@@ -185,14 +152,14 @@ export const skippedRoutes: readonly ApiRoute[] = [
   actionRoute({
     path: '/takings/mark',
     summary:
-      "Mark a group as another app's or a handler's, or all its present sales as served by hand, or take the last mark back.",
+      "Mark a group as another app's or a handler's, or take the last mark back.",
     shape: {
       body: z.strictObject({ group: idText, as: z.enum(answers), reason: reasonText }),
-      answer: z.strictObject({ group: text, changed: flag, sales: z.array(text) }),
+      answer: z.strictObject({ group: text, changed: flag }),
     },
     handle: async ({ parts }, { body: { group, as }, by }) => ({
       group,
-      ...(await markGroup(parts, group, as, by)),
+      changed: await markGroup(parts, group, as, by),
     }),
   }),
 ]

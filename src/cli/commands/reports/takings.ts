@@ -28,7 +28,7 @@ import { linesText, takingsText, type ShownLine } from '../../format/takings-tex
 import { limitArg, rowLimit } from '../../limit.ts'
 import { databaseCommand, type Parts } from '../../project.ts'
 import { timeRange } from '../../time-option.ts'
-import { deliveredCommand, deliveredText, idsIn } from './delivered.ts'
+import { deliveredCommand, idsIn } from './delivered.ts'
 import { unservedCommand } from './unserved.ts'
 
 const periodArgs = {
@@ -153,7 +153,7 @@ const skippedCommand: CommandDef = databaseCommand(
 )
 
 const markCommand: CommandDef = databaseCommand(
-  "Mark a group of skipped sales as another app's or a handler's, or all of it as served by hand",
+  "Mark a group of skipped sales as another app's or a handler's",
   {
     group: positional('A group that "skipped" lists'),
     as: oneOf('Give this answer; unanswered takes the last back (default: other_app)', answers),
@@ -167,17 +167,8 @@ const markCommand: CommandDef = databaseCommand(
       reason = 'hookledger payments mark',
       actor = actorOf(world),
     } = args
-    const { changed, sales } = await markGroup(parts, group, as, { reason, actor })
-    out.result({ group, changed, sales }, () =>
-      [
-        `${printable(group)}: ${changed ? `marked as ${as}` : 'nothing changed'}`,
-        ...(sales.length > 0 ? [deliveredText(sales, as === 'unanswered')] : []),
-      ].join('\n'),
-    )
-    if (as === 'handled' && changed)
-      out.note(
-        'if you have not served one of these, run: hookledger payments delivered SALE --undo',
-      )
+    const changed = await markGroup(parts, group, as, { reason, actor })
+    out.result({ group, changed }, () => `${printable(group)}: ${changed ? `marked as ${as}` : 'nothing changed'}`)
   },
 )
 

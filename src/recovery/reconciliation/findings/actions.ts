@@ -2,7 +2,7 @@
 import { comparedSql } from '../../../engine/workflow/kinds/causes.ts'
 import { HookledgerError } from '../../../base/core/errors.ts'
 import { nameFlaw, reasonFlaw, type ActReason } from '../../../base/core/recorded-text.ts'
-import { isSettled } from '../../../base/core/settled.ts'
+import { isKeptSql, isSettled, isSettledSql } from '../../../base/core/settled.ts'
 import { recordAction } from '../../../engine/ledger/operator-actions.ts'
 import type { Database, Executor } from '../../../base/postgres/executor.ts'
 import { keepDead } from './keep-dead.ts'
@@ -18,6 +18,8 @@ export interface FindingActReport {
 interface ActionOptions {
   /** Does nothing if the finding is already as requested, as after a double click. */
   readonly skipRepeat?: boolean
+  /** The problems of the same sale, which a reminder puts off too. */
+  readonly also?: readonly string[]
 }
 
 interface Standing extends Omit<FindingActReport, 'isUnchanged'> {
@@ -68,10 +70,11 @@ export async function dismissFinding(
   findingId: string,
   until: Date,
   by: ActReason,
-  { skipRepeat = false }: ActionOptions = {},
+  { skipRepeat = false, also = [] }: ActionOptions = {},
 ): Promise<FindingActReport> {
   requireRecordable(by)
   return db.transaction(async (tx) => {
+    const others = await lockPostponable(db.schema, tx, also)
     const {
       kind,
       state: from,
@@ -89,8 +92,8 @@ export async function dismissFinding(
     const day = until.toISOString()
     const rows = await tx.query({
       text: `update ${db.schema}findings set state = 'dismissed', dismissed_until = $2::timestamptz, dismissed_evidence = evidence
-        where finding_id = $1::uuid and $2::timestamptz > now() returning 1`,
-      values: [findingId, day],
+        where finding_id = any ($1::uuid[]) and $2::timestamptz > now() returning 1`,
+      values: [[findingId, ...others], day],
     })
     if (rows.length === 0)
       throw new HookledgerError('HKL_CLI_USAGE', 'the dismissal must end in the future')
@@ -98,6 +101,17 @@ export async function dismissFinding(
     await recordAction(db.schema, tx, { ...act, details: { from, until: day } })
     return report
   })
+}
+
+/** Locks them in the order in which workers do, and returns those that have no repair or settlement. */
+async function lockPostponable(s: string, tx: Executor, ids: readonly string[]): Promise<string[]> {
+  if (ids.length === 0) return []
+  const rows = await tx.query<{ id: string; isPostponable: boolean }>({
+    text: `select finding_id::text as id, state in ('open', 'dismissed') and not ${isSettledSql('f')} and not ${isKeptSql(s, 'f')} as "isPostponable"
+      from ${s}findings f where finding_id = any ($1::uuid[]) order by finding_id for update`,
+    values: [ids],
+  })
+  return rows.flatMap(({ id, isPostponable }) => (isPostponable ? id : []))
 }
 
 /** Whether a recorded delivery or a refund is part of the present settlement. Their actions count as a new start. */
