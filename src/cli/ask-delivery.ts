@@ -4,6 +4,8 @@ import type { AnswerChoices } from '../operator/takings/answers.ts'
 import type { DeliveryQuestion } from '../operator/takings/question.ts'
 import { ask } from './ask.ts'
 import { usageError } from './command.ts'
+import { HookledgerError } from '../base/core/errors.ts'
+import { flag } from './args.ts'
 
 /** Returns the index of the chosen option. @throws HookledgerError HKL_CLI_USAGE for any other input */
 export async function choose(
@@ -60,6 +62,27 @@ async function askBilling(name: string, question: DeliveryQuestion): Promise<Ans
       numberOf(await ask(`How many ${printable(credit)} have you given for it? `)),
     ])
   return { rest: true, given: Object.fromEntries(given) }
+}
+
+export const unrelatedArg: ReturnType<typeof flag> = flag(
+  'State that this is not for a sale or refund of the customer that billing has still to record',
+)
+
+/** Makes a change of credits. If that is refused because of a failing sale or refund, a person is asked about it. */
+export async function askingIfRelated<Result>(
+  mayAsk: boolean,
+  unrelated: boolean | undefined,
+  change: (unrelated: boolean | undefined) => Promise<Result>,
+): Promise<Result> {
+  return change(unrelated).catch(async (error: unknown) => {
+    if (!mayAsk || !(error instanceof HookledgerError) || error.code !== 'HKL_SALE_UNANSWERED') throw error
+    const chosen = await choose(
+      'Billing has still to record a sale or refund of this customer, and then changes their credits by itself. What is your change for?',
+      ['That sale or refund. Change nothing, and show me what to do.', 'Something else, such as a gift.'],
+    )
+    if (chosen === 0) throw error
+    return change(true)
+  })
 }
 
 /** @throws HookledgerError HKL_CLI_USAGE */

@@ -69,7 +69,7 @@ async function withRelated(
         select order_id, parent_id, event_key, sale_ids, subject from ${s}event_failures
         union all select order_id, null, event_key, null, null from ${s}inbox_dead
         union all select order_id, split_part(order_id, ':', 1) || ':subscription:' || (select data ->> 'subscription' from ${s}fulfillment_effects e
-            where e.order_id = f.order_id and effect_type = 'sale' limit 1), null, null, null
+            where e.order_id = f.order_id and effect_type = 'sale' limit 1), null, null, (select subject from ${s}orders o where o.order_id = f.order_id)
           from (select order_id, kind from ${s}findings where state in ('open', 'repairing')
             union all select order_id, kind from ${s}findings where state = 'dismissed') f where kind = 'unknown_price'),
       own as materialized (select * from known where order_id = any ($1::text[]) or parent_id = any ($1::text[]) or event_key = any ($2::bigint[])

@@ -18,6 +18,7 @@ import type { ActReason } from '../../base/core/recorded-text.ts'
 import { digits, flag, text, type View } from '../shared/columns.ts'
 import { idText, orderParams, reasonText } from '../shared/inputs.ts'
 import { actionRoute, type ApiRoute } from '../shared/route.ts'
+import { requireUnrelated } from '../../monitoring/manual-deliveries/manual-credits.ts'
 
 const takenView = z.strictObject({
   /** Afterwards. */
@@ -39,17 +40,19 @@ const movedView = z.strictObject({
 })
 
 /** Without `applied` it is a preview. */
-export function takeBack(
+export async function takeBack(
   parts: BillingParts,
-  terms: TakeBackTerms,
+  terms: TakeBackTerms & { readonly unrelated?: boolean | undefined },
   applied?: ActReason & { readonly key: string },
 ): Promise<TakeBack> {
   const rules = allowanceRules(billingOf(parts.config).catalogue)
   requireKnown('credit', terms.credit, rules.keys())
   const db = parts.database()
-  return applied === undefined
-    ? previewTakeBack(db.schema, db, terms, rules.get(terms.credit))
-    : takeBackCredits(db.schema, db, { ...terms, ...applied }, rules.get(terms.credit))
+  const request = { ...terms, ...applied }
+  const preview = () => previewTakeBack(db.schema, db, request, rules.get(terms.credit))
+  if (applied === undefined) return preview()
+  await requireUnrelated(db, terms, async () => (await preview()).replayed)
+  return takeBackCredits(db.schema, db, { ...terms, ...applied }, rules.get(terms.credit))
 }
 
 /** Without `applied` it is a preview. */
@@ -120,7 +123,10 @@ export const correctionRoutes: readonly ApiRoute[] = [
   actionRoute({
     path: '/credits/take-back',
     summary: 'Take credits back, once per key.',
-    shape: { body: takeTerms.extend({ key: idText, reason: reasonText }), answer: takenView },
+    shape: { body: takeTerms.extend({
+ key: idText, reason: reasonText,
+ /** Says that it is not for a sale or refund of this buyer that billing has still to record. */
+ unrelated: flag.optional() }), answer: takenView },
     handle: async ({ parts }, { body, by }) =>
       taken(await takeBack(parts, body, { key: body.key, ...by })),
   }),

@@ -11,6 +11,9 @@ import type { Database } from '../../base/postgres/executor.ts'
 import { digits, flag, text, type View } from '../shared/columns.ts'
 import { idText, reasonText, timeInput } from '../shared/inputs.ts'
 import { actionRoute, type ApiRoute } from '../shared/route.ts'
+import { presentSubject } from '../../base/postgres/present-subject.ts'
+import { requireUnrelated } from '../../monitoring/manual-deliveries/manual-credits.ts'
+import { hasRows } from '../shared/row-values.ts'
 
 const givenView = z.strictObject({
   /** After the grant. */
@@ -24,11 +27,14 @@ const givenView = z.strictObject({
 export async function giveCredits(
   db: Database,
   config: ResolvedConfig,
-  grant: CreditGrant,
+  grant: CreditGrant & { readonly unrelated?: boolean | undefined },
 ): Promise<View<typeof givenView>> {
   const rules = allowanceRules(billingOf(config).catalogue)
   requireKnown('credit', grant.credit, rules.keys())
   refusePlaceholder(checkedSubject(grant.subject))
+  const used = `select from ${db.schema}credit_history
+    where subject = ${presentSubject(db.schema, '$1::text')} and (credit, key, kind) = ($2, $3, 'grant') limit 1`
+  await requireUnrelated(db, grant, () => hasRows(db, used, [grant.subject, grant.credit, grant.key]))
   const warnings = await grantWarnings(db, grant.subject, [])
   const { balance, replayed } = await grantCreditsOnce(
     db.schema,
@@ -52,6 +58,8 @@ export const creditRoutes: readonly ApiRoute[] = [
         reason: reasonText,
         /** Default: never. */
         expires_at: timeInput.optional(),
+        /** Says that it is not for a sale or refund of this buyer that billing has still to record. */
+        unrelated: flag.optional(),
       }),
       answer: givenView,
     },

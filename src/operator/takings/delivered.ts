@@ -32,7 +32,7 @@ import { text, time, type View } from '../shared/columns.ts'
 import { queryTexts } from '../shared/row-values.ts'
 import { followAnswer, followUndo, type Answer } from './answer-steps.ts'
 import { recount } from './confirm.ts'
-import { findDelivery } from './find-delivery.ts'
+import { findDelivery, wasServedByHandler } from './find-delivery.ts'
 import { decisionMs, processNow } from './process-now.ts'
 
 /**
@@ -72,7 +72,7 @@ export async function markDelivered(
   for (const each of [...deliveries, ...(await answersAbout(db.schema, db, deliveries))])
     if (each.isUntraced) await linkDelivery(parts.config, db, each, deliveries.includes(each))
   for (const each of undelivered.filter(({ sale }) => sales.includes(sale)))
-    if (await wasAlsoDelivered(db.schema, db, [each]))
+    if ((await wasAlsoDelivered(db.schema, db, [each])) || (await wasServedByHandler(parts.config, db, each)))
       throw new HookledgerError(
         'HKL_TAKINGS_INVALID',
         `your answer is stored, but Hookledger delivered ${each.sale} while you gave it: its buyer has been served twice`,

@@ -28,6 +28,7 @@ import type { TakingsConfig } from '../../monitoring/payments/coverage.ts'
 import { numberedOrders } from '../explain/app-order.ts'
 import { notFound } from '../shared/errors.ts'
 import { listLines } from './lines.ts'
+import { wasHandled } from '../../monitoring/manual-deliveries/handled.ts'
 
 type Sql = Pick<Executor, 'query'>
 
@@ -150,7 +151,20 @@ export async function findDelivery(
     ((await lacksCredits(db, config.billing?.catalogue, saleOrders)) ||
       (await hasAdvance(db, deliveries)))
   const wasGranted = sale.isUnmatched !== true && (await wasAlsoDelivered(s, db, deliveries))
+  if (refusal === undefined && purpose === 'mark' && (await wasServedByHandler(config, db, { ...found, objects })))
+    return { deliveries, refusal: 'your handler has already run for it' }
   return { deliveries, refusal: isOwed ? undefined : refusal, wasGranted }
+}
+
+/** Beside `orders` or billing, a handler serves only the skipped sales that the owner has left to it. */
+export async function wasServedByHandler(config: TakingsConfig, db: Database, delivery: HandDelivery): Promise<boolean> {
+  const { sources, orders, billing } = config
+  const isTaken = [...sources.values()].some(
+    ({ name, source }) => source.provider === delivery.scope && (orders?.sources.has(name) || billing?.catalogue.byId.has(name)),
+  )
+  const state: unknown = Reflect.get(delivery.question ?? {}, 'state')
+  const isLeftToHandlers = state === undefined ? !isTaken && delivery.scope !== orderScope : state === 'processed'
+  return isLeftToHandlers && wasHandled(config, db, delivery)
 }
 
 /** The id behind another one that Hookledger prints for a sale. The id of a row or an order always means itself. */

@@ -6,6 +6,8 @@ import { command, usageError } from '../../command.ts'
 import { withDatabase } from '../../project.ts'
 import { printable } from '../../../base/telemetry/printable.ts'
 import { byArgs, requireBy } from '../../actor.ts'
+import { askingIfRelated, unrelatedArg } from '../../ask-delivery.ts'
+import { canAsk } from '../../ask.ts'
 
 const applyArgs = {
   apply: flag('Make the change (default: preview only)'),
@@ -24,6 +26,7 @@ export const takeBackCommand: CommandDef = command(
     credit: positional('A credit of the catalogue'),
     amount: positional('How many to take'),
     key: option('Take nothing more if this key is repeated (required with --apply)'),
+    unrelated: unrelatedArg,
     ...applyArgs,
   },
   ({ args, out, world }) => {
@@ -35,7 +38,7 @@ export const takeBackCommand: CommandDef = command(
       throw usageError('--key is missing: it makes the command safe to repeat')
     const terms = { subject, credit, amount: Number(args.amount), key }
     return withDatabase(world, args.config, async (_, { parts }) => {
-      const taken = await takeBack(parts, terms, by && { ...by, key: key ?? '' })
+      const taken = await askingIfRelated(!out.json && canAsk(world), args.unrelated, (unrelated) => takeBack(parts, { ...terms, unrelated }, by && { ...by, key: key ?? '' }))
       out.result({ applied: by !== undefined, ...terms, ...taken }, (safe) => {
         const what = `${safe.amount} ${safe.credit} back from ${safe.subject}`
         if (safe.replayed)

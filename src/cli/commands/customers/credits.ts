@@ -8,6 +8,8 @@ import { withDatabase } from '../../project.ts'
 import { optionalTime } from '../../time-option.ts'
 import { takeBackCommand } from './corrections.ts'
 import { byArgs, requireBy } from '../../actor.ts'
+import { askingIfRelated, unrelatedArg } from '../../ask-delivery.ts'
+import { canAsk } from '../../ask.ts'
 
 const grantCommand: CommandDef = command(
   'Give credits without a sale, once per key',
@@ -17,6 +19,7 @@ const grantCommand: CommandDef = command(
     amount: positional('How many to give'),
     key: option('Give nothing more if this key is repeated, such as a ticket number (required)'),
     expires: option('Let them expire at this time, such as 30d (default: never)', 'TIME'),
+    unrelated: unrelatedArg,
     ...byArgs,
   },
   async ({ args, out, world }) => {
@@ -29,7 +32,7 @@ const grantCommand: CommandDef = command(
     const expiresAt = optionalTime('expires', args.expires, 'future')
     const grant = { ...terms, expiresAt, ...by }
     return withDatabase(world, args.config, async (db, { parts }) => {
-      const { balance, replayed, warnings } = await giveCredits(db, parts.config, grant)
+      const { balance, replayed, warnings } = await askingIfRelated(!out.json && canAsk(world), args.unrelated, (unrelated) => giveCredits(db, parts.config, { ...grant, unrelated }))
       for (const warning of warnings) out.warn(printable(warning))
       out.result({ ...terms, balance: Number(balance), replayed }, (safe) =>
         replayed

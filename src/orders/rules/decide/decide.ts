@@ -62,6 +62,7 @@ import { withoutDismissed } from './dismissals.ts'
 import { recordIfLate, recordIfLowered } from './after-fulfillment.ts'
 import { awaitCheckout, followHandDelivery } from './by-hand.ts'
 import { sum } from '../facts/amounts.ts'
+import { awaitsRow, unmarkedRow, wasMarked } from './unmarked-row.ts'
 
 export interface OrderInput extends DecideInput {
   /** Undefined in memory, where there are no rows. */
@@ -155,6 +156,7 @@ export function decideOrder(input: OrderInput, report: Report, setup: OrdersSetu
     hasNews:
       isTried ||
       missedHook(facts, row) ||
+      wasMarked(facts, row) ||
       captured !== undefined ||
       facts.added.some(({ type }) => !report.isForeign && !untold.includes(type)),
     isPaused,
@@ -236,6 +238,7 @@ function change(
     : 'earlier events about the payment are decided first'
   const why = isPaused ? pause : (problems[0]?.figures?.['reason'] ?? refusal)
   if (refusal !== undefined) flags.push({ kind: 'row_differs', figures: { reason: refusal } })
+  else if (hook.awaitsRow && snapshot.state === 'paid') flags.push({ kind: 'row_differs', figures: { reason: unmarkedRow } })
   const requests = requestFindings(facts, row, context?.history)
   const subject = row?.subject ?? ''
   const decision: Decision = {
@@ -266,7 +269,8 @@ function hookOf(
   { isHookDue, action }: Pick<Change, 'action'> & { readonly isHookDue: boolean },
 ): Omit<FactData['change'], keyof Snapshot | 'problems'> {
   const isRestore = action === 'restore'
-  const isDue = row !== undefined && (isHookDue || isRestore)
+  const waits = isHookDue && !isRestore && awaitsRow(facts, row, snapshot.state)
+  const isDue = row !== undefined && (isHookDue || isRestore) && !waits
   const refusal = holds.find((note) => note.hook === 'changed' && note.about === aboutOf(snapshot))
   const endsRefusal = isRestore && refusalOf(facts) !== undefined
   // A repair has no clock. A pending refund explains a closed row only if the finding may be about a hold.
@@ -275,6 +279,7 @@ function hookOf(
   const isRestoring = isRestore && stateDifference(facts, row, snapshot.state, nowMs) !== null
   return {
     runsHook: isDue && refusal === undefined,
+    ...(waits && { awaitsRow: true }),
     ...(isBatch && { standing: standingOf(facts, row) }),
     ...(isDue && refusal !== undefined && { refused: refusal.reason }),
     ...(endsRefusal && { refused: null }),

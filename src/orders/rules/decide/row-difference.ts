@@ -17,6 +17,7 @@ import {
   rowStates,
 } from './state.ts'
 import { sum } from '../facts/amounts.ts'
+import { isUnmarked, unmarkedRow } from './unmarked-row.ts'
 
 /** After this time, a refund that is still pending no longer explains a closed row. */
 const pendingRefundMs = 14 * 86_400_000
@@ -62,7 +63,7 @@ export function stateDifference(
   // During a dispute, the row may have either state.
   if (state === 'disputed' || (row.state === 'paid') === (state === 'paid')) return null
   // It is `fulfill` that marks a row as paid, and it has not run.
-  if (state === 'paid' && facts.fulfillment?.byHand) return null
+  if (state === 'paid' && facts.fulfillment?.byHand) return isUnmarked(facts, row) ? unmarkedRow : null
   // A held payment already has a finding about the row, unless it belongs to another order.
   const isReported =
     facts.fulfillment === undefined

@@ -241,6 +241,8 @@ export interface FactData extends RequestFacts {
     readonly problems: string
     /** Whether `changed` is called. */
     readonly runsHook: boolean
+    /** `changed` was left out, because the order was delivered by hand and its row is still open. */
+    readonly awaitsRow?: true
     /** An operator has asked for `changed` to overwrite the row, so that it matches the ledger. */
     readonly restoring?: true
     /**
