@@ -115,8 +115,8 @@ describe('a sale', () => {
   it.each([
     ['before it is listed', (shop, sale) => markDelivered(shop.parts, [sale.payment_intent], by)],
     [
-      'with its group',
-      (shop) => list(shop).then(() => markGroup(shop.parts, 'stripe:price_ebook', 'handled', by)),
+      'after it is listed',
+      (shop, sale) => list(shop).then(() => markDelivered(shop.parts, [sale.id], by)),
     ],
   ])('that was marked %s is not delivered by its success page', async (_, mark) => {
     const shop = await open(declining)
@@ -213,7 +213,6 @@ describe('a sale', () => {
       const [named, reloaded] = [shop.buy().id, shop.buy().id]
       await list(shop, upgraded)
       expect(await groups(shop)).toMatchObject([{ state, handler_ran: true, count: 2 }])
-      expect((await markGroup(shop.parts, 'stripe:price_ebook', 'handled', by)).sales).toEqual([])
       await shop.deploy()
       const offer = (isInBulk) =>
         confirmSales(shop.parts, [{ sale: named, source: 'stripe', account: null, isInBulk }], by)

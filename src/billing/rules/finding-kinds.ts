@@ -42,7 +42,7 @@ export type FindingKind =
 
 /** Such an invoice has no product of the catalogue, so its payment would look like that of a skipped buyer. */
 const markInvoice =
-  'Once any separate invoice is paid, run hookledger payments delivered INVOICE, so that it does not count as an unserved sale'
+  'Once any separate invoice is paid, run hookledger payments delivered INVOICE --myself, so that it does not count as an unserved sale'
 
 /** Only a subscription that no kept payment covers may end now. `checks/paid-periods.ts` decides that. */
 function refundedAdvice({

@@ -12,6 +12,7 @@ import { permanentId } from '../../base/postgres/permanent-id.ts'
 import type { FindingDraft } from '../workflow/outcome.ts'
 import type { RecordReference } from '../workflow/provider-reads/records.ts'
 import { storable } from '../../base/postgres/storable-text.ts'
+import { isSettledSql } from '../../base/core/settled.ts'
 
 /** Who owns findings, and how long they may stay open, in milliseconds. */
 export interface FindingPolicy {
@@ -121,7 +122,7 @@ export function conditionalFindings({ sql, values }: WritePart, condition: strin
   return { text: `with ${text} select`, values, repeated: true }
 }
 
-/** Closes findings, with the reason. */
+/** Closes findings, with the reason. The reminder about a failure ends with it. A decision "closes" a hold that is put off while it lasts, so other kinds stay. */
 export function closedPart(
   schema: string,
   ids: readonly string[],
@@ -131,9 +132,9 @@ export function closedPart(
   return {
     name: 'closed_findings',
     sql: `closed_findings as (
-      update ${schema}findings set state = 'closed', closed_at = now(), closed_because = :2
+      update ${schema}findings f set state = 'closed', closed_at = now(), closed_because = :2
       where finding_id in (select finding_id from ${schema}findings where finding_id = any (:1::uuid[]) order by finding_id for update)
-        and state in ('open', 'repairing')
+        and (state in ('open', 'repairing') or state = 'dismissed' and kind in ('dead_event', 'operation_dead') and not ${isSettledSql('f')})
       returning finding_id)`,
     values: [[...ids].sort(), because],
   }

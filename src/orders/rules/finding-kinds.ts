@@ -14,6 +14,7 @@ import {
 } from '../../engine/workflow/kinds/kind.ts'
 import { refundKinds } from '../../engine/workflow/kinds/refunds.ts'
 import { isHeldFor } from './held-reasons.ts'
+import { unmarkedRow } from './decide/unmarked-row.ts'
 
 /** What to do about a paid row that has no recorded payment. */
 export const externalRowAdvice =
@@ -69,7 +70,9 @@ export const orderFindingKinds: KindTable<FindingKind> = {
       'Your row and its payments [disagree](../guides/orders.md#problems-and-repairs) about whether the order is paid.',
     cause: 'The app and the payments disagree: {reason}.',
     plainCause: 'Your row and its payments disagree about whether the order is paid.',
-    advice: `Have a developer check that orders.rows gives the row the right state. ${externalRowAdvice} Do not restore such a row, because your app would be told that it is unpaid. Otherwise correct the order in your app, or plan a repair.`,
+    advice: ({ reason }) => reason === unmarkedRow
+ ? 'Mark the row as paid, and the next reconciliation runs changed. Or plan a repair and choose restore, which has changed write the row.'
+ : `Have a developer check that orders.rows gives the row the right state. ${externalRowAdvice} Do not restore such a row, because your app would be told that it is unpaid. Otherwise correct the order in your app, or plan a repair.`,
     repairs: { plain: null, others: ['restore', 'refund', 'keep'] },
   },
   approval_uncaptured: {

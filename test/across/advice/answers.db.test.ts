@@ -25,13 +25,13 @@ row('hook_fails', 'answer for a row that was served by hand, and replay', {
 })
 
 for (const kind of ['rows', 'sales'])
-  row('dead_event', `follow the warning after settling a sale of ${kind}`, {
+  row('dead_event', `follow the refusal to settle a sale of ${kind}`, {
     app: { kind, serve: broken },
     cause: (shop) => shop.buy('ada'),
     async follow(problem, shop, { id }) {
       await shop.serveByHand('ada')
-      const { stdout } = await shop.cli(`problems dismiss ${problem.id} --reason served`)
-      expect(stdout).toMatch(/can still be delivered.+"hookledger payments delivered \w+"/)
+      const { stderr } = await shop.cli(`problems dismiss ${problem.id} --reason served`, { mayFail: true })
+      expect(stderr).toMatch(/is paid and not served.+"hookledger payments delivered \w+"/)
       await shop.cli(`payments delivered ${id}`)
       expect(await shop.rows('select state from hookledger.orders')).toEqual([{ state: 'paid' }])
       await shop.deploy({ serve: undefined })

@@ -13,6 +13,7 @@ import {
   fix,
   give,
   openBilling,
+  replayHandler,
   withHandler,
 } from '../../monitoring/manual-deliveries/apps.ts'
 import { sampled } from '../../support/size.ts'
@@ -79,27 +80,23 @@ const inDays = (days) => new Date(Date.now() + days * day).toISOString()
 
 async function dismissInBulk({ api }) {
   const plan = { bulk_id: crypto.randomUUID(), act: 'dismiss', filter: {}, details: {}, reason }
-  const { confirm, notes } = await api.post('/bulk', plan)
-  await api.post(`/bulk/${plan.bulk_id}/start`, { reason, confirm })
-  await expect.poll(async () => (await api.get(`/bulk/${plan.bulk_id}`)).state).toBe('done')
-  return { notes }
+  await expect(api.post('/bulk', plan)).rejects.toThrow('only problems of unserved sales')
 }
 
-/** None of these says anything about a delivery. `settles` is set if it stops a lone handler, as it did in 0.11.0. */
+/** None of these says anything about a delivery. */
 const actions = {
   nothing: { press: async () => {} },
   'Remind me': {
     press: ({ api, problem }) =>
       api.post(`/findings/${problem.id}/dismiss`, { reason, until: inDays(3) }),
-    warns: true,
   },
   'a script’s dismissal': {
-    press: async ({ shop, problem }) =>
-      JSON.parse((await shop.cli(`problems dismiss ${problem.id} --reason seen --json`)).stdout),
-    warns: true,
-    settles: true,
+    async press({ shop, problem }) {
+      const line = `problems dismiss ${problem.id} --reason seen`
+      expect((await shop.cli(line, { mayFail: true })).stderr).toContain('a dismissal cannot end')
+    },
   },
-  'a dismissal in bulk': { press: dismissInBulk, warns: true, settles: true },
+  'a dismissal in bulk': { press: dismissInBulk },
   Assign: {
     press: ({ api, problem }) =>
       api.post(`/findings/${problem.id}/assign`, { reason, owner: 'bob' }),
@@ -132,7 +129,7 @@ const cases = Object.entries(situations).flatMap(([situation, { isBilled }]) =>
 it.each(sampled(24, cases))('%s, %s, delivered %s (%s)', async (name, action, timing, choice) => {
   const situation = situations[name]
   const { money = { ada: { served: 1 } }, books = 1 } = situation
-  const { press, warns, settles } = actions[action]
+  const { press } = actions[action]
   const shop = await situation.open()
   const sale = await shop.buy('ada', situation.price ?? 'pack', situation.session)
   await shop.pass(11 * minute)
@@ -141,7 +138,7 @@ it.each(sampled(24, cases))('%s, %s, delivered %s (%s)', async (name, action, ti
   const choices = () =>
     choice === 'rest'
       ? { rest: true, given: { tokens: hasGiven || timing.startsWith('never') ? 500 : 0 } }
-      : situation.choices
+      : choice === 'myself' ? { myself: true } : situation.choices
   const steps = {
     async byHand() {
       // After "Give the rest", the credits are billing's to give.
@@ -150,17 +147,10 @@ it.each(sampled(24, cases))('%s, %s, delivered %s (%s)', async (name, action, ti
     },
     answer: () => api.post('/takings/delivered', { sales: [sale.id], reason, ...choices() }),
     undo: () =>
-      api.post('/takings/delivered', {
-        sales: [sale.id],
-        reason,
-        undo: true,
-        ...situation.choices,
-      }),
+      !situation.choices?.handler && api.post('/takings/delivered', { sales: [sale.id], reason, undo: true }),
     async press() {
       if (!(await shop.findings()).some(({ id }) => id === problem.id)) return
-      const result = await press({ shop, api, problem })
-      if (warns && !situation.isHandlersOnly)
-        expect(result.notes.join()).toContain('can still be delivered')
+      await press({ shop, api, problem })
     },
   }
   for (const step of timings[timing]) await steps[step]()
@@ -168,7 +158,7 @@ it.each(sampled(24, cases))('%s, %s, delivered %s (%s)', async (name, action, ti
   await situation.fix?.(shop, sale)
   await fix(shop)
   // A settled event runs again only when somebody asks for that.
-  if (settles && timing === 'never') await shop.cli('replay --failed --include-settled')
+  if (situation.choices?.handler && timing === 'never, despite an answer') await replayHandler(shop)
   await shop.pass(11 * minute)
   const standing = async () => [await shop.money(), await booked(shop), await alarms(shop)]
   expect(await standing(), 'at once').toEqual([money, books, []])
@@ -197,7 +187,7 @@ describe.each(Object.keys(situations).filter((name) => !situations[name].isHandl
       await shop.pass(11 * minute)
       const [api, [{ id }]] = [await shop.api(), await shop.findings()]
       const { unserved } = await api.get(`/findings/${id}`)
-      expect(await api.get(`/orders/${unserved[0]}`)).toMatchObject({ unserved: true })
+      expect(await api.get(`/orders/${unserved[0]}`)).toMatchObject({ unserved: { id: unserved[0] } })
       const settle = () =>
         api.ask('POST', `/findings/${id}/dismiss`, { body: { reason, refunded: true } })
       shop.stripe.refund({ paymentIntent: sale.paymentIntent, amount: 100 })

@@ -10,10 +10,17 @@ const { open } = useTable()
 const broken = () => Promise.reject(new TypeError('a bad deploy'))
 const once = { served: 1 }
 const reason = 'served by hand'
+const welcoming = (shop) => ({
+  handlers: [handle('stripe', 'customer.created', (context) => shop.serve(context, context.event.data.object.metadata.buyer))],
+})
 
+/** The events are about no payment, because only a fact ends the problem of a sale. */
 async function withDeadEvents(...buyers) {
-  const shop = await open({ kind: 'handlers', serve: broken })
-  for (const buyer of buyers) await shop.buy(buyer).then(() => shop.deliver())
+  const shop = await open({ kind: 'handlers', serve: broken, options: welcoming })
+  for (const name of buyers) {
+    shop.stripe.createCustomer({ metadata: { buyer: name } })
+    await shop.deliver()
+  }
   const dismiss = ({ id }, more = '') => shop.cli(`problems dismiss ${id} --reason served${more}`)
   return { shop, dismiss, dead: await shop.findings('dead_event') }
 }
@@ -40,7 +47,7 @@ it('skips a settled event in every replay that names none, and counts one that i
   ])
   for (const line of [
     'replay --all',
-    'replay --type checkout.session.completed',
+    'replay --type customer.created',
     'dead replay --all',
   ])
     expect(JSON.parse((await shop.cli(`${line} --json`)).stdout)).toMatchObject({ settled: 1 })
@@ -93,7 +100,7 @@ it('stops the retries of a replayed event when it is settled, and refuses while 
     dismiss,
     dead: [dead],
   } = await withDeadEvents('ada')
-  await shop.deploy({ options: { limits: { partitionsAheadDays: 1, firstRetryMs: hour } } })
+  await shop.deploy({ options: (each) => ({ ...welcoming(each), limits: { partitionsAheadDays: 1, firstRetryMs: hour } }) })
   await shop.cli('replay --failed')
   const refused = await shop.cli(`problems dismiss ${dead.id} --reason served`, { mayFail: true })
   expect(refused.stderr).toContain('being processed again')
@@ -102,7 +109,7 @@ it('stops the retries of a replayed event when it is settled, and refuses while 
   expect(await shop.rows('select from hookledger.inbox_delayed')).toHaveLength(1)
   await dismiss(dead)
   await shop.deploy({ serve: undefined })
-  await shop.pass(day)
+  await shop.pass(4 * hour)
   expect([await shop.money(), await shop.causes()]).toEqual([{}, []])
   expect((await shop.cli('audit')).code).toBe(0)
 })

@@ -172,7 +172,9 @@ export class Shop {
     return { paymentIntent: paid.payment.payment_intent }
   }
 
-  serveByHand = (buyer) => this.rows('insert into shop.served values ($1)', [buyer])
+  markRow = (id) => this.rows(`update shop.carts set state = 'paid' where id = $1 and state = 'open'`, [id])
+
+  serveByHand = (buyer) => this.rows('insert into shop.served values ($1)', [buyer]).then(() => this.markRow(buyer))
 
   work = () => this.hookledger.runOnce({ budgetMs: 120_000, checks: false })
 

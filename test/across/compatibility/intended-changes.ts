@@ -7,6 +7,13 @@
 export const changedSurface: RegExp[] = [
   // A grant states its end.
   /^field post \/api\/grants body\.until (is optional|default null)$/,
+  // An unserved sale cannot be settled, so there is nothing to warn of.
+  /^field \w+ \/api\/(bulk\S*|findings\/\S+\/dismiss) .*\.notes\b/,
+  // `payments delivered` replaces `--as handled`.
+  /^field post \/api\/takings\/mark .*(\.sales\b|handled)/,
+  /^flag payments mark .*handled/,
+  // An order has its row of `GET /unserved` in place of a flag.
+  /^field get \/api\/orders\/\{order_id\} .*\.unserved\b/,
   // `quote` and `statement` replace these.
   /^method billing\.(previewChange|upcoming)$/,
   // These commands are named `payments` and `problems`.

@@ -24,7 +24,7 @@ test('its steps give the rest of a year whose event is still dead', async () => 
   )
   expect([await list(unrecorded), await list(withheld)]).toEqual([[{ sale }], []])
 
-  await shop.cli(`payments delivered ${sale} --json`)
+  await shop.cli(`payments delivered ${sale} --myself --json`)
   expect([await list(unrecorded), await list(withheld)]).toMatchObject([[], [{ subject }]])
 
   await shop.cli(`payments delivered paddle:sale:${sale} --rest --given tokens=0`)

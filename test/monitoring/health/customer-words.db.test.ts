@@ -34,14 +34,15 @@ it('offers no retry of an email whose content was rejected', async () => {
   expect(text).not.toContain('outbox retry')
 })
 
-it('advises the replay of a dead event until its problem is settled', async () => {
+it('advises the replay of a dead event until its sale is answered', async () => {
   const { api, finding, problems, explain } = await sell({
     fulfill: () => Promise.reject(new PermanentError('no such user')),
   })
   const { title, advice, finding_id: id } = finding
   expect(await problems()).toMatchObject([{ title, advice, fix: 'replay' }])
   expect(await explain()).toContain(title)
-  await api.post(`/findings/${id}/dismiss`, { reason: 'served by hand' })
+  const { unserved: sales } = await api.get(`/findings/${id}`)
+  await api.post('/takings/delivered', { sales, reason: 'served by hand' })
   expect(await problems()).toEqual([])
   expect(await explain()).not.toContain('replay')
 })

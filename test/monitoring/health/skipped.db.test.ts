@@ -160,7 +160,7 @@ it('names a dropped tag, and claims nothing once untagged payments are marked', 
   await site.sell(true, untagged)
   await readLists(site)
   await site.expectFirst('buyers_skipped', /^1 buyer paid, and no code served them.+no tag/)
-  await site.cli('payments', 'mark', 'stripe:unclaimed', '--as', 'handled')
+  await site.cli('payments', 'delivered', (await groups(site))[0].sales.join())
   await site.expectOver()
   await site.sell(true, untagged)
   await readLists(site)
@@ -220,7 +220,7 @@ it('marks only the sales that its advice named', async () => {
   const [{ sales }] = await groups(site)
   expect(sales).toEqual([expect.not.stringContaining(seen)])
   expect(
-    (await site.cli('payments', 'mark', 'stripe:unclaimed', '--as', 'handled')).stdout,
+    (await site.cli('payments', 'delivered', sales[0])).stdout,
   ).toContain(sales[0])
   expect((await site.overview()).takings).toMatchObject({ all_served: true })
   await api(site, ({ post }) => post('/takings/delivered', { sales, undo: true, reason: 'unseen' }))

@@ -33,18 +33,14 @@ export async function openBilling(open, app = {}, billing = {}) {
 }
 
 export const give = (shop, amount, key = 'ticket', subject = 'ada') =>
-  shop.cli(`credits grant ${subject} tokens ${amount} --key ${key} --reason ${key}`)
+  shop.cli(`credits grant ${subject} tokens ${amount} --key ${key} --reason ${key} --unrelated`)
 
 export const spend = (shop, amount) =>
   shop.billing.spend({ subject: 'ada', credit: 'tokens', amount, key: `job-${amount}` })
 
-export async function dismissAll(shop, flags = '') {
-  const results = []
+export async function remindAll(shop, until) {
   for (const { id } of await shop.findings())
-    results.push(
-      JSON.parse((await shop.cli(`problems dismiss ${id} --reason seen --json${flags}`)).stdout),
-    )
-  return results
+    await shop.cli(`problems dismiss ${id} --reason seen --until ${until}`)
 }
 
 /** The developer corrects all code, and replays as advised. */
@@ -66,8 +62,16 @@ export const unserved = async (shop, query = '') =>
   (await (await shop.api()).get(`/unserved${query}`)).items
 
 /** Settles every open problem as release 0.12.0 does, also those of unserved sales. */
-export async function settleAsEarlier(shop) {
+export async function settleAsEarlier(shop, problems?) {
   const db = partsOf(shop.hookledger).database()
-  for (const { id } of await shop.findings())
+  for (const { id } of problems ?? (await shop.findings()))
     await dismissFinding(db, id, settledUntil(), { reason: 'seen', actor: 'a script' })
+}
+
+/** A replay by id is the way to run a handler that an answer has skipped. */
+export async function replayHandler(shop) {
+  const [{ id }] = await shop.rows(`select event_id as id from hookledger.inbox_dead
+    join hookledger.inbox_events using (event_key) where event_type = 'checkout.session.completed' order by event_key`)
+  await shop.cli(`replay ${id}`)
+  await shop.work()
 }

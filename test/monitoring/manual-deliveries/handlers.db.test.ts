@@ -5,7 +5,7 @@ import { PassThrough } from 'node:stream'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { day, hour, minute } from '../../across/advice/shop.ts'
 import { useTable } from '../../across/advice/table.ts'
-import { alarms, booked, broken, fix, give, openBilling, withHandler } from './apps.ts'
+import { alarms, booked, broken, fix, give, openBilling, replayHandler, withHandler } from './apps.ts'
 
 const { open } = useTable()
 const retrying = { limits: { partitionsAheadDays: 1, maxAttempts: 10, firstRetryMs: 30_000 } }
@@ -73,7 +73,7 @@ it('takes back the answers for a handler and for its sale separately', async () 
   await expectLasting(shop, {})
   await shop.cli(`payments delivered ${id} --undo`)
   await expectLasting(shop, { ada: { served: 1, tokens: 500 } })
-  await shop.cli(`payments delivered ${id} --handler --undo`)
+  await replayHandler(shop)
   await expectLasting(shop, { ada: { served: 1, tokens: 500 }, handler: { served: 1 } })
 })
 
@@ -100,6 +100,7 @@ it('accepts the number of an order, unless that is the id of another row', async
     JSON.parse((await shop.cli('payments delivered A-7,eve --json')).stdout).sales.sort(),
   ).toEqual(['ada', 'eve'])
   expect(await booked(shop)).toBe(2)
+  for (const row of ['ada', 'eve']) await shop.markRow(row)
   await expectLasting(shop, { bob: { served: 1 } })
 })
 
@@ -116,6 +117,7 @@ it('keeps the answer for a payment when that for its checkout is taken back', as
     `${paymentIntent} still covers`,
   )
   fault.remove()
+  await shop.markRow('ada')
   await shop.cli('reconcile')
   await expectLasting(shop, {})
 })

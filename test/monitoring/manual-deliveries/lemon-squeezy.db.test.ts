@@ -36,7 +36,7 @@ it('does not take a number elsewhere in a body for the order', async () => {
     expect((await shop.cli(`payments delivered ${id}`, { mayFail: true })).stderr).toContain(
       '--unknown',
     )
-  await shop.cli(`payments delivered ${sale.id}`)
+  expect((await shop.cli(`payments delivered ${sale.id}`, { mayFail: true })).stderr).toContain('handler has already run')
 })
 
 it.each([
@@ -57,7 +57,7 @@ it.each([
     await shop.deploy({ kind: 'billing', billing, options: { sources: { pay: source } } })
     shop.buyers.add('ada')
     const { id, deliver } = sell()
-    await shop.cli(`payments delivered ${id} --unknown`)
+    await shop.cli(`payments delivered ${id} --unknown --myself`)
     await shop.rows(
       `update ${shop.schema}.hand_deliveries set covers_before = now() - interval '1 minute'`,
     )

@@ -58,6 +58,7 @@ describe.each([undefined, '0.12.0'])('with a worker of release %s', (version) =>
         await expect.poll(() => shop.rows(isWaiting)).not.toEqual([])
         release()
         const [{ code, stderr }] = await Promise.all([answering, working])
+        if (end === 'fails') await shop.markRow('ada')
         await fix(shop)
         await shop.pass(day + hour)
         if (end === 'fails')

@@ -6,7 +6,7 @@ import { audit } from '../../../src/operator/audit/audit.ts'
 import { partsOf } from '../../../src/hookledger.ts'
 import { day, hour, minute, products } from '../../across/advice/shop.ts'
 import { useTable } from '../../across/advice/table.ts'
-import { alarms, booked, broken, dismissAll, fix, give, openBilling, spend } from './apps.ts'
+import { alarms, booked, broken, fix, give, openBilling, remindAll, settleAsEarlier, spend } from './apps.ts'
 
 const { open } = useTable()
 const answer = (shop, id, flags) => shop.cli(`payments delivered ${id} ${flags}`.trim())
@@ -53,7 +53,7 @@ it('gives a yearly subscriber the other eleven months', async () => {
   expect(problems).toMatchObject([{ unserved: [`stripe:sale:${invoice}`] }])
   expect((await shop.cli('explain ada')).stdout).toContain('a bad deploy')
 
-  expect((await answer(shop, id, '')).stderr).toContain(
+  expect((await answer(shop, id, '--myself')).stderr).toContain(
     'will not get 3000 tokens, 33000 tokens in 11 later months',
   )
   const { stderr } = await rest(shop, id, 3000)
@@ -142,7 +142,7 @@ it.each([
 ])('has reconciliation finish %s if the provider is down', async (_, flags, money) => {
   const { shop, id } = await failing()
   await give(shop, 500)
-  await answer(shop, id, '')
+  await answer(shop, id, '--myself')
   await fix(shop)
   const fault = shop.stripe.fault({
     respond: { status: 401, body: { error: { type: 'invalid_request_error' } } },
@@ -179,7 +179,7 @@ it('keeps the problem of a sale without a user until the rest can be given', asy
   const { id } = await shop.buy('ada', 'pack', { metadata: {}, customer })
   await shop.pass(11 * minute)
   await give(shop, 500)
-  await answer(shop, id, '')
+  await answer(shop, id, '--myself')
   expect([await booked(shop), await shop.findings()]).toEqual([1, []])
   expect((await rest(shop, id, 500)).stderr).toContain('has not granted')
   await shop.pass(11 * minute)
@@ -232,7 +232,7 @@ it.each(['', ' --until 30d'])(
     const shop = await openBilling(open)
     await shop.buy('ada', 'gold')
     await shop.deliver()
-    await dismissAll(shop, until)
+    await (until ? remindAll(shop, '30d') : settleAsEarlier(shop))
     await shop.deploy(withGold(shop))
     await shop.cli('billing sync --apply --problem unknown_price')
     expect(
@@ -250,10 +250,10 @@ it.each([
   const { id } = await shop.buy('ada', 'gold')
   await shop.deliver()
   await give(shop, 9000)
-  await dismissAll(shop)
+  await settleAsEarlier(shop)
   await shop.deploy(withGold(shop))
   for (const isPostponed of [false, false, true]) {
-    if (isPostponed) await dismissAll(shop, ' --until 3d')
+    if (isPostponed) await remindAll(shop, '3d')
     const { code, stdout } = await shop.cli(sync)
     expect([code, stdout, await shop.findings(), await shop.money()]).toMatchObject([
       3,
@@ -272,7 +272,7 @@ async function settledPrice(session = {}, before = async (_shop, _id) => {}) {
   const { id } = await shop.buy('ada', 'gold', session)
   await shop.deliver()
   await give(shop, 9000)
-  await dismissAll(shop)
+  await settleAsEarlier(shop)
   await before(shop, id)
   await shop.deploy(withGold(shop))
   return { shop, id }

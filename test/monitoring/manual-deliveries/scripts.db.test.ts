@@ -1,10 +1,10 @@
 // @module-tag slow
 // @module-tag isolated
-/** What a script of release 0.11.0 does keeps its result. Each of these would break if an answer guessed what it means. */
+/** What an earlier release has settled keeps its result. Each of these would break if an answer guessed what it means. */
 import { expect, it } from 'vitest'
 import { day, hour } from '../../across/advice/shop.ts'
 import { useTable } from '../../across/advice/table.ts'
-import { booked, broken, dismissAll, fix, give, openBilling, withHandler } from './apps.ts'
+import { booked, broken, fix, give, openBilling, settleAsEarlier, withHandler } from './apps.ts'
 
 const { open } = useTable()
 
@@ -13,30 +13,24 @@ it('does not run a settled event again, whatever is answered about its sale', as
   const { id } = await shop.buy('ada')
   await shop.deliver()
   await shop.serveByHand('ada')
-  await dismissAll(shop)
+  await settleAsEarlier(shop)
   await fix(shop)
   await shop.cli(`payments delivered ${id}`)
   await shop.cli(`payments delivered ${id} --undo`)
-  await shop.cli(`payments delivered ${id} --handler --undo`)
   await shop.deliver(shop.delivered.map(([event]) => event))
   await shop.pass(day + hour)
   expect(await shop.money()).toEqual({ ada: { served: 1 } })
 })
 
 it.each(['rows', 'billing'])(
-  'still delivers a sale of %s after a dismissal, and says so',
+  'still delivers a sale of %s that an earlier release has settled',
   async (kind) => {
     const shop = await (kind === 'rows'
       ? open({ kind, serve: broken })
       : openBilling(open, { serve: broken }))
-    const { id } = await shop.buy('ada', kind === 'rows' ? 'book' : 'pack')
+    await shop.buy('ada', kind === 'rows' ? 'book' : 'pack')
     await shop.deliver()
-    const [{ settled, notes }] = await dismissAll(shop)
-    const sale = kind === 'rows' ? 'ada' : `stripe:sale:${id}`
-    expect([settled, ...notes]).toEqual([
-      true,
-      expect.stringContaining(`"hookledger payments delivered ${sale}"`),
-    ])
+    await settleAsEarlier(shop)
     expect(await shop.rows('select from hookledger.hand_deliveries')).toEqual([])
     await fix(shop)
     await shop.pass(day + hour)
@@ -61,7 +55,7 @@ it('does not double the credits of a script that answers first and grants afterw
   const shop = await openBilling(open, { serve: broken })
   const { id } = await shop.buy('ada', 'pack')
   await shop.deliver()
-  const { stderr } = await shop.cli(`payments delivered ${id}`)
+  const { stderr } = await shop.cli(`payments delivered ${id} --myself`)
   expect(stderr).toContain('its buyer will not get 500 tokens')
   expect(await booked(shop)).toBe(1)
   await give(shop, 500)
@@ -76,10 +70,10 @@ it('does not run a handler between an answer for its sale and its dismissal', as
   const { id } = await shop.buy('ada', 'pack')
   await shop.deliver()
   await shop.serveByHand('handler')
-  const { stderr } = await shop.cli(`payments delivered ${id}`)
+  const { stderr } = await shop.cli(`payments delivered ${id} --myself`)
   expect(stderr).toContain('does not stop the handler')
   expect(await booked(shop)).toBe(1)
-  await dismissAll(shop)
+  await settleAsEarlier(shop)
   await fix(shop)
   await shop.pass(day + hour)
   expect(await shop.money()).toEqual({ handler: { served: 1 } })

@@ -78,7 +78,7 @@ it.each([401, 500])('stops the handler of an event whose fetch fails with %s', a
 it('undoes an early answer for a Polar checkout', async () => {
   const { shop, till, deliver } = await openOn('polar')
   const { checkout_id: checkout } = till.account.get('orders', till.sell('book', 'ada').ids[0])
-  await say(shop, `payments delivered ${checkout} --unknown`)
+  await say(shop, `payments delivered ${checkout} --unknown --myself`)
   await deliver()
   await say(shop, `payments delivered ${checkout} --undo`)
   await ends(shop, { ada: { tokens: 500, served: 1 } })
@@ -104,8 +104,8 @@ it('takes the checkout of an upgrade from a free plan on Polar', async () => {
   expect(order.billing_reason).toBe('subscription_update')
   await deliver()
   await give(shop, 500)
-  await say(shop, `payments delivered ${order.checkout_id}`)
-  await say(shop, `payments delivered ${order.checkout_id} --unknown`)
+  await say(shop, `payments delivered ${order.checkout_id} --myself`)
+  await say(shop, `payments delivered ${order.checkout_id} --unknown --myself`)
   await ends(shop, { ada: { tokens: 500 } })
 })
 
@@ -135,7 +135,7 @@ it.each(['--undo', '--rest --given tokens=0'])(
   'serves no sale whose refund was lost, on %s',
   async (flags) => {
     const { shop, id, paymentIntent } = await failing()
-    await say(shop, `payments delivered ${id}`)
+    await say(shop, `payments delivered ${id} --myself`)
     await fix(shop)
     shop.stripe.refund({ paymentIntent })
     shop.queued.length = 0
@@ -148,7 +148,7 @@ it('gives the rest during a dispute that is won', async () => {
   const { shop, id, paymentIntent } = await failing()
   await give(shop, 500)
   await spend(shop, 500)
-  await say(shop, `payments delivered ${id}`)
+  await say(shop, `payments delivered ${id} --myself`)
   const dispute = shop.stripe.openDispute({ paymentIntent })
   await shop.deliver()
   await say(shop, `payments delivered ${id} --rest --given tokens=500`)
@@ -185,7 +185,7 @@ it('undoes an answer for a subscription checkout that was given while Stripe was
   const shop = await openBilling(open)
   const { id } = await shop.buy('ada', 'solo')
   const fault = down(shop)
-  await say(shop, `payments delivered ${id} --unknown`)
+  await say(shop, `payments delivered ${id} --unknown --myself`)
   fault.remove()
   await shop.deliver()
   await shop.skip(2 * minute)
@@ -216,7 +216,7 @@ it('does not hold a sale without a row whose answer is taken back', async () => 
   const shop = await open({ kind: 'sales', serve: broken })
   const { id } = await shop.buy('ada')
   await shop.deliver()
-  await say(shop, `payments delivered ${id}`)
+  await say(shop, `payments delivered ${id} --myself`)
   await fix(shop)
   expect((await shop.cli(`payments delivered ${id} --undo`)).stderr).toContain('A worker')
   await shop.work()
@@ -227,7 +227,7 @@ it.each([false, true])('reports an undo that still fails (then served: %s)', asy
   const shop = await open({ kind: 'rows', serve: broken })
   const { id } = await shop.buy('ada')
   await shop.deliver()
-  await say(shop, `payments delivered ${id}`)
+  await say(shop, `payments delivered ${id} --myself`)
   const { code, stdout, stderr } = await shop.cli(`payments delivered ${id} --undo`)
   expect([code, stdout]).toEqual([0, expect.stringContaining('no longer marked')])
   const [, explain] = /not done yet.*"hookledger (explain .+?)".*replay --failed/.exec(stderr)
@@ -236,7 +236,7 @@ it.each([false, true])('reports an undo that still fails (then served: %s)', asy
   expect((await (await shop.api()).get(`/findings/${problem.id}`)).unserved).toHaveLength(1)
   if (isServed) {
     await shop.serveByHand('ada')
-    await say(shop, `payments delivered ${id}`)
+    await say(shop, `payments delivered ${id} --myself`)
     expect(await shop.findings()).toEqual([])
   }
   await ends(shop, { ada: { served: 1 } })

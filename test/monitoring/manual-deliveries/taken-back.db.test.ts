@@ -8,7 +8,7 @@ import {
 } from '../../../src/billing/rules/sale/skipped-paid.ts'
 import { day, hour, minute } from '../../across/advice/shop.ts'
 import { findProblem, useTable } from '../../across/advice/table.ts'
-import { alarms, broken, dismissAll, fix, give, hookOf, openBilling, withHandler } from './apps.ts'
+import { alarms, broken, fix, give, hookOf, openBilling, replayHandler, settleAsEarlier, withHandler } from './apps.ts'
 
 const { open } = useTable()
 const once = { served: 1 }
@@ -18,7 +18,7 @@ async function failing(kind, app = {}) {
   const shop = await (kind === 'billing' ? openBilling(open, deploy) : open({ kind, ...deploy }))
   const sale = await shop.buy('ada', kind === 'billing' ? 'pack' : 'book')
   await shop.deliver()
-  const answer = (flags = '') => shop.cli(`payments delivered ${sale.id} ${flags}`.trim())
+  const answer = (flags = '--myself') => shop.cli(`payments delivered ${sale.id} ${flags}`.trim())
   return { shop, answer, ...sale }
 }
 
@@ -30,6 +30,15 @@ async function refundAndSettle(shop, paymentIntent) {
   return refund
 }
 
+async function replaySettled(shop) {
+  await settleAsEarlier(shop)
+  await fix(shop)
+  await shop.pass(16 * minute)
+  expect(await findProblem(shop, 'sales_unserved')).toBeDefined()
+  await shop.cli('replay --failed --include-settled')
+  await shop.work()
+}
+
 async function expectEnd(shop, money) {
   await shop.pass(11 * minute)
   await shop.pass(day + hour)
@@ -38,16 +47,13 @@ async function expectEnd(shop, money) {
 }
 
 it.each(['rows', 'sales', 'billing'])(
-  'reopens the failing undo of %s that a script has settled',
+  'reports the failing undo of %s that an earlier release has settled',
   async (kind) => {
     const { shop, answer } = await failing(kind)
     await answer()
     await answer('--undo')
     await shop.work()
-    await dismissAll(shop)
-    await fix(shop)
-    await shop.pass(11 * minute)
-    await (await findProblem(shop, 'hook_fails')).run(/^replay/)
+    await replaySettled(shop)
     await expectEnd(shop, { ada: { ...once, ...(kind === 'billing' && { tokens: 500 }) } })
   },
 )
@@ -115,19 +121,6 @@ it('does not run the handler of a settled sale whose refund stands', async () =>
   await expectEnd(shop, { stripe: { refunded: 1000 } })
 })
 
-it.each(['rows', 'sales', 'billing'])(
-  'keeps the handler of a refunded sale of %s settled when a wrong answer is taken back',
-  async (kind) => {
-    const app = { handler: broken, options: withHandler }
-    const { shop, paymentIntent, answer } = await failing(kind, app)
-    const refund = await refundAndSettle(shop, paymentIntent)
-    await fix(shop)
-    for (const flags of ['--handler --undo', '--handler']) await answer(flags)
-    expect((await answer('--handler --undo')).stderr).toContain('settled as refunded')
-    await expectEnd(shop, { stripe: { refunded: refund.amount } })
-  },
-)
-
 describe.each(['rows', 'sales', 'billing'])('a sale of %s is settled after --handler', (kind) => {
   async function settled() {
     const sale = await failing(kind, { handler: broken, options: withHandler })
@@ -137,13 +130,7 @@ describe.each(['rows', 'sales', 'billing'])('a sale of %s is settled after --han
     return { ...sale, refund }
   }
 
-  it('keeps the handler settled when that answer is taken back', async () => {
-    const { shop, answer, refund } = await settled()
-    expect((await answer('--handler --undo')).stderr).toContain('settled as refunded')
-    await expectEnd(shop, { stripe: { refunded: refund.amount } })
-  })
-
-  it('keeps that answer when the refund fails, until it is taken back', async () => {
+  it('keeps that answer when the refund fails, until its event is replayed by id', async () => {
     const { shop, answer, refund } = await settled()
     shop.stripe.failRefund(refund.id)
     await shop.pass(11 * minute)
@@ -155,7 +142,7 @@ describe.each(['rows', 'sales', 'billing'])('a sale of %s is settled after --han
     await fix(shop)
     const ada = { ...once, ...(kind === 'billing' && { tokens: 500 }) }
     expect(await shop.money()).toEqual({ ada })
-    await answer('--handler --undo')
+    await replayHandler(shop)
     expect(await shop.money()).toEqual({ ada, handler: once })
   })
 })
@@ -208,17 +195,6 @@ it.each([
   await expectEnd(shop, { ada: { ...once, tokens: 500 } })
 })
 
-it('lets a reminder end a plain dismissal that followed an undo', async () => {
-  const app = { serve: undefined, handler: broken, options: withHandler }
-  const { shop, answer } = await failing('sales', app)
-  for (const flags of ['--handler', '--handler --undo']) await answer(flags)
-  const [{ id }] = await shop.findings('dead_event')
-  for (const flags of ['', ' --until 7d'])
-    await shop.cli(`problems dismiss ${id} --reason seen${flags}`)
-  await fix(shop)
-  await expectEnd(shop, { ada: once, handler: once })
-})
-
 it.each([
   ['a recorded delivery', ({ answer }) => answer('--handler'), ['ada']],
   ['a refund', (sale) => refundAndSettle(sale.shop, sale.paymentIntent), ['stripe']],
@@ -226,7 +202,7 @@ it.each([
   const sale = await failing('sales', { handler: broken, options: withHandler })
   const { shop } = sale
   const { id } = (await shop.findings('dead_event')).find((each) => each.order_id === null)
-  await shop.cli(`problems dismiss ${id} --reason seen`)
+  await settleAsEarlier(shop, [{ id }])
   await answering(sale)
   await shop.cli(`problems dismiss ${id} --reason seen --until 7d`)
   await fix(shop)
@@ -456,14 +432,6 @@ it('counts a reminder in bulk as unchanged if an answer has settled its problem'
   expect(await api.get(`/bulk/${id}`)).toMatchObject({ done: 0, unchanged: 1 })
 })
 
-it('runs a handler whose answer is taken back once the refund has failed', async () => {
-  const { shop, answer } = await settledInVain('sales')
-  await answer('--handler')
-  await fix(shop)
-  await answer('--handler --undo')
-  expect(await shop.money()).toEqual({ ada: once, handler: once })
-})
-
 it.each(['sales', 'billing'])(
   'asks about the handler of a settled sale of %s that the owner serves after all',
   async (kind) => {
@@ -480,16 +448,6 @@ it.each(['sales', 'billing'])(
   },
 )
 
-it('points from the problem of a handler to that of its refunded sale', async () => {
-  const app = { handler: broken, options: withHandler }
-  const { shop, paymentIntent } = await failing('sales', app)
-  shop.stripe.refund({ paymentIntent })
-  await shop.deliver()
-  const { id } = (await shop.findings('dead_event')).find((each) => each.order_id === null)
-  const line = `problems dismiss ${id} --refunded --reason refunded`
-  expect((await shop.cli(line, { mayFail: true })).stderr).toContain('also covers its handlers')
-})
-
 it('does not reopen the handler of a settled order that the owner has served', async () => {
   const { shop, answer } = await settledInVain('sales')
   for (const each of ['ada', 'handler']) await shop.serveByHand(each)
@@ -499,15 +457,12 @@ it('does not reopen the handler of a settled order that the owner has served', a
   await expectEnd(shop, { ada: once, handler: once })
 })
 
-it('reopens the failing undo of the rest that a script has settled', async () => {
+it('reports the failing undo of the rest that an earlier release has settled', async () => {
   const { shop, answer } = await failing('billing')
   await give(shop, 200)
   await answer('--rest --given tokens=200')
   await answer('--undo')
-  expect(await dismissAll(shop)).toMatchObject([{ notes: [expect.stringContaining('can still')] }])
-  await fix(shop)
-  await shop.pass(11 * minute)
-  await (await findProblem(shop, 'hook_fails')).run(/^replay/)
+  await replaySettled(shop)
   await expectEnd(shop, { ada: { ...once, tokens: 700 } })
 })
 

@@ -73,7 +73,6 @@ it('lists a held sale, also while it is put off, until its payment is kept', asy
   await shop.cli(`problems dismiss ${id} --until 7d --reason later`)
   await shop.pass(hour)
   expect(await agreed(shop)).toMatchObject([{ cause: 'held', remind_at: expect.any(String) }])
-  await shop.pass(7 * day)
   await shop.cli(`repair apply ${id} --choice keep --reason donation`)
   await shop.pass(hour)
   expect(await agreed(shop)).toEqual([])

@@ -107,11 +107,11 @@ describe.each([
     const api = await site.api()
     const listed = async () => (await api.get('/takings/skipped')).groups[0].sales
     const sales = (await listed()).slice(0, 1)
-    await api.post('/takings/delivered', { sales, reason })
+    await api.post('/takings/delivered', { sales, myself: true, reason })
     expect(await listed()).toHaveLength(1)
     await api.post('/takings/delivered', { sales, undo: true, reason })
     expect(await site.asked()).toEqual([`seller:${once} 2`])
-    await api.post('/takings/delivered', { sales, reason })
+    await api.post('/takings/delivered', { sales, myself: true, reason })
 
     const hookledger = await site.deploy([monthly, once], { sharedAccount: false })
     expect(await site.asked()).toEqual([`seller:${once} 1`])

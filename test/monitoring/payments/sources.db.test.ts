@@ -13,7 +13,7 @@ import { useTakingsShop } from './scene.ts'
 const open = useTakingsShop()
 const by = { reason: 'checked', actor: 'ada' }
 const declining = { creates: () => false }
-const mark = async (shop, group, answer) => (await markGroup(shop.parts, group, answer, by)).changed
+const mark = (shop, group, answer) => markGroup(shop.parts, group, answer, by)
 
 async function reconcile(shop) {
   await shop.hookledger.reconcile({ deep: true })
@@ -33,11 +33,12 @@ describe.each([
   ['renamed', (access) => ({ cards: stripe(access) })],
   ['repeated', (access) => ({ stripe: stripe(access), cards: stripe(access) })],
 ])('a source that is %s', (how, sourcesOf) => {
-  it.each(['handled', 'other_app'])('does not offer a sale that is marked %s', async (answer) => {
+  it.each(['delivered', 'other_app'])('does not offer a sale that is marked %s', async (answer) => {
     const shop = await openDeclining()
     const { id } = shop.buy()
     await shop.deliver().then(() => reconcile(shop))
-    expect(await mark(shop, 'stripe:price_ebook', answer)).toBe(true)
+    if (answer === 'delivered') await markDelivered(shop.parts, [id], by)
+    else await mark(shop, 'stripe:price_ebook', answer)
     await shop.deploy({}, { sources: sourcesOf(shop.access) })
     const offered = [{ sale: id, source: 'cards', account: null }]
     expect(await confirmSales(shop.parts, offered, by)).toMatchObject([{ result: 'not_offered' }])
@@ -78,10 +79,11 @@ describe.each([
   it('keeps its answers and its open questions', async () => {
     const shop = await openDeclining()
     shop.stripe.createPrice({ id: 'price_new', unitAmount: 1900 })
-    for (const session of [{}, { lines: club }, { lines: [{ price: 'price_new' }] }])
+    const { id } = shop.buy()
+    for (const session of [{ lines: club }, { lines: [{ price: 'price_new' }] }])
       shop.buy(session)
     await shop.deliver().then(() => reconcile(shop))
-    await mark(shop, 'stripe:price_ebook', 'handled')
+    await markDelivered(shop.parts, [id], by)
     await mark(shop, 'stripe:price_club', 'other_app')
     await shop.deploy(declining, { sources: sourcesOf(shop.access) })
     await reconcile(shop)
@@ -90,25 +92,8 @@ describe.each([
       'cards:price_new open 1',
       'cards:price_club other_app 1',
     ])
-    expect(await mark(shop, 'cards:price_ebook', 'unanswered')).toBe(true)
+    expect(await mark(shop, 'cards:price_club', 'unanswered')).toBe(true)
   })
-})
-
-it("leaves a sale that was delivered by name when its group's mark is taken back", async () => {
-  const shop = await openDeclining()
-  const [served, mistaken] = [shop.buy().id, shop.buy().id]
-  await shop.deliver().then(() => reconcile(shop))
-  await markDelivered(shop.parts, [served], by)
-  await mark(shop, 'stripe:price_ebook', 'handled')
-  await shop.deploy({})
-  const { sales } = await markGroup(shop.parts, 'stripe:price_ebook', 'unanswered', by)
-  expect(sales).toEqual([mistaken])
-  expect(await mark(shop, 'stripe:price_ebook', 'unanswered')).toBe(false)
-  const offered = [served, mistaken].map((sale) => ({ sale, source: 'stripe', account: null }))
-  expect(await confirmSales(shop.parts, offered, by)).toMatchObject([
-    { result: 'not_offered' },
-    { result: 'fulfilled' },
-  ])
 })
 
 it('goes on after a sale whose source is gone', async () => {

@@ -231,6 +231,6 @@ const goneSteps: Partial<Record<FailureCode, string>> = {
 function deadAdvice({ reason, cause_code: code }: Evidence): string {
   const step = goneSteps[(code as FailureCode | undefined) ?? eventCodeIn(String(reason))]
   if (step === undefined)
-    return 'Have a developer fix the error, and then replay the event. If you have served a sale of orders or billing by hand, first run hookledger payments delivered SALE, so that the replay only records its payment. If you do any other event’s work by hand, dismiss this, so that no replay runs it.'
+    return 'Have a developer fix the error, and then replay the event. If you have served a sale of orders or billing by hand, first run hookledger payments delivered SALE, so that the replay only records its payment. If you do the work of a handler or another hook by hand, run hookledger problems dismiss PROBLEM --done. For any other event’s work, dismiss this, so that no replay runs it.'
   return `The event is gone, so no replay can succeed. Instead, ${step}. Then dismiss this.`
 }

@@ -24,7 +24,7 @@ export function skippedCauses({ openSkipped, config, hidesProducts }: Facts): Fo
       const { group, count, money, since } = each
       const told = (shown: SkippedGroup): FoundCause =>
         cause({
-          ...{ count, money, since, ...adviceFor(shown) },
+          ...{ count, money, since, ...adviceFor(shown, config.billing !== null) },
           code: 'buyers_skipped',
           name: each.handler_ran ? `${group}:handler` : group,
           title: skippedTitle(shown),
@@ -44,10 +44,10 @@ function adviceFor({
   sales,
   count,
   handler_ran: handlerRan,
-}: SkippedGroup): Advice {
+}: SkippedGroup, hasBilling: boolean): Advice {
   const named = sales.slice(0, mostNamed).join(',')
   const rest = named && count > mostNamed ? ` for the oldest ${mostNamed}` : ''
-  const command = (name: string): string => `hookledger payments ${name} ${named || 'SALES'}${rest}`
+  const command = (name: string, flag = ''): string => `hookledger payments ${name} ${named || 'SALES'}${flag}${rest}`
   const [reason, fix] =
     outcome === 'declined'
       ? [
@@ -58,7 +58,7 @@ function adviceFor({
           price === null
             ? 'The payments have no tag of this app, as when a deploy has dropped it from the checkout.'
             : `The payments have no tag of this app, and the catalogue lacks the price ${price}.`,
-          `${price === null ? 'restore the tag' : 'add the price'}, and refund these buyers, or serve them yourself and run ${command('delivered')}.${price === null ? '' : collected}`,
+          `${price === null ? 'restore the tag' : 'add the price'}, and refund these buyers, or serve them yourself and run ${command('delivered', hasBilling ? ' --myself' : '')}.${price === null ? '' : collected}`,
         ]
   const action = handlerRan
     ? `If your handler serves them, run hookledger payments mark ${group} --as handler. Otherwise ${fix}`

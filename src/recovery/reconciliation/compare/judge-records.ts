@@ -22,6 +22,8 @@ import type { Preview, PreviewOutcome } from '../preview/preview.ts'
 import type { AccountSource } from '../provider/sources.ts'
 import type { RunDeps } from '../run-deps.ts'
 import { inSnapshot } from '../../../base/postgres/transactions.ts'
+import { isFinishedSql, isOwnedSql } from '../../../engine/inbox/event-failures.ts'
+import type { Discrepancy } from '../findings/discrepancy.ts'
 
 export interface CompareDeps extends RunDeps {
   readonly preview: Preview
@@ -88,12 +90,26 @@ export async function judgeRecords(
     }
     const differs = own.flatMap((each) => mirrorDiffers(at, record, each) ?? [])
     const said = {
-      discrepancies: [...result.discrepancies, ...differs],
+      discrepancies: [...(await withoutFailing(deps, result.discrepancies)), ...differs],
       confirmed: result.confirmed,
     }
     judged.push({ record, mended, previews: own, isYoung: false, isHeldUp: false, ...said })
   }
   return judged
+}
+
+/** A payment whose sale fails has no order yet. That sale has its own problem, and the advice of this one is to refund. */
+async function withoutFailing({ db }: CompareDeps, found: readonly Discrepancy[]): Promise<Discrepancy[]> {
+  const paymentOf = ({ draft }: Discrepancy): string | undefined =>
+    draft.kind === 'payment_without_order' ? String(draft.figures['payment']) : undefined
+  const payments = found.flatMap((each) => paymentOf(each) ?? [])
+  if (payments.length === 0) return [...found]
+  const failing = await db.query<{ id: string }>({
+    text: `select id from unnest($1::text[]) id where exists (select from ${db.schema}event_failures f
+      where (payment_id = id or id = any (sale_ids)) and ${isOwnedSql('f')} and not ${isFinishedSql(db.schema, 'f.event_key')})`,
+    values: [payments],
+  })
+  return found.filter((each) => !failing.some(({ id }) => id === paymentOf(each)))
 }
 
 function consider(

@@ -104,6 +104,9 @@ export async function requireOpen(
   finding: FindingRow,
 ): Promise<void> {
   if (finding.state === 'open' || finding.state === 'repairing') return
+  // The buyer of a hold still waits after a dismissal, unless a repair has ended it.
+  const isHold = finding.kind === 'payment_held' || finding.kind === 'payment_without_order'
+  if (isHold && finding.state === 'dismissed' && finding.closedBecause === null) return
   // The latest action of an operator or rule that could have ended the finding.
   const [act] = await tx.query<{ act: string; actor: string; at: Date | string }>({
     text: `select act, actor, acted_at as at from ${schema}operator_acts

@@ -3,8 +3,8 @@ import { demand } from '../oracle/history.ts'
 
 /**
  * @param step `lost` keeps the served buyer's webhooks back, and `again` sends them once the code is corrected. With
- *   `retried`, no event dies. `dismissal` settles the served buyer's dead events, or postpones the next buyer's.
- *   With `settlesFirst`, a script settles them before the answer. With `mistake`, the owner also answers for the next
+ *   `retried`, no event dies. `dismissal` tries to settle the served buyer's dead events, or postpones the next buyer's.
+ *   With `settlesFirst`, a script tries that before the answer. With `mistake`, the owner also answers for the next
  *   buyer, and takes that back.
  */
 export async function outage(shop, step) {
@@ -24,9 +24,11 @@ export async function outage(shop, step) {
   const waiting = [await failSale(shop)]
   if (mistake) {
     const [id] = shop.idsToAnswer(waiting[0])
+    const earlier = (await shop.rows(settledEvents)).map(({ event }) => event)
     await answer(shop, waiting[0], id, false)
     await shop.run(`payments delivered ${id} --undo`)
-    if (shop.drawn.hasHandler) await shop.run(`payments delivered ${id} --handler --undo`)
+    for (const { event } of (await shop.rows(settledEvents)).filter((each) => !earlier.includes(each.event)))
+      await shop.run(`replay ${event}`)
     // A sale without a row is fetched again before `fulfill` runs.
     await shop.work()
     await shop.pass(2000)
@@ -47,6 +49,9 @@ export async function outage(shop, step) {
     demand(received.length > 0, 'the replay leaves a buyer unserved', sale)
 }
 
+/** Only a replay by id runs a handler that an answer has skipped. */
+const settledEvents = `select evidence ->> 'event' as event from hookledger.findings where kind = 'dead_event' and state = 'dismissed'`
+
 async function failSale(shop, step = {}) {
   await shop.buy(step)
   await shop.pass(2000)
@@ -58,7 +63,7 @@ async function failSale(shop, step = {}) {
 
 /** The owner adds the flag only when asked for it, and stops a handler only when told that it would run. */
 async function answer(shop, purchase, id, isLost) {
-  const flags = shop.drawn.hasHandler ? `${shop.choice || ' --myself'} --handler` : shop.choice
+  const flags = shop.drawn.hasHandler ? `${shop.choice || ' --myself'} --handler` : shop.choice || ' --myself'
   const line = `payments delivered ${id}${flags}`
   let ran = await shop.attempt(line)
   if (isLost && ran.code !== 0 && ran.stderr.includes('--unknown'))
@@ -71,8 +76,10 @@ async function answer(shop, purchase, id, isLost) {
 
 async function dismissDead(shop, until) {
   const dead = `select finding_id as id from hookledger.findings where kind = 'dead_event' and state = 'open'`
-  for (const { id } of await shop.rows(dead))
-    await shop.run(`problems dismiss ${id}${until} --reason seen`)
+  for (const { id } of await shop.rows(dead)) {
+    const ran = await shop.attempt(`problems dismiss ${id}${until} --reason seen`)
+    demand((ran.code === 0) === (until !== ''), 'a failing sale must take only a reminder', ran)
+  }
 }
 
 /** Events that are still retried may be too young for a problem. */

@@ -38,6 +38,12 @@ export class RowsShop extends Shop {
 
   open = () => this.deploy({ watches: false })
 
+  /** The owner marks the row, as `fulfill` would. */
+  serveByHand = async ({ row, parcels }) => {
+    parcels.push('hand')
+    await this.rows(`update shop.carts set state = 'paid' where id = $1`, [row])
+  }
+
   async #order(row = `cart${this.purchases.length}`) {
     await this.rows('insert into shop.carts (id) values ($1)', [row])
     await this.pass(2 * minute)
@@ -141,6 +147,8 @@ export class RowsShop extends Shop {
       for (const { parcels } of owed) parcels.push('hand')
       await this.markDelivered(problem, named)
     }
+    if (problem.kind === 'row_differs' && problem.action?.startsWith('Mark the row as paid'))
+      for (const { row } of named) await this.rows(`update shop.carts set state = 'paid' where id = $1`, [row])
     if (problem.kind !== 'payment_held') return
     // The payment was for an earlier order with this id.
     if (named.some(({ due }) => due === 0)) return this.repair(problem, 'keep')

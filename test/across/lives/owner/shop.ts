@@ -160,7 +160,7 @@ export class Shop {
     if (action.includes('payments delivered') && isDeepStrictEqual(printed, purchases))
       return this.runAdvised(problem, /^payments delivered/)
     if (problem.kind === 'payment_held') return this.repair(problem, 'delivered')
-    return this.run(`payments delivered ${purchases.map(({ ids }) => ids[0]).join()}`)
+    return this.run(`payments delivered ${purchases.map(({ ids }) => ids[0]).join()} --myself`)
   }
 
   repair = ({ id }, choice) => this.run(`repair apply ${id} --choice ${choice} --reason checked`)
@@ -191,7 +191,7 @@ export class Shop {
   async markUnknown(id) {
     const ran = await this.attempt(`payments delivered ${id}`)
     demand(ran.code !== 0 && ran.stderr.includes('--unknown'), 'an unknown id needs no flag', ran)
-    await this.run(`payments delivered ${id} --unknown`)
+    await this.run(`payments delivered ${id} --unknown --myself`)
     this.typos.add(id)
   }
 
