@@ -3,7 +3,7 @@
 import { handle, stripe } from 'hookledger'
 import { describe, expect, it, vi } from 'vitest'
 import { syncBilling } from '../../src/billing/import/sync.ts'
-import { settledUntil } from '../../src/base/core/settled.ts'
+import { settledUntil } from '../../src/base/core/finding-states.ts'
 import { markDelivered, undoDelivered } from '../../src/operator/takings/delivered.ts'
 import { answerSales } from '../../src/operator/takings/answers.ts'
 import { dismissFinding } from '../../src/recovery/reconciliation/findings/actions.ts'

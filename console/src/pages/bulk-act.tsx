@@ -2,7 +2,7 @@
 import { useState } from 'react'
 import type { ReactNode } from 'react'
 import { Link } from 'wouter'
-import { isSettled } from '../../../src/base/core/settled.ts'
+import { isSettled } from '../../../src/base/core/finding-states.ts'
 import type { Answer, ItemOf } from '../api.ts'
 import { Banner } from '../components/banner.tsx'
 import { ConfirmDialog } from '../components/confirm-dialog.tsx'

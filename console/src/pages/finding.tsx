@@ -2,7 +2,7 @@
 import type { ReactNode } from 'react'
 import { Link } from 'wouter'
 import { mainEvidence } from '../../../src/base/core/outline.ts'
-import { isSettled } from '../../../src/base/core/settled.ts'
+import { isSettled } from '../../../src/base/core/finding-states.ts'
 import { noteKinds } from '../api.generated.ts'
 import type { Answer } from '../api.ts'
 import type { Act } from '../components/acts.tsx'

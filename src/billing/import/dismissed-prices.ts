@@ -1,5 +1,5 @@
 /** What `billing sync` does with an `unknown_price` that the owner has dismissed. */
-import { settledUntil } from '../../base/core/settled.ts'
+import { closeSql, reopenDueSql, settledUntil } from '../../base/core/finding-states.ts'
 import type { Database } from '../../base/postgres/executor.ts'
 import { presentSubject } from '../../base/postgres/present-subject.ts'
 import { isDeliveredSql } from '../../engine/ledger/hand-deliveries.ts'
@@ -24,7 +24,7 @@ export function isSettledByHandSql(s: string): string {
 
 export async function reopenPrice(db: Database, orderId: string): Promise<void> {
   await db.query({
-    text: `update ${db.schema}findings set state = 'open', escalations = 0, due_at = now()
+    text: `${reopenDueSql(db.schema)}
       where order_id = $1 and kind || '' = 'unknown_price' and state = 'dismissed'`,
     values: [orderId],
   })
@@ -34,7 +34,7 @@ export async function reopenPrice(db: Database, orderId: string): Promise<void> 
 export async function closeDismissedPrices(db: Database, keys: readonly bigint[]): Promise<void> {
   const s = db.schema
   await db.query({
-    text: `update ${s}findings set state = 'closed', closed_at = now(), closed_because = 'the condition has cleared'
+    text: `${closeSql(s)}
       where state = 'dismissed' and finding_id = any (array(
         select f.finding_id from ${s}ledger_decisions d cross join lateral (
           select * from ${s}findings where order_id = d.order_id and kind || '' = 'unknown_price' offset 0) f

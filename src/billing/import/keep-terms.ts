@@ -1,5 +1,5 @@
 /** `billing sync --keep-terms`: says once that a change of the catalogue is meant only for new buyers. */
-import { settledUntil } from '../../base/core/settled.ts'
+import { dismissSql } from '../../base/core/finding-states.ts'
 import { recordAction } from '../../engine/ledger/operator-actions.ts'
 import { requireRecordable } from '../../recovery/reconciliation/findings/actions.ts'
 import { sellersOf, type BillingParts } from '../calls/sellers.ts'
@@ -44,9 +44,8 @@ export async function keepTerms(
     })
     if (by !== undefined && open.length > 0) {
       await tx.query({
-        text: `update ${s}findings set state = 'dismissed', dismissed_until = $2::timestamptz, dismissed_evidence = evidence
-          where finding_id = any ($1::uuid[])`,
-        values: [open.map(({ id }) => id), settledUntil().toISOString()],
+        text: `${dismissSql(s)} where finding_id = any ($1::uuid[])`,
+        values: [open.map(({ id }) => id)],
       })
       await recordAction(s, tx, {
         action: 'billing sync',

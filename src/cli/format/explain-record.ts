@@ -1,6 +1,6 @@
 /** One order or event in `explain`: what it is now, then its timeline, then what is still open. */
 import { unlimited } from '../../billing/rules/catalogue.ts'
-import { isSettled } from '../../base/core/settled.ts'
+import { isSettled } from '../../base/core/finding-states.ts'
 import type { ExplainedRecord, Explanation } from '../../operator/explain/explain.ts'
 import { openLook } from '../../operator/explain/look-story.ts'
 import type { TimelineEntry } from '../../operator/explain/timeline-entry.ts'

@@ -5,7 +5,7 @@
 import { Buffer } from 'node:buffer'
 import { hash } from 'node:crypto'
 import { toJson } from '../../base/core/json.ts'
-import { isSettledEventSql } from '../../base/core/settled.ts'
+import { isSettledEventSql } from '../../base/core/finding-states.ts'
 import type { MadeEvent } from '../workflow/provider-reads/records.ts'
 import type { Executor } from '../../base/postgres/executor.ts'
 import { longestNameBytes } from './intake-events.ts'

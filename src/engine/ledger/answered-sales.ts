@@ -1,6 +1,6 @@
 /** Recognizes the late webhook of a sale whose `sale_unhandled` the owner has answered. Its handler must not run. */
 import { baseProvider, traitsOf } from '../../base/core/provider-traits.ts'
-import { settledUntil } from '../../base/core/settled.ts'
+import { settledUntil } from '../../base/core/finding-states.ts'
 import type { Executor } from '../../base/postgres/executor.ts'
 import type { InboxEvent } from '../workflow/events/event.ts'
 import type { Resolved } from '../workflow/route/resolve-event.ts'

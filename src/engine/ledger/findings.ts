@@ -12,7 +12,7 @@ import { permanentId } from '../../base/postgres/permanent-id.ts'
 import type { FindingDraft } from '../workflow/outcome.ts'
 import type { RecordReference } from '../workflow/provider-reads/records.ts'
 import { storable } from '../../base/postgres/storable-text.ts'
-import { isSettledSql } from '../../base/core/settled.ts'
+import { closeSql, foundAgainSql, isSettledSql } from '../../base/core/finding-states.ts'
 
 /** Who owns findings, and how long they may stay open, in milliseconds. */
 export interface FindingPolicy {
@@ -87,9 +87,8 @@ export function findingsPart(
   }
 }
 
-/** Whether a finding that is found again reopens. `f` is the stored row, and `excluded` the new one. */
-const opens = `(f.state = 'closed' or (f.state = 'dismissed'
-          and (f.dismissed_until <= now() or ${comparedSql('f.dismissed_evidence')} is distinct from ${comparedSql('excluded.evidence')})))`
+/** `f` is the stored row, and `excluded` the new one. */
+const hasNewEvidence = `${comparedSql('f.dismissed_evidence')} is distinct from ${comparedSql('excluded.evidence')}`
 
 function foundSql(schema: string): string {
   return `found as (
@@ -105,11 +104,7 @@ function foundSql(schema: string): string {
         last_seen_at = now(), times_seen = f.times_seen + 1, evidence = excluded.evidence,
         order_id = coalesce(f.order_id, excluded.order_id), event_key = coalesce(f.event_key, excluded.event_key),
         source_id = coalesce(excluded.source_id, f.source_id), reference = coalesce(excluded.reference, f.reference),
-        state = case when ${opens} then 'open' else f.state end,
-        due_at = case when ${opens} then excluded.due_at else f.due_at end,
-        escalations = case when ${opens} then 0 else f.escalations end,
-        closed_at = case when ${opens} then null else f.closed_at end,
-        closed_because = case when ${opens} then null else f.closed_because end
+        ${foundAgainSql(hasNewEvidence)}
       returning f.finding_id, f.state, f.times_seen = 1 as is_new)`
 }
 
@@ -132,7 +127,7 @@ export function closedPart(
   return {
     name: 'closed_findings',
     sql: `closed_findings as (
-      update ${schema}findings f set state = 'closed', closed_at = now(), closed_because = :2
+      ${closeSql(schema, ':2')}
       where finding_id in (select finding_id from ${schema}findings where finding_id = any (:1::uuid[]) order by finding_id for update)
         and (state in ('open', 'repairing') or state = 'dismissed' and kind in ('dead_event', 'operation_dead') and not ${isSettledSql('f')})
       returning finding_id)`,

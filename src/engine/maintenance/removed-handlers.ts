@@ -14,6 +14,7 @@ import { runParts } from '../../base/postgres/write-parts.ts'
 import type { Job } from '../../base/runtime/jobs.ts'
 import { finding } from '../workflow/finding-kinds.ts'
 import { isConfigured, type HandlerConfig } from './handler-history.ts'
+import { closeSql } from '../../base/core/finding-states.ts'
 
 const kind = 'handler_removed'
 
@@ -38,8 +39,7 @@ export function removedHandlersJob(context: FindingsContext, config: HandlerConf
     noted as (update ${s}handler_history h set finding_id = null, asked_at = now(),
         asks_from = case when not is_dismissed then asks_from when not upper_inf(absences) then now() end
       from answered a where a.finding_id = h.finding_id)
-    update ${s}findings f set state = 'closed', closed_at = now(),
-      closed_because = case when is_dismissed then 'it was dismissed' else 'the handler is back, and no event is left to replay' end
+    ${closeSql(s, `case when is_dismissed then 'it was dismissed' else 'the handler is back, and no event is left to replay' end`)}
     from answered a where f.finding_id = any (a.finding_id || case when is_dismissed then sales end)`
   return {
     name: 'removed handlers',

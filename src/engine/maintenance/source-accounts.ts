@@ -17,6 +17,7 @@ import type { Job } from '../../base/runtime/jobs.ts'
 import { finding } from '../workflow/finding-kinds.ts'
 import { newerVersions, type Running } from './rollbacks.ts'
 import type { StartConfig } from './start-config.ts'
+import { closeSql } from '../../base/core/finding-states.ts'
 
 type AccountsConfig = Pick<StartConfig, 'sources' | 'findings'>
 
@@ -159,7 +160,7 @@ async function followAccounts(
   await acceptConfirmed(s, tx)
   await tx.query({
     text: `with gone as (delete ${abandonedSql(running, config)} returning *),
-      closed as (update ${s}findings set state = 'closed', closed_at = now(), closed_because = 'the source is no longer configured'
+      closed as (${closeSql(s, `'the source is no longer configured'`)}
         where finding_id in (select finding_id from gone) and state <> 'closed')
       select ${s}link_accounts(provider, account, accepted) from gone where account <> accepted
         and not exists (select from ${s}source_accounts heir join ${ownSources(config)} using (provider, name)
@@ -205,7 +206,7 @@ export async function acceptConfirmed(s: string, tx: Pick<Executor, 'query'>): P
       accepted as (update ${s}source_accounts a set accepted = account, finding_id = null, key_digest = other_key, other_key = null,
           key_seen_at = now(), key_accepted_at = case when other_key is null then key_accepted_at else now() end
         from confirmed c where (a.provider, a.name) = (c.provider, c.name))
-      update ${s}findings set state = 'closed', closed_at = now(), closed_because = 'the change was confirmed'
+      ${closeSql(s, `'the change was confirmed'`)}
       where finding_id in (select finding_id from confirmed)`,
   })
 }
@@ -244,7 +245,7 @@ export async function askAboutAccount(
   if (part !== null) await runParts(tx, [part])
   await tx.query({
     text: `with noted as (update ${s}source_accounts set finding_id = case when $4 then $3::uuid end where (provider, name) = ($1, $2))
-      update ${s}findings set state = 'closed', closed_at = now(), closed_because = 'the account is restored'
+      ${closeSql(s, `'the account is restored'`)}
       where finding_id = $3::uuid and not $4 and state <> 'closed'`,
     values: [provider, name, id, isChanged],
   })

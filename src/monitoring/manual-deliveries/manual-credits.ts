@@ -1,6 +1,6 @@
 /** Credits that an operator changes for a failing sale or refund would be changed again when billing records it. */
 import { HookledgerError } from '../../base/core/errors.ts'
-import { isSettledEventSql } from '../../base/core/settled.ts'
+import { isSettledEventSql } from '../../base/core/finding-states.ts'
 import { phrases } from '../../base/core/stored-phrases.ts'
 import type { Database } from '../../base/postgres/executor.ts'
 import { presentSubject } from '../../base/postgres/present-subject.ts'

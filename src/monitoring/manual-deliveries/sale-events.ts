@@ -1,6 +1,6 @@
 /** The unfinished payment events of a sale, and the steps that an answer takes with them. Each step joins the answer's transaction. */
 import type { ActReason } from '../../base/core/recorded-text.ts'
-import { isSettledEventSql, settledUntil } from '../../base/core/settled.ts'
+import { dismissSql, isSettledEventSql, reopenSql, settledUntil } from '../../base/core/finding-states.ts'
 import type { Database, Executor } from '../../base/postgres/executor.ts'
 import {
   orderScope,
@@ -167,7 +167,7 @@ export async function requeueEvents(
   for (const from of ['dead', 'delayed', 'deferred'] as const)
     await moveToReady(db, tx, from, keys, by)
   await tx.query({
-    text: `update ${db.schema}findings set state = 'open' where event_key = any ($1::bigint[]) and kind = 'dead_event' and state = 'dismissed'`,
+    text: `${reopenSql(db.schema)} where event_key = any ($1::bigint[]) and kind = 'dead_event' and state = 'dismissed'`,
     values: [keys],
   })
   return keys
@@ -203,12 +203,12 @@ export async function settleEvents(
     }
     // A dismissal or the owner's word outlasts a refund that fails, so a later answer does not replace it.
     const isKept = event.isSettled && !event.settledBy?.startsWith('refund:')
-    const details = JSON.stringify({ from: 'open', until: settled, answer: isKept ? event.settledBy : answer })
+    const details = JSON.stringify({ from: 'open', until: settledUntil(), answer: isKept ? event.settledBy : answer })
     await tx.query({
-      text: `with settled as (update ${s}findings set state = 'dismissed', dismissed_until = $2::timestamptz, dismissed_evidence = evidence,
-            order_id = coalesce(order_id, $6) where event_key = $1::bigint and kind = 'dead_event' returning finding_id)
-        ${insertActions(s)} select 'findings dismiss', 'finding:' || finding_id, $3, $4, $5::text::jsonb from settled`,
-      values: [event.key, settled, by.reason, by.actor, details, event.order],
+      text: `with settled as (${dismissSql(s)},
+            order_id = coalesce(order_id, $5) where event_key = $1::bigint and kind = 'dead_event' returning finding_id)
+        ${insertActions(s)} select 'findings dismiss', 'finding:' || finding_id, $2, $3, $4::text::jsonb from settled`,
+      values: [event.key, by.reason, by.actor, details, event.order],
     })
   }
   return escaped
@@ -218,8 +218,6 @@ export async function settleEvents(
 export function needsAnswer({ isSettled, settledBy }: SaleEvent, answer: SettledBy): boolean {
   return !isSettled || (answer === 'handler' && settledBy?.startsWith('refund:') === true)
 }
-
-const settled = settledUntil().toISOString()
 
 interface Stopped {
   readonly reason: string

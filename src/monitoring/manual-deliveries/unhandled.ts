@@ -3,6 +3,7 @@ import { requeueIgnoredSql } from '../../engine/inbox/requeue-ignored.ts'
 import { deliveredByHand as because } from '../../engine/ledger/answered-sales.ts'
 import type { Executor } from '../../base/postgres/executor.ts'
 import { saleIdOf } from './id-forms.ts'
+import { closeSql, reopenSql } from '../../base/core/finding-states.ts'
 
 type Sql = Pick<Executor, 'query'>
 
@@ -32,9 +33,9 @@ export async function closeAnswered(s: string, tx: Sql, withClosed: boolean): Pr
   await tx.query({
     text: `with ${reports}, answered as (select r.id, h.sale from reports r join ${s}hand_deliveries h on ${covers} for update of h),
       matched as (update ${s}hand_deliveries set is_unmatched = false where is_unmatched and sale in (select sale from answered))
-      update ${s}findings set state = 'closed', closed_at = now(), closed_because = '${because}'
+      ${closeSql(s, '$2')}
       where state = 'open' and finding_id in (select id from answered)`,
-    values: [found],
+    values: [found, because],
   })
 }
 
@@ -44,7 +45,7 @@ export async function closeAnswered(s: string, tx: Sql, withClosed: boolean): Pr
  */
 export async function reopenUnanswered(s: string, tx: Sql): Promise<string[]> {
   const reopened = await tx.query<Record<'source' | 'type' | 'sale', string>>({
-    text: `with ${reports} update ${s}findings set state = 'open', closed_at = null, closed_because = null
+    text: `with ${reports} ${reopenSql(s)}
       where finding_id in (select id from reports r where not exists (select from ${s}hand_deliveries h where ${covers}))
       returning source_id as source, evidence ->> 'type' as type, evidence ->> 'sale' as sale`,
     values: [await reportsWhere(s, tx, `f.state = 'closed' and closed_because = '${because}'`)],

@@ -3,7 +3,7 @@
  * answer removes a sale, and a dismissal does not. It starts from the failed events and the problems that are not
  * closed, so its cost does not grow with the history.
  */
-import { isKeptSql, isSettledSql } from '../../base/core/settled.ts'
+import { isKeptSql, isSettledSql } from '../../base/core/finding-states.ts'
 import { phrases } from '../../base/core/stored-phrases.ts'
 import { literal } from '../../base/postgres/literal.ts'
 import { presentSubject } from '../../base/postgres/present-subject.ts'

@@ -4,7 +4,7 @@
  */
 import { HookledgerError } from '../../base/core/errors.ts'
 import { reach } from '../../base/core/failpoints.ts'
-import { isSettled } from '../../base/core/settled.ts'
+import { isSettled } from '../../base/core/finding-states.ts'
 import type { Database, Executor } from '../../base/postgres/executor.ts'
 import { assignFinding } from '../../recovery/reconciliation/findings/actions.ts'
 import {

@@ -1,7 +1,7 @@
 /** A customer's open problems, each with its cause in one sentence and the action that fixes it. */
 import { codeSql, type FailureCode } from '../../base/core/failure-codes.ts'
 import { z } from 'zod'
-import { isSettledEventSql } from '../../base/core/settled.ts'
+import { isSettledEventSql } from '../../base/core/finding-states.ts'
 import { canRetryHelp } from '../../monitoring/health/causes/destinations.ts'
 import { failingEventProblem, type Problem } from '../../monitoring/health/causes/problem-words.ts'
 import { hasFailedSql, eventCodeSql } from '../../monitoring/health/stored-errors.ts'

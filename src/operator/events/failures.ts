@@ -1,6 +1,6 @@
 /** Dead and retrying events, singly and grouped by error, and the results of replays. */
 import { z } from 'zod'
-import { isSettledEventSql } from '../../base/core/settled.ts'
+import { isSettledEventSql } from '../../base/core/finding-states.ts'
 import type { Database } from '../../base/postgres/executor.ts'
 import { errorGroupSql } from '../../engine/inbox/event-failures.ts'
 import {

@@ -5,7 +5,7 @@
 import { wordsOf } from '../../base/core/labels.ts'
 import { inPresentWords } from '../../base/core/labels.ts'
 import { formatMoney } from '../../base/core/money.ts'
-import { isSettled } from '../../base/core/settled.ts'
+import { isSettled } from '../../base/core/finding-states.ts'
 import { isSeenByPasses, type FindingView } from '../findings/findings.ts'
 import type { RunView } from '../findings/reconciliation.ts'
 import type { ActView, DecisionView, EffectView, EventView } from '../ledger/views.ts'

@@ -19,6 +19,7 @@ import {
   type SaleEvent,
 } from '../../monitoring/manual-deliveries/sale-events.ts'
 import { eventContext, isServedByHandler, tooLate } from './handler-answers.ts'
+import { closeSql } from '../../base/core/finding-states.ts'
 
 export interface Answer {
   /** The numbers of "Give the rest", or null for "I give all of it myself". Default: the stored choice, or else null. */
@@ -92,7 +93,7 @@ async function closeUnknownPrices(
   orders: readonly string[],
 ): Promise<void> {
   await tx.query({
-    text: `update ${s}findings f set state = 'closed', closed_at = now(), closed_because = $2
+    text: `${closeSql(s, '$2')}
       where order_id = any ($1::text[]) and kind || '' = 'unknown_price' and state <> 'closed' and ${isBilledDeliveredSql(s, 'f.order_id')}`,
     values: [orders, deliveredByHand],
   })

@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { HookledgerParts } from '../../wiring.ts'
 import { queryTexts } from '../shared/row-values.ts'
+import { closeSql } from '../../base/core/finding-states.ts'
 
 /** How long to wait for an event or an order that a worker or the app has locked. */
 export const decisionMs = 10_000
@@ -28,7 +29,7 @@ export async function processNow(parts: HookledgerParts, keys: readonly string[]
   }
   // Only reconciliation would close the problem of a wait that had not reached its deadline.
   await db.query({
-    text: `update ${s}findings f set state = 'closed', closed_at = now(), closed_because = 'the condition has cleared'
+    text: `${closeSql(s)}
       where event_key = any ($1::bigint[]) and kind = 'wait_overdue' and state <> 'closed'
         and exists (select from ${s}ledger_decisions d where d.event_key = f.event_key and d.final)`,
     values: [keys],

@@ -25,6 +25,7 @@ import { storedValues } from '../../base/postgres/stored-values.ts'
 import type { CheckRun } from '../../recovery/reconciliation/checks/runner.ts'
 import type { Batch } from '../../recovery/reconciliation/checks/check.ts'
 import { batchSize } from '../../recovery/reconciliation/checks/select.ts'
+import { closeSql, resumeDismissalSql } from '../../base/core/finding-states.ts'
 
 interface Sum extends Readonly<Record<'order_id' | 'key' | 'amount' | 'currency', string>> {
   readonly kind: 'request_failed' | 'refund_excess'
@@ -140,11 +141,9 @@ async function checkDismissals(
     // A finding that 0.6.0 has closed stays closed.
     const isOwed = failures.some(({ needsRetry }) => needsRetry || state !== 'closed')
     if (isOwed !== (state === 'closed')) continue
-    const change = isOwed
-      ? `state = 'dismissed', evidence = dismissed_evidence, closed_at = null, closed_because = null`
-      : `state = 'closed', closed_at = now(), closed_because = 'the condition has cleared'`
+    const change = isOwed ? resumeDismissalSql(db.schema) : closeSql(db.schema)
     await db.query({
-      text: `update ${db.schema}findings set ${change} where finding_id = $1::uuid and state = $2 and times_seen = $3::bigint`,
+      text: `${change} where finding_id = $1::uuid and state = $2 and times_seen = $3::bigint`,
       values: [id, state, timesSeen],
     })
   }

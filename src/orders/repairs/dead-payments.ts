@@ -2,7 +2,7 @@
  * Ends the dead letters of a payment whose hook failed, as for a sold-out order, once its money is going back.
  * Until then the payment is not recorded, so reconciliation reports it as `paid_there`, which offers a refund.
  */
-import { isSettledEventSql } from '../../base/core/settled.ts'
+import { isSettledEventSql } from '../../base/core/finding-states.ts'
 import { ordersWorkflowName } from '../rules/options/options.ts'
 import { capturedName } from '../rules/route/find-order.ts'
 import { replayKeys } from '../../recovery/repair/replay/replay.ts'

@@ -1,7 +1,7 @@
 /** Deploys of the advice table's shop whose own code can fail, and what their owner does by hand. */
 import { handle } from 'hookledger'
 import { products } from '../../across/advice/shop.ts'
-import { settledUntil } from '../../../src/base/core/settled.ts'
+import { settledUntil } from '../../../src/base/core/finding-states.ts'
 import { partsOf } from '../../../src/hookledger.ts'
 import { dismissFinding } from '../../../src/recovery/reconciliation/findings/actions.ts'
 

@@ -2,7 +2,7 @@
 /** Objects that cannot be true: nothing of them is stored, and what was poisoned before is told again. */
 import { afterEach, describe, expect, it } from 'vitest'
 import { stripe } from 'hookledger'
-import { settledUntil } from '../../../src/base/core/settled.ts'
+import { settledUntil } from '../../../src/base/core/finding-states.ts'
 import { partsOf } from '../../../src/hookledger.ts'
 import type { RunReport } from '../../../src/recovery/reconciliation/report.ts'
 import { serveStripeDouble } from '../../../src/testing/simulators/stripe/serve.ts'

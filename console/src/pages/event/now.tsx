@@ -1,7 +1,7 @@
 /** Why an event is in its state, and what happens next: the first thing that somebody asks. */
 import type { ReactNode } from 'react'
 import { Link } from 'wouter'
-import { isSettled } from '../../../../src/base/core/settled.ts'
+import { isSettled } from '../../../../src/base/core/finding-states.ts'
 import { Icon } from '../../components/icons.tsx'
 import { Moment } from '../../components/moment.tsx'
 import { linkOf } from '../../links.ts'

@@ -4,7 +4,7 @@
 import type { CommandDef } from 'citty'
 import { suggestion } from '../../../base/core/unknown-options.ts'
 import { mainEvidence } from '../../../base/core/outline.ts'
-import { isSettled } from '../../../base/core/settled.ts'
+import { isSettled } from '../../../base/core/finding-states.ts'
 import { printable } from '../../../base/telemetry/printable.ts'
 import type { Cause } from '../../../monitoring/health/causes/cause.ts'
 import { findCauses } from '../../../monitoring/health/diagnose.ts'

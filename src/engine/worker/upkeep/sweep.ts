@@ -2,7 +2,7 @@
  * Moves unfinished events on when their time has come. Any number of workers may sweep at once, because each
  * locks its rows with SKIP LOCKED.
  */
-import { isSettledEventSql } from '../../../base/core/settled.ts'
+import { isSettledEventSql } from '../../../base/core/finding-states.ts'
 import { phrases } from '../../../base/core/stored-phrases.ts'
 import { withKeyedPlans } from '../../../base/postgres/transactions.ts'
 import { storedPriority, wakeParts } from '../../inbox/wake-parts.ts'

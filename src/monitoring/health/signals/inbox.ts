@@ -1,6 +1,6 @@
 /** The events that are not finished. */
 import { codeSql } from '../../../base/core/failure-codes.ts'
-import { isSettledEventSql } from '../../../base/core/settled.ts'
+import { isSettledEventSql } from '../../../base/core/finding-states.ts'
 import { errorGroupSql } from '../../../engine/inbox/event-failures.ts'
 import { isWaitSql, lastErrorSql } from '../stored-errors.ts'
 import {

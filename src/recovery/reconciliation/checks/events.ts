@@ -3,6 +3,7 @@ import { toldAgainSql } from '../../../engine/inbox/mended-event.ts'
 import { discrepancy } from '../findings/discrepancy.ts'
 import type { CheckDeps, CheckResult } from './check.ts'
 import { waitFinding } from '../../../engine/worker/upkeep/wait-finding.ts'
+import { closeSql } from '../../../base/core/finding-states.ts'
 
 const batchSize = 500
 
@@ -51,7 +52,7 @@ function decidedSql(s: string): string {
       order by f.finding_id limit $1 for update of f),
     verified as (
       update ${s}repairs r set verified_at = now() from over where r.finding_id = over.finding_id and r.verified_at is null)
-    update ${s}findings f set state = 'closed', closed_at = now(), closed_because = over.because,
+    ${closeSql(s, 'over.because')},
       event_key = over.event_key, order_id = coalesce(f.order_id, over.order_id)
     from over where f.finding_id = over.finding_id returning 1`
 }

@@ -9,6 +9,7 @@
 import { anyCodeSql } from '../../../base/core/codes-in-text.ts'
 import { hasEndedSql } from '../schedule/due.ts'
 import type { CheckDeps } from './check.ts'
+import { closeIfSql } from '../../../base/core/finding-states.ts'
 
 /**
  * Notes in the evidence that the providers' events are recovered, and closes the finding if it is also
@@ -41,10 +42,8 @@ export async function trackRestores({
   })
   if (rows.length === 0) return 0
   const updated = await db.query<{ state: string }>({
-    text: `update ${s}findings set evidence = evidence || '{"provider_events": "recovered"}',
-        state = case state when 'dismissed' then 'closed' else state end,
-        closed_at = case state when 'dismissed' then now() end,
-        closed_because = case state when 'dismissed' then 'it was dismissed, and reconciliation has covered the lost period for every source' end
+    text: `${closeIfSql(s, `state = 'dismissed'`, `'it was dismissed, and reconciliation has covered the lost period for every source'`, 'state')},
+        evidence = evidence || '{"provider_events": "recovered"}'
       where finding_id = any ($1::uuid[]) and state <> 'closed' returning state`,
     values: [rows.map(({ id }) => id)],
   })

@@ -2,7 +2,7 @@
  * Finds orders that have stayed in their initial state for long, without a payment or an effect. One whose event was
  * rejected or settled is not abandoned, and has a finding already.
  */
-import { isSettledEventSql } from '../../../base/core/settled.ts'
+import { isSettledEventSql } from '../../../base/core/finding-states.ts'
 import type { Executor } from '../../../base/postgres/executor.ts'
 import { entitles, type Workflow } from '../../../engine/workflow/workflow.ts'
 import { ofOrder, type Discrepancy } from '../findings/discrepancy.ts'

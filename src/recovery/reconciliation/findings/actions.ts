@@ -2,7 +2,7 @@
 import { comparedSql } from '../../../engine/workflow/kinds/causes.ts'
 import { HookledgerError } from '../../../base/core/errors.ts'
 import { nameFlaw, reasonFlaw, type ActReason } from '../../../base/core/recorded-text.ts'
-import { isKeptSql, isSettled, isSettledSql } from '../../../base/core/settled.ts'
+import { closeIfSql, dismissSql, isKeptSql, isSettled, isSettledSql } from '../../../base/core/finding-states.ts'
 import { recordAction } from '../../../engine/ledger/operator-actions.ts'
 import type { Database, Executor } from '../../../base/postgres/executor.ts'
 import { keepDead } from './keep-dead.ts'
@@ -91,7 +91,7 @@ export async function dismissFinding(
       return { ...report, isUnchanged: true }
     const day = until.toISOString()
     const rows = await tx.query({
-      text: `update ${db.schema}findings set state = 'dismissed', dismissed_until = $2::timestamptz, dismissed_evidence = evidence
+      text: `${dismissSql(db.schema, '$2::timestamptz')}
         where finding_id = any ($1::uuid[]) and $2::timestamptz > now() returning 1`,
       values: [[findingId, ...others], day],
     })
@@ -135,9 +135,7 @@ export async function reopenDismissed(
   const s = db.schema
   const hasEnded = `kind in ('api_version_differs', 'thin_events') and last_seen_at < now() - interval '1 day'`
   const rows = await db.query<{ state: string }>({
-    text: `update ${s}findings set state = case when ${hasEnded} then 'closed' else 'open' end,
-        closed_at = case when ${hasEnded} then now() else closed_at end,
-        closed_because = case when ${hasEnded} then 'no recent event shows it' else closed_because end, escalations = 0,
+    text: `${closeIfSql(s, hasEnded, `'no recent event shows it'`, `'open'`)}, escalations = 0,
         due_at = now() + (case class when 'lag' then $1::bigint else $2::bigint end) * interval '1 millisecond'
       where finding_id in (select finding_id from ${s}findings where state = 'dismissed' and dismissed_until <= now()
         order by finding_id limit 1000 for update skip locked)

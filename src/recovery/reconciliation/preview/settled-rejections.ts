@@ -1,5 +1,5 @@
 /** The owner may have served the buyer of a settled rejection or dead event by hand, so a corrected workflow must not apply it. */
-import { settledUntil } from '../../../base/core/settled.ts'
+import { settledUntil } from '../../../base/core/finding-states.ts'
 import type { Registry } from '../../../engine/workflow/define/registry.ts'
 import { isBuiltIn } from '../../../engine/workflow/workflow.ts'
 import type { Previewed, PreviewScope } from './inputs.ts'

@@ -22,6 +22,7 @@ import type { PreparePage, RecordList } from '../scan/page.ts'
 import type { SourceRun } from '../schedule/source-run.ts'
 import { handlerTimes, presenceAt, type HandlerTime } from './handler-times.ts'
 import { ownSince } from './own-records.ts'
+import { closeSql } from '../../../base/core/finding-states.ts'
 
 const kind = 'sale_unhandled'
 
@@ -221,10 +222,7 @@ export async function closeUnhandledSales(db: Database): Promise<number> {
   const s = db.schema
   const hasEventArrived = `${s}has_sale_event(source_id, evidence ->> 'type', evidence ->> 'sale', null)`
   const closed = await db.query({
-    text: `update ${s}findings
-      set state = 'closed',
-        closed_at = now(),
-        closed_because = case state when 'dismissed' then 'it was dismissed' else 'its event has arrived' end
+    text: `${closeSql(s, `case state when 'dismissed' then 'it was dismissed' else 'its event has arrived' end`)}
       where kind = '${kind}'
         and (state = 'dismissed'
           or state in ('open', 'repairing') and ${hasEventArrived})

@@ -6,6 +6,7 @@ import { storable } from '../../../base/postgres/storable-text.ts'
 import type { OrderLedger } from '../../../engine/workflow/order.ts'
 import { activePairs } from './draft.ts'
 import type { RepairDecision } from './repair-decision.ts'
+import { acceptSql, closeSql, startRepairSql } from '../../../base/core/finding-states.ts'
 
 /** A stored repair. */
 export interface RecordedRepair {
@@ -69,7 +70,7 @@ export async function recordRepair(
       act as (
         ${insertActions(schema)}
         values ('repair apply', 'finding:' || $2::text, $4, $5, $10::text::jsonb))
-      update ${schema}findings set state = 'repairing' where finding_id = $2::uuid`,
+      ${startRepairSql(schema)} where finding_id = $2::uuid`,
     values: [
       plan.id,
       plan.findingId,
@@ -103,9 +104,6 @@ export interface FindingEnd {
   readonly as: 'closed' | 'dismissed'
 }
 
-/** How long an accepted finding stays dismissed if its evidence does not change. */
-const acceptedYears = 10
-
 /** Ends a finding and marks its repairs as verified, in one statement. Returns false if it had already ended. */
 export async function endFinding(
   schema: string,
@@ -116,12 +114,10 @@ export async function endFinding(
     text: `with verified as (
         update ${schema}repairs set verified_at = now()
         where finding_id = $1::uuid and verified_at is null)
-      update ${schema}findings set state = $2, closed_at = now(), closed_because = $3,
-        dismissed_until = case when $2 = 'dismissed' then now() + interval '${acceptedYears} years' else dismissed_until end,
-        dismissed_evidence = case when $2 = 'dismissed' then evidence else dismissed_evidence end
+      ${(end.as === 'closed' ? closeSql : acceptSql)(schema, '$2')}
       where finding_id = $1::uuid and state in ('open', 'repairing')
       returning 1`,
-    values: [end.findingId, end.as, storable(end.because)],
+    values: [end.findingId, storable(end.because)],
   })
   return rows.length > 0
 }

@@ -11,6 +11,7 @@ import { eachWhileAnswered } from './patience.ts'
 import { readChoice } from './plan.ts'
 import type { RepairContext } from './ports.ts'
 import { endFinding, type RecordedRepair } from './record.ts'
+import { reopenSql } from '../../../base/core/finding-states.ts'
 
 /** A repair that has not been verified yet. */
 export type UnverifiedRepair = Pick<RecordedRepair, 'findingId' | 'choice' | 'actor'>
@@ -82,7 +83,7 @@ export async function reopenAfterRefund(context: RepairContext, findingId: strin
       await db.query({
         text: `with verified as (update ${db.schema}repairs set verified_at = now()
             where repair_id = $1::uuid and verified_at is null returning finding_id)
-          update ${db.schema}findings set state = 'open'
+          ${reopenSql(db.schema)}
           where finding_id in (select finding_id from verified) and state = 'repairing'`,
         values: [latest.repairId],
       })

@@ -1,6 +1,6 @@
 /** Finds the events of a replay, by id or by a filter. It only reads. */
 import { HookledgerError } from '../../../base/core/errors.ts'
-import { isSettledEventSql } from '../../../base/core/settled.ts'
+import { isSettledEventSql } from '../../../base/core/finding-states.ts'
 import { errorGroupSql } from '../../../engine/inbox/event-failures.ts'
 import type { Database, Value } from '../../../base/postgres/executor.ts'
 import { requireKnown } from '../../../base/core/config-problem.ts'

@@ -5,7 +5,7 @@
  */
 import { HookledgerError } from '../../../base/core/errors.ts'
 import type { ActReason } from '../../../base/core/recorded-text.ts'
-import { isSettledEventSql } from '../../../base/core/settled.ts'
+import { isSettledEventSql } from '../../../base/core/finding-states.ts'
 import { insertActions } from '../../../engine/ledger/operator-actions.ts'
 import type { Database, Executor } from '../../../base/postgres/executor.ts'
 import { findReplayable, type RecordedDecision } from './replay-lookup.ts'

@@ -3,7 +3,7 @@
 import { createHookledger, handle, stripe } from 'hookledger'
 import { expect, it, onTestFinished } from 'vitest'
 import { syncBilling } from '../../../../src/billing/import/sync.ts'
-import { settledUntil } from '../../../../src/base/core/settled.ts'
+import { settledUntil } from '../../../../src/base/core/finding-states.ts'
 import { listFailures } from '../../../../src/operator/events/failures.ts'
 import { markDelivered, undoDelivered } from '../../../../src/operator/takings/delivered.ts'
 import { answerSales } from '../../../../src/operator/takings/answers.ts'
