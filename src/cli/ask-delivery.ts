@@ -1,7 +1,7 @@
 /** The questions of "Already delivered" for a person at a terminal. None has a default that gives or withholds anything. */
 import { printable } from '../base/telemetry/printable.ts'
-import type { AnswerChoices } from '../operator/takings/answers.ts'
-import type { DeliveryQuestion } from '../operator/takings/question.ts'
+import type { AnswerChoices } from '../monitoring/manual-deliveries/answers.ts'
+import type { DeliveryQuestion } from '../monitoring/manual-deliveries/question.ts'
 import { ask } from './ask.ts'
 import { usageError } from './command.ts'
 import { HookledgerError } from '../base/core/errors.ts'

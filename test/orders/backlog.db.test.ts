@@ -1,7 +1,7 @@
 // @module-tag slow
 /** In a backlog, an order's rare surroundings are read only when a cheaper statement shows that it has some. */
 import { expect, it } from 'vitest'
-import { markDelivered } from '../../src/operator/takings/delivered.ts'
+import { markDelivered } from '../../src/monitoring/manual-deliveries/delivered.ts'
 import { untilLocked } from '../support/probe.ts'
 import { paid, refund, useOwnShop } from './own-scene.ts'
 import { carts, openWith, providers } from './requests/scene.ts'

@@ -21,7 +21,7 @@ import {
   totalOf,
 } from '../../orders/rules/decide/state.ts'
 import { isOutdated } from '../../orders/rules/decide/changes-without-event.ts'
-import { isBrokenQuery, noRows } from '../../orders/rules/rows/app-rows.ts'
+import { noRows } from '../../orders/rules/rows/app-rows.ts'
 import { derivedHash } from '../../orders/rules/sales/row.ts'
 import type { Database } from '../../base/postgres/executor.ts'
 import { describeDatabaseError, sqlstateOf } from '../../base/postgres/sqlstate.ts'
@@ -129,20 +129,6 @@ async function readRowAndLedger(
       problems: [],
     }
   }
-}
-
-/** The ids of the rows with this order number. */
-export async function numberedOrders(
-  db: Database,
-  orders: ResolvedOrders | null,
-  number: string,
-): Promise<string[]> {
-  if (orders?.options.columns?.number === undefined) return []
-  return orders.rows.numbered(db, number).catch((error: unknown) => {
-    // The console's role may have no right on the app's table, which the order's own page reports.
-    if (isBrokenQuery(error)) return []
-    throw error
-  })
 }
 
 function viewOf({

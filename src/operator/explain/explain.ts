@@ -25,7 +25,7 @@ import { findFindings, operationOf } from '../findings/findings.ts'
 import { readHandDelivery, type HandDeliveryView } from '../orders/hand-delivery.ts'
 import { noneInSequence, shownOperations, type Sequenced } from '../outbox/operations.ts'
 import { takingsStory, type TakingsStory } from '../takings/lines.ts'
-import { numberedOrders, readAppOrder, type AppOrderView } from './app-order.ts'
+import { readAppOrder, type AppOrderView } from './app-order.ts'
 import { findSubject, type Subject } from './find-subject.ts'
 import { readRecord, type OrderRecord } from './order-record.ts'
 import { invoicedOrders } from './search.ts'
@@ -35,6 +35,7 @@ import { untaggedEvents } from './untagged.ts'
 import { queryTexts } from '../shared/row-values.ts'
 import { unservedSales } from '../../monitoring/manual-deliveries/unserved.ts'
 import { describeUnserved } from '../unserved/sales.ts'
+import { numberedOrders } from '../../orders/calls/numbered-orders.ts'
 
 /** The answer of `hookledger explain`; the keys are what `--json` prints. */
 export type Explanation = NonNullable<Awaited<ReturnType<typeof explain>>>

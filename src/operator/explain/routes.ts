@@ -14,7 +14,7 @@ import { flag, text } from '../shared/columns.ts'
 import { configuredWorkflow, sequencedOf } from '../shared/config.ts'
 import { eventParams, findingParams, operationParams, orderParams } from '../shared/inputs.ts'
 import { readRoute, type ApiRoute } from '../shared/route.ts'
-import { appOrderView, numberedOrders, readAppOrder } from './app-order.ts'
+import { appOrderView, readAppOrder } from './app-order.ts'
 import { eventDetail, eventRecord } from './event-record.ts'
 import { findOrder } from './find-order.ts'
 import { presentWordsOf, withPresentTitles, withPresentWords } from '../findings/present-words.ts'
@@ -36,6 +36,7 @@ import { invalidInput, notFound } from '../shared/errors.ts'
 import { readSummary, summaryView } from '../orders/summary.ts'
 import { whyNotResendable } from '../outbox/controls.ts'
 import { describeUnserved, unservedSaleView } from '../unserved/sales.ts'
+import { numberedOrders } from '../../orders/calls/numbered-orders.ts'
 
 const orderAnswer = recordView.extend({
   order_id: text,

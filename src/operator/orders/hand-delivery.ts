@@ -5,7 +5,7 @@ import { orderScope } from '../../engine/ledger/hand-deliveries.ts'
 import { readOrders } from '../../engine/ledger/read-orders.ts'
 import type { Database } from '../../base/postgres/executor.ts'
 import { queryView, text, time, type View } from '../shared/columns.ts'
-import { takenBackNotes } from '../takings/billing-notes.ts'
+import { takenBackNotes } from '../../monitoring/manual-deliveries/billing-notes.ts'
 
 const storedAnswer = z.strictObject({
   /** The id under which the answer is stored, and which `--undo` takes. */

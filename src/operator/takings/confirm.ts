@@ -6,9 +6,7 @@ import { recordAction } from '../../engine/ledger/operator-actions.ts'
 import { createOrders } from '../../orders/calls/orders-api.ts'
 import type { HookledgerParts } from '../../wiring.ts'
 import type { Database } from '../../base/postgres/executor.ts'
-import { askedSources, coverageOf } from '../../monitoring/payments/coverage.ts'
-import { judgeLines, storeCounts } from '../../monitoring/payments/judge.ts'
-import { findSkipped } from '../../monitoring/payments/skipped.ts'
+import { recount } from '../../monitoring/payments/recount.ts'
 import { text, type View } from '../shared/columns.ts'
 import { findDeclined, listLines, type TakingsLine } from './lines.ts'
 import { notFound } from '../shared/errors.ts'
@@ -80,16 +78,8 @@ export async function confirmSales(
     results.push(result)
     onResult?.(result)
   }
-  await recount(parts)
+  await recount(db, parts.config)
   return results
-}
-
-/** Brings the headline and the questions up to date with the sales that were just served. */
-export async function recount(parts: HookledgerParts): Promise<void> {
-  const db = parts.database()
-  for (const source of coverageOf(parts.config).covered)
-    await storeCounts(db, source, await judgeLines(db, source, {}))
-  for (const source of askedSources(parts.config)) await findSkipped(db, source)
 }
 
 /** The ledger itself would not deliver a sale again that was served by hand, but the result would say `fulfilled`. */

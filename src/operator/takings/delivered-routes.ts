@@ -6,10 +6,10 @@ import { requireEvent } from '../events/event-named.ts'
 import { flag, text } from '../shared/columns.ts'
 import { eventParams, idText, reasonBody, reasonText } from '../shared/inputs.ts'
 import { actionRoute, defineRoute, readRoute, type ApiRoute } from '../shared/route.ts'
-import { answerChoices, answerResult, answerSales } from './answers.ts'
-import { deliveredSale, listDelivered } from './delivered.ts'
-import { answerEvent, readContext, isServedByHandler } from './handler-answers.ts'
-import { askAbout, deliveryQuestion } from './question.ts'
+import { answerChoices, answerResult, deliveredSale, deliveryQuestion, listDelivered } from './answer-views.ts'
+import { answerSales } from '../../monitoring/manual-deliveries/answers.ts'
+import { answerEvent, readContext, isServedByHandler } from '../../monitoring/manual-deliveries/handler-answers.ts'
+import { askAbout } from '../../monitoring/manual-deliveries/question.ts'
 
 export const deliveredRoutes: readonly ApiRoute[] = [
   readRoute({

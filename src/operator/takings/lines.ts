@@ -11,7 +11,7 @@ import { amount, text, time, type View } from '../shared/columns.ts'
 import { period, textFilter } from '../shared/inputs.ts'
 import type { ListRequest } from '../shared/list.ts'
 import { during, readPage, type Page } from '../shared/pager.ts'
-import { queryTexts } from '../shared/row-values.ts'
+import { linesOfSale } from '../../monitoring/payments/sale-lines.ts'
 
 export const takingsLine = z.strictObject({
   source: text,
@@ -90,20 +90,6 @@ export async function listLines(
 
 const boughtSql = `(select string_agg(concat(i ->> 'quantity', ' × ', coalesce(i ->> 'name', i ->> 'product', 'an item'), ' (' || (i ->> 'price') || ')'), ', ')
   from jsonb_array_elements(x.items) i)`
-
-/** The ids of the lines that belong with this id: its own, its sale's, and those of their payments. */
-async function linesOfSale(db: Database, id: string): Promise<string[]> {
-  const s = db.schema
-  const sql = `select distinct l.id from ${s}takings_accounts a
-      left join lateral (select * from ${s}takings_lines x where x.source_id = a.source_id and x.id = $1 offset 0) own on true
-      left join lateral (select * from ${s}takings_objects x where x.source_id = a.source_id and x.object_id = any (array[$1] || own.payments) offset 0) o on true
-      left join lateral (select * from ${s}takings_lines x where x.source_id = a.source_id and x.id = o.invoice offset 0) bill on true
-      cross join lateral (
-        select x.id from ${s}takings_lines x where x.source_id = a.source_id and x.id in ($1, o.session, o.invoice)
-        union all select x.id from ${s}takings_lines x
-        where x.source_id = a.source_id and x.payments[1] = any (array[$1] || own.payments || bill.payments) offset 0) l`
-  return queryTexts(db, sql, [id])
-}
 
 /** A sale that `creates` has declined, and that has no order. */
 export interface DeclinedSale {

@@ -5,7 +5,7 @@ import { keepTerms } from '../../../src/billing/import/keep-terms.ts'
 import { syncBilling } from '../../../src/billing/import/sync.ts'
 import { products, useStore } from '../store.ts'
 import { findCauses } from '../../../src/monitoring/health/diagnose.ts'
-import { markDelivered } from '../../../src/operator/takings/delivered.ts'
+import { markDelivered } from '../../../src/monitoring/manual-deliveries/delivered.ts'
 import { sellersOf } from '../../../src/billing/calls/sellers.ts'
 import { withTakings } from '../../monitoring/payments/scene.ts'
 

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest'
 import { keepTerms } from '../../../src/billing/import/keep-terms.ts'
 import { syncBilling } from '../../../src/billing/import/sync.ts'
 import { syncLines } from '../../../src/cli/format/import-text.ts'
-import { markDelivered } from '../../../src/operator/takings/delivered.ts'
+import { markDelivered } from '../../../src/monitoring/manual-deliveries/delivered.ts'
 import { products, useStore } from '../store.ts'
 
 const openStore = useStore()

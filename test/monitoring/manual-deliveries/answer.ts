@@ -1,7 +1,7 @@
 /** Gives one answer. The patterns of `fatal` match its statements in turn, and it is killed before it sends the last. */
 import { createHookledger } from 'hookledger'
 import { partsOf } from '../../../src/hookledger.ts'
-import { markDelivered } from '../../../src/operator/takings/delivered.ts'
+import { markDelivered } from '../../../src/monitoring/manual-deliveries/delivered.ts'
 import { shopConfig, withoutCreates } from '../../orders/sales/shop.ts'
 import { killAt } from './kill-at.ts'
 

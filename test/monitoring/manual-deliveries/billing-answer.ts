@@ -1,7 +1,7 @@
 /** Gives one answer for billing. The patterns of `fatal` match its statements in turn, and it is killed before it sends the last. */
 import { createHookledger, stripe } from 'hookledger'
 import { partsOf } from '../../../src/hookledger.ts'
-import { answerSales } from '../../../src/operator/takings/answers.ts'
+import { answerSales } from '../../../src/monitoring/manual-deliveries/answers.ts'
 import { killAt } from './kill-at.ts'
 
 const { url, source, products, id, choices, fatal } = JSON.parse(process.argv[2])

@@ -2,7 +2,7 @@
 /** Kills the process that gives the rest, or takes that back, between its steps. Nobody repeats the answer. */
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
-import { answerSales } from '../../../src/operator/takings/answers.ts'
+import { answerSales } from '../../../src/monitoring/manual-deliveries/answers.ts'
 import { products, secret, useStore } from '../../billing/store.ts'
 import { startScript } from '../../support/failpoint-process.ts'
 

@@ -2,7 +2,7 @@
 /** Kills the process that stores an owner's answer, and the reconciliation that completes it. */
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
-import { markDelivered } from '../../../src/operator/takings/delivered.ts'
+import { markDelivered } from '../../../src/monitoring/manual-deliveries/delivered.ts'
 import { signingSecret, useSalesShop } from '../../orders/sales/scene.ts'
 import { withoutCreates } from '../../orders/sales/shop.ts'
 import { startScript } from '../../support/failpoint-process.ts'

@@ -3,7 +3,7 @@
 import { stripe } from 'hookledger'
 import { describe, expect, it } from 'vitest'
 import { confirmSales, findSale, saleOf } from '../../../src/operator/takings/confirm.ts'
-import { markDelivered } from '../../../src/operator/takings/delivered.ts'
+import { markDelivered } from '../../../src/monitoring/manual-deliveries/delivered.ts'
 import { listLines } from '../../../src/operator/takings/lines.ts'
 import { listSkipped, markGroup } from '../../../src/operator/takings/skipped.ts'
 import { takingsHeadline } from '../../../src/monitoring/payments/headline.ts'

@@ -1,24 +1,19 @@
 /** Processes the events that an answer has queued, so that its result can be reported. Workers finish what is left. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { HookledgerParts } from '../../wiring.ts'
-import { queryTexts } from '../shared/row-values.ts'
+import type { AnswerParts } from './answer-parts.ts'
 import { closeSql } from '../../base/core/finding-states.ts'
 
 /** How long to wait for an event or an order that a worker or the app has locked. */
 export const decisionMs = 10_000
 
-export async function processNow(parts: HookledgerParts, keys: readonly string[]): Promise<void> {
+export async function processNow(parts: AnswerParts, keys: readonly string[]): Promise<void> {
   if (keys.length === 0) return
   const db = parts.database()
   const s = db.schema
-  const among = async (rows: string): Promise<bigint[]> =>
-    (
-      await queryTexts(
-        db,
-        `select event_key::text from ${s}${rows} event_key = any ($1::bigint[]) order by 1`,
-        [keys],
-      )
-    ).map(BigInt)
+  const among = async (rows: string): Promise<bigint[]> => {
+    const text = `select event_key::text as key from ${s}${rows} event_key = any ($1::bigint[]) order by 1`
+    return (await db.query<{ key: string }>({ text, values: [keys] })).map(({ key }) => BigInt(key))
+  }
   for (const until = performance.now() + decisionMs; performance.now() < until; await sleep(20)) {
     const ready = await among('inbox_ready where')
     // An event with a function runs only in a transaction of its own.

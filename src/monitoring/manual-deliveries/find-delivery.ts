@@ -16,19 +16,18 @@ import {
   isRandomId,
   saleIdOf,
   scopesOf,
-} from '../../monitoring/manual-deliveries/id-forms.ts'
+} from './id-forms.ts'
 import {
   ordersOf,
   recordedDeliveries,
   wasAlsoDelivered,
   type NamedOrder,
-} from '../../monitoring/manual-deliveries/ledger.ts'
-import { eventsNaming, fetchIds, linkedIds } from '../../monitoring/manual-deliveries/trace.ts'
-import type { TakingsConfig } from '../../monitoring/payments/coverage.ts'
-import { numberedOrders } from '../explain/app-order.ts'
-import { notFound } from '../shared/errors.ts'
-import { listLines } from './lines.ts'
-import { wasHandled } from '../../monitoring/manual-deliveries/handled.ts'
+} from './ledger.ts'
+import { eventsNaming, fetchIds, linkedIds } from './trace.ts'
+import type { TakingsConfig } from '../payments/coverage.ts'
+import { numberedOrders } from '../../orders/calls/numbered-orders.ts'
+import { paidLinesOf } from '../payments/sale-lines.ts'
+import { wasHandled } from './handled.ts'
 
 type Sql = Pick<Executor, 'query'>
 
@@ -124,7 +123,7 @@ export async function findDelivery(
     const isUnknown = own === undefined && !row.exists
     const scopes = isUnknown ? scopesOf(config, row.id) : [orderScope]
     if (scopes.length === 0)
-      throw notFound(
+      throw new HookledgerError('HKL_NOT_FOUND', 
         `${JSON.stringify(id.slice(0, 100))} cannot be the id of one of your sales, so nothing was changed: give ${expectedIds(config)}`,
       )
     const early = scopes.map((scope) => ({
@@ -272,14 +271,13 @@ function billingSellsAt({ sources, billing }: TakingsConfig, provider: string): 
 }
 
 async function listedSale(db: Database, id: string): Promise<Found | undefined> {
-  const { items } = await listLines(db, { id, limit: 50 })
-  const lines = items.filter(({ kind }) => kind === 'payment' || kind === 'sale')
+  const lines = await paidLinesOf(db, id)
   const line = lines.find((each) => each.id === id) ?? lines[0]
   if (line === undefined) return undefined
   const kept = lines.filter(({ outcome }) => outcome !== 'returned')
   const isServed = kept.every(({ outcome }) => outcome === 'served')
   return {
-    scope: line.namespace.slice(0, line.namespace.indexOf(':')),
+    scope: line.provider,
     sale: line.sale ?? line.payment ?? line.id,
     objects: lines.flatMap((each) => [each.id, each.payment ?? each.id]),
     refusal: kept.length === 0 ? unpaid : isServed ? served : undefined,

@@ -3,7 +3,7 @@ import { HookledgerError } from '../../base/core/errors.ts'
 import type { ActReason } from '../../base/core/recorded-text.ts'
 import type { Executor } from '../../base/postgres/executor.ts'
 import { sourceLookup } from '../../providers/shared/source/configured-source.ts'
-import type { HookledgerParts } from '../../wiring.ts'
+import type { AnswerParts } from './answer-parts.ts'
 import {
   needsAnswer,
   readEvents,
@@ -13,23 +13,23 @@ import {
   type ReadContext,
   type SaleEvent,
   type SettledBy,
-} from '../../monitoring/manual-deliveries/sale-events.ts'
+} from './sale-events.ts'
 import { processNow } from './process-now.ts'
-import { failedWorkOf } from '../../monitoring/manual-deliveries/failed-work.ts'
-import { skipFailingHook } from '../../monitoring/manual-deliveries/skip-hook.ts'
+import { failedWorkOf } from './failed-work.ts'
+import { skipFailingHook } from './skip-hook.ts'
 
-export async function eventContext(parts: HookledgerParts): Promise<EventContext> {
+export async function eventContext(parts: AnswerParts): Promise<EventContext> {
   return { ...(await parts.contexts()).sweep, registry: parts.config.registry }
 }
 
 /** For reads. Unlike `eventContext`, it does not register this process's configuration. */
-export function readContext(parts: HookledgerParts): ReadContext {
+export function readContext(parts: AnswerParts): ReadContext {
   const { sources, registry } = parts.config
   return { db: parts.database(), sources: sourceLookup(sources), registry }
 }
 
 /** Whether only handlers can serve this event's sale, so that an answer about the sale is one about them. */
-export function isServedByHandler({ config }: HookledgerParts, { source }: SaleEvent): boolean {
+export function isServedByHandler({ config }: AnswerParts, { source }: SaleEvent): boolean {
   const name = source ?? ''
   return !config.orders?.sources.has(name) && !config.billing?.catalogue.byId.has(name)
 }
@@ -63,7 +63,7 @@ export function withHandler(events: readonly SaleEvent[], about: string): SaleEv
 
 /** Returns whether one of the events was not settled yet. */
 export async function answerHandlers(
-  parts: HookledgerParts,
+  parts: AnswerParts,
   events: readonly SaleEvent[],
   by: ActReason,
   answer: SettledBy = 'handler',
@@ -79,7 +79,7 @@ export async function answerHandlers(
 
 /** Records that the work of the function that fails for this event was done by hand. Returns whether that is new. */
 export async function answerEvent(
-  parts: HookledgerParts,
+  parts: AnswerParts,
   key: string,
   by: ActReason,
 ): Promise<boolean> {

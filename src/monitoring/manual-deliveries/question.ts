@@ -1,44 +1,41 @@
 /** What the console and a terminal ask an owner who has served a sale by hand, and what they show with that question. */
-import { z } from 'zod'
 import { readAnsweredSale } from '../../billing/calls/answered-sale.ts'
 import { orderScope, type HandDelivery } from '../../engine/ledger/hand-deliveries.ts'
 import type { Database } from '../../base/postgres/executor.ts'
-import type { HookledgerParts } from '../../wiring.ts'
-import { ordersOf } from '../../monitoring/manual-deliveries/ledger.ts'
+import type { AnswerParts } from './answer-parts.ts'
+import { ordersOf } from './ledger.ts'
 import {
   eventsOfSales,
   needsAnswer,
   type SaleEvent,
-} from '../../monitoring/manual-deliveries/sale-events.ts'
-import { eventsNaming, fetchIds } from '../../monitoring/manual-deliveries/trace.ts'
-import { flag, text, type View } from '../shared/columns.ts'
+} from './sale-events.ts'
+import { eventsNaming, fetchIds } from './trace.ts'
 import { findDelivery } from './find-delivery.ts'
 import { readContext } from './handler-answers.ts'
 
-export const deliveryQuestion = z.strictObject({
+export interface DeliveryQuestion {
   /** What would deliver the sale. */
-  feature: z.enum(['orders', 'billing', 'handlers']),
+  readonly feature: 'orders' | 'billing' | 'handlers'
   /** Why the sale cannot be marked as delivered. */
-  refusal: text.nullable(),
+  readonly refusal: string | null
   /** Whether nothing knows the id, so that an answer needs `unknown`. */
-  unknown: flag,
+  readonly unknown: boolean
   /** Whether billing has granted every line already. */
-  granted: flag,
+  readonly granted: boolean
   /** The types of its events whose handler has not run, and is not stopped. */
-  handlers: z.array(text),
+  readonly handlers: readonly string[]
   /** What billing would still give for it, with its later months. Null if that is not known. */
-  gives: z.array(text).nullable(),
+  readonly gives: readonly string[] | null
   /** The credits whose number "Give the rest" needs. */
-  credits: z.array(text),
+  readonly credits: readonly string[]
   /** The buyer's manual grants since the payment. Null if the buyer is not known. */
-  manual_grants: z.array(text).nullable(),
+  readonly manual_grants: readonly string[] | null
   /** Whether the provider shows a full refund. */
-  refunded: flag,
-})
-export type DeliveryQuestion = View<typeof deliveryQuestion>
+  readonly refunded: boolean
+}
 
 /** @throws HookledgerError HKL_NOT_FOUND or HKL_TAKINGS_INVALID */
-export async function askAbout(parts: HookledgerParts, id: string): Promise<DeliveryQuestion> {
+export async function askAbout(parts: AnswerParts, id: string): Promise<DeliveryQuestion> {
   const {
     deliveries,
     refusal = null,
@@ -63,7 +60,7 @@ export async function askAbout(parts: HookledgerParts, id: string): Promise<Deli
 
 /** A sale that neither has taken yet counts as billing's, because only that answer has consequences to explain. */
 export async function featureOf(
-  parts: HookledgerParts,
+  parts: AnswerParts,
   deliveries: readonly HandDelivery[],
   events: readonly SaleEvent[],
 ): Promise<DeliveryQuestion['feature']> {
@@ -82,7 +79,7 @@ export async function featureOf(
 
 /** The payments of a sale of `orders`, if its provider shows that all of them were refunded in full. Otherwise none. */
 export async function refundedPayments(
-  parts: HookledgerParts,
+  parts: AnswerParts,
   deliveries: readonly HandDelivery[],
 ): Promise<string[]> {
   const { config } = parts

@@ -1,7 +1,6 @@
 /** Records that a person has delivered named sales, and takes that back. */
 import { randomUUID } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { z } from 'zod'
 import { startReviews } from '../../billing/calls/answered-sale.ts'
 import { HookledgerError } from '../../base/core/errors.ts'
 import type { ActReason } from '../../base/core/recorded-text.ts'
@@ -13,10 +12,10 @@ import {
 } from '../../engine/ledger/hand-deliveries.ts'
 import { insertActions } from '../../engine/ledger/operator-actions.ts'
 import { commandEvent } from '../../orders/rules/route/read-report.ts'
-import type { HookledgerParts } from '../../wiring.ts'
+import type { AnswerParts } from './answer-parts.ts'
 import type { Database, Executor } from '../../base/postgres/executor.ts'
 import { databaseNow } from '../../recovery/reconciliation/provider/sources.ts'
-import { linkDelivery } from '../../monitoring/manual-deliveries/check.ts'
+import { linkDelivery } from './check.ts'
 import {
   answersAbout,
   coveredUntilMs,
@@ -24,14 +23,11 @@ import {
   recordedDeliveries,
   wasAlsoDelivered,
   type NamedOrder,
-} from '../../monitoring/manual-deliveries/ledger.ts'
-import { eventsNaming, linkedIds } from '../../monitoring/manual-deliveries/trace.ts'
-import { closeAnswered, reopenUnanswered } from '../../monitoring/manual-deliveries/unhandled.ts'
-import { notFound } from '../shared/errors.ts'
-import { text, time, type View } from '../shared/columns.ts'
-import { queryTexts } from '../shared/row-values.ts'
+} from './ledger.ts'
+import { eventsNaming, linkedIds } from './trace.ts'
+import { closeAnswered, reopenUnanswered } from './unhandled.ts'
 import { followAnswer, followUndo, type Answer } from './answer-steps.ts'
-import { recount } from './confirm.ts'
+import { recount } from '../payments/recount.ts'
 import { findDelivery, wasServedByHandler } from './find-delivery.ts'
 import { decisionMs, processNow } from './process-now.ts'
 
@@ -42,7 +38,7 @@ import { decisionMs, processNow } from './process-now.ts'
  * @throws HookledgerError HKL_NOT_FOUND or HKL_TAKINGS_INVALID
  */
 export async function markDelivered(
-  parts: HookledgerParts,
+  parts: AnswerParts,
   ids: readonly string[],
   by: ActReason,
   acceptsUnknown: boolean = false,
@@ -61,7 +57,7 @@ export async function markDelivered(
         `${id} cannot be marked as delivered, because ${why}: nothing was changed`,
       )
     if (isUnknown && !acceptsUnknown)
-      throw notFound(
+      throw new HookledgerError('HKL_NOT_FOUND', 
         `${noSuchSale(id)}: check the id, and if its webhook has not arrived, repeat this with --unknown`,
       )
     deliveries.push(...found.deliveries)
@@ -90,7 +86,7 @@ function noSuchSale(id: string): string {
 
 /** Takes back the answer that each id names, and runs what that has skipped. @throws HookledgerError HKL_NOT_FOUND or HKL_TAKINGS_INVALID */
 export async function undoDelivered(
-  parts: HookledgerParts,
+  parts: AnswerParts,
   ids: readonly string[],
   by: ActReason,
 ): Promise<string[]> {
@@ -100,7 +96,7 @@ export async function undoDelivered(
 }
 
 /** Two answers can turn out to be about one sale. Each is then named only by the id under which it was given. */
-async function namedAnswer(parts: HookledgerParts, id: string): Promise<readonly HandDelivery[]> {
+async function namedAnswer(parts: AnswerParts, id: string): Promise<readonly HandDelivery[]> {
   const db = parts.database()
   const own = await recordedDeliveries(db.schema, db, 'sale = $1', [id])
   // The events of an answer that came before them may have ids that no reconciliation has added to it yet.
@@ -111,7 +107,7 @@ async function namedAnswer(parts: HookledgerParts, id: string): Promise<readonly
   if (own.length > 0) return Promise.all(own.map(withLinked))
   const { deliveries, isUnknown } = await findDelivery(parts.config, db, id, 'undo')
   if (isUnknown)
-    throw notFound(`${noSuchSale(id)}: "hookledger payments delivered" lists the answers`)
+    throw new HookledgerError('HKL_NOT_FOUND', `${noSuchSale(id)}: "hookledger payments delivered" lists the answers`)
   const sales = [...new Set(deliveries.map(({ sale }) => sale))]
   const isStored = (await answersAbout(db.schema, db, deliveries)).length > 0
   if (sales.length === 1 || !isStored) return deliveries
@@ -127,7 +123,7 @@ async function namedAnswer(parts: HookledgerParts, id: string): Promise<readonly
  * @param reportsFailures whether the caller reports those events if they fail. Otherwise that is an error.
  */
 export async function setDelivered(
-  parts: HookledgerParts,
+  parts: AnswerParts,
   deliveries: readonly HandDelivery[],
   isDelivered: boolean,
   by: ActReason,
@@ -195,19 +191,19 @@ export async function setDelivered(
         `your answer is ${isDelivered ? 'stored' : 'taken back'}, but order ${order.id} does not show it yet: run "hookledger explain ${order.id}", correct the cause, and answer again`,
       )
   }
-  await recount(parts)
+  await recount(db, parts.config)
   steps.requireStopped()
   return sales
 }
 
 /** An event that only waits for a locked row has used no attempt. */
-function failedOrders(db: Database, events: readonly NewEvent[]): Promise<string[]> {
-  return queryTexts(
-    db,
-    `select order_id from ${db.schema}inbox_dead where event_key = any ($1::bigint[])
+async function failedOrders(db: Database, events: readonly NewEvent[]): Promise<string[]> {
+  const rows = await db.query<{ id: string }>({
+    text: `select order_id as id from ${db.schema}inbox_dead where event_key = any ($1::bigint[])
       union select order_id from ${db.schema}inbox_delayed where event_key = any ($1::bigint[]) and attempts > 0`,
-    [events.map(({ eventKey }) => String(eventKey))],
-  )
+    values: [events.map(({ eventKey }) => String(eventKey))],
+  })
+  return rows.map(({ id }) => id)
 }
 
 async function outdatedOrders(
@@ -311,19 +307,4 @@ async function remove(
     values: [deliveries.map(({ scope }) => scope), deliveries.map(({ sale }) => sale)],
   })
   return removed.map(({ sale }) => sale)
-}
-
-export const deliveredSale = z.strictObject({ sale: text, marked_at: time })
-
-/** Newest first. */
-export async function listDelivered(
-  db: Database,
-  limit: number,
-): Promise<View<typeof deliveredSale>[]> {
-  const rows = await db.query<{ sale: string; at: string }>({
-    text: `select sale, to_json(min(marked_at)) #>> '{}' as at from ${db.schema}hand_deliveries where object_id = sale
-      group by sale order by min(marked_at) desc, sale limit $1`,
-    values: [limit],
-  })
-  return rows.map(({ sale, at }) => ({ sale, marked_at: new Date(at).toISOString() }))
 }

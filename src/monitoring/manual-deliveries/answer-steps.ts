@@ -9,15 +9,15 @@ import {
   type GivenCredits,
   type HandDelivery,
 } from '../../engine/ledger/hand-deliveries.ts'
-import type { HookledgerParts } from '../../wiring.ts'
-import { answersAbout } from '../../monitoring/manual-deliveries/ledger.ts'
+import type { AnswerParts } from './answer-parts.ts'
+import { answersAbout } from './ledger.ts'
 import {
   eventsOfSales,
   requeueEvents,
   resumeEvents,
   settleEvents,
   type SaleEvent,
-} from '../../monitoring/manual-deliveries/sale-events.ts'
+} from './sale-events.ts'
 import { eventContext, isServedByHandler, tooLate } from './handler-answers.ts'
 import { closeSql } from '../../base/core/finding-states.ts'
 
@@ -38,7 +38,7 @@ interface Steps {
 }
 
 export async function followAnswer(
-  parts: HookledgerParts,
+  parts: AnswerParts,
   deliveries: readonly HandDelivery[],
   { given, stopsHandlers = false, refundedOrder }: Answer,
   by: ActReason,
@@ -101,7 +101,7 @@ async function closeUnknownPrices(
 
 /** An event that a dismissal has settled stays so, and so does one whose sale has another answer. */
 export async function followUndo(
-  parts: HookledgerParts,
+  parts: AnswerParts,
   deliveries: readonly HandDelivery[],
   by: ActReason,
 ): Promise<Steps> {

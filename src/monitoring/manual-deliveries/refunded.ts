@@ -4,24 +4,24 @@ import { HookledgerError } from '../../base/core/errors.ts'
 import type { ActReason } from '../../base/core/recorded-text.ts'
 import { createOrders } from '../../orders/calls/orders-api.ts'
 import { isSaleId } from '../../orders/rules/finding-kinds.ts'
-import type { HookledgerParts } from '../../wiring.ts'
+import type { AnswerParts } from './answer-parts.ts'
 import {
   eventsOfSales,
   readEvents,
   requeueEvents,
   type SaleEvent,
-} from '../../monitoring/manual-deliveries/sale-events.ts'
+} from './sale-events.ts'
 import { setDelivered } from './delivered.ts'
 import { findDelivery } from './find-delivery.ts'
 import { answerHandlers, eventContext, withHandler } from './handler-answers.ts'
 import { decisionMs, processNow } from './process-now.ts'
 import { featureOf, refundedPayments } from './question.ts'
-import { fetchIds, saleOfEvent } from '../../monitoring/manual-deliveries/trace.ts'
-import { orderOf, ordersIn, type UnservedSale } from '../../monitoring/manual-deliveries/unserved.ts'
+import { fetchIds, saleOfEvent } from './trace.ts'
+import { orderOf, ordersIn, type UnservedSale } from './unserved.ts'
 
 /** @throws HookledgerError HKL_TAKINGS_INVALID unless the provider shows a full refund of each of these orders */
 export async function settleRefunded(
-  parts: HookledgerParts,
+  parts: AnswerParts,
   sales: readonly UnservedSale[],
   by: ActReason,
 ): Promise<void> {
@@ -59,7 +59,7 @@ export async function settleRefunded(
 }
 
 /** The events of a sale that only handlers serve. */
-async function refundedEvents(parts: HookledgerParts, sale: UnservedSale): Promise<SaleEvent[]> {
+async function refundedEvents(parts: AnswerParts, sale: UnservedSale): Promise<SaleEvent[]> {
   const events = withHandler(await readEvents(await eventContext(parts), sale.events), 'this sale')
   const [{ key, provider, type }] = events as [SaleEvent]
   const id = await saleOfEvent(parts.database(), { key, provider, type })
@@ -76,7 +76,7 @@ function invalid(message: string): HookledgerError {
 
 /** The failed events run again only once the order shows the refund, and then find nothing to fulfill. */
 async function recordRefund(
-  parts: HookledgerParts,
+  parts: AnswerParts,
   id: string,
   payments: readonly string[],
   events: readonly SaleEvent[],

@@ -1,19 +1,17 @@
 /** The answer "Already delivered" as the command line and the API take it: its choices, their checks, and its notes. */
-import { z } from 'zod'
 import { readAnsweredSale, readTakenBack } from '../../billing/calls/answered-sale.ts'
 import { awaitsReview } from '../../billing/recovery/answered-sales.ts'
 import { creditNames } from '../../billing/rules/catalogue.ts'
 import { HookledgerError } from '../../base/core/errors.ts'
 import type { ActReason } from '../../base/core/recorded-text.ts'
 import type { GivenCredits, HandDelivery } from '../../engine/ledger/hand-deliveries.ts'
-import type { HookledgerParts } from '../../wiring.ts'
+import type { AnswerParts } from './answer-parts.ts'
 import {
   answersAbout,
   ordersOf,
   type RecordedDelivery,
-} from '../../monitoring/manual-deliveries/ledger.ts'
-import { eventsOfSales, type SaleEvent } from '../../monitoring/manual-deliveries/sale-events.ts'
-import { flag, text, type View } from '../shared/columns.ts'
+} from './ledger.ts'
+import { eventsOfSales, type SaleEvent } from './sale-events.ts'
 import { billingNotes, restCommand } from './billing-notes.ts'
 import { markDelivered, undoDelivered } from './delivered.ts'
 import { findDelivery } from './find-delivery.ts'
@@ -27,24 +25,25 @@ import { askAbout, featureOf } from './question.ts'
 import { handlerNotes } from './still-handled.ts'
 import { unmarkedRow } from '../../orders/rules/decide/unmarked-row.ts'
 
-export const answerChoices = z.strictObject({
-  undo: flag.optional(),
+export interface AnswerChoices {
+  readonly undo?: boolean | undefined
   /** Accepts an id that nothing knows yet. */
-  unknown: flag.optional(),
+  readonly unknown?: boolean | undefined
   /** "Give the rest": billing grants one sale without its `paid` hook, and takes back `given`. */
-  rest: flag.optional(),
+  readonly rest?: boolean | undefined
   /** For `rest`: how many of each credit the owner has given for the sale. There is no default. */
-  given: z.record(z.string().max(255), z.int().min(0)).optional(),
+  readonly given?: GivenCredits | undefined
   /** "I give all of it myself". A first answer needs this or `rest` if billing has anything left to give. */
-  myself: flag.optional(),
+  readonly myself?: boolean | undefined
   /** The owner has done the work of the sale's handlers. Without `rest` or `myself`, only those are skipped. */
-  handler: flag.optional(),
-})
-export type AnswerChoices = z.output<typeof answerChoices>
+  readonly handler?: boolean | undefined
+}
 
 /** `sales` are those that changed. `notes` say what billing has done, and which handlers still run. */
-export const answerResult = z.strictObject({ sales: z.array(text), notes: z.array(text) })
-export type AnswerResult = View<typeof answerResult>
+export interface AnswerResult {
+  readonly sales: readonly string[]
+  readonly notes: readonly string[]
+}
 
 function invalid(message: string): HookledgerError {
   return new HookledgerError('HKL_TAKINGS_INVALID', `${message}: nothing was changed`)
@@ -52,7 +51,7 @@ function invalid(message: string): HookledgerError {
 
 /** @throws HookledgerError HKL_NOT_FOUND or HKL_TAKINGS_INVALID */
 export async function answerSales(
-  parts: HookledgerParts,
+  parts: AnswerParts,
   ids: readonly string[],
   choices: AnswerChoices,
   by: ActReason,
@@ -86,7 +85,7 @@ export async function answerSales(
 }
 
 /** Without a choice, a first answer for a yearly plan would silently withhold eleven months of credits. */
-async function requireNothingWithheld(parts: HookledgerParts, id: string, acceptsUnknown = false): Promise<void> {
+async function requireNothingWithheld(parts: AnswerParts, id: string, acceptsUnknown = false): Promise<void> {
   if (parts.config.billing === null || (await answersTo(parts, [id])).length > 0) return
   const { feature, refusal, unknown, granted, gives, credits } = await askAbout(parts, id)
   // The answer itself says why it is refused.
@@ -98,7 +97,7 @@ async function requireNothingWithheld(parts: HookledgerParts, id: string, accept
 }
 
 async function find(
-  parts: HookledgerParts,
+  parts: AnswerParts,
   id: string,
 ): Promise<{ deliveries: readonly HandDelivery[]; events: SaleEvent[] }> {
   const { deliveries } = await findDelivery(parts.config, parts.database(), id, 'stored')
@@ -107,7 +106,7 @@ async function find(
 }
 
 async function answersTo(
-  parts: HookledgerParts,
+  parts: AnswerParts,
   ids: readonly string[],
 ): Promise<RecordedDelivery[]> {
   const db = parts.database()
@@ -118,7 +117,7 @@ async function answersTo(
 }
 
 /** `changed` would see an unpaid row, and could end the access that the owner has given. */
-async function rowNotes(parts: HookledgerParts, answer: HandDelivery): Promise<string[]> {
+async function rowNotes(parts: AnswerParts, answer: HandDelivery): Promise<string[]> {
   const db = parts.database()
   const orders = await ordersOf(db.schema, db, [answer])
   const problems = await db.query<Record<'id' | 'order', string>>({
@@ -133,7 +132,7 @@ async function rowNotes(parts: HookledgerParts, answer: HandDelivery): Promise<s
 }
 
 async function notesAbout(
-  parts: HookledgerParts,
+  parts: AnswerParts,
   answers: readonly RecordedDelivery[],
 ): Promise<string[]> {
   const notes: string[] = []
@@ -156,13 +155,13 @@ function failureNotes(events: readonly SaleEvent[]): string[] {
     )
 }
 
-async function coverNotes(parts: HookledgerParts, ids: readonly string[]): Promise<string[]> {
+async function coverNotes(parts: AnswerParts, ids: readonly string[]): Promise<string[]> {
   const answers = await answersTo(parts, ids)
   return answers.map(({ sale }) => `The answer for ${sale} still covers this sale.`)
 }
 
 /** A handler beside `orders` or billing is left out, because the sale's answer has not skipped it. */
-async function undoneNotes(parts: HookledgerParts, id: string): Promise<string[]> {
+async function undoneNotes(parts: AnswerParts, id: string): Promise<string[]> {
   const db = parts.database()
   const { deliveries, events } = await find(parts, id)
   const undone = 'What the answer had skipped is not done yet, because it'
@@ -184,7 +183,7 @@ async function undoneNotes(parts: HookledgerParts, id: string): Promise<string[]
 }
 
 async function answerOnlyHandlers(
-  parts: HookledgerParts,
+  parts: AnswerParts,
   ids: readonly string[],
   by: ActReason,
 ): Promise<AnswerResult> {
@@ -201,7 +200,7 @@ async function answerOnlyHandlers(
 
 /** Once billing has granted the rest, only `--undo` changes that answer. */
 async function requireOpenChoice(
-  parts: HookledgerParts,
+  parts: AnswerParts,
   id: string,
   given: GivenCredits | null,
 ): Promise<void> {
@@ -223,7 +222,7 @@ async function requireOpenChoice(
 }
 
 async function checkedRest(
-  parts: HookledgerParts,
+  parts: AnswerParts,
   id: string,
   given: GivenCredits,
 ): Promise<GivenCredits> {

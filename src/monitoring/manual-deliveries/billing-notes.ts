@@ -5,11 +5,11 @@ import {
   readTakenBack,
   type TakenBack,
 } from '../../billing/calls/answered-sale.ts'
-import type { HookledgerParts } from '../../wiring.ts'
-import type { RecordedDelivery } from '../../monitoring/manual-deliveries/ledger.ts'
+import type { AnswerParts } from './answer-parts.ts'
+import type { RecordedDelivery } from './ledger.ts'
 
 export async function billingNotes(
-  parts: HookledgerParts,
+  parts: AnswerParts,
   answer: RecordedDelivery,
 ): Promise<string[]> {
   const { sale, given } = answer

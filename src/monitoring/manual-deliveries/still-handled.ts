@@ -1,14 +1,14 @@
 /** Says which handlers still run for a sale that was delivered by hand. A handler gets events, and knows no sales. */
 import { orderScope, type HandDelivery } from '../../engine/ledger/hand-deliveries.ts'
-import type { HookledgerParts } from '../../wiring.ts'
-import { ordersOf } from '../../monitoring/manual-deliveries/ledger.ts'
-import { needsAnswer, type SaleEvent } from '../../monitoring/manual-deliveries/sale-events.ts'
-import { eventsNaming, reportsPayment } from '../../monitoring/manual-deliveries/trace.ts'
+import type { AnswerParts } from './answer-parts.ts'
+import { ordersOf } from './ledger.ts'
+import { needsAnswer, type SaleEvent } from './sale-events.ts'
+import { eventsNaming, reportsPayment } from './trace.ts'
 import { isBuiltIn } from '../../engine/workflow/workflow.ts'
 
 /** `own` are the sale's unfinished events. */
 export async function handlerNotes(
-  parts: HookledgerParts,
+  parts: AnswerParts,
   delivery: HandDelivery,
   own: readonly SaleEvent[],
 ): Promise<string[]> {
@@ -52,7 +52,7 @@ export async function handlerNotes(
 }
 
 /** The types of payment events that reach the app's own handlers or workflows. */
-function servingTypes({ config: { sources, registry } }: HookledgerParts, scope: string): string[] {
+function servingTypes({ config: { sources, registry } }: AnswerParts, scope: string): string[] {
   return [...sources.values()]
     .filter(({ source }) => [orderScope, source.provider].includes(scope))
     .flatMap(({ name }) =>
