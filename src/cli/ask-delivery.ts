@@ -75,10 +75,14 @@ export async function askingIfRelated<Result>(
   change: (unrelated: boolean | undefined) => Promise<Result>,
 ): Promise<Result> {
   return change(unrelated).catch(async (error: unknown) => {
-    if (!mayAsk || !(error instanceof HookledgerError) || error.code !== 'HKL_SALE_UNANSWERED') throw error
+    if (!mayAsk || !(error instanceof HookledgerError) || error.code !== 'HKL_SALE_UNANSWERED')
+      throw error
     const chosen = await choose(
       'Billing has still to record a sale or refund of this customer, and then changes their credits by itself. What is your change for?',
-      ['That sale or refund. Change nothing, and show me what to do.', 'Something else, such as a gift.'],
+      [
+        'That sale or refund. Change nothing, and show me what to do.',
+        'Something else, such as a gift.',
+      ],
     )
     if (chosen === 0) throw error
     return change(true)

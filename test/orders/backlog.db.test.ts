@@ -23,7 +23,7 @@ it('does not ship an order that a person has served since the backlog began', as
   await queueBehindAnother(shop, paid())
   await markDelivered(shop.parts, ['1'], { reason: 'checked', actor: 'ada' })
   await shop.decide()
-  expect(await shop.summary()).toBe('paid paid fulfilled')
+  expect(await shop.summary()).toBe('paid paid fulfilled row_differs')
 })
 
 it('asks again about a kept payment that has become enough', async () => {

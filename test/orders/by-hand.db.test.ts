@@ -22,13 +22,15 @@ describe('a row', () => {
     ['the rest is paid', [paid(3900)], paid(1000, 'p2')],
     ['it is reopened', [`status = 'canceled'`, paid()], `status = 'pending'`],
     ['its currency is corrected', [inDollars], `currency = 'usd', total = 6000`],
-  ])('does not ship when %s, unless the answer is taken back', async (_, held, fix) => {
+  ])('does not ship when %s, unless the answer is taken back', async (when, held, fix) => {
     const shop = await open()
+    // The row is open at the answer, unless it was canceled.
+    const answered = when === 'it is reopened' ? 'paid' : 'paid row_differs'
     await shop.play(...held)
     await shop.repair('payment_held', { choice: 'delivered' })
-    expect(await shop.reconcile().then(shop.summary)).toBe('paid')
+    expect(await shop.reconcile().then(shop.summary)).toBe(answered)
     await shop.play(fix)
-    expect(await shop.reconcile().then(shop.summary)).toBe('paid')
+    expect(await shop.reconcile().then(shop.summary)).toBe(answered)
     expect(await undoDelivered(shop.parts, ['1'], by)).toEqual(['1'])
     expect(await shop.reconcile().then(shop.summary)).toBe('paid fulfilled')
     expect(await undoDelivered(shop.parts, ['1'], by)).toEqual([])
@@ -40,7 +42,7 @@ describe('a row', () => {
     await shop.play(paid(3900))
     for (const id of ['1', 'p1']) {
       await markDelivered(shop.parts, [id], by)
-      expect(await shop.summary()).toBe('paid')
+      expect(await shop.summary()).toBe('paid row_differs')
       await undoDelivered(shop.parts, [id], by)
       expect(await shop.summary()).toBe('held payment_held')
     }
@@ -93,7 +95,7 @@ describe('a row', () => {
     await shop.play({ ...paid(), paidAt: new Date(Date.now() - 600_000) })
     expect(await shop.summary()).toBe('held payment_held')
     await shop.repair('payment_held', { choice: 'delivered' })
-    expect(await shop.reconcile().then(shop.summary)).toBe('paid')
+    expect(await shop.reconcile().then(shop.summary)).toBe('paid row_differs')
   })
 })
 

@@ -44,7 +44,7 @@ describe('a row', () => {
     expect(await summary(shop)).not.toContain('delivery_unmatched')
     fulfill = shopOrders.fulfill
     await revive(shop).then(shop.decide)
-    expect(await summary(shop)).toBe('paid')
+    expect(await summary(shop)).toBe('paid row_differs')
   })
 
   it.each([
@@ -54,9 +54,9 @@ describe('a row', () => {
     const shop = await open()
     shop.provider.change(earlier())
     await mark(shop, id)
-    expect(await summary(shop)).toBe('paid')
+    expect(await summary(shop)).toBe('paid row_differs')
     await aDayLater(shop)
-    expect(await summary(shop)).toBe('paid')
+    expect(await summary(shop)).toBe('paid row_differs')
     await undoDelivered(shop.parts, ['1'], by)
     expect(await summary(shop)).toBe('paid fulfilled')
   })
@@ -67,7 +67,7 @@ describe('a row', () => {
     await mark(shop, '1').then(() => aDayLater(shop))
     expect(await summary(shop)).toBe('processing')
     await shop.play(paid())
-    expect(await summary(shop)).toBe('paid')
+    expect(await summary(shop)).toBe('paid row_differs')
   })
 
   it('holds the payment that follows a failed one', async () => {
@@ -80,13 +80,17 @@ describe('a row', () => {
 
   it.each([
     ['the answer is taken back', (shop) => undoDelivered(shop.parts, ['2'], by), 'paid fulfilled'],
-    ['the answer is repeated', (shop) => mark(shop, '2'), 'paid'],
+    ['the answer is repeated', (shop) => mark(shop, '2'), 'paid row_differs'],
     [
       'it is accepted',
       (shop) => shop.repair('payment_held', { choice: 'accept' }),
       'paid fulfilled',
     ],
-    ['it is delivered', (shop) => shop.repair('payment_held', { choice: 'delivered' }), 'paid'],
+    [
+      'it is delivered',
+      (shop) => shop.repair('payment_held', { choice: 'delivered' }),
+      'paid row_differs',
+    ],
   ])('holds the next order after a mistyped id, until %s', async (_, answer, result) => {
     const shop = await open()
     await expect(mark(shop, '2')).rejects.toThrow('--unknown')
@@ -221,14 +225,20 @@ describe('a sale', () => {
       await shop.deliver(only(shop, 'payment_intent.succeeded'))
       expect(await delivered(shop)).toEqual([])
       await trace(shop).then(() => retry(shop))
-      expect([await shop.summary(), await delivered(shop)]).toEqual(['paid paid delivered', ['b']])
+      expect([await shop.summary(), await delivered(shop)]).toEqual([
+        'paid paid delivered row_differs',
+        ['b'],
+      ])
     })
 
     it('is not shipped by an event that fetches its sale', async () => {
       const shop = await answered()
       await shop.deploy({ ...withoutCreates, fetchSale: true })
       await shop.deliver(only(shop, 'payment_intent.succeeded'))
-      expect([await shop.summary(), await delivered(shop)]).toEqual(['paid paid delivered', ['b']])
+      expect([await shop.summary(), await delivered(shop)]).toEqual([
+        'paid paid delivered row_differs',
+        ['b'],
+      ])
     })
 
     it.each([
@@ -254,7 +264,7 @@ describe('a sale', () => {
       expect(await shop.summary()).toBe('paid delivered delivery_unmatched')
       await end(shop).then(() => shop.reconcile())
       await retry(shop).then(() => shop.reconcile())
-      expect(await shop.summary()).toBe('paid paid paid delivered delivered')
+      expect(await shop.summary()).toBe('paid paid paid delivered delivered row_differs')
       expect(await delivered(shop)).toEqual(['c', 'b'])
     })
 
@@ -306,7 +316,7 @@ describe('a sale', () => {
     shop.agoMs = -2000
     shop.stripe.asyncPaymentSucceeded(id)
     await shop.deliver().then(() => shop.reconcile())
-    expect(await shop.summary()).toBe('paid')
+    expect(await shop.summary()).toBe('paid row_differs')
   })
 
   it('is held if its checkout is paid after the answer, and an app with rows must name the row', async () => {

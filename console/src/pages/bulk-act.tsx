@@ -151,7 +151,13 @@ function approvalText(bulk: Bulk): ReactNode {
 
 /** What the plan leaves out, and what it does beyond its items. */
 function Notes({ of: { details } }: { of: Bulk }): ReactNode {
-  const { until, skipped_settled: settled, skipped_conditions: conditions, skipped_unserved: unserved, releases } = details
+  const {
+    until,
+    skipped_settled: settled,
+    skipped_conditions: conditions,
+    skipped_unserved: unserved,
+    releases,
+  } = details
   const notes = [
     typeof until === 'string' &&
       isSettled(until) &&

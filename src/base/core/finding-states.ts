@@ -42,7 +42,12 @@ export function closeSql(s: string, because: string = `'the condition has cleare
 }
 
 /** Where the condition is false, the finding gets the state `otherwise`. */
-export function closeIfSql(s: string, condition: string, because: string, otherwise: string): string {
+export function closeIfSql(
+  s: string,
+  condition: string,
+  because: string,
+  otherwise: string,
+): string {
   return `update ${s}findings f set state = case when ${condition} then 'closed' else ${otherwise} end,
     closed_at = case when ${condition} then now() else closed_at end,
     closed_because = case when ${condition} then ${because} else closed_because end`

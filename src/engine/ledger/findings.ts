@@ -12,7 +12,7 @@ import { permanentId } from '../../base/postgres/permanent-id.ts'
 import type { FindingDraft } from '../workflow/outcome.ts'
 import type { RecordReference } from '../workflow/provider-reads/records.ts'
 import { storable } from '../../base/postgres/storable-text.ts'
-import { closeSql, foundAgainSql, isSettledSql } from '../../base/core/finding-states.ts'
+import { closeSql, foundAgainSql, settledUntil } from '../../base/core/finding-states.ts'
 
 /** Who owns findings, and how long they may stay open, in milliseconds. */
 export interface FindingPolicy {
@@ -129,8 +129,8 @@ export function closedPart(
     sql: `closed_findings as (
       ${closeSql(schema, ':2')}
       where finding_id in (select finding_id from ${schema}findings where finding_id = any (:1::uuid[]) order by finding_id for update)
-        and (state in ('open', 'repairing') or state = 'dismissed' and kind in ('dead_event', 'operation_dead') and not ${isSettledSql('f')})
+        and (state in ('open', 'repairing') or state = 'dismissed' and kind in ('dead_event', 'operation_dead') and dismissed_until <> :3::timestamptz)
       returning finding_id)`,
-    values: [[...ids].sort(), because],
+    values: [[...ids].sort(), because, settledUntil().toISOString()],
   }
 }

@@ -6,21 +6,12 @@ import { HookledgerError } from '../../base/core/errors.ts'
 import type { ActReason } from '../../base/core/recorded-text.ts'
 import type { GivenCredits, HandDelivery } from '../../engine/ledger/hand-deliveries.ts'
 import type { AnswerParts } from './answer-parts.ts'
-import {
-  answersAbout,
-  ordersOf,
-  type RecordedDelivery,
-} from './ledger.ts'
+import { answersAbout, ordersOf, type RecordedDelivery } from './ledger.ts'
 import { eventsOfSales, type SaleEvent } from './sale-events.ts'
 import { billingNotes, restCommand } from './billing-notes.ts'
 import { markDelivered, undoDelivered } from './delivered.ts'
 import { findDelivery } from './find-delivery.ts'
-import {
-  answerHandlers,
-  eventContext,
-  isServedByHandler,
-  withHandler,
-} from './handler-answers.ts'
+import { answerHandlers, eventContext, isServedByHandler, withHandler } from './handler-answers.ts'
 import { askAbout, featureOf } from './question.ts'
 import { handlerNotes } from './still-handled.ts'
 import { unmarkedRow } from '../../orders/rules/decide/unmarked-row.ts'
@@ -85,7 +76,11 @@ export async function answerSales(
 }
 
 /** Without a choice, a first answer for a yearly plan would silently withhold eleven months of credits. */
-async function requireNothingWithheld(parts: AnswerParts, id: string, acceptsUnknown = false): Promise<void> {
+async function requireNothingWithheld(
+  parts: AnswerParts,
+  id: string,
+  acceptsUnknown = false,
+): Promise<void> {
   if (parts.config.billing === null || (await answersTo(parts, [id])).length > 0) return
   const { feature, refusal, unknown, granted, gives, credits } = await askAbout(parts, id)
   // The answer itself says why it is refused.
@@ -105,10 +100,7 @@ async function find(
   return { deliveries, events }
 }
 
-async function answersTo(
-  parts: AnswerParts,
-  ids: readonly string[],
-): Promise<RecordedDelivery[]> {
+async function answersTo(parts: AnswerParts, ids: readonly string[]): Promise<RecordedDelivery[]> {
   const db = parts.database()
   const deliveries: HandDelivery[] = []
   for (const id of new Set(ids))

@@ -57,7 +57,8 @@ export async function markDelivered(
         `${id} cannot be marked as delivered, because ${why}: nothing was changed`,
       )
     if (isUnknown && !acceptsUnknown)
-      throw new HookledgerError('HKL_NOT_FOUND', 
+      throw new HookledgerError(
+        'HKL_NOT_FOUND',
         `${noSuchSale(id)}: check the id, and if its webhook has not arrived, repeat this with --unknown`,
       )
     deliveries.push(...found.deliveries)
@@ -68,7 +69,10 @@ export async function markDelivered(
   for (const each of [...deliveries, ...(await answersAbout(db.schema, db, deliveries))])
     if (each.isUntraced) await linkDelivery(parts.config, db, each, deliveries.includes(each))
   for (const each of undelivered.filter(({ sale }) => sales.includes(sale)))
-    if ((await wasAlsoDelivered(db.schema, db, [each])) || (await wasServedByHandler(parts.config, db, each)))
+    if (
+      (await wasAlsoDelivered(db.schema, db, [each])) ||
+      (await wasServedByHandler(parts.config, db, each))
+    )
       throw new HookledgerError(
         'HKL_TAKINGS_INVALID',
         `your answer is stored, but Hookledger delivered ${each.sale} while you gave it: its buyer has been served twice`,
@@ -107,7 +111,10 @@ async function namedAnswer(parts: AnswerParts, id: string): Promise<readonly Han
   if (own.length > 0) return Promise.all(own.map(withLinked))
   const { deliveries, isUnknown } = await findDelivery(parts.config, db, id, 'undo')
   if (isUnknown)
-    throw new HookledgerError('HKL_NOT_FOUND', `${noSuchSale(id)}: "hookledger payments delivered" lists the answers`)
+    throw new HookledgerError(
+      'HKL_NOT_FOUND',
+      `${noSuchSale(id)}: "hookledger payments delivered" lists the answers`,
+    )
   const sales = [...new Set(deliveries.map(({ sale }) => sale))]
   const isStored = (await answersAbout(db.schema, db, deliveries)).length > 0
   if (sales.length === 1 || !isStored) return deliveries

@@ -11,18 +11,8 @@ import {
 import { ordersWorkflowName } from '../../orders/rules/options/options.ts'
 import type { Database, Executor } from '../../base/postgres/executor.ts'
 import { databaseNow } from '../../recovery/reconciliation/provider/sources.ts'
-import {
-  expectedIds,
-  isRandomId,
-  saleIdOf,
-  scopesOf,
-} from './id-forms.ts'
-import {
-  ordersOf,
-  recordedDeliveries,
-  wasAlsoDelivered,
-  type NamedOrder,
-} from './ledger.ts'
+import { expectedIds, isRandomId, saleIdOf, scopesOf } from './id-forms.ts'
+import { ordersOf, recordedDeliveries, wasAlsoDelivered, type NamedOrder } from './ledger.ts'
 import { eventsNaming, fetchIds, linkedIds } from './trace.ts'
 import type { TakingsConfig } from '../payments/coverage.ts'
 import { numberedOrders } from '../../orders/calls/numbered-orders.ts'
@@ -123,7 +113,8 @@ export async function findDelivery(
     const isUnknown = own === undefined && !row.exists
     const scopes = isUnknown ? scopesOf(config, row.id) : [orderScope]
     if (scopes.length === 0)
-      throw new HookledgerError('HKL_NOT_FOUND', 
+      throw new HookledgerError(
+        'HKL_NOT_FOUND',
         `${JSON.stringify(id.slice(0, 100))} cannot be the id of one of your sales, so nothing was changed: give ${expectedIds(config)}`,
       )
     const early = scopes.map((scope) => ({
@@ -150,19 +141,30 @@ export async function findDelivery(
     ((await lacksCredits(db, config.billing?.catalogue, saleOrders)) ||
       (await hasAdvance(db, deliveries)))
   const wasGranted = sale.isUnmatched !== true && (await wasAlsoDelivered(s, db, deliveries))
-  if (refusal === undefined && purpose === 'mark' && (await wasServedByHandler(config, db, { ...found, objects })))
+  if (
+    refusal === undefined &&
+    purpose === 'mark' &&
+    (await wasServedByHandler(config, db, { ...found, objects }))
+  )
     return { deliveries, refusal: 'your handler has already run for it' }
   return { deliveries, refusal: isOwed ? undefined : refusal, wasGranted }
 }
 
 /** Beside `orders` or billing, a handler serves only the skipped sales that the owner has left to it. */
-export async function wasServedByHandler(config: TakingsConfig, db: Database, delivery: HandDelivery): Promise<boolean> {
+export async function wasServedByHandler(
+  config: TakingsConfig,
+  db: Database,
+  delivery: HandDelivery,
+): Promise<boolean> {
   const { sources, orders, billing } = config
   const isTaken = [...sources.values()].some(
-    ({ name, source }) => source.provider === delivery.scope && (orders?.sources.has(name) || billing?.catalogue.byId.has(name)),
+    ({ name, source }) =>
+      source.provider === delivery.scope &&
+      (orders?.sources.has(name) || billing?.catalogue.byId.has(name)),
   )
   const state: unknown = Reflect.get(delivery.question ?? {}, 'state')
-  const isLeftToHandlers = state === undefined ? !isTaken && delivery.scope !== orderScope : state === 'processed'
+  const isLeftToHandlers =
+    state === undefined ? !isTaken && delivery.scope !== orderScope : state === 'processed'
   return isLeftToHandlers && wasHandled(config, db, delivery)
 }
 

@@ -87,7 +87,10 @@ export async function answerEvent(
   const queued = await skipFailingHook(ctx, key, by)
   if (queued !== undefined) return processNow(parts, queued).then(() => true)
   const events = await readEvents(ctx, [key])
-  if (!events.some(({ hasHandler }) => hasHandler) && (await failedWorkOf(ctx.db, [key])).get(key)?.isOwed)
+  if (
+    !events.some(({ hasHandler }) => hasHandler) &&
+    (await failedWorkOf(ctx.db, [key])).get(key)?.isOwed
+  )
     throw new HookledgerError(
       'HKL_TAKINGS_INVALID',
       'no hook that can be skipped is known to fail for this event, so nothing was changed. For a sale, run "hookledger payments delivered SALE". If the event failed before the last upgrade, replay it while its hook still fails, and repeat this',

@@ -4,11 +4,7 @@ import { orderScope, type HandDelivery } from '../../engine/ledger/hand-deliveri
 import type { Database } from '../../base/postgres/executor.ts'
 import type { AnswerParts } from './answer-parts.ts'
 import { ordersOf } from './ledger.ts'
-import {
-  eventsOfSales,
-  needsAnswer,
-  type SaleEvent,
-} from './sale-events.ts'
+import { eventsOfSales, needsAnswer, type SaleEvent } from './sale-events.ts'
 import { eventsNaming, fetchIds } from './trace.ts'
 import { findDelivery } from './find-delivery.ts'
 import { readContext } from './handler-answers.ts'

@@ -5,12 +5,7 @@ import type { ActReason } from '../../base/core/recorded-text.ts'
 import { createOrders } from '../../orders/calls/orders-api.ts'
 import { isSaleId } from '../../orders/rules/finding-kinds.ts'
 import type { AnswerParts } from './answer-parts.ts'
-import {
-  eventsOfSales,
-  readEvents,
-  requeueEvents,
-  type SaleEvent,
-} from './sale-events.ts'
+import { eventsOfSales, readEvents, requeueEvents, type SaleEvent } from './sale-events.ts'
 import { setDelivered } from './delivered.ts'
 import { findDelivery } from './find-delivery.ts'
 import { answerHandlers, eventContext, withHandler } from './handler-answers.ts'

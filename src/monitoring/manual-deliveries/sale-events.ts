@@ -1,11 +1,13 @@
 /** The unfinished payment events of a sale, and the steps that an answer takes with them. Each step joins the answer's transaction. */
 import type { ActReason } from '../../base/core/recorded-text.ts'
-import { dismissSql, isSettledEventSql, reopenSql, settledUntil } from '../../base/core/finding-states.ts'
-import type { Database, Executor } from '../../base/postgres/executor.ts'
 import {
-  orderScope,
-  type HandDelivery,
-} from '../../engine/ledger/hand-deliveries.ts'
+  dismissSql,
+  isSettledEventSql,
+  reopenSql,
+  settledUntil,
+} from '../../base/core/finding-states.ts'
+import type { Database, Executor } from '../../base/postgres/executor.ts'
+import { orderScope, type HandDelivery } from '../../engine/ledger/hand-deliveries.ts'
 import { insertActions } from '../../engine/ledger/operator-actions.ts'
 import type { CrashContext } from '../../engine/worker/upkeep/crashed-batches.ts'
 import { readHeads } from '../../engine/worker/upkeep/event-heads.ts'
@@ -203,7 +205,11 @@ export async function settleEvents(
     }
     // A dismissal or the owner's word outlasts a refund that fails, so a later answer does not replace it.
     const isKept = event.isSettled && !event.settledBy?.startsWith('refund:')
-    const details = JSON.stringify({ from: 'open', until: settledUntil(), answer: isKept ? event.settledBy : answer })
+    const details = JSON.stringify({
+      from: 'open',
+      until: settledUntil(),
+      answer: isKept ? event.settledBy : answer,
+    })
     await tx.query({
       text: `with settled as (${dismissSql(s)},
             order_id = coalesce(order_id, $5) where event_key = $1::bigint and kind = 'dead_event' returning finding_id)

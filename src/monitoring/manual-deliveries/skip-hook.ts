@@ -18,7 +18,9 @@ export async function skipFailingHook(
 ): Promise<string[] | undefined> {
   const { db } = ctx
   const s = db.schema
-  const [hook] = await db.query<Record<'order' | 'type' | 'reference', string> & { keys: string[] }>({
+  const [hook] = await db.query<
+    Record<'order' | 'type' | 'reference', string> & { keys: string[] }
+  >({
     text: `select order_id as "order", effect_type as type, effect_reference as reference, array(select event_key::text from ${s}event_failures x
         where (x.order_id, x.effect_type, x.effect_reference) = (f.order_id, f.effect_type, f.effect_reference)) as keys
       from ${s}event_failures f where event_key = $1::bigint and ${isSideHookSql('f')} and not ${isFinishedSql(s, 'f.event_key')}`,
@@ -26,7 +28,9 @@ export async function skipFailingHook(
   })
   if (hook === undefined) return undefined
   const { order, type, reference, keys } = hook
-  const events = (await readEvents(ctx, keys)).filter((each) => !(each.isSettled && each.hasHandler))
+  const events = (await readEvents(ctx, keys)).filter(
+    (each) => !(each.isSettled && each.hasHandler),
+  )
   return db.transaction(async (tx) => {
     // This waits for a worker that has an event of the order, so the next statement sees what that has done.
     await tx.query({

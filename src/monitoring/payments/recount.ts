@@ -9,4 +9,3 @@ export async function recount(db: Database, config: TakingsConfig): Promise<void
     await storeCounts(db, source, await judgeLines(db, source, {}))
   for (const source of askedSources(config)) await findSkipped(db, source)
 }
-

@@ -123,10 +123,15 @@ export const correctionRoutes: readonly ApiRoute[] = [
   actionRoute({
     path: '/credits/take-back',
     summary: 'Take credits back, once per key.',
-    shape: { body: takeTerms.extend({
- key: idText, reason: reasonText,
- /** Says that it is not for a sale or refund of this buyer that billing has still to record. */
- unrelated: flag.optional() }), answer: takenView },
+    shape: {
+      body: takeTerms.extend({
+        key: idText,
+        reason: reasonText,
+        /** Says that it is not for a sale or refund of this buyer that billing has still to record. */
+        unrelated: flag.optional(),
+      }),
+      answer: takenView,
+    },
     handle: async ({ parts }, { body, by }) =>
       taken(await takeBack(parts, body, { key: body.key, ...by })),
   }),

@@ -34,7 +34,9 @@ export async function giveCredits(
   refusePlaceholder(checkedSubject(grant.subject))
   const used = `select from ${db.schema}credit_history
     where subject = ${presentSubject(db.schema, '$1::text')} and (credit, key, kind) = ($2, $3, 'grant') limit 1`
-  await requireUnrelated(db, grant, () => hasRows(db, used, [grant.subject, grant.credit, grant.key]))
+  await requireUnrelated(db, grant, () =>
+    hasRows(db, used, [grant.subject, grant.credit, grant.key]),
+  )
   const warnings = await grantWarnings(db, grant.subject, [])
   const { balance, replayed } = await grantCreditsOnce(
     db.schema,

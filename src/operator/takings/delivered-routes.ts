@@ -6,9 +6,19 @@ import { requireEvent } from '../events/event-named.ts'
 import { flag, text } from '../shared/columns.ts'
 import { eventParams, idText, reasonBody, reasonText } from '../shared/inputs.ts'
 import { actionRoute, defineRoute, readRoute, type ApiRoute } from '../shared/route.ts'
-import { answerChoices, answerResult, deliveredSale, deliveryQuestion, listDelivered } from './answer-views.ts'
+import {
+  answerChoices,
+  answerResult,
+  deliveredSale,
+  deliveryQuestion,
+  listDelivered,
+} from './answer-views.ts'
 import { answerSales } from '../../monitoring/manual-deliveries/answers.ts'
-import { answerEvent, readContext, isServedByHandler } from '../../monitoring/manual-deliveries/handler-answers.ts'
+import {
+  answerEvent,
+  readContext,
+  isServedByHandler,
+} from '../../monitoring/manual-deliveries/handler-answers.ts'
 import { askAbout } from '../../monitoring/manual-deliveries/question.ts'
 
 export const deliveredRoutes: readonly ApiRoute[] = [

@@ -151,8 +151,7 @@ export const skippedRoutes: readonly ApiRoute[] = [
   }),
   actionRoute({
     path: '/takings/mark',
-    summary:
-      "Mark a group as another app's or a handler's, or take the last mark back.",
+    summary: "Mark a group as another app's or a handler's, or take the last mark back.",
     shape: {
       body: z.strictObject({ group: idText, as: z.enum(answers), reason: reasonText }),
       answer: z.strictObject({ group: text, changed: flag }),

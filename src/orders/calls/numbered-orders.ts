@@ -15,4 +15,3 @@ export async function numberedOrders(
     throw error
   })
 }
-

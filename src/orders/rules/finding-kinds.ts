@@ -70,9 +70,10 @@ export const orderFindingKinds: KindTable<FindingKind> = {
       'Your row and its payments [disagree](../guides/orders.md#problems-and-repairs) about whether the order is paid.',
     cause: 'The app and the payments disagree: {reason}.',
     plainCause: 'Your row and its payments disagree about whether the order is paid.',
-    advice: ({ reason }) => reason === unmarkedRow
- ? 'Mark the row as paid, and the next reconciliation runs changed. Or plan a repair and choose restore, which has changed write the row.'
- : `Have a developer check that orders.rows gives the row the right state. ${externalRowAdvice} Do not restore such a row, because your app would be told that it is unpaid. Otherwise correct the order in your app, or plan a repair.`,
+    advice: ({ reason }) =>
+      reason === unmarkedRow
+        ? 'Mark the row as paid, and the next reconciliation runs changed. Or plan a repair and choose restore, which has changed write the row.'
+        : `Have a developer check that orders.rows gives the row the right state. ${externalRowAdvice} Do not restore such a row, because your app would be told that it is unpaid. Otherwise correct the order in your app, or plan a repair.`,
     repairs: { plain: null, others: ['restore', 'refund', 'keep'] },
   },
   approval_uncaptured: {

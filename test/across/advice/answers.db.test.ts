@@ -30,7 +30,9 @@ for (const kind of ['rows', 'sales'])
     cause: (shop) => shop.buy('ada'),
     async follow(problem, shop, { id }) {
       await shop.serveByHand('ada')
-      const { stderr } = await shop.cli(`problems dismiss ${problem.id} --reason served`, { mayFail: true })
+      const { stderr } = await shop.cli(`problems dismiss ${problem.id} --reason served`, {
+        mayFail: true,
+      })
       expect(stderr).toMatch(/is paid and not served.+"hookledger payments delivered \w+"/)
       await shop.cli(`payments delivered ${id}`)
       expect(await shop.rows('select state from hookledger.orders')).toEqual([{ state: 'paid' }])

@@ -138,7 +138,9 @@ it.each(sampled(24, cases))('%s, %s, delivered %s (%s)', async (name, action, ti
   const choices = () =>
     choice === 'rest'
       ? { rest: true, given: { tokens: hasGiven || timing.startsWith('never') ? 500 : 0 } }
-      : choice === 'myself' ? { myself: true } : situation.choices
+      : choice === 'myself'
+        ? { myself: true }
+        : situation.choices
   const steps = {
     async byHand() {
       // After "Give the rest", the credits are billing's to give.
@@ -147,7 +149,8 @@ it.each(sampled(24, cases))('%s, %s, delivered %s (%s)', async (name, action, ti
     },
     answer: () => api.post('/takings/delivered', { sales: [sale.id], reason, ...choices() }),
     undo: () =>
-      !situation.choices?.handler && api.post('/takings/delivered', { sales: [sale.id], reason, undo: true }),
+      !situation.choices?.handler &&
+      api.post('/takings/delivered', { sales: [sale.id], reason, undo: true }),
     async press() {
       if (!(await shop.findings()).some(({ id }) => id === problem.id)) return
       await press({ shop, api, problem })
@@ -187,7 +190,9 @@ describe.each(Object.keys(situations).filter((name) => !situations[name].isHandl
       await shop.pass(11 * minute)
       const [api, [{ id }]] = [await shop.api(), await shop.findings()]
       const { unserved } = await api.get(`/findings/${id}`)
-      expect(await api.get(`/orders/${unserved[0]}`)).toMatchObject({ unserved: { id: unserved[0] } })
+      expect(await api.get(`/orders/${unserved[0]}`)).toMatchObject({
+        unserved: { id: unserved[0] },
+      })
       const settle = () =>
         api.ask('POST', `/findings/${id}/dismiss`, { body: { reason, refunded: true } })
       shop.stripe.refund({ paymentIntent: sale.paymentIntent, amount: 100 })

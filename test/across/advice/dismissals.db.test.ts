@@ -11,7 +11,11 @@ const broken = () => Promise.reject(new TypeError('a bad deploy'))
 const once = { served: 1 }
 const reason = 'served by hand'
 const welcoming = (shop) => ({
-  handlers: [handle('stripe', 'customer.created', (context) => shop.serve(context, context.event.data.object.metadata.buyer))],
+  handlers: [
+    handle('stripe', 'customer.created', (context) =>
+      shop.serve(context, context.event.data.object.metadata.buyer),
+    ),
+  ],
 })
 
 /** The events are about no payment, because only a fact ends the problem of a sale. */
@@ -45,11 +49,7 @@ it('skips a settled event in every replay that names none, and counts one that i
     0,
     expect.stringMatching(/1 skipped as settled; --include-settled/),
   ])
-  for (const line of [
-    'replay --all',
-    'replay --type customer.created',
-    'dead replay --all',
-  ])
+  for (const line of ['replay --all', 'replay --type customer.created', 'dead replay --all'])
     expect(JSON.parse((await shop.cli(`${line} --json`)).stdout)).toMatchObject({ settled: 1 })
   await shop.deliver(shop.delivered.map(([event]) => event))
   expect(await shop.money()).toEqual({ bob: once, eve: once })
@@ -100,7 +100,12 @@ it('stops the retries of a replayed event when it is settled, and refuses while 
     dismiss,
     dead: [dead],
   } = await withDeadEvents('ada')
-  await shop.deploy({ options: (each) => ({ ...welcoming(each), limits: { partitionsAheadDays: 1, firstRetryMs: hour } }) })
+  await shop.deploy({
+    options: (each) => ({
+      ...welcoming(each),
+      limits: { partitionsAheadDays: 1, firstRetryMs: hour },
+    }),
+  })
   await shop.cli('replay --failed')
   const refused = await shop.cli(`problems dismiss ${dead.id} --reason served`, { mayFail: true })
   expect(refused.stderr).toContain('being processed again')

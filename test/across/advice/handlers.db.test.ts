@@ -24,7 +24,10 @@ row('dead_event', 'serve one buyer by hand, and replay the next', {
   cause: (shop) => shop.buy('ada'),
   async follow(problem, shop) {
     await shop.serveByHand('ada')
-    await problem.run(/^problems dismiss .* --done/, { fill: { PROBLEM: problem.id }, more: '--reason served' })
+    await problem.run(/^problems dismiss .* --done/, {
+      fill: { PROBLEM: problem.id },
+      more: '--reason served',
+    })
     await shop.buy('bob')
     await shop.pass(minute)
     const next = await findProblem(shop, 'hook_fails')

@@ -172,9 +172,11 @@ export class Shop {
     return { paymentIntent: paid.payment.payment_intent }
   }
 
-  markRow = (id) => this.rows(`update shop.carts set state = 'paid' where id = $1 and state = 'open'`, [id])
+  markRow = (id) =>
+    this.rows(`update shop.carts set state = 'paid' where id = $1 and state = 'open'`, [id])
 
-  serveByHand = (buyer) => this.rows('insert into shop.served values ($1)', [buyer]).then(() => this.markRow(buyer))
+  serveByHand = (buyer) =>
+    this.rows('insert into shop.served values ($1)', [buyer]).then(() => this.markRow(buyer))
 
   work = () => this.hookledger.runOnce({ budgetMs: 120_000, checks: false })
 

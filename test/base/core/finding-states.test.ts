@@ -15,7 +15,8 @@ function filesWith(pattern) {
 const owner = 'src/base/core/finding-states.ts'
 
 it('changes the state of a problem in no other module', () => {
-  const assigns = /(?:update|into) \S*(?: \*\/)?findings\b(?:(?!\bwhere\b)[^`])*\b(?:state|dismissed_until|closed_at)\b/
+  const assigns =
+    /(?:update|into) (?:\S*|\/\* schema \*\/)findings\b(?:(?!\bwhere\b)[^`])*\b(?:state|dismissed_until|closed_at) =/
   // An erasure is one function in the database. It closes the problems of the events that it gives up.
   expect(filesWith(assigns)).toEqual(['sql/erasure/erase.sql', owner])
 })

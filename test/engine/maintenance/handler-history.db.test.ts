@@ -11,7 +11,10 @@ import { diagnoseCauses } from '../../../src/monitoring/health/diagnose.ts'
 import { partsOf } from '../../../src/hookledger.ts'
 import { createTableSql } from '../../../src/engine/inbox/inline-table.ts'
 import { audit } from '../../../src/operator/audit/audit.ts'
-import { markDelivered, undoDelivered } from '../../../src/monitoring/manual-deliveries/delivered.ts'
+import {
+  markDelivered,
+  undoDelivered,
+} from '../../../src/monitoring/manual-deliveries/delivered.ts'
 import { answerSales } from '../../../src/monitoring/manual-deliveries/answers.ts'
 import { handlerRecovery } from '../../../src/providers/shared/records/handler-recovery.ts'
 import { dismissFinding } from '../../../src/recovery/reconciliation/findings/actions.ts'
@@ -442,7 +445,9 @@ describe.each([
     await app.deploy()
     const webhooks = app.sell()
     await app.deliver(webhooks)
-    await markDelivered(app.parts(), idsIn(webhooks), by)
+    await expect(markDelivered(app.parts(), idsIn(webhooks), by)).rejects.toThrow(
+      'handler has already run',
+    )
     await passDays()
     expect(await app.reconcile()).toBe('1')
   })

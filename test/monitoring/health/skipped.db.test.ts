@@ -219,9 +219,7 @@ it('marks only the sales that its advice named', async () => {
   expect((await site.cli('payments', 'delivered')).stdout).toContain(seen)
   const [{ sales }] = await groups(site)
   expect(sales).toEqual([expect.not.stringContaining(seen)])
-  expect(
-    (await site.cli('payments', 'delivered', sales[0])).stdout,
-  ).toContain(sales[0])
+  expect((await site.cli('payments', 'delivered', sales[0])).stdout).toContain(sales[0])
   expect((await site.overview()).takings).toMatchObject({ all_served: true })
   await api(site, ({ post }) => post('/takings/delivered', { sales, undo: true, reason: 'unseen' }))
   expect(await groups(site)).toMatchObject([{ state: 'open', sales }])

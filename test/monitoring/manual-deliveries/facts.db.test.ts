@@ -16,7 +16,9 @@ it('refuses to settle a sale, and lets a reminder cover its present and later pr
   await shop.deliver()
   const [api, [{ finding_id: id }]] = [await shop.api(), await unserved(shop)]
   for (const until of ['', ' --until 32d'])
-    expect(await refusal(shop, `problems dismiss ${id} --reason seen${until}`)).toContain('"hookledger payments delivered ada"')
+    expect(await refusal(shop, `problems dismiss ${id} --reason seen${until}`)).toContain(
+      '"hookledger payments delivered ada"',
+    )
   await expect(api.post(`/findings/${id}/dismiss`, { reason })).rejects.toThrow(/400.+not served/)
   const bulk = { bulk_id: crypto.randomUUID(), act: 'dismiss', reason, filter: {}, details: {} }
   await expect(api.post('/bulk', bulk)).rejects.toThrow('unserved sales')
@@ -64,7 +66,9 @@ async function failingRefund() {
 it('records a refund once, without the hook whose work was done by hand', async () => {
   const { shop, hook, dismiss } = await failingRefund()
   expect(await refusal(shop, dismiss)).toContain('--done')
-  expect(await refusal(shop, 'credits take-back ada tokens 500 --apply --key k --reason refund')).toContain('HKL_SALE_UNANSWERED')
+  expect(
+    await refusal(shop, 'credits take-back ada tokens 500 --apply --key k --reason refund'),
+  ).toContain('HKL_SALE_UNANSWERED')
   await shop.cli(`${dismiss} --done`)
   hook.run = () => shop.serveByHand('hook')
   await shop.pass(day + hour)
@@ -95,7 +99,11 @@ it('refuses an answer for a sale that its handler has served', async () => {
 
 it.each([
   ['is marked', (shop) => shop.markRow('ada'), ['paid']],
-  ['is repaired', async (shop) => (await findProblem(shop, 'row_differs')).repair('--choice restore'), ['paid']],
+  [
+    'is repaired',
+    async (shop) => (await findProblem(shop, 'row_differs')).repair('--choice restore'),
+    ['paid'],
+  ],
   ['is refunded', (shop, paymentIntent) => shop.stripe.refund({ paymentIntent }), ['refunded']],
 ])('stores an answer for an open row, and runs changed once it %s', async (_, end, states) => {
   const seen = []

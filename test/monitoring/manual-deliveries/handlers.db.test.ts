@@ -5,7 +5,16 @@ import { PassThrough } from 'node:stream'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { day, hour, minute } from '../../across/advice/shop.ts'
 import { useTable } from '../../across/advice/table.ts'
-import { alarms, booked, broken, fix, give, openBilling, replayHandler, withHandler } from './apps.ts'
+import {
+  alarms,
+  booked,
+  broken,
+  fix,
+  give,
+  openBilling,
+  replayHandler,
+  withHandler,
+} from './apps.ts'
 
 const { open } = useTable()
 const retrying = { limits: { partitionsAheadDays: 1, maxAttempts: 10, firstRetryMs: 30_000 } }

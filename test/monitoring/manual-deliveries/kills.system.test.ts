@@ -37,7 +37,7 @@ async function expectOnlyOtherShipped(shop) {
   await shop.deliver(shop.events.filter(({ type }) => type === 'payment_intent.succeeded'))
   await shop.reconcile()
   await shop.rows('update inbox_delayed set due_at = now()').then(shop.work)
-  expect(await shop.summary()).toBe('paid paid delivered')
+  expect(await shop.summary()).toBe('paid paid delivered row_differs')
   expect(await shop.column('select id from shop.delivered')).toEqual(['b'])
 }
 
@@ -67,7 +67,10 @@ it('stores no answer if it is killed before it closes the problem', async () => 
   await shop.reconcile()
   const id = await buyTwo(shop)
   await report(shop, id)
-  await kill(shop, 'answer.ts', { id, fatal: [stores, 'its sale was delivered by hand'] })
+  await kill(shop, 'answer.ts', {
+    id,
+    fatal: [stores, 'set is_unmatched = false where is_unmatched'],
+  })
   expect(await shop.rows('select from hand_deliveries')).toEqual([])
   expect(await shop.summary()).toBe('sale_unhandled')
   expect(await markDelivered(shop.parts, [id], by)).toEqual([id])

@@ -36,7 +36,9 @@ it('does not take a number elsewhere in a body for the order', async () => {
     expect((await shop.cli(`payments delivered ${id}`, { mayFail: true })).stderr).toContain(
       '--unknown',
     )
-  expect((await shop.cli(`payments delivered ${sale.id}`, { mayFail: true })).stderr).toContain('handler has already run')
+  expect((await shop.cli(`payments delivered ${sale.id}`, { mayFail: true })).stderr).toContain(
+    'handler has already run',
+  )
 })
 
 it.each([

@@ -6,7 +6,17 @@ import { audit } from '../../../src/operator/audit/audit.ts'
 import { partsOf } from '../../../src/hookledger.ts'
 import { day, hour, minute, products } from '../../across/advice/shop.ts'
 import { useTable } from '../../across/advice/table.ts'
-import { alarms, booked, broken, fix, give, openBilling, remindAll, settleAsEarlier, spend } from './apps.ts'
+import {
+  alarms,
+  booked,
+  broken,
+  fix,
+  give,
+  openBilling,
+  remindAll,
+  settleAsEarlier,
+  spend,
+} from './apps.ts'
 
 const { open } = useTable()
 const answer = (shop, id, flags) => shop.cli(`payments delivered ${id} ${flags}`.trim())

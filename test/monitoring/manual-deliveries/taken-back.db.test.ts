@@ -8,7 +8,17 @@ import {
 } from '../../../src/billing/rules/sale/skipped-paid.ts'
 import { day, hour, minute } from '../../across/advice/shop.ts'
 import { findProblem, useTable } from '../../across/advice/table.ts'
-import { alarms, broken, fix, give, hookOf, openBilling, replayHandler, settleAsEarlier, withHandler } from './apps.ts'
+import {
+  alarms,
+  broken,
+  fix,
+  give,
+  hookOf,
+  openBilling,
+  replayHandler,
+  settleAsEarlier,
+  withHandler,
+} from './apps.ts'
 
 const { open } = useTable()
 const once = { served: 1 }

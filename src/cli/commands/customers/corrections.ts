@@ -38,7 +38,9 @@ export const takeBackCommand: CommandDef = command(
       throw usageError('--key is missing: it makes the command safe to repeat')
     const terms = { subject, credit, amount: Number(args.amount), key }
     return withDatabase(world, args.config, async (_, { parts }) => {
-      const taken = await askingIfRelated(!out.json && canAsk(world), args.unrelated, (unrelated) => takeBack(parts, { ...terms, unrelated }, by && { ...by, key: key ?? '' }))
+      const taken = await askingIfRelated(!out.json && canAsk(world), args.unrelated, (unrelated) =>
+        takeBack(parts, { ...terms, unrelated }, by && { ...by, key: key ?? '' }),
+      )
       out.result({ applied: by !== undefined, ...terms, ...taken }, (safe) => {
         const what = `${safe.amount} ${safe.credit} back from ${safe.subject}`
         if (safe.replayed)

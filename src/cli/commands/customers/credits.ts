@@ -32,7 +32,11 @@ const grantCommand: CommandDef = command(
     const expiresAt = optionalTime('expires', args.expires, 'future')
     const grant = { ...terms, expiresAt, ...by }
     return withDatabase(world, args.config, async (db, { parts }) => {
-      const { balance, replayed, warnings } = await askingIfRelated(!out.json && canAsk(world), args.unrelated, (unrelated) => giveCredits(db, parts.config, { ...grant, unrelated }))
+      const { balance, replayed, warnings } = await askingIfRelated(
+        !out.json && canAsk(world),
+        args.unrelated,
+        (unrelated) => giveCredits(db, parts.config, { ...grant, unrelated }),
+      )
       for (const warning of warnings) out.warn(printable(warning))
       out.result({ ...terms, balance: Number(balance), replayed }, (safe) =>
         replayed

@@ -168,7 +168,10 @@ const markCommand: CommandDef = databaseCommand(
       actor = actorOf(world),
     } = args
     const changed = await markGroup(parts, group, as, { reason, actor })
-    out.result({ group, changed }, () => `${printable(group)}: ${changed ? `marked as ${as}` : 'nothing changed'}`)
+    out.result(
+      { group, changed },
+      () => `${printable(group)}: ${changed ? `marked as ${as}` : 'nothing changed'}`,
+    )
   },
 )
 

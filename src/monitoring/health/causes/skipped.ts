@@ -37,17 +37,14 @@ export function skippedCauses({ openSkipped, config, hidesProducts }: Facts): Fo
 }
 
 /** The command names the sales, because another buyer may pay while the owner serves these. */
-function adviceFor({
-  outcome,
-  price,
-  group,
-  sales,
-  count,
-  handler_ran: handlerRan,
-}: SkippedGroup, hasBilling: boolean): Advice {
+function adviceFor(
+  { outcome, price, group, sales, count, handler_ran: handlerRan }: SkippedGroup,
+  hasBilling: boolean,
+): Advice {
   const named = sales.slice(0, mostNamed).join(',')
   const rest = named && count > mostNamed ? ` for the oldest ${mostNamed}` : ''
-  const command = (name: string, flag = ''): string => `hookledger payments ${name} ${named || 'SALES'}${flag}${rest}`
+  const command = (name: string, flag = ''): string =>
+    `hookledger payments ${name} ${named || 'SALES'}${flag}${rest}`
   const [reason, fix] =
     outcome === 'declined'
       ? [

@@ -25,7 +25,8 @@ const warningMs = 25 * 3_600_000
 export function isOutdated(facts: OrderFacts, row: AppRow | undefined): boolean {
   const last = facts.lastChange
   if (last === undefined) return false
-  if (facts.hasUnjudgedRepeats || loweredTo(facts, row) !== null || wasMarked(facts, row)) return true
+  if (facts.hasUnjudgedRepeats || loweredTo(facts, row) !== null || wasMarked(facts, row))
+    return true
   if (isHoldOutdated(facts, row) || missedHook(facts, row) || hasUnnoticedFailure(facts))
     return true
   return last.state !== stateOf(facts, row) || last.problems !== hashOf(problemsOf(facts, row))

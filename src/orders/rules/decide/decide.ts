@@ -62,7 +62,7 @@ import { withoutDismissed } from './dismissals.ts'
 import { recordIfLate, recordIfLowered } from './after-fulfillment.ts'
 import { awaitCheckout, followHandDelivery } from './by-hand.ts'
 import { sum } from '../facts/amounts.ts'
-import { awaitsRow, unmarkedRow, wasMarked } from './unmarked-row.ts'
+import { awaitsRow, endsUnmarked, unmarkedRow, wasMarked } from './unmarked-row.ts'
 
 export interface OrderInput extends DecideInput {
   /** Undefined in memory, where there are no rows. */
@@ -238,7 +238,8 @@ function change(
     : 'earlier events about the payment are decided first'
   const why = isPaused ? pause : (problems[0]?.figures?.['reason'] ?? refusal)
   if (refusal !== undefined) flags.push({ kind: 'row_differs', figures: { reason: refusal } })
-  else if (hook.awaitsRow && snapshot.state === 'paid') flags.push({ kind: 'row_differs', figures: { reason: unmarkedRow } })
+  else if (hook.awaitsRow && snapshot.state === 'paid')
+    flags.push({ kind: 'row_differs', figures: { reason: unmarkedRow } })
   const requests = requestFindings(facts, row, context?.history)
   const subject = row?.subject ?? ''
   const decision: Decision = {
@@ -256,7 +257,11 @@ function change(
       : moneyKinds.filter((kind) => !flags.some((flag) => flag.kind === kind))
   return withExtras(decision, {
     flags: [...flags, ...requests.flags],
-    settles: [...settles, ...requests.settles],
+    settles: [
+      ...settles,
+      ...requests.settles,
+      ...(!refusal && endsUnmarked(facts, row) ? ['row_differs'] : []),
+    ],
     source: 'app',
   })
 }

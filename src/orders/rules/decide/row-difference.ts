@@ -63,7 +63,8 @@ export function stateDifference(
   // During a dispute, the row may have either state.
   if (state === 'disputed' || (row.state === 'paid') === (state === 'paid')) return null
   // It is `fulfill` that marks a row as paid, and it has not run.
-  if (state === 'paid' && facts.fulfillment?.byHand) return isUnmarked(facts, row) ? unmarkedRow : null
+  if (state === 'paid' && facts.fulfillment?.byHand)
+    return isUnmarked(facts, row) ? unmarkedRow : null
   // A held payment already has a finding about the row, unless it belongs to another order.
   const isReported =
     facts.fulfillment === undefined

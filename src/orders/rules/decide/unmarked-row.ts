@@ -14,7 +14,10 @@ export const unmarkedRow = 'it was delivered by hand, but its row is still open'
 export function awaitsRow(facts: OrderFacts, row: AppRow | undefined, state: OrderState): boolean {
   if (!facts.fulfillment?.byHand || row?.state !== 'open' || row.hash === derivedHash) return false
   const adds = (...types: string[]): boolean => facts.added.some(({ type }) => types.includes(type))
-  return (state === 'paid' || state === 'disputed') && (adds('fulfillment') || !adds('refund', 'dispute'))
+  return (
+    (state === 'paid' || state === 'disputed') &&
+    (adds('fulfillment') || !adds('refund', 'dispute'))
+  )
 }
 
 /** An answer that an earlier release has recorded ran `changed`, and opens no problem. */
@@ -25,6 +28,16 @@ export function isUnmarked(facts: OrderFacts, row: AppRow | undefined): boolean 
 /** Whether the row has been marked, and `changed` has not run since it was left out. */
 export function wasMarked(facts: OrderFacts, row: AppRow | undefined): boolean {
   if (row?.state !== 'paid' || !facts.fulfillment?.byHand) return false
-  const last = facts.inOrder('change').findLast((each) => each.awaitsRow ?? (each.runsHook || each.refused))
+  const last = facts
+    .inOrder('change')
+    .findLast((each) => each.awaitsRow ?? (each.runsHook || each.refused))
   return last?.awaitsRow === true
+}
+
+/** Whether this decision takes back such an answer, which ends its problem. */
+export function endsUnmarked(facts: OrderFacts, row: AppRow | undefined): boolean {
+  return (
+    facts.added.some(({ type, reversal }) => type === 'fulfillment' && reversal) &&
+    isUnmarked(facts, row)
+  )
 }

@@ -99,7 +99,10 @@ export async function judgeRecords(
 }
 
 /** A payment whose sale fails has no order yet. That sale has its own problem, and the advice of this one is to refund. */
-async function withoutFailing({ db }: CompareDeps, found: readonly Discrepancy[]): Promise<Discrepancy[]> {
+async function withoutFailing(
+  { db }: CompareDeps,
+  found: readonly Discrepancy[],
+): Promise<Discrepancy[]> {
   const paymentOf = ({ draft }: Discrepancy): string | undefined =>
     draft.kind === 'payment_without_order' ? String(draft.figures['payment']) : undefined
   const payments = found.flatMap((each) => paymentOf(each) ?? [])

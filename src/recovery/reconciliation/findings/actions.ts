@@ -2,7 +2,13 @@
 import { comparedSql } from '../../../engine/workflow/kinds/causes.ts'
 import { HookledgerError } from '../../../base/core/errors.ts'
 import { nameFlaw, reasonFlaw, type ActReason } from '../../../base/core/recorded-text.ts'
-import { closeIfSql, dismissSql, isKeptSql, isSettled, isSettledSql } from '../../../base/core/finding-states.ts'
+import {
+  closeIfSql,
+  dismissSql,
+  isKeptSql,
+  isSettled,
+  isSettledSql,
+} from '../../../base/core/finding-states.ts'
 import { recordAction } from '../../../engine/ledger/operator-actions.ts'
 import type { Database, Executor } from '../../../base/postgres/executor.ts'
 import { keepDead } from './keep-dead.ts'

@@ -91,7 +91,9 @@ export class BillingShop extends Shop {
   }
 
   serveByHand = async ({ subject, ids, parcels }) => {
-    await this.run(`credits grant ${subject} tokens ${credits} --key ${ids[0]} --reason skipped --unrelated`)
+    await this.run(
+      `credits grant ${subject} tokens ${credits} --key ${ids[0]} --reason skipped --unrelated`,
+    )
     parcels.push('hand')
   }
 

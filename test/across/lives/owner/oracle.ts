@@ -19,7 +19,9 @@ export const covers = (problem, purchase) =>
 const isOwed = ({ due, received, lacks }) => received.length < due || lacks !== undefined
 
 const isJustified = ({ kind, about }, purchase) =>
-  isOwed(purchase) || purchase.isInDoubt || (kind === 'wait_overdue' && purchase.awaitsRest) ||
+  isOwed(purchase) ||
+  purchase.isInDoubt ||
+  (kind === 'wait_overdue' && purchase.awaitsRest) ||
   // The row of a delivery by hand is open until the owner marks it.
   (kind === 'row_differs' && JSON.stringify(about).includes('its row is still open'))
 

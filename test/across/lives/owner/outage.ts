@@ -27,7 +27,9 @@ export async function outage(shop, step) {
     const earlier = (await shop.rows(settledEvents)).map(({ event }) => event)
     await answer(shop, waiting[0], id, false)
     await shop.run(`payments delivered ${id} --undo`)
-    for (const { event } of (await shop.rows(settledEvents)).filter((each) => !earlier.includes(each.event)))
+    for (const { event } of (await shop.rows(settledEvents)).filter(
+      (each) => !earlier.includes(each.event),
+    ))
       await shop.run(`replay ${event}`)
     // A sale without a row is fetched again before `fulfill` runs.
     await shop.work()
@@ -63,7 +65,9 @@ async function failSale(shop, step = {}) {
 
 /** The owner adds the flag only when asked for it, and stops a handler only when told that it would run. */
 async function answer(shop, purchase, id, isLost) {
-  const flags = shop.drawn.hasHandler ? `${shop.choice || ' --myself'} --handler` : shop.choice || ' --myself'
+  const flags = shop.drawn.hasHandler
+    ? `${shop.choice || ' --myself'} --handler`
+    : shop.choice || ' --myself'
   const line = `payments delivered ${id}${flags}`
   let ran = await shop.attempt(line)
   if (isLost && ran.code !== 0 && ran.stderr.includes('--unknown'))

@@ -148,7 +148,8 @@ export class RowsShop extends Shop {
       await this.markDelivered(problem, named)
     }
     if (problem.kind === 'row_differs' && problem.action?.startsWith('Mark the row as paid'))
-      for (const { row } of named) await this.rows(`update shop.carts set state = 'paid' where id = $1`, [row])
+      for (const { row } of named)
+        await this.rows(`update shop.carts set state = 'paid' where id = $1`, [row])
     if (problem.kind !== 'payment_held') return
     // The payment was for an earlier order with this id.
     if (named.some(({ due }) => due === 0)) return this.repair(problem, 'keep')

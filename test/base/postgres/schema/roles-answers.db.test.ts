@@ -5,7 +5,10 @@ import { expect, it, onTestFinished } from 'vitest'
 import { syncBilling } from '../../../../src/billing/import/sync.ts'
 import { settledUntil } from '../../../../src/base/core/finding-states.ts'
 import { listFailures } from '../../../../src/operator/events/failures.ts'
-import { markDelivered, undoDelivered } from '../../../../src/monitoring/manual-deliveries/delivered.ts'
+import {
+  markDelivered,
+  undoDelivered,
+} from '../../../../src/monitoring/manual-deliveries/delivered.ts'
 import { answerSales } from '../../../../src/monitoring/manual-deliveries/answers.ts'
 import { holdsReleasedBy } from '../../../../src/orders/checks/released-holds.ts'
 import { createDatabase } from '../../../../src/base/postgres/connection/pool.ts'
@@ -60,10 +63,10 @@ it('stores, traces, matches and takes back an early answer', async () => {
   await shop.deploy(withoutCreates)
   await shop.rows(`update hand_deliveries set marked_at = marked_at - interval '25 hours'`)
   await shop.reconcile()
-  expect(await shop.summary()).toBe('paid paid delivery_unmatched')
+  expect(await shop.summary()).toBe('paid paid delivery_unmatched row_differs row_differs')
   await undoDelivered(shop.parts, ['b', 'mistyped'], by)
   await shop.reconcile()
-  expect(await shop.summary()).toBe('paid paid delivered')
+  expect(await shop.summary()).toBe('paid paid delivered row_differs')
 })
 
 it('settles a dead event, and follows a changed account', async () => {
