@@ -127,6 +127,17 @@ export async function findDelivery(
       deliveries: await Promise.all(early.map((each) => unrecorded(config, db, each))),
     }
   }
+  return withoutOrder(config, db, sale, purpose === 'mark')
+}
+
+/** A sale that has no paid order of `orders`. */
+async function withoutOrder(
+  config: TakingsConfig,
+  db: Database,
+  sale: Found,
+  isMarking: boolean,
+): Promise<Named> {
+  const s = db.schema
   const [asked] = await skippedDeliveries(s, db, '(objects || sale) && $1::text[]', [
     sale.sale,
     ...sale.objects,
@@ -143,7 +154,7 @@ export async function findDelivery(
   const wasGranted = sale.isUnmatched !== true && (await wasAlsoDelivered(s, db, deliveries))
   if (
     refusal === undefined &&
-    purpose === 'mark' &&
+    isMarking &&
     (await wasServedByHandler(config, db, { ...found, objects }))
   )
     return { deliveries, refusal: 'your handler has already run for it' }

@@ -12,15 +12,23 @@ import { answerHandlers, eventContext, withHandler } from './handler-answers.ts'
 import { decisionMs, processNow } from './process-now.ts'
 import { featureOf, refundedPayments } from './question.ts'
 import { fetchIds, saleOfEvent } from './trace.ts'
-import { orderOf, ordersIn, type UnservedSale } from './unserved.ts'
+import { orderOf, ordersIn, unservedOf, type SaleProblem, type UnservedSale } from './unserved.ts'
+import { ordersWorkflowName } from '../../orders/rules/options/options.ts'
 
 /** @throws HookledgerError HKL_TAKINGS_INVALID unless the provider shows a full refund of each of these orders */
 export async function settleRefunded(
   parts: AnswerParts,
-  sales: readonly UnservedSale[],
+  problem: SaleProblem,
   by: ActReason,
 ): Promise<void> {
-  const orders = ordersIn(sales)
+  const db = parts.database()
+  const sales = await unservedOf(db, [problem])
+  // An order has left the list once it shows its refund, although its failed event is still dead.
+  const refunded = await db.query<{ id: string }>({
+    text: `select order_id as id from ${db.schema}orders where order_id = $1 and workflow = $2 and state = 'refunded'`,
+    values: [problem.kind === 'dead_event' ? problem.order_id : null, ordersWorkflowName],
+  })
+  const orders = ordersIn([...sales, ...refunded])
   const handled = sales.filter((sale) => orderOf(sale) === null)
   if (orders.length + handled.length === 0)
     throw invalid(
