@@ -15,6 +15,7 @@ export const tableParts: Readonly<Record<string, Readonly<Record<string, string>
     outbox_attempts: 'Each call, committed before it is made',
     outbox_answers: "Each call's result",
     outbox_destinations: "A destination's limits, pause and circuit breaker",
+    operation_retries: 'When a dead operation is called again',
     operation_events: 'The event whose handler or hook queued an operation',
     reconciliation_runs: 'Each comparison with a provider, and what it covered',
     reconciliation_checkpoints: "How far each of a provider's lists has been read",

@@ -24,10 +24,14 @@ export type CallFailure = (typeof callFailures)[number]
 /** The event's body is gone. The provider has deleted the event of a sale or of a return, or retention its payload. */
 export const goneFailures = ['gone', 'gone_sale', 'gone_return'] as const
 
+/** A handler is not retried, because of its payment's refund or dispute, or of a later event about its object. */
+export const stoppedFailures = ['returned', 'overtaken'] as const
+
 export const eventFailures = [
   'gone',
   'unreadable',
   'crash',
+  ...stoppedFailures,
   'missing_table',
   'privilege',
   'locked',

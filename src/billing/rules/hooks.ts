@@ -1,7 +1,7 @@
 /** Hooks as effects: `inTransaction` is the effect's `apply`, and `afterCommit` is what it sends. */
 import { custom } from '../../engine/outbox/destinations/custom.ts'
 import { throwIfFailed } from '../../engine/outbox/destinations/returned-failure.ts'
-import type { Destination } from '../../engine/outbox/destination.ts'
+import type { CallOutcome, Destination } from '../../engine/outbox/destination.ts'
 import type { Database } from '../../base/postgres/executor.ts'
 import type { AnyEffectClaim } from '../../engine/workflow/decision.ts'
 import type { Effect } from '../../engine/workflow/order.ts'
@@ -98,7 +98,18 @@ export function hookDestinations(
       throwIfFailed(await run({ ...event, ...state } as HookEvent))
     },
   })
-  return { [hookDestinationName]: destination }
+  const call: Destination['call'] = async (request, signal) =>
+    retriedIfThrown(await destination.call(request, signal))
+  return { [hookDestinationName]: { ...destination, call } }
+}
+
+/** `afterCommit` runs at least once, so a throw is retried like a call that did nothing. After a timeout, it may still be running. */
+function retriedIfThrown(outcome: CallOutcome): CallOutcome {
+  const hasThrown = outcome.kind === 'uncertain' && outcome.errorCode !== 'no_response'
+  // A copy would lose the message for the log, which is not enumerable.
+  return hasThrown
+    ? Object.assign<object, CallOutcome>(outcome, { ...outcome, kind: 'retry' })
+    : outcome
 }
 
 function hooksOf(catalogue: Catalogue, product: string | undefined): Hooks {

@@ -78,7 +78,8 @@ export interface Hooks<ProductName extends string = string> {
       }
     | undefined
   /**
-   * A function or a destination's name. Runs after the commit, at least once.
+   * A function or a destination's name. Runs after the commit, at least once. A function that throws is retried for
+   * three days. After a timeout or a crash it gets only ten calls, and then an operator decides.
    *
    * An order's hooks run in sequence, through the outbox destination `billing-hooks`. A destination
    * receives the event without `state`.

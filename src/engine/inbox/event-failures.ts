@@ -1,4 +1,5 @@
 /** SQL about the table `event_failures`, which has a row for each event that has failed. `row` is a table's alias. */
+import { isSettledEventSql } from '../../base/core/finding-states.ts'
 import { phrases } from '../../base/core/stored-phrases.ts'
 
 /** An error without its numbers and ids. */
@@ -19,4 +20,23 @@ function isBuiltInSql(row: string): string {
 /** Whether what fails is `orders`, billing or one of their hooks, and not a handler beside them. */
 export function isOwnedSql(row: string): string {
   return `(${isBuiltInSql(row)} and (${row}.hook like '${phrases.handlerOf} %') is not true)`
+}
+
+/**
+ * Whether the event is dead, and gets slow retries. Its last one comes over an hour after `retry_until`, so that it
+ * outlasts an outage of just that length, also on a host whose cron route is called only daily.
+ *
+ * Release 0.12.0 does not update the row. If its worker has ended a later attempt, only the reason tells whether that
+ * can heal. It also lets an owner settle one event of a sale, and the other events must not repeat that work.
+ */
+export function isRetriedWhenDeadSql(s: string, row: string): string {
+  const workOf = (of: string): string =>
+    `${of}.order_id || ' ' || ${of}.effect_type || ' ' || ${of}.effect_reference`
+  const settledWork = `select ${workOf('other')} from ${s}event_failures other where ${isSettledEventSql(s, 'other.event_key')}
+    and not exists (select from ${s}findings x join ${s}operator_acts a on a.target = 'finding:' || x.finding_id
+      where x.event_key = other.event_key and a.details ->> 'answer' is not null)`
+  return `(${row}.retry_until > greatest(${row}.tried_at - interval '1 hour', now() - interval '25 hours') and not ${row}.is_returned
+    and exists (select from ${s}inbox_dead d where d.event_key = ${row}.event_key and d.rearmed_by = 'redelivery'
+      and (d.died_at <= ${row}.tried_at or d.reason like 'failed % ${phrases.lastError} %'))
+    and not ${isSettledEventSql(s, `${row}.event_key`)} and (${workOf(row)} in (${settledWork})) is not true)`
 }

@@ -31,8 +31,8 @@ export function createHeartbeat(
   const s = db.schema
   const beat = {
     text: `gone as (delete from ${s}processes where seen_at < clock_timestamp() - interval '1 day'),
-      seen as (insert into ${s}processes as p (process_id, host, pid, roles, version)
-        values ($1::uuid, $2, $3::integer, $4::text[], $5)
+      seen as (insert into ${s}processes as p (process_id, host, pid, roles, version, guards_retries)
+        values ($1::uuid, $2, $3::integer, $4::text[], $5, true)
         on conflict (process_id) do update set seen_at = clock_timestamp())`,
     values: [id, hostname(), process.pid, [...roles].sort(), version],
   }

@@ -12,7 +12,7 @@ export interface OperationFinding {
   readonly operationId: string
   readonly orderId: string | null
   /** Destination, status and attempts. Never a body. */
-  readonly figures: Readonly<Record<string, string | number | null>>
+  readonly figures: Readonly<Record<string, string | number | boolean | null>>
 }
 
 /** Builds the writes that open `found` and close all findings of the `settled` operations. */

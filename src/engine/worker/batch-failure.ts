@@ -82,6 +82,8 @@ type Verdict =
       readonly poison?: true
       /** Set if it has only run out of attempts. */
       readonly lastError?: string
+      /** Whether slow retries follow. */
+      readonly isRetried?: boolean
     }
   | {
       readonly dead: false
@@ -92,25 +94,31 @@ type Verdict =
 
 export type EventVerdict = Verdict & { readonly errorCode: FailureCode }
 
-/** Judges the failure of one event, given how often it failed before. */
+type RetryLimits = Pick<Limits, 'maxAttempts' | 'firstRetryMs' | 'maxRetryMs' | 'slowRetryMs'>
+
+/** Judges the failure of one event, given how often it failed before. `isApps` is true if one of the app's functions threw. */
 export function judgeEventFailure(
   thrown: unknown,
   failures: number,
-  limits: Pick<Limits, 'maxAttempts' | 'firstRetryMs' | 'maxRetryMs'>,
+  limits: RetryLimits,
+  isApps: boolean = false,
 ): EventVerdict {
   const { errorCode, ...failure } = readable(thrown)
-  return { ...verdictOn(failure, failures, limits), errorCode }
+  return { ...verdictOn(failure, failures, limits, isApps), errorCode }
 }
 
 function verdictOn(
   { error, message }: Omit<Failure, 'errorCode'>,
   failures: number,
-  limits: Pick<Limits, 'maxAttempts' | 'firstRetryMs' | 'maxRetryMs'>,
+  limits: RetryLimits,
+  isApps: boolean,
 ): Verdict {
   if (error instanceof NotYet)
     return { dead: false, delayMs: error.delayMs, error: message, isWait: true }
   if (isPermanent(error)) return { dead: true, reason: message }
-  if (isHopeless(error)) return { dead: true, reason: message, poison: true }
+  // The app's next migration or deploy may accept the same input. Only its triggers and constraints are deferred.
+  if (!isApps && !isRefusedCommit(error) && isHopeless(error))
+    return { dead: true, reason: message, poison: true }
   // An adapter may come from another copy of the package, as after a hot reload.
   if (
     error instanceof Error &&
@@ -123,6 +131,7 @@ function verdictOn(
       dead: true,
       reason: `failed ${failures + 1} ${phrases.lastError} ${message}`,
       lastError: message,
+      isRetried: limits.slowRetryMs > 0,
     }
   const options = { firstMs: limits.firstRetryMs, maxMs: limits.maxRetryMs }
   return {

@@ -5,6 +5,8 @@
 import { manySuspectsCondition } from '../../engine/worker/upkeep/crashed-batches.ts'
 import type { Signals } from '../../base/core/signals.ts'
 import type { WorkContexts } from './engine-contexts.ts'
+import { slowCallsJob } from '../../engine/outbox/slow-retries.ts'
+import { slowRetryJobs } from '../../engine/worker/upkeep/slow-retries.ts'
 import { stuckEventsJob } from '../../engine/worker/upkeep/stuck-events.ts'
 import { entitlementNewsCondition } from '../../engine/ledger/entitlement-ends.ts'
 import type { Registration } from '../start/registration.ts'
@@ -63,6 +65,8 @@ export function backgroundJobs(
       condition: `not exists (select from ${s}retention where ran_at between now() - interval '30 minutes' and now())`,
       turn: () => upkeep(work),
     },
+    ...slowRetryJobs(work),
+    slowCallsJob(db, () => work.restore.require()),
     stuckEventsJob(db, work.installationId, config.findings),
     shadowJob(db, config, signals) ?? false,
     ...added,

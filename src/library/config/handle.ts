@@ -61,9 +61,7 @@ export interface HandlerInput<Body, Evidence = unknown> {
  * the start. For another type of the wrong form, such as GitHub's `pull_request.opened`, the start
  * warns and `hookledger doctor` exits with 3. A sender's new type works at once.
  *
- * An event becomes a dead letter at once if its SQL would fail again for the same input: an invalid
- * value (SQLSTATE class 22), a null in a required column, a subquery with several rows, or an
- * exceeded limit of PostgreSQL. Violations of unique keys, foreign keys and checks are retried. A
+ * An SQL error is retried like any other, because your next migration may accept the same input. A
  * statement waits for a locked row for `limits.lockTimeoutMs`, and its event is then retried
  * without using an attempt, at most 30 seconds later. NUL characters in query parameters become
  * U+FFFD, because PostgreSQL cannot store them.

@@ -8,7 +8,7 @@ import { phrases } from '../../base/core/stored-phrases.ts'
 import { literal } from '../../base/postgres/literal.ts'
 import { presentSubject } from '../../base/postgres/present-subject.ts'
 import { waitingOrdersSql } from '../../billing/checks/subject-waits.ts'
-import { isFinishedSql } from '../../engine/inbox/event-failures.ts'
+import { isFinishedSql, isRetriedWhenDeadSql } from '../../engine/inbox/event-failures.ts'
 import { isBilledDeliveredSql } from '../../engine/ledger/hand-deliveries.ts'
 import { ordersWorkflowName } from '../../orders/rules/options/options.ts'
 import { unpaidTypes } from './trace.ts'
@@ -84,7 +84,7 @@ function failuresSql(s: string, among: Among | undefined): string {
   return `select * from (select event_key, regexp_replace(order_id, '^announced:', '') collate "C" as order_id, workflow, hook,
       amount, currency, subject, parent_id, sale_ids, effect_type, effect_reference, cause as error, is_retried from (
         select event_key, order_id, workflow, hook, amount, currency, subject, parent_id, sale_ids, effect_type, effect_reference, cause,
-          not exists (select from ${s}inbox_dead d where d.event_key = f.event_key) as is_retried
+          not exists (select from ${s}inbox_dead d where d.event_key = f.event_key) or ${isRetriedWhenDeadSql(s, 'f')} is true as is_retried
         from ${s}event_failures f where not is_returned and not ${isFinishedSql(s, 'f.event_key')}
         union all ${queued('inbox_dead', false)}
         union all ${queued('inbox_delayed', true)} and attempts > 0) x) x

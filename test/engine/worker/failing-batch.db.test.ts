@@ -67,7 +67,7 @@ describe('one bad event among 500', () => {
     await bench.work()
     expect(await processed()).toBe(499)
     expect(await inboxOf('evt_bad')).toMatchObject({
-      state: 'dead',
+      state: 'pending',
       attempts: 1,
       last_error: expect.stringContaining('23502') as unknown,
     })

@@ -67,7 +67,7 @@ const records = select(...recordTables)
 /** Operations without their requests, attempts without what was answered. */
 const operations: readonly Right[] = [
   ...select('outbox_operations', 'outbox_attempts', 'outbox_destinations', 'outbox_wakes'),
-  ...select('operation_events'),
+  ...select('operation_events', 'operation_retries'),
   ...onTables({
     outbox_answers: 'select (attempt_id, outcome, status, error, receipt, late, answered_at)',
     outbox:
@@ -150,6 +150,7 @@ const worker: readonly Right[] = [
     command_events: 'select, insert, update, delete',
   }),
   ...execute('reserved_events(bigint[], text)'),
+  ...execute('is_payment_returned(bigint, text)', 'is_overtaken(bigint)', 'changed_object(bigint)'),
   ...execute('erased_subject(text, boolean, integer, text, timestamptz)', 'forget_matches()'),
   ...execute('claim_erasure()', 'finish_erasure(text)', 'has_support_work()'),
   ...execute('link_accounts(text, text, text)'),
@@ -231,6 +232,7 @@ const worker: readonly Right[] = [
       'update (state, key_generation, attempts, calls, lookups, flagged, next_attempt_at, first_attempt_at, uncertain_since, lease, leased_until, leased_by, receipt, last_error, error_code, finished_at)',
     outbox_requests: 'insert (operation_id, request)',
     operation_events: 'insert',
+    operation_retries: 'insert, update, delete',
     outbox_attempts: 'insert (operation_id, number, kind, key_generation, lease, dispatcher)',
     outbox_answers: 'insert (attempt_id, outcome, status, error, answer, late, receipt)',
     outbox_destinations:

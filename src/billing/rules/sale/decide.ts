@@ -31,6 +31,7 @@ import {
   type EntitlementClaim,
   type Flag,
 } from '../../../engine/workflow/decision.ts'
+import { withheldEffect } from '../../../engine/workflow/define/built-in.ts'
 import { withExtras } from '../../../engine/workflow/define/extras.ts'
 import type { Name } from '../../../engine/workflow/order.ts'
 import type { DecideInput } from '../../../engine/workflow/workflow.ts'
@@ -42,6 +43,7 @@ import { commandOf, subscriberName, type BillingSetup } from '../routing.ts'
 import { awaitSubject, orBySync, ownershipOf, subjectOf } from '../subject.ts'
 import { awaitsPayment, recalled } from '../subscription/memo.ts'
 import { takeOverEffects } from '../take-over.ts'
+import { addReturns } from './add-returns.ts'
 import { advancesOf, givenFor, isSuspended } from './advances.ts'
 import { SaleChanges } from './changes.ts'
 import { describeSale } from './describe.ts'
@@ -56,6 +58,7 @@ import {
   type ItemData,
   type SaleRecord,
 } from './record.ts'
+import { retryStep, type RetryStep } from './returned-retry.ts'
 import { isReturned, skipEffect, skipFlags, withoutSkipped } from './skipped-paid.ts'
 import { missingCredits, remainingMonths } from './supplements.ts'
 
@@ -73,9 +76,10 @@ interface Assessment {
   readonly isForeign: boolean
   /** False leaves the sale's names and payment free for one of the app's workflows. */
   readonly binds: boolean
-  /** Whether the catalogue is applied: when the sale is first recorded, and by `billing sync`. */
+  /** Whether the catalogue is applied: when the sale is first recorded, by `billing sync`, and when it resumes. */
   readonly grants: boolean
   readonly isNew: boolean
+  readonly retry: RetryStep | undefined
 }
 
 /** Refunds and disputes wait for the sale, and a sale with something to grant waits for its subject. */
@@ -102,13 +106,15 @@ export function decideSale(
     (facts.sale && newRecord(facts.sale, input, isShadow || command?.action === 'import'))
   if (record === undefined) return withoutSale(input)
   const isNew = recorded === undefined
+  const retry = retryStep(catalogue, input, record, isNew)
   // A foreign checkout's payment can be attached to an invoice that `orders` takes, and a payment has one order.
   const bindsAny = (isForeign: boolean): boolean => isAlone && !(isForeign && isBesideSales)
   if (facts.sale === undefined || !(isNew || command?.action === 'sync' || command?.keepsMonths)) {
     const subject = order.subject ?? undefined
     const isForeign = order.state === 'foreign'
     const binds = bindsAny(isForeign) || subject !== undefined || record.items.length > 0
-    return apply(catalogue, input, record, { subject, isForeign, binds, grants: false, isNew })
+    const grants = retry === 'resume'
+    return apply(catalogue, input, record, { subject, isForeign, binds, grants, isNew, retry })
   }
 
   const { buyer, subscription, isAdHoc } = facts.sale
@@ -135,7 +141,8 @@ export function decideSale(
   }
   const isForeign = ownership === 'foreign'
   const binds = bindsAny(isForeign) || isOurs
-  return apply(catalogue, input, record, { subject, isForeign, binds, grants: !isForeign, isNew })
+  const grants = !isForeign && retry !== 'withhold'
+  return apply(catalogue, input, record, { subject, isForeign, binds, grants, isNew, retry })
 }
 
 /** The owner gives all of this sale themselves. */
@@ -197,7 +204,7 @@ function apply(
 ): Decision {
   const { event, order, facts, context, names } = input
   const source = event.source.name ?? ''
-  const { subject, isForeign, binds, grants, isNew } = assessment
+  const { subject, isForeign, binds, grants, isNew, retry } = assessment
   const { sale, total, currency } = record
   const command = commandOf(event)
   const isListed = sale.lines.some((line) => productOf(catalogue, source, line) !== undefined)
@@ -216,8 +223,11 @@ function apply(
   const changes = new SaleChanges(catalogue, record)
   const addsLines = grants && (command?.problem ?? 'unknown_price') === 'unknown_price'
   const delivers = addsLines && !isWithheld(input, record)
-  if (delivers) grant(catalogue, changes, input, record)
+  if (delivers && retry === undefined) grant(catalogue, changes, input, record)
   addReturns(changes, input, payment, isSilent)
+  // The items come last here, so that no hook reports a failed refund of what was never given.
+  if (retry === 'resume') grant(catalogue, changes, input, record)
+  if (retry === 'withhold' && !isForeign) changes.effects.push(withheldEffect)
   // Reconciliation only reports them. A repair brings its own `fetched`, and applies them.
   if (command?.action === 'history' && command.fetched === undefined) {
     const flag = lateReturnsFlag(record, changes.announcements, subject)
@@ -372,26 +382,6 @@ function foreignReason({ app }: Catalogue, { sale }: SaleRecord): string {
 
 function isFurtherPayment({ payments }: SaleInput, id: string): boolean {
   return payments.length > 0 && !payments.some((each) => each.id === id)
-}
-
-function addReturns(
-  changes: SaleChanges,
-  { facts, payments }: SaleInput,
-  payment: SaleFacts['payment'],
-  isImport: boolean,
-): void {
-  const captured = new Map(payments.map(({ id, amount }) => [id, amount]))
-  if (payment !== undefined && !captured.has(payment.id))
-    captured.set(payment.id, payment.money.amount)
-  const { refunds = [], refunded, disputes = [] } = facts
-  for (const refund of refunds.filter(({ status }) => status === 'failed')) {
-    changes.addRefund(refund, undefined)
-    // Its earlier success must not call a hook when that event is replayed.
-    if (isImport) changes.addRefund({ ...refund, status: 'succeeded' }, undefined)
-  }
-  for (const refund of refunds) changes.addRefund(refund, captured.get(refund.payment))
-  if (refunded !== undefined) changes.addCumulativeRefund(refunded)
-  for (const dispute of disputes) changes.addDispute(dispute)
 }
 
 function flagsOf(catalogue: Catalogue, source: string, { sale, items }: SaleRecord): Flag[] {

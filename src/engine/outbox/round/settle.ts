@@ -18,6 +18,7 @@ import { findingParts, type OperationFinding } from '../findings.ts'
 import { lateProofs, settleLate } from './late.ts'
 import { sentStep, stepAfter, type AttemptOutcome, type Step } from './next-step.ts'
 import { receiptJson } from '../receipt-json.ts'
+import { scheduleCalls, slowCallsMs, type SlowCall } from '../slow-retries.ts'
 import { unparkOrders } from './unpark.ts'
 
 /** An attempt, and what follows from it. */
@@ -46,7 +47,9 @@ export async function settleAttempts(
     const { standing, leasedAt } = attempt.operation
     const keyAgeMs =
       standing.keyAgeMs === null ? null : standing.keyAgeMs + (attempt.finishedAt - leasedAt)
-    const step = stepAfter({ ...standing, keyAgeMs }, attempt.outcome, traits, Math.random())
+    // A slow retry is one call, also if it meets a rate limit.
+    const own = isSlowRetry(attempt.operation) ? { ...traits, outlastsRateLimit: false } : traits
+    const step = stepAfter({ ...standing, keyAgeMs }, attempt.outcome, own, Math.random())
     return { ...attempt, step }
   })
   // a proof of an earlier call weighs more than a later refusal
@@ -66,9 +69,20 @@ export async function settleAttempts(
     settled.push({ ...attempt, held: isHeld, lateProof })
   }
   await writeFindings(ctx, tx, settled)
+  await scheduleCalls(ctx.db.schema, tx, settled.flatMap(slowCallOf))
   if (ctx.destination.contract.sequence === 'order')
     await unparkOrders(ctx.db.schema, tx, ctx.name, endedOrders(settled))
   return settled
+}
+
+/** An operator's retry clears the flag, so only a slow retry has one without being uncertain. */
+function isSlowRetry({ flagged, standing }: LeasedOperation): boolean {
+  return flagged && !standing.uncertain
+}
+
+function slowCallOf({ operation, step, held }: SettledAttempt): SlowCall[] {
+  const { operationId, ageMs } = operation
+  return held && step.slowInMs && ageMs < slowCallsMs ? [{ operationId, inMs: step.slowInMs }] : []
 }
 
 function endedOrders(settled: readonly SettledAttempt[]): string[] {
@@ -209,8 +223,10 @@ async function writeFindings(
   const found: OperationFinding[] = []
   const over: string[] = []
   for (const { operation, outcome, step, held } of settled) {
-    if (!held) continue
-    if (operation.flagged && step.state !== 'uncertain') over.push(operation.operationId)
+    // A slow retry that fails leaves its finding as it is, so that nobody is notified again.
+    if (!held || (isSlowRetry(operation) && step.slowInMs)) continue
+    if (isSlowRetry(operation) || (operation.flagged && step.state !== 'uncertain'))
+      over.push(operation.operationId)
     if (step.finding === null) continue
     const { operationId, orderId, number } = operation
     found.push({
@@ -222,6 +238,7 @@ async function writeFindings(
         destination: ctx.name,
         status: statusOf(outcome),
         attempts: number,
+        ...(step.slowInMs && operation.ageMs < slowCallsMs && { retried: true }),
       },
     })
   }

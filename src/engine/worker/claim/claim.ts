@@ -106,9 +106,19 @@ async function claimOnce<T>(
   } catch (error) {
     // The connection may be lost. If this fails too, the events become suspects, which is slower but safe.
     await db.query({ text: `${deleteMarker} $1`, values: [marker] }).catch(() => {})
+    if (selection.kind === 'suspect' && locked[0] !== undefined)
+      await db.query(takeBackCrash(db.schema, locked[0].row)).catch(() => {})
     throw error
   } finally {
     budget.release()
+  }
+}
+
+/** A lost connection frees the marker while its function still runs, so the sweep may have counted a crash. This process lives. */
+function takeBackCrash(schema: string, { key, attempts }: LockedEvent['row']): Statement {
+  return {
+    text: `update ${schema}inbox_suspects set starts = starts - 1, attempts = attempts - 1 where event_key = $1::bigint and attempts > $2::integer and starts > 0`,
+    values: [String(key), attempts],
   }
 }
 

@@ -33,6 +33,7 @@ import { routeToGatheringHandlers, hasGather, withGatheringHandler } from './gat
 import { OrderLoader, type LoadContext } from './lock-orders.ts'
 import { decideLoneHandler } from './lone-handler.ts'
 import { sortResults, withWaits, type ClaimedOf, withOrderIfDead } from './outcomes.ts'
+import { deadIfStopped, stoppedHandlers, withRetryInputs, withStop } from './retry-guards.ts'
 import { foldClaims, routeEvents, type LoadedBatch } from './route-and-fold.ts'
 
 /** What deciding needs. */
@@ -102,13 +103,16 @@ export async function decideBatch(
     whileReadingNames: isOptimistic ? (unrouted) => loader.startGuess(unrouted) : undefined,
   })
 
-  // 3. Apply three exceptions. A renewal's payment that has overtaken its invoice moves to the back of the queue.
+  // 3. Apply four exceptions. A renewal's payment that has overtaken its invoice moves to the back of the queue.
   const movedKeys = await moveEarlyRenewals(db.schema, tx, batch.selection, resolved)
   // A sale that the owner has delivered by hand does not run its handler.
   const withoutHandDelivered = await withoutAnswered(ctx.ledger, db.schema, tx, resolved)
   const staying = withoutHandDelivered.filter(({ event }) => !movedKeys.has(event.key))
+  // A handler is not retried after its payment's refund, or after a later event about its object.
+  const stops = await stoppedHandlers(db.schema, tx, staying, claimedOf)
+  const guarded = staying.map((each) => deadIfStopped(each, stops))
   // A plain handler with `gather` needs a fetch from the provider first.
-  const routed = await routeToGatheringHandlers(registry, db.schema, tx, staying)
+  const routed = await routeToGatheringHandlers(registry, db.schema, tx, guarded)
 
   // 4. After a rollback, set aside the events that may have caused it.
   const { toDecide, insertingNames } = withoutCausesOfRollback(routed, bound, mode)
@@ -118,7 +122,7 @@ export async function decideBatch(
   // A companion is a plain handler that runs in addition to the event's workflow.
   const companions = await dueCompanions(db.schema, tx, toDecide)
   const foldInput: LoadedBatch = {
-    claims: loaded.claims,
+    claims: await withRetryInputs(db.schema, tx, loaded.claims, loaded.before, claimedOf),
     ledgers: loaded.before,
     names,
     decisionId: (event) => claimedOf(event).decisionId,
@@ -134,7 +138,7 @@ export async function decideBatch(
 
   // 7. Give each decision the plain handler that must run with it, if any.
   const withHandlers = settled
-    .map((each) => withOrderIfDead(each, toDecide))
+    .map((each) => withStop(withOrderIfDead(each, toDecide), stops))
     .map((each) => withGatheringHandler(each, loaded.claims))
     .map((each) => withCompanion(each, companions.get(each.outcome.event)))
 

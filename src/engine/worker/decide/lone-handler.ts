@@ -4,7 +4,7 @@
  */
 import { reportedSaleOf } from '../../ledger/answered-sales.ts'
 import { resolveEvent } from '../../workflow/route/resolve-event.ts'
-import type { ClaimedBatch, DecidedBatch } from '../shared/batch-data.ts'
+import { mayRepeat, type ClaimedBatch, type DecidedBatch } from '../shared/batch-data.ts'
 import type { DecideContext } from './route-and-fold.ts'
 
 const [emptySet, emptyMap] = [new Set<never>(), new Map<never, never>()]
@@ -19,6 +19,9 @@ export function decideLoneHandler(
 
   // The owner may have delivered this sale by hand, which only a query can show.
   if (reportedSaleOf(only.event) !== undefined) return undefined
+
+  // So can the refund that stops a retry.
+  if (mayRepeat(only.row, only.event)) return undefined
 
   // No workflow may read this type of event.
   const { source, eventType } = only.event

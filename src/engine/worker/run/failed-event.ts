@@ -32,7 +32,7 @@ export function failedEvent(
       addNote(workflow, event.key, blockedNote)
   }
   const about = { undone, hook, effect, subject }
-  const verdict = judgeEventFailure(error, row.attempts, limits)
+  const verdict = judgeEventFailure(error, row.attempts, limits, hook !== undefined)
   if (hook !== undefined && (verdict.dead || !verdict.isWait))
     signals.emit('function.failed', { hook, error })
   const wait = judgeLockWait(error, Date.now() - event.receivedAt.getTime(), limits)

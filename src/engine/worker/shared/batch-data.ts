@@ -31,12 +31,27 @@ export interface ClaimedEvent {
   readonly decisionId: bigint
 }
 
+/** A slow retry has this as its `waitsFor`, which every queue of every release passes on. */
+export const slowRetryMark = 'a slow retry'
+/** The same for an event that has waited for a lock, because that uses no attempt. */
+export const lockMark = 'a lock'
+
+/** Whether this attempt is a retry. A replay starts over. */
+export function hasFailed({ attempts, waitsFor }: ClaimedRow): boolean {
+  return attempts > 0 || waitsFor === lockMark
+}
+
+/** Whether a slow retry has failed. Its event has its decision and its finding already. */
+export function diesAgain({ row, outcome }: Settled): boolean {
+  return outcome.lastError !== undefined && row.waitsFor === slowRetryMark
+}
+
 /**
  * Whether it may do what has failed before. Besides a retry or a replay, that is an answer's copy without the handler,
  * or an event that billing has made from a provider's object.
  */
 export function mayRepeat(row: ClaimedRow, event: InboxEvent, workflow?: Workflow): boolean {
-  if (row.attempts > 0 || row.overdue) return true
+  if (hasFailed(row) || row.overdue) return true
   const isMade = workflow?.builtIn?.feature === 'billing' && event.eventId.startsWith('object:')
   return event.synthetic && (isMade || event.eventId.endsWith(withoutHandler))
 }
@@ -74,6 +89,8 @@ export interface Settled extends FunctionFailure {
   readonly companion?: Companion
   /** It is dead, and a redelivery would fail in the same way. */
   readonly poison?: boolean
+  /** It is dead, because its handler must not deliver what has been refunded or disputed. */
+  readonly isReturned?: boolean
   /** The span that decided it, if tracing is on. */
   readonly trace?: TraceContext | null
 }

@@ -30,12 +30,16 @@ export function stuckEventsJob(db: Database, installationId: string, policy: Fin
   const old = `from (select event_key, event_key || ':' || xmin as stay from ${s}inbox_ready order by event_key limit 20) r
     cross join lateral (select * from ${s}inbox_events where event_key = r.event_key offset 0) e
     where e.received_at < now() - interval '5 minutes'`
+  // A function that waits for a lock uses no attempt either, and its event is delayed in between.
+  const locked = `from ${s}event_failures f join ${s}inbox_events e using (event_key)
+    where f.locked_since < now() - interval '${stuckMinutes} minutes' and (exists (select from ${s}inbox_delayed where event_key = f.event_key)
+      or exists (select from ${s}inbox_ready where event_key = f.event_key))`
   const remembered = `(select after_order::jsonb from ${s}check_rotations where name = '${memory}')`
   const isOpen = `exists (select from ${s}findings where kind = '${kind}' and state in ('open', 'repairing'))`
   return {
     name: 'stuck events',
     phase: 'periodic',
-    condition: `exists (select ${old}) or ${isOpen}`,
+    condition: `exists (select ${old}) or exists (select ${locked}) or ${isOpen}`,
     async turn() {
       const events = await db.query<OldEvent>({
         text: `with old as (select stay, r.event_key, e.event_id as event, e.event_type as type,
@@ -44,7 +48,9 @@ export function stuckEventsJob(db: Database, installationId: string, policy: Fin
               select '${memory}', jsonb_object_agg(stay, since)::text from old having count(*) > 0
               on conflict (name) do update set after_order = excluded.after_order)
           select event, type, to_json(since) #>> '{}' as since,
-            since < now() - interval '${stuckMinutes} minutes' as is_stuck from old order by event_key`,
+            since < now() - interval '${stuckMinutes} minutes' as is_stuck
+          from (select event_key, event, type, since from old
+            union all (select event_key, e.event_id, e.event_type, f.locked_since ${locked} order by 1 limit 1)) x order by event_key`,
       })
       const first = events.find(({ is_stuck }) => is_stuck)
       const figures = first && { event: first.event, type: first.type, ready_since: first.since }

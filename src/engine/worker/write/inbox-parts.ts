@@ -4,7 +4,7 @@ import type { Limits } from '../../../base/core/limits.ts'
 import { customerName } from '../../ledger/link-customer.ts'
 import { columnsOf } from '../../../base/postgres/columns.ts'
 import type { WritePart } from '../../../base/postgres/write-parts.ts'
-import { waitedCustomers } from '../shared/batch-data.ts'
+import { diesAgain, lockMark, waitedCustomers } from '../shared/batch-data.ts'
 import type { ClaimedRow, DecidedBatch, Retried, Selection, Settled } from '../shared/batch-data.ts'
 import { failuresPart } from './failure-parts.ts'
 
@@ -113,10 +113,11 @@ function deadPart(s: string, settled: readonly Settled[]): WritePart | null {
   return {
     name: 'died',
     sql: `died as (
-      insert into ${s}inbox_dead (event_key, received_on, reason, attempts, rearmed_by, order_id, workflow, hook, amount, currency, error_code)
-      select event_key, received_on, reason, attempts, rearmed_by, order_id, workflow, hook, amount, currency, ${storedCodeSql('code', 'reason')}
-      from unnest(:1::bigint[], :2::date[], :3::text[], :4::smallint[], :5::text[], :6::text[], :7::text[], :8::text[], :9::bigint[], :10::text[], :11::text[])
-        as n(event_key, received_on, reason, attempts, rearmed_by, order_id, workflow, hook, amount, currency, code)
+      insert into ${s}inbox_dead (event_key, received_on, reason, attempts, rearmed_by, order_id, workflow, hook, amount, currency, error_code, died_at)
+      select event_key, received_on, reason, attempts, rearmed_by, order_id, workflow, hook, amount, currency, ${storedCodeSql('code', 'reason')},
+        coalesce((select died_at from ${s}event_failures f where is_again and f.event_key = n.event_key), now())
+      from unnest(:1::bigint[], :2::date[], :3::text[], :4::smallint[], :5::text[], :6::text[], :7::text[], :8::text[], :9::bigint[], :10::text[], :11::text[], :12::boolean[])
+        as n(event_key, received_on, reason, attempts, rearmed_by, order_id, workflow, hook, amount, currency, code, is_again)
       returning 1)`,
     values: [
       settled.map((each) => each.row.key.toString()),
@@ -128,6 +129,7 @@ function deadPart(s: string, settled: readonly Settled[]): WritePart | null {
       ),
       ...failureColumns(settled),
       settled.map((each) => each.outcome.errorCode ?? 'unknown'),
+      settled.map(diesAgain),
     ],
     expected: settled.length,
   }
@@ -151,7 +153,7 @@ function delayedPart(s: string, retried: readonly Retried[]): WritePart | null {
       retried.map((each) => Math.round(each.delayMs)),
       retried.map((each) => each.error),
       retried.map((each) => each.row.deadlineAt?.toISOString() ?? null),
-      retried.map((each) => each.row.waitsFor),
+      retried.map((each) => each.row.waitsFor ?? (each.isLocked ? lockMark : null)),
       retried.map((each) => each.row.overdue),
       ...failureColumns(retried),
       retried.map((each) => each.errorCode),

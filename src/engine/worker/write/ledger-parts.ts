@@ -5,7 +5,7 @@ import type { Ledger } from '../../ledger/ledger.ts'
 import type { InboxEvent } from '../../workflow/events/event.ts'
 import type { FindingKind } from '../../workflow/finding-kinds.ts'
 import { nameKey, type SourceName } from '../../workflow/order.ts'
-import type { DecidedBatch, Settled } from '../shared/batch-data.ts'
+import { diesAgain, type DecidedBatch, type Settled } from '../shared/batch-data.ts'
 import { staysOverdue } from './inbox-parts.ts'
 
 /** A name with its order. */
@@ -56,15 +56,16 @@ export function ledgerBatch(
   actor: string,
   setupMistakes: readonly FoundDiscrepancy[],
 ): LedgerBatch {
+  const news = settled.filter((each) => !diesAgain(each))
   return {
-    decided: settled.map(({ row, outcome }) => ({
+    decided: news.map(({ row, outcome }) => ({
       outcome,
       attempts: row.attempts + 1,
       recorded: outcome.kind !== 'deferred' || row.waitsFor !== outcome.wait?.description,
     })),
     before,
     after,
-    findings: [...settled.flatMap(findingsOf), ...setupMistakes],
+    findings: [...news.flatMap(findingsOf), ...setupMistakes],
     closedFindings: settled.flatMap((each) => endedFindings(each, ledger)),
     actor,
   }

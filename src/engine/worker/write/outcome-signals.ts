@@ -2,10 +2,13 @@
 import type { Signals } from '../../../base/core/signals.ts'
 import { effectText } from '../../workflow/order.ts'
 import type { RunReport } from '../batch-report.ts'
-import type { Settled } from '../shared/batch-data.ts'
+import { diesAgain, type Settled } from '../shared/batch-data.ts'
 
 export function emitReport(signals: Signals, { settled, asked, retried }: RunReport): void {
-  emitOutcomes(signals, settled)
+  emitOutcomes(
+    signals,
+    settled.filter((each) => !diesAgain(each)),
+  )
   emitEntitled(signals, settled)
   // This wakes the process's gatherer.
   if (asked.length > 0) signals.emit('gather.answers.wanted', { events: asked.length })

@@ -20,6 +20,7 @@ import type { Registry } from '../../workflow/define/registry.ts'
 import { BatchOutdated, judgeEventFailure } from '../batch-failure.ts'
 import type { BatchTracer } from '../batch-traces.ts'
 import {
+  diesAgain,
   distinctCustomers,
   evidenceOfDead,
   rowsOf,
@@ -135,7 +136,9 @@ export async function writeFailure(
   const parts = inboxParts(db.schema, writes)
   if (verdict.dead) parts.push(stopFetchingPart(db.schema, [row.key.toString()]))
   const recorded = await storeFollowUps(registry, db.schema, tx, settled)
-  const dead = recorded.map(({ outcome }) => ({ outcome, undone, attempts: row.attempts + 1 }))
+  const dead = recorded
+    .filter((each) => !diesAgain(each))
+    .map(({ outcome }) => ({ outcome, undone, attempts: row.attempts + 1 }))
   await ledger.apply(tx, deadBatch(dead, worker, ledger), parts)
   return { settled, retried }
 }

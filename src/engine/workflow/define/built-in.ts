@@ -72,6 +72,23 @@ export class DecideAgain extends Error {
 /** The note of a function that timed out while another connection waited for one of its locks. */
 export const blockedNote: symbol = Symbol('blocked')
 
+/** What `decide` of `orders` and billing gets as `retry`, if a delivery has failed or was withheld before. */
+export interface RetryInput {
+  /** A full refund or a dispute of the payment is stored, and the order has not recorded all of it yet. */
+  readonly isReturned: boolean
+}
+
+/** Notes that a retry has withheld a sale. Its type is one that every release accepts. */
+export const withheldEffect = { type: 'sync', reference: 'returned' } as const
+
+export function hasWithheldEffect(
+  effects: readonly Record<'type' | 'reference', string>[],
+): boolean {
+  return effects.some(
+    ({ type, reference }) => type === withheldEffect.type && reference === withheldEffect.reference,
+  )
+}
+
 /** Updates other tables from decisions with new effects, right after the ledger's write. */
 export type Projection = (
   sql: BuiltInSql,

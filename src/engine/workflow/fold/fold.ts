@@ -300,6 +300,7 @@ function inputOf({ claim, ledger }: At, context: FoldContext): AnyDecideInput {
     evidence: claim.inputs?.gather?.evidence,
     customer: claim.inputs?.customer ?? null,
     ...(claim.inputs?.context !== undefined && { context: claim.inputs.context }),
+    ...(claim.inputs?.retry !== undefined && { retry: claim.inputs.retry }),
     ...(claim.inputs?.mirror !== undefined && { current: claim.inputs.mirror.current }),
   })
 }

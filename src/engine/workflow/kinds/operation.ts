@@ -42,13 +42,14 @@ export const operationKinds: KindTable<OperationKind> = {
   event_stuck: {
     ...lag('high'),
     isCondition: true,
-    meaning: 'Workers have put an event back for 30 minutes without an attempt.',
+    meaning:
+      'Workers have put an event back for 30 minutes without an attempt, or its function has waited for locks that long.',
     cause:
       'Event {event} of type {type} is ready, but every worker puts it back. Others may be waiting too.',
     plainCause:
       'An event has been put back for 30 minutes, as when another transaction locks its order’s row.',
     advice:
-      'Have a developer end any long transaction that locks the order’s row, and check that the workers run the newest configuration. If neither applies, report a bug. This closes when the event is processed.',
+      'Have a developer end any long transaction that locks the order’s row or what your function writes, and check that the workers run the newest configuration. If neither applies, report a bug. This closes when the event is processed.',
     unserved: 'an event is not being processed',
   },
   fetch_overdue: {
@@ -65,9 +66,12 @@ export const operationKinds: KindTable<OperationKind> = {
   operation_dead: {
     ...contradiction('high'),
     isCondition: true,
-    meaning: 'An operation failed permanently.',
+    meaning: 'An operation was rejected, or has failed every attempt.',
     cause: 'A message or request could not be sent.',
-    advice: 'Open the operation and retry, resolve or discard it, as with hookledger outbox retry.',
+    advice: ({ retried }) =>
+      retried === true
+        ? 'Retries continue for three days, and this closes when one succeeds. To be faster, open the operation and retry it, as with hookledger outbox retry. If you do its work by hand, resolve or discard it first.'
+        : 'Open the operation and retry, resolve or discard it, as with hookledger outbox retry.',
     unserved: 'its outbox operation could not be sent',
     isUnservedDespiteAccess: true,
   },
@@ -228,9 +232,21 @@ const goneSteps: Partial<Record<FailureCode, string>> = {
   gone_return: 'run hookledger reconcile --from with a time before its refund or dispute began',
 }
 
-function deadAdvice({ reason, cause_code: code }: Evidence): string {
+const stoppedAdvice: Partial<Record<FailureCode, string>> = {
+  returned:
+    'Its payment was refunded or disputed, so its handler is not retried unless the refund fails or you win the dispute. If the buyer is owed nothing, dismiss this. To run the handler anyway, replay the event by its id.',
+  overtaken:
+    'A later event about the same object has succeeded, so a retry could overwrite newer data. Do by hand what is still missing, and dismiss this.',
+}
+
+export const retriesContinue =
+  'Retries continue for three days, or for orders and billing until they succeed, and this closes when one does.'
+
+function deadAdvice({ reason, retried, cause_code: code }: Evidence): string {
+  const stopped = stoppedAdvice[code as FailureCode]
+  if (stopped !== undefined) return stopped
   const step = goneSteps[(code as FailureCode | undefined) ?? eventCodeIn(String(reason))]
   if (step === undefined)
-    return 'Have a developer fix the error, and then replay the event. If you have served a sale of orders or billing by hand, first run hookledger payments delivered SALE, so that the replay only records its payment. If you do the work of a handler or another hook by hand, run hookledger problems dismiss PROBLEM --done. For any other event’s work, dismiss this, so that no replay runs it.'
+    return `Have a developer fix the error${retried === true ? `. ${retriesContinue} To be faster, replay` : ', and then replay'} the event. If you have served a sale of orders or billing by hand, first run hookledger payments delivered SALE, so that a retry or replay only records its payment. If you do the work of a handler or another hook by hand, run hookledger problems dismiss PROBLEM --done. For any other event’s work, dismiss this, so that nothing runs it again.`
   return `The event is gone, so no replay can succeed. Instead, ${step}. Then dismiss this.`
 }

@@ -3,6 +3,7 @@
  * (`mirror`), or facts of its own (`gather`). Both are asked for before the order is locked, and what was
  * answered is evidence: decided from, recorded, and fenced by the number of its request.
  */
+import type { RetryInput } from '../define/built-in.ts'
 import type { Name, Order } from '../order.ts'
 
 /** What `fetch` of a mirror is given. */
@@ -82,6 +83,7 @@ export interface ClaimInputs {
   readonly customer?: LinkedCustomer | undefined
   /** The result of the handler's `lookup`. */
   readonly context?: unknown
+  readonly retry?: RetryInput | undefined
 }
 
 /** The kind of the object of a gathering: the event itself, by its key. No mirror may use it. */

@@ -2,7 +2,7 @@
  * Outcomes of events that belong to no order, as far as is known now: ignored, unreadable, claimed
  * twice, or waiting for the names of all that wait for it.
  */
-import { goneFailures } from '../../../base/core/failure-codes.ts'
+import { goneFailures, stoppedFailures } from '../../../base/core/failure-codes.ts'
 import { phrases } from '../../../base/core/stored-phrases.ts'
 import type { InboxEvent } from '../events/event.ts'
 import { finding } from '../finding-kinds.ts'
@@ -46,11 +46,19 @@ export function orderlessOutcome(resolved: Orderless, decisionId: bigint): Outco
 export function deadOutcome(
   event: InboxEvent,
   decisionId: bigint,
-  { reason, errorCode, lastError }: Pick<Outcome, 'reason' | 'errorCode' | 'lastError'>,
+  death: Pick<Outcome, 'reason' | 'errorCode' | 'lastError'> & { readonly isRetried?: boolean },
 ): Outcome {
-  const gone = goneFailures.find((each) => each === errorCode)
-  const cause = gone !== undefined && { cause_code: gone }
-  const figures = { event: event.eventId, type: event.eventType, reason, ...cause }
+  const { reason, errorCode, lastError, isRetried } = death
+  // These have their own advice.
+  const code = [...goneFailures, ...stoppedFailures].find((each) => each === errorCode)
+  const cause = code !== undefined && { cause_code: code }
+  const figures = {
+    event: event.eventId,
+    type: event.eventType,
+    reason,
+    ...cause,
+    ...(isRetried && { retried: true }),
+  }
   const findings = [finding('dead_event', `event:${event.key}`, figures)]
   return {
     ...emptyOutcome,

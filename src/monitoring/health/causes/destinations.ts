@@ -60,7 +60,7 @@ function wordsOf(name: string, failure: CallFailure): Words {
 
 type Failed = Pick<
   Facts['failingOperations'][number],
-  'destination' | 'error' | 'errorCode' | 'count' | 'dead' | 'unknown'
+  'destination' | 'error' | 'errorCode' | 'count' | 'dead' | 'retried' | 'unknown'
 >
 type FailedWords = Pick<Cause, 'code' | 'name' | 'title' | 'reason' | 'action'>
 
@@ -83,6 +83,7 @@ export function operationWords(
       errorCode,
       count: 1,
       dead: Number(isDead),
+      retried: Number(isDead && isRetried),
       unknown: Number(!isDead && !isRetried),
     },
     false,
@@ -90,7 +91,7 @@ export function operationWords(
 }
 
 function failedWords(
-  { destination: name, count, dead, unknown, ...stored }: Failed,
+  { destination: name, count, dead, retried, unknown, ...stored }: Failed,
   canResend: boolean,
 ): FailedWords {
   const failure = callFailureOf(stored)
@@ -113,7 +114,7 @@ function failedWords(
     name,
     title: `${things} ${unknown === count ? 'may not have been sent' : `${count === 1 ? 'is' : 'are'} failing`}`,
     reason,
-    action: `${step} ${next.length === 0 ? `It is retried, at once if you then ${retry}.` : `Then ${next.join(', and ')}.`}`,
+    action: `${step} ${next.length === 0 ? `It is retried, at once if you then ${retry}.` : `Then ${next.join(', and ')}.`}${retried > 0 ? ' Retries continue meanwhile, for three days.' : ''}`,
   }
 }
 
@@ -124,6 +125,7 @@ export function destinationCause(
   const {
     destination: name,
     dead: _dead,
+    retried: _retried,
     unknown: _unknown,
     error,
     errorCode: _,

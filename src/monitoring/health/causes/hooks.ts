@@ -1,14 +1,21 @@
 /** The app's own code fails. */
-import type { EventFailure, StoredError } from '../../../base/core/failure-codes.ts'
+import {
+  stoppedFailures,
+  type EventFailure,
+  type StoredError,
+} from '../../../base/core/failure-codes.ts'
 import { phrases } from '../../../base/core/stored-phrases.ts'
 import { adviceFor } from '../../registry/finding-kinds.ts'
-import { originOf } from '../../../engine/workflow/kinds/operation.ts'
+import { originOf, retriesContinue } from '../../../engine/workflow/kinds/operation.ts'
 import { total } from '../signals/signal.ts'
 import { eventFailureOf, hookNameOf, optionIn, eventCodeOf, fetchCodeOf } from '../stored-errors.ts'
 import { failingMs, plural, quoting, type Cause, type FoundCause } from './cause.ts'
 import type { Facts } from './facts.ts'
 
 const mostErrors = 3
+
+/** A replay would not help these, or would do harm. Their findings have the advice. */
+const unreplayable: readonly EventFailure[] = ['gone', ...stoppedFailures]
 
 const failures: Readonly<Record<EventFailure, readonly [reason: string, step: string]>> = {
   gone: ['The events are gone, so no replay can succeed.', 'Follow their problems.'],
@@ -20,6 +27,8 @@ const failures: Readonly<Record<EventFailure, readonly [reason: string, step: st
     'The event crashes the process, or blocks it for longer than limits.watchdogMs.',
     'Find the cause in the process’s log, and deploy a fix.',
   ],
+  returned: ['The payment was refunded or disputed, so it is not retried.', 'Follow the problems.'],
+  overtaken: ['A later event has succeeded, so it is not retried.', 'Follow the problems.'],
   missing_table: [
     'Its SQL names a table, column or function that the database lacks.',
     'Run your app’s migration, or correct the query.',
@@ -101,16 +110,19 @@ export function deadEventWords(
   stored: StoredError,
   hook: string | null,
   order: string | null,
+  isRetried: boolean,
 ): FailedWords {
+  const replay = isRetried
+    ? `${retriesContinue} To be faster, replay the event.`
+    : 'Then replay the event.'
   const words = failedWords(stored, hook, 1, Number(order !== null))
-  const action =
-    eventFailureOf(stored) === 'gone'
-      ? goneAdvice(stored)
-      : `${words.action} Then replay the event. ${byHandAdvice(order !== null, hook)}`
+  const action = unreplayable.includes(eventFailureOf(stored))
+    ? findingAdvice(stored)
+    : `${words.action} ${replay} ${byHandAdvice(order !== null, hook)}`
   return { ...words, action }
 }
 
-function goneAdvice(stored: StoredError): string {
+function findingAdvice(stored: StoredError): string {
   return adviceFor({ kind: 'dead_event', evidence: { cause_code: eventCodeOf(stored) } })
 }
 
@@ -135,6 +147,7 @@ function eventCause(
   const {
     hook,
     dead: _dead,
+    retried: _retried,
     orders,
     order,
     error,
@@ -143,13 +156,13 @@ function eventCause(
     accounts: _,
     ...about
   } = group
-  const failure = eventFailureOf(group)
+  const canReplay = !unreplayable.includes(eventFailureOf(group))
   const { action: step, ...words } = failedWords(group, hook, about.count, orders)
   const ofAccount = replayable.find((each) => each.account === account)
   const found = quoting(error, {
     ...about,
     ...words,
-    action: failure === 'gone' ? step : `${step} ${replayAdvice(group, ofAccount)}`,
+    action: canReplay ? `${step} ${replayAdvice(group, ofAccount)}` : step,
     kind: 'event',
     order_id: order,
     link: '/inbox/failures',
@@ -157,8 +170,8 @@ function eventCause(
   })
   // A notification has no ids.
   const action = [
-    failure === 'gone' ? goneAdvice(group) : found.action,
-    failure !== 'gone' &&
+    canReplay ? found.action : findingAdvice(group),
+    canReplay &&
       ofAccount?.ids &&
       `Dismissed until a date: ${ofAccount.ids.join(', ')}${ofAccount.postponed > ofAccount.ids.length ? ' and others' : ''}.`,
     others > 0 && `Other errors affect ${plural(others, 'more event')}.`,
@@ -168,14 +181,14 @@ function eventCause(
 
 /** It counts every dead event that the command runs, also those with another error or a dismissed problem. */
 function replayAdvice(
-  { account, accounts, orders, hook, dead: ownDead }: Facts['failingEvents'][number],
+  { account, accounts, orders, hook, retried, dead: ownDead }: Facts['failingEvents'][number],
   { dead = 0, postponed = 0 }: Partial<Facts['replayable'][number]> = {},
 ): string {
   const command = `hookledger replay --failed --source ${account}`
   return [
     dead === 0
       ? `The events are retried, at once if you then run ${command}.`
-      : `Then replay the ${plural(dead, 'dead event')} with ${command}.`,
+      : `${retried > 0 ? 'Retries continue. To be faster,' : 'Then'} replay the ${plural(dead, 'dead event')} with ${command}.`,
     postponed > 0 && `That includes ${postponed} whose problem is only dismissed until a date.`,
     ownDead + postponed + orders > 0 && byHandAdvice(orders > 0, hook),
     accounts > 1 && `This advice then names the next of ${accounts} accounts.`,

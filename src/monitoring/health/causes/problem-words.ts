@@ -41,14 +41,15 @@ export type ProblemWords = Pick<Cause, 'title' | 'action'> &
 /** What its cause would say if this were its only case. Its advice can quote an error. */
 export function problemWords({ kind, evidence: stored, failure }: Problem): ProblemWords {
   const evidence = evidenceOf({ kind, evidence: stored })
+  const isSlow = evidence['retried'] === true
   if (failure && kind === 'dead_event')
-    return deadEventWords(failure, failure.hook ?? null, failure.order ?? null)
+    return deadEventWords(failure, failure.hook ?? null, failure.order ?? null, isSlow)
   if (failure)
     return operationWords(
       String(evidence['destination']),
       failure,
       kind === 'operation_dead',
-      failure.isRetried,
+      kind === 'operation_dead' ? isSlow : failure.isRetried,
     )
   const { title, action } = wordsFor({ kind, evidence })
   return { title, action: errorKinds.includes(kind) ? adviceFor({ kind, evidence }) : action }

@@ -1,7 +1,7 @@
 /** The events that are not finished. */
 import { codeSql } from '../../../base/core/failure-codes.ts'
 import { isSettledEventSql } from '../../../base/core/finding-states.ts'
-import { errorGroupSql } from '../../../engine/inbox/event-failures.ts'
+import { errorGroupSql, isRetriedWhenDeadSql } from '../../../engine/inbox/event-failures.ts'
 import { isWaitSql, lastErrorSql } from '../stored-errors.ts'
 import {
   caseSql,
@@ -44,6 +44,8 @@ export interface InboxSignals {
   readonly failingEvents: readonly (Failing & {
     readonly hook: string | null
     readonly dead: number
+    /** Those of the dead that are retried slowly. */
+    readonly retried: number
     readonly orders: number
     readonly cases: number
     readonly money: readonly Amount[]
@@ -118,9 +120,10 @@ export const inboxSignals: SignalSql<InboxSignals> = {
         select event_key from ${s}inbox_ready where attempts = 0
         union all select event_key from ${s}inbox_suspects) w) w, ${eventSql(s, 'w.key')}`),
   failingEvents: (s) =>
-    list(`select hook, count, dead, orders, cases, since, "newestAt", error, "errorCode", id, "order", account, accounts,
+    list(`select hook, count, dead, retried, orders, cases, since, "newestAt", error, "errorCode", id, "order", account, accounts,
         ${paidSql(s, 'g.ids', 'g.amounts', 'g.currencies')} as money
       from (select hook, count(*), count(*) filter (where is_dead) as dead, count(distinct order_id) as orders,
+        count(*) filter (where event_key in (select event_key from ${s}event_failures slow where ${isRetriedWhenDeadSql(s, 'slow')})) as retried,
         ${ms('min(e.received_at)')} as since, count(*) filter (where is_first) as cases,
         coalesce(${ms('max(e.received_at) filter (where is_first)')}, 0) as "newestAt",
         ${first('error', 'event_key')} as error, ${first('code', 'event_key')} as "errorCode",

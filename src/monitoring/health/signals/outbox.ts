@@ -34,6 +34,8 @@ export interface OutboxSignals {
   readonly failingOperations: readonly (Failing & {
     readonly destination: string
     readonly dead: number
+    /** Those of the dead that are retried slowly. */
+    readonly retried: number
     readonly unknown: number
     readonly money: readonly Amount[]
     readonly order: string | null
@@ -66,8 +68,9 @@ export const outboxSignals: SignalSql<OutboxSignals> = {
         bool_or(closed_until > now() and paused_at is null) is true as "isBreakerOpen"
       from ${s}outbox_destinations full join ${unfinished(s)} o using (destination) group by destination order by destination`),
   failingOperations: (s) =>
-    list(`select destination, count, dead, unknown, since, "newestAt", error, "errorCode", id, "order", ${paidSql(s, 'g.orders')} as money
+    list(`select destination, count, dead, retried, unknown, since, "newestAt", error, "errorCode", id, "order", ${paidSql(s, 'g.orders')} as money
       from (select destination, array_agg(order_id) as orders, count(*), count(*) filter (where state = 'dead') as dead,
+        count(*) filter (where state = 'dead' and operation_id in (select operation_id from ${s}operation_retries)) as retried,
         count(*) filter (where is_asking and state = 'uncertain') as unknown, ${ms('min(created_at)')} as since, ${ms('max(created_at)')} as "newestAt",
         coalesce(${oldest('last_error')}, 'no error was recorded') as error, ${oldest(codeSql('last_error'))} as "errorCode",
         ${oldest('operation_id')} as id, ${oldest('order_id')} as "order"

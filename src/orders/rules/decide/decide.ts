@@ -1,7 +1,7 @@
 /** Decides one event about an order, from its facts and its locked row. Pure. */
 import { PermanentError } from '../../../base/core/errors.ts'
 import { formatMoney } from '../../../base/core/money.ts'
-import { NotYet } from '../../../engine/workflow/define/built-in.ts'
+import { NotYet, type RetryInput } from '../../../engine/workflow/define/built-in.ts'
 import { maxKeyBytes } from '../../../engine/workflow/fold/checked-text.ts'
 import {
   fulfill,
@@ -67,6 +67,7 @@ import { awaitsRow, endsUnmarked, unmarkedRow, wasMarked } from './unmarked-row.
 export interface OrderInput extends DecideInput {
   /** Undefined in memory, where there are no rows. */
   readonly context?: RowContext
+  readonly retry?: RetryInput
   /** The order's facts, with those that its sale has just added. */
   readonly facts?: OrderFacts
 }
@@ -142,7 +143,8 @@ export function decideOrder(input: OrderInput, report: Report, setup: OrdersSetu
     facts.append('hold', { reason: blockedReason, rowHash: row.hash })
   const isDue = facts.fulfillment === undefined && stateOf(facts, row) === 'paid'
   // A refund that overtook its payment is decided right after this commit, and must find nothing shipped.
-  const isOvertaken = isDue && (wasPaused ? context.isFollowed : context.isAwaited)
+  const isBehind = wasPaused ? context.isFollowed : context.isAwaited
+  const isOvertaken = isDue && (isBehind || input.retry?.isReturned === true)
   const missing =
     isDue && !isOvertaken && !report.hasSale ? saleToFetch(setup, order.id, facts, row) : undefined
   if (missing && !hasNews && facts.lastChange?.awaitsSale)

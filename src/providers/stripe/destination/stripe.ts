@@ -110,6 +110,7 @@ function destinationOf(options: StripeCallsOptions): Destination<StripeCall> {
   return Object.freeze<Destination<StripeCall>>({
     kind: 'stripe',
     contract: resolved.contract,
+    outlastsOutage: options.contract?.maxAttempts === undefined,
     encode({ body, operationId }) {
       const apiVersion = given ?? sdkVersion() ?? null
       const bytes = writeStripeCall(body, { operationId, account, apiVersion })

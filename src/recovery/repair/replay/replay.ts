@@ -97,6 +97,12 @@ export async function replayKeys(
     })
     const kept = locked.filter((row) => row.has_body).map((row) => row.event_key)
     if (kept.length > 0) await moveToReady(db, tx, from, kept, by)
+    // The operator insists on these, so a refund must not stop their handlers.
+    if (kept.length > 0 && withSettled)
+      await tx.query({
+        text: `update ${s}event_failures set retry_until = null, is_returned = false where event_key = any ($1::bigint[])`,
+        values: [kept],
+      })
     return {
       replayed: kept,
       expired: locked.length - kept.length,

@@ -181,7 +181,7 @@ describe("an effect's apply", () => {
     await bench.work()
     expect(await bench.rows(`select event_id, state from webhook_inbox order by 1`)).toEqual([
       { event_id: 'evt_1', state: 'processed' },
-      { event_id: 'evt_2', state: 'dead' },
+      { event_id: 'evt_2', state: 'pending' },
       { event_id: 'evt_3', state: 'processed' },
     ])
     expect(await credits('1')).toBe(1)
@@ -253,13 +253,13 @@ describe("an effect's apply", () => {
   })
 
   it.each(['22P02', '22003', '23502', '54000'])(
-    'ends its event dead when what it wrote can never be written (%s)',
+    'is retried when its SQL is rejected, because a migration may follow (%s)',
     async (sqlstate) => {
       hooks.apply = async ({ db }) => void (await db.query(raising(sqlstate)))
       await bench.deliver(probe('pay', { id: 'evt_1', order: '1' }))
       await bench.work()
       expect(await stateOf('evt_1')).toMatchObject({
-        state: 'dead',
+        state: 'pending',
         last_error: expect.stringContaining(`SQLSTATE ${sqlstate}`) as unknown,
       })
     },
@@ -273,7 +273,8 @@ describe("an effect's apply", () => {
     await bench.work()
     expect(JSON.stringify(await stateOf('evt_1'))).toContain('23502')
     const traces = await bench.rows(
-      `select reason::text as t from ledger_decisions union all select evidence::text from findings union all select reason from inbox_dead`,
+      `select reason::text as t from ledger_decisions union all select evidence::text from findings union all select last_error from inbox_delayed
+        union all select cause from event_failures`,
     )
     expect(JSON.stringify(traces)).not.toContain('canary-4711')
   })

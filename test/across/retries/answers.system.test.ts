@@ -1,0 +1,139 @@
+// @module-tag isolated
+/** A slow retry never runs what an owner has answered or settled, and 0.12.0 may run beside it. */
+import { beforeAll, describe, expect, it } from 'vitest'
+import { until } from '../../support/until.ts'
+import { loadRelease } from '../lives/owner/release.ts'
+import { hour, minute, useShop } from './shop.ts'
+
+const open = useShop()
+const releases = {}
+beforeAll(async () => {
+  releases.current = await loadRelease()
+  releases.last = await loadRelease('0.12.0')
+}, 600_000)
+
+const command = (shop, version, line) =>
+  releases[version].run(shop.instance(releases[version]), line)
+const flags = { handler: '', fulfill: '', inTransaction: ' --myself' }
+
+async function settleOne(shop, version) {
+  const [id] = await shop.column(`select finding_id from findings where kind = 'dead_event'`)
+  return command(shop, version, `problems dismiss ${id} --reason served`)
+}
+
+async function expectNeverServed(shop) {
+  await shop.repair()
+  await shop.wait(3 * hour, hour)
+  expect(await shop.served()).toEqual([])
+}
+
+describe.each(['current', 'last'])('an answer of the %s release', (version) => {
+  it.each(Object.keys(flags))('stops the retries of %s', async (kind) => {
+    const shop = await open(kind)
+    const { id } = await shop.failSale()
+    const ran = await command(shop, version, `payments delivered ${id}${flags[kind]}`)
+    expect(ran).toMatchObject({ code: 0 })
+    await expectNeverServed(shop)
+  })
+
+  it('stops a settled handler', async () => {
+    const shop = await open('handler')
+    await shop.failSale()
+    expect(await settleOne(shop, version)).toMatchObject({ code: 0 })
+    await expectNeverServed(shop)
+  })
+
+  it.each(['outbox', 'afterCommit'])('stops a discarded operation of %s', async (kind) => {
+    const shop = await open(kind)
+    await shop.failSale()
+    await shop.wait(hour, 20 * minute)
+    const [id] = await shop.column('select operation_id from outbox_operations')
+    const ran = await command(shop, version, `outbox discard ${id} --reason sent`)
+    expect(ran).toMatchObject({ code: 0 })
+    await expectNeverServed(shop)
+  })
+})
+
+it('stops all events of a sale of which 0.12.0 has settled one', async () => {
+  const shop = await open('inTransaction')
+  await shop.failSale()
+  await shop.pool.query(`select copy_event(event_key, ':copy') from inbox_dead`)
+  await shop.wait(15 * minute)
+  expect(await shop.column('select count(*)::integer from inbox_dead')).toEqual([2])
+  expect(await settleOne(shop, 'last')).toMatchObject({ code: 0 })
+  await expectNeverServed(shop)
+})
+
+it('skips an event whose settlement has yet to commit', async () => {
+  const shop = await open('handler')
+  await shop.failSale()
+  await shop.repair()
+  await shop.pass(hour)
+  // The settlement's last write is its audit entry.
+  const holder = await shop.pool.connect()
+  await holder.query('begin; lock table operator_acts in share mode')
+  const settling = settleOne(shop, 'current')
+  await until(
+    () => shop.column('select 1 from pg_locks where not granted'),
+    (waits) => waits.length > 0,
+  )
+  const isQueued = await shop.queueRetries()
+  await holder.query('commit').finally(() => holder.release())
+  expect(isQueued).toBe(false)
+  expect(await settling).toMatchObject({ code: 0 })
+  await expectNeverServed(shop)
+})
+
+it.each(Object.keys(flags))('tells the owner who has won a race for %s', async (kind) => {
+  for (const headStartMs of [0, 40, 150]) {
+    const shop = await open(kind)
+    const { id } = await shop.failSale()
+    await shop.repair()
+    await shop.pass(hour)
+    const [{ code }] = await Promise.all([
+      command(shop, 'current', `payments delivered ${id}${flags[kind]}`),
+      new Promise((resolve) => setTimeout(resolve, headStartMs)).then(() => shop.cron()),
+    ])
+    await shop.wait(2 * hour, hour)
+    const answered = await shop.column(`select 1 from findings where dismissed_until > now()`)
+    const isTooLate = code !== 0 || (kind === 'handler' && answered.length === 0)
+    expect(await shop.served()).toEqual(isTooLate ? ['paid'] : [])
+    await shop.app.stop()
+  }
+})
+
+it.each(Object.keys(flags))('keeps a refunded sale of %s from a worker of 0.12.0', async (kind) => {
+  const shop = await open(kind)
+  const { paymentIntent } = await shop.failSale()
+  const old = shop.instance(releases.last)
+  shop.stripe.refund({ paymentIntent })
+  await shop.deliver()
+  await shop.repair()
+  await shop.pass(hour)
+  await old.start()
+  await until(
+    () => shop.column('select 1 from processes'),
+    (rows) => rows.length > 0,
+  )
+  const attempts = `select sum(attempts) from inbox_dead where hook is not null and hook !~ 'change'`
+  const before = await shop.column(attempts)
+  await shop.cron()
+  expect(await shop.column(attempts)).toEqual(before)
+  await old.stop()
+  await shop.wait(2 * hour, 30 * minute)
+  expect(await shop.served()).not.toContain('paid')
+})
+
+it.each(Object.keys(flags))('lets 0.12.0 finish a slow retry of %s', async (kind) => {
+  const shop = await open(kind)
+  await shop.failSale()
+  const old = shop.instance(releases.last)
+  for (const isRepaired of [false, true]) {
+    if (isRepaired) await shop.repair()
+    await shop.pass(hour)
+    expect(await shop.queueRetries()).toBe(true)
+    await shop.cron(old)
+  }
+  await shop.wait(hour, hour)
+  expect([await shop.served(), await shop.problems()]).toEqual([['paid'], []])
+})

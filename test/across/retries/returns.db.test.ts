@@ -1,0 +1,128 @@
+// @module-tag slow
+// @module-tag isolated
+// @module-tag core
+/** A retry delivers nothing once a full refund or a dispute of its payment is stored. */
+import { handle } from 'hookledger'
+import { describe, expect, it } from 'vitest'
+import { partsOf } from '../../../src/hookledger.ts'
+import { replayEvent, replayKeys } from '../../../src/recovery/repair/replay/replay.ts'
+import { kinds } from './config.ts'
+import { hour, minute, useShop } from './shop.ts'
+
+const open = useShop()
+const returns = {
+  'a refund': (stripe, sale) => {
+    const { id } = stripe.refund(sale)
+    return () => stripe.failRefund(id)
+  },
+  'two refunds': (stripe, sale) => {
+    stripe.refund({ ...sale, amount: 900 })
+    const { id } = stripe.refund({ ...sale, amount: 4000 })
+    return () => stripe.failRefund(id)
+  },
+  'a dispute': (stripe, sale) => {
+    const { id } = stripe.openDispute(sale)
+    return () => stripe.closeDispute(id, 'won')
+  },
+}
+const deliveries = async (shop) => (await shop.served()).filter((what) => what === 'paid').length
+
+describe.each([...kinds, 'companion'])('%s', (kind) => {
+  const hasCredits = kind === 'inTransaction' || kind === 'companion'
+
+  it.each(Object.keys(returns))('delivers nothing after %s, until it is undone', async (name) => {
+    const shop = await open(kind)
+    const { paymentIntent } = await shop.failSale()
+    const undo = returns[name](shop.stripe, { paymentIntent })
+    await shop.deliver()
+    await shop.wait(20 * minute, 2 * minute)
+    await shop.repair()
+    await shop.wait(2 * hour, 30 * minute)
+    expect(await deliveries(shop)).toBe(0)
+    if (hasCredits) expect(await shop.credits()).toBe(0)
+    const isRecorded = hasCredits || kind === 'fulfill'
+    if (isRecorded)
+      expect(await shop.column('select state from orders')).toEqual([
+        name === 'a dispute' ? 'disputed' : 'refunded',
+      ])
+    const failures = (await shop.problems()).filter((each) => each.includes('dead'))
+    expect(failures).toHaveLength(/fulfill|inTransaction/.test(kind) ? 0 : 1)
+
+    undo()
+    await shop.deliver()
+    await shop.wait(3 * hour, 30 * minute)
+    // An order holds a payment of which a part has gone back.
+    expect(await deliveries(shop)).toBe(kind === 'fulfill' && name === 'two refunds' ? 0 : 1)
+    if (kind === 'inTransaction' && name !== 'two refunds')
+      expect([await shop.served(), await shop.credits()]).toEqual([['paid'], 500])
+  })
+
+  it.skipIf(kind === 'fulfill')('delivers after a partial refund', async () => {
+    const shop = await open(kind)
+    const { paymentIntent } = await shop.failSale()
+    shop.stripe.refund({ paymentIntent, amount: 900 })
+    await shop.deliver()
+    await shop.repair()
+    await shop.wait(hour, 20 * minute)
+    expect(await deliveries(shop)).toBe(1)
+  })
+})
+
+describe.each(['handler', 'fulfill', 'inTransaction'])('%s', (kind) => {
+  it('delivers nothing at its second attempt, if the refund is only stored', async () => {
+    const shop = await open(kind)
+    await shop.break()
+    const { paymentIntent } = shop.buy()
+    await shop.deliver()
+    shop.stripe.refund({ paymentIntent })
+    await shop.receive()
+    await shop.repair()
+    await shop.wait(5 * minute)
+    expect(await deliveries(shop)).toBe(0)
+  })
+
+  it("still serves a buyer beside another one's refund", async () => {
+    const shop = await open(kind)
+    const { paymentIntent } = await shop.failSale()
+    shop.buy()
+    shop.stripe.refund({ paymentIntent })
+    await shop.deliver()
+    await shop.wait(15 * minute)
+    await shop.repair()
+    await shop.wait(hour, 10 * minute)
+    expect(await deliveries(shop)).toBe(1)
+  })
+})
+
+it("stops an invoice's handler, although only another event names its payment", async () => {
+  const serve = ({ db }) => db.query(`insert into shop.served values ('paid')`)
+  const shop = await open('handler', { handlers: [handle('stripe', 'invoice.paid', serve)] })
+  await shop.break()
+  shop.stripe.createPrice({ id: 'price_club', unitAmount: 900, interval: 'month' })
+  const customer = shop.stripe.createCustomer({}).id
+  shop.stripe.createSubscription({ customer, price: 'price_club' })
+  await shop.deliver()
+  await shop.wait(30 * minute, 3 * minute)
+  shop.stripe.refund({ paymentIntent: shop.stripe.all('payment_intent')[0].id })
+  await shop.deliver()
+  await shop.repair()
+  await shop.wait(hour, 20 * minute)
+  expect([await shop.served(), await shop.problems()]).toEqual([[], ['dead_event']])
+})
+
+it('lets only a replay by id run the handler of a refunded payment', async () => {
+  const shop = await open('handler')
+  const { paymentIntent } = await shop.failSale()
+  shop.stripe.refund({ paymentIntent })
+  await shop.receive()
+  await shop.repair()
+  const [db, by] = [partsOf(shop.app).database(), { reason: 'fixed', actor: 'ada' }]
+  await replayKeys(db, 'dead', await shop.column('select event_key from inbox_dead'), by)
+  await shop.cron()
+  expect(await shop.served()).toEqual([])
+
+  const [id] = await shop.column(`select event_id from webhook_inbox where state = 'dead'`)
+  await replayEvent(db, { id }, by)
+  await shop.cron()
+  expect(await shop.served()).toEqual(['paid'])
+})
