@@ -37,6 +37,11 @@ export const changedResults: RegExp[] = [
   /^GET \/api\/overview \.output\.todo\[\d+\]\.code: /,
   // The advice for `unknown_price` says when an answer is needed, and what it skips.
   /Add the price to billing\.products.* became .*Add the price to billing\.products/,
+  // The fixture has a plain number in `trial`, whose new meaning gives its catalogue another version.
+  /^GET \/api\/workflows\/billing-\S+ \.output\.versions\[0\]\.is_current: true became false$/,
+  /^graph \.output\[[12]\]\.version: /,
+  // The sync therefore fetches subscriptions. It lists the purchase that it would have lowered in `not_lowered`.
+  /^billing sync \.output\[0\]\.changes\[0\]\.(order|subject|change): /,
   // A problem has its advice only as `advice`.
   /\.evidence\.fix: .* became undefined$/,
   /^GET \/api\/export\/findings\.csv\S* \S+ evidence: "\{\\"fix\\":/,

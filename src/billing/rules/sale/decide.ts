@@ -356,12 +356,14 @@ function entitlementClaims(
 ): EntitlementClaim[] | undefined {
   const { sale, items, splits } = record
   if (subject === undefined || !(grants || splits.size > 0)) return undefined
-  const { problem, lowers } = commandOf(event) ?? {}
+  const { action, problem, lowers } = commandOf(event) ?? {}
   const revokedIn = (each: SaleRecord): string =>
     standingOfSale(catalogue, each).revokedLines.join()
   // The same fetch can bring a refund of a line, whose access must end.
   const takesNothing =
-    grants && !lowers && revokedIn(record) === revokedIn(readRecord(effects) ?? record)
+    (grants || action === 'sync') &&
+    !lowers &&
+    revokedIn(record) === revokedIn(readRecord(effects) ?? record)
   if (takesNothing && problem === 'credit_missing') return undefined
   const lines = sale.lines.map((line) =>
     items.some((item) => item.line === line.id) ? line : { ...line, quantity: 0 },
