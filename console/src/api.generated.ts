@@ -20,6 +20,7 @@ export const findingLabels = new Map([
   ["approval_uncaptured","approved, but not captured"],
   ["reversal_unreturned","dispute won, money not back"],
   ["credit_unreturned","returned, but partly paid from credit"],
+  ["unlisted_fee","a fee granted nothing"],
   ["source_removed","subscriptions of a former source"],
   ["entitlement_missing","buyers lack an entitlement"],
   ["credit_missing","buyers lack a credit"],
@@ -367,6 +368,7 @@ interface Requests {
     query: {
       refunded_from?: string
       refunded_to?: string
+      reversed?: 'true' | 'false'
       from?: string
       to?: string
       customer?: string
@@ -392,6 +394,28 @@ interface Requests {
     body: undefined
   }
   'GET /export/takings.csv': {
+    params: Record<string, never>
+    query: {
+      kind?: 'payment' | 'sale' | 'refund' | 'dispute'
+      outcome?:
+        | 'reported'
+        | 'recorded'
+        | 'returned'
+        | 'served'
+        | 'dismissed'
+        | 'waiting'
+        | 'other_app'
+        | 'declined'
+        | 'too_early'
+        | 'unclaimed'
+        | 'unexplained'
+      id?: string
+      from?: string
+      to?: string
+    }
+    body: undefined
+  }
+  'GET /export/takings/purchases.csv': {
     params: Record<string, never>
     query: {
       kind?: 'payment' | 'sale' | 'refund' | 'dispute'
@@ -1038,6 +1062,7 @@ interface Requests {
       key: string
       reason: string
       expires_at?: string
+      unrelated?: boolean
     }
   }
   'POST /credits/take-back': {
@@ -1049,6 +1074,7 @@ interface Requests {
       amount: number
       key: string
       reason: string
+      unrelated?: boolean
     }
   }
   'POST /credits/take-back/preview': {
@@ -1473,7 +1499,7 @@ interface Requests {
     query: Record<string, never>
     body: {
       group: string
-      as: 'other_app' | 'handler' | 'handled' | 'unanswered'
+      as: 'other_app' | 'handler' | 'unanswered'
       reason: string
     }
   }
@@ -1575,7 +1601,6 @@ interface Responses {
         ignored: number
         pending: number
       } | null
-      notes: string[]
     }
   }
   'GET /bulk/{bulk_id}/items': {
@@ -1879,6 +1904,7 @@ interface Responses {
         order_id: string | null
       } | null
       handler_fails: boolean
+      hook_fails: boolean
       deliveries: {
         delivery_id: string
         received_at: string
@@ -2048,6 +2074,9 @@ interface Responses {
   'GET /export/takings.csv': {
     answer: string
   }
+  'GET /export/takings/purchases.csv': {
+    answer: string
+  }
   'GET /export/unserved.csv': {
     answer: string
   }
@@ -2204,7 +2233,9 @@ interface Responses {
         kept: string
       }[]
       unserved: string[]
+      needs_date: string | null
       handler_fails: boolean
+      hook_fails: boolean
     }
   }
   'GET /findings/{finding_id}/plan': {
@@ -3632,6 +3663,14 @@ interface Responses {
         customer_id: string | null
         actions: ('delivered' | 'work_done' | 'refunded' | 'remind' | 'repair' | 'replay' | 'link')[]
       }[]
+      delivered_by_hand: {
+        sale: string
+        choice: 'rest' | 'myself' | 'refunded'
+        actor: string | null
+        at: string
+        text: string
+        order_id: string
+      }[]
       problems: {
         cause: string
         fix: 'accept' | 'repair' | 'replay' | 'redecide' | 'retry' | 'link' | 'grant' | null
@@ -3641,6 +3680,7 @@ interface Responses {
         customer_id?: string
         unserved?: string[]
         finding_id?: string
+        sale_id?: string
         title?: string
         advice?: string
       }[]
@@ -3763,6 +3803,7 @@ interface Responses {
       sales: {
         sale: string
         marked_at: string
+        order_id: string | null
       }[]
     }
   }
@@ -3993,7 +4034,6 @@ interface Responses {
         ignored: number
         pending: number
       } | null
-      notes: string[]
     }
   }
   'POST /bulk/{bulk_id}/approve': {
@@ -4046,7 +4086,6 @@ interface Responses {
         ignored: number
         pending: number
       } | null
-      notes: string[]
     }
   }
   'POST /bulk/{bulk_id}/cancel': {
@@ -4099,7 +4138,6 @@ interface Responses {
         ignored: number
         pending: number
       } | null
-      notes: string[]
     }
   }
   'POST /bulk/{bulk_id}/reject': {
@@ -4152,7 +4190,6 @@ interface Responses {
         ignored: number
         pending: number
       } | null
-      notes: string[]
     }
   }
   'POST /bulk/{bulk_id}/start': {
@@ -4205,7 +4242,6 @@ interface Responses {
         ignored: number
         pending: number
       } | null
-      notes: string[]
     }
   }
   'POST /credits/grant': {
@@ -4374,7 +4410,6 @@ interface Responses {
         finding_id: string
         kept: string
       }[]
-      notes: string[]
     }
   }
   'POST /grants': {
@@ -4640,7 +4675,6 @@ interface Responses {
     answer: {
       group: string
       changed: boolean
-      sales: string[]
     }
   }
 }

@@ -24,6 +24,7 @@ export const pagePaths = Object.freeze({
   outbox: '/outbox',
   operation: '/operations/:operation_id',
   reconciliation: '/reconciliation',
+  unserved: '/unserved',
   findings: '/findings',
   finding: '/findings/:finding_id',
   bulk: '/bulk',

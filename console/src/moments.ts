@@ -48,6 +48,11 @@ export function dateText(at: Date): string {
   return `${at.getFullYear()}-${pad(at.getMonth() + 1)}-${pad(at.getDate())}`
 }
 
+/** The day on the reader's calendar, such as `26 Jan 2027`. */
+export function dayText(at: Date): string {
+  return at.toLocaleDateString('en-GB', { dateStyle: 'medium' })
+}
+
 /** What `<input type="datetime-local">` shows for an ISO moment; empty where there is none. */
 export function localInputText(iso: string): string {
   const at = new Date(iso)

@@ -55,7 +55,10 @@ const entries: readonly Entry[] = [
   {
     name: 'Problems',
     icon: 'findings',
-    tabs: [{ name: 'Problems', to: linkTo('findings', {}, { state: 'unfinished' }) }],
+    tabs: [
+      { name: 'All', to: linkTo('findings', {}, { state: 'unfinished' }) },
+      { name: 'Waiting buyers', to: pagePaths.unserved },
+    ],
     details: [pagePaths.finding],
   },
   {

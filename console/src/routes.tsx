@@ -26,6 +26,7 @@ import { SearchPage } from './pages/search.tsx'
 import { SessionsPage } from './pages/sessions.tsx'
 import { SubjectPage } from './pages/subject.tsx'
 import { SubjectsPage } from './pages/subjects.tsx'
+import { UnservedPage } from './pages/unserved.tsx'
 import { WorkflowPage, WorkflowsPage } from './pages/workflow.tsx'
 import { matchPath, type PathParams } from './paths.ts'
 import type { PageProps } from './pages/types.ts'
@@ -53,6 +54,7 @@ const pages: Readonly<Record<PageName, ComponentType<PageProps>>> = {
   outbox: OutboxPage,
   operation: OperationPage,
   reconciliation: ReconciliationPage,
+  unserved: UnservedPage,
   findings: FindingsPage,
   finding: FindingPage,
   bulk: BulkPage,

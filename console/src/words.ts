@@ -1,6 +1,7 @@
 /** Names of the wire as words, and what each state means to somebody who looks at it. */
 import { wordsOf as plainWords } from '../../src/base/core/labels.ts'
 import { findingLabels } from './api.generated.ts'
+import { visibleText } from './visible-text.ts'
 
 /** How loud a state is: nothing to do, under way, look at it, act. */
 export type Tone = 'calm' | 'good' | 'busy' | 'warn' | 'bad'
@@ -83,6 +84,13 @@ export function wordsOf(name: string): string {
 export function sentence(name: string): string {
   const text = wordsOf(name)
   return text.slice(0, 1).toUpperCase() + text.slice(1)
+}
+
+/** Advice without the command line's names for two buttons. A repair can refund only if the workflow has a way to. */
+export function adviceText(advice: string): string {
+  const text = advice.replace(/(?<=Deliver now|Already delivered) \((?:accept|delivered)\)/g, '')
+  const refund = ' If the repair offers no refund, make it in the provider’s dashboard.'
+  return visibleText(text.includes('repair to refund') ? text + refund : text)
 }
 
 /** A subject that is an email address is shown as that address. */

@@ -5,7 +5,7 @@ import { openBrowser } from '../support/browser.ts'
 
 const open = useSite()
 
-it('shows a shop with a cron route its causes as text, and leads to all failures', async () => {
+it('shows a shop with a cron route its causes as text, and leads to the waiting buyers', async () => {
   const site = await open('cron')
   await site.sell()
   await site.sell(true, { metadata: { declined: 'yes' } })
@@ -45,8 +45,8 @@ it('shows a shop with a cron route its causes as text, and leads to all failures
   expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(390)
   const purchase = page.locator('.cause-purchase', { hasText: '49.00 USD' }).first()
   expect(await purchase.evaluate((line) => line.scrollWidth - line.clientWidth)).toBe(0)
-  await page.getByRole('link', { name: /fulfill fails/ }).click()
-  expect(page.url()).toContain('/inbox/failures')
+  await page.locator('.cause a[href*="/unserved?error="]').click()
+  await expect.poll(() => page.getByRole('button', { name: 'Replay' }).count()).toBe(2)
 
   const [{ event_id: id }] = await site.rows(
     'select event_id from inbox_delayed join inbox_events using (event_key)',

@@ -42,8 +42,8 @@ it('leads from a subscriber to their failing sale, and gives the rest', async ()
   const { page, go, dialog, press, confirm } = await look(shop)
 
   await go(`/findings/${(await shop.findings())[0].id}`)
-  await press('Dismiss')
-  await dialog.getByText('choose Already delivered instead').waitFor()
+  await press('Remind me')
+  await dialog.getByText('only silences the alarm').waitFor()
   expect(await dialog.innerText()).not.toContain('Settled')
 
   await go('/subjects/ada')
@@ -56,7 +56,7 @@ it('leads from a subscriber to their failing sale, and gives the rest', async ()
   expect([await shop.money(), await alarms(shop)]).toEqual([{ ada: { pro: 1, tokens: 3000 } }, []])
 
   await go(`/orders/${encodeURIComponent(`stripe:sale:${invoice}`)}`)
-  expect(await page.locator('main').innerText()).toMatch(/By hand/)
+  expect(await page.locator('main').innerText()).toMatch(/Delivered by hand/)
 })
 
 it('skips only a handler beside billing', async () => {
@@ -74,4 +74,18 @@ it('skips only a handler beside billing', async () => {
     1,
     [],
   ])
+})
+
+it('records a refund whose hook fails, once its work is done by hand', async () => {
+  const shop = await openBilling(open, {}, { inTransaction: { refunded: broken } })
+  const { paymentIntent } = await shop.buy('ada', 'pack')
+  await shop.deliver()
+  shop.stripe.refund({ paymentIntent })
+  await shop.deliver()
+  const { go, press, confirm } = await look(shop)
+  await go(`/findings/${(await shop.findings())[0].id}`)
+  await press('Done by hand')
+  await confirm('hook')
+  await shop.work()
+  expect([await shop.money(), await alarms(shop)]).toEqual([{ stripe: { refunded: 1000 } }, []])
 })

@@ -107,6 +107,7 @@ it('shows what was sent, retries an email, resends it, replays an event and eras
   const grace = await subscribe('grace@example.com')
   app.isBroken = false
   await search(grace)
+  await page.getByText('Details for a developer').click()
   await shows('<b>no such user</b>')
   await act('Replay', 'Queued for processing')
   await site.tick()

@@ -48,20 +48,21 @@ it.each([1100, 390])('speaks to the support staff of a shop at %i px', async (wi
   await go('/orders/1')
   await page.getByRole('link', { name: 'Resolve the hold' }).click()
   await page.waitForURL(/findings/)
-  await page.locator('.banner-text').waitFor()
+  await page.getByText('Payment held:').waitFor()
   await settled()
   await capture('finding')
   expect(await page.locator('.banner-text').innerText()).toMatch(
     /^Payment held: the row is closed\..*\s+.*49\.00 EUR · \d{4}-.*\s+What to do: Plan a repair/,
   )
   expect(await barriersOf(page)).toEqual([])
-  await page.getByRole('button', { name: 'Dismiss' }).click()
+  await page.getByRole('button', { name: 'Remind me' }).click()
   await page.getByRole('dialog').getByText('49.00 EUR').waitFor()
 
   await shop.play(paid(4900, 'pi_3C2kfDu1dikRkTK9P1GYoyeU'))
   await go('/orders/1')
   await page.getByRole('button', { name: 'Refund pi_' }).waitFor()
   expect(await overhangOf(page)).toBe(0)
+  await page.getByText('Details for a developer').click()
   expect(await page.locator('main').innerText()).toMatch(/Open problems[^]+What to do: Plan a/)
   expect(await page.locator('main').innerText()).not.toContain('effect change')
   await go('/grant')

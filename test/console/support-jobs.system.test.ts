@@ -130,7 +130,7 @@ it('follows a notification, replays what failed, and sees what failed again', as
   for (const order of broken) await buy(order)
   const { url } = notifications.find(({ type }) => type === 'dead_events')
   await seen.go(url.split('/console')[1])
-  await seen.page.getByLabel('Failed since (+05:30)').fill('2020-01-01T00:00')
+  await seen.page.getByLabel('Failed since (+05:30)').fill('2020-01-01')
   expect(await seen.page.locator('tbody tr').count()).toBe(1)
   broken = ['2002']
   await click('Replay all')
@@ -213,7 +213,7 @@ it('exports a month of more than 10,000 payments, and fails a download that is c
     return started
   }
   await seen.go('/sales')
-  await seen.page.getByLabel('Until').fill('2020-02-01T00:00')
+  await seen.page.getByLabel('Until').fill('2020-02-01')
   await seen.page.locator('a[href*="paid_to=2020"]').waitFor()
   const rows = parse(await readFile(await (await download()).path()), { bom: true, columns: true })
   expect(rows).toHaveLength(10_050)
@@ -224,7 +224,7 @@ it('exports a month of more than 10,000 payments, and fails a download that is c
   })
   // The last row cannot be formatted, so the export fails after it has begun.
   await shop.rows(
-    `alter table ledger_payments alter currency drop not null; update ledger_payments set currency = null, applied = false where decision_id = -10050`,
+    `alter table ledger_payments alter currency drop not null; update ledger_payments set currency = null where decision_id = -10050`,
   )
   expect(await (await download()).failure()).not.toBeNull()
 })

@@ -58,6 +58,7 @@ it('an app of handlers finds an error, reads the event, replays it, and pauses a
   const fulfill = () => Promise.reject(new PermanentError('<b>no such user</b>'))
   const { page, go, shows, act, entries } = await openDesk({ shop: 'handlers', fulfill })
   expect(entries).toEqual(['Overview', 'Problems', 'Events', 'System'])
+  await page.getByText('Details for a developer').click()
   await shows('<b>no such user</b>')
   expect(await page.locator('main').innerText()).not.toMatch(/Payments|No current access/)
   await page.getByRole('link', { name: 'Details' }).click()

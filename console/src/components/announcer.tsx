@@ -16,7 +16,7 @@ export function announce(text: string): void {
   change({ id: note.id + 1, text, shown: false })
 }
 
-/** Says what was done, for all to see, for five seconds. */
+/** Shows what was done for five seconds. A long text can have an instruction, so it stays until it is hidden. */
 export function notify(text: string): void {
   change({ id: note.id + 1, text, shown: true })
 }
@@ -24,16 +24,22 @@ export function notify(text: string): void {
 /** The place where it is said; stands once in the page. */
 export function Announcer(): ReactNode {
   const { id, text, shown } = useSyncExternalStore(subscribe, () => note)
+  const stays = shown && text.length > 100
   useEffect(() => {
-    if (!shown) return
+    if (!shown || stays) return
     const timer = setTimeout(() => {
       if (note.id === id) change({ ...note, shown: false })
     }, 5000)
     return () => clearTimeout(timer)
-  }, [id, shown])
+  }, [id, shown, stays])
   return (
     <div className={shown ? 'note shown' : 'note'} role="status" aria-live="polite">
       {text}
+      {stays && (
+        <button type="button" className="button small" onClick={() => announce('')}>
+          Hide
+        </button>
+      )}
     </div>
   )
 }

@@ -110,12 +110,7 @@ function FilterField({ filter, value }: { filter: Filter; value: string }): Reac
       return (
         <div className="filter" data-held={value !== '' || undefined}>
           {head}
-          <input
-            id={id}
-            type="datetime-local"
-            value={localInputText(value)}
-            onChange={(event) => change(isoOf(event.target.value))}
-          />
+          <MomentField id={id} value={value} change={change} />
         </div>
       )
     case 'flag':
@@ -130,6 +125,39 @@ function FilterField({ filter, value }: { filter: Filter; value: string }): Reac
         </label>
       )
   }
+}
+
+/** It has two inputs, because `datetime-local` has no value until its time is filled in. A date alone means its start. */
+function MomentField(props: { id: string; value: string; change(iso: string): void }): ReactNode {
+  const [held = '', time = ''] = localInputText(props.value).split('T')
+  const [date, setDate] = useState(held)
+  useEffect(() => {
+    setDate(held)
+  }, [held])
+  const change = (day: string, clock: string): void => {
+    setDate(day)
+    // A year that is still being typed begins with 0.
+    if (!day.startsWith('0')) props.change(day && isoOf(`${day}T${clock || '00:00'}`))
+  }
+  return (
+    <div className="filter-moment">
+      <input
+        id={props.id}
+        type="date"
+        max="9999-12-31"
+        value={date}
+        onChange={({ target }) => change(target.value, time)}
+      />
+      {held !== '' && (
+        <input
+          type="time"
+          aria-label="Time of day"
+          value={time}
+          onChange={({ target }) => change(date, target.value)}
+        />
+      )}
+    </div>
+  )
 }
 
 /** Takes effect a moment after the last letter, or with Enter. */

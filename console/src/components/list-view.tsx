@@ -96,7 +96,7 @@ export function ExportLink({
     <a
       className="button plain small"
       href={addressOf(name, { query } as unknown as Input<GetName>)}
-      download={`${list}.csv`}
+      download
     >
       <Icon name="download" /> {label}
     </a>

@@ -1,7 +1,7 @@
 /** Moments, told from now and exact on demand; all of them tick together. */
 import { useSyncExternalStore } from 'react'
 import type { ReactNode } from 'react'
-import { agoText, clockText, durationText } from '../moments.ts'
+import { agoText, clockText, dayText, durationText } from '../moments.ts'
 
 const listeners = new Set<() => void>()
 let now = Date.now()
@@ -67,7 +67,7 @@ export function Day({ at }: { at: string }): ReactNode {
   const date = new Date(at)
   return (
     <time className="moment" dateTime={at} title={`${clockText(date)} (${at})`}>
-      {date.toLocaleDateString('en-GB', { dateStyle: 'medium' })}
+      {dayText(date)}
     </time>
   )
 }

@@ -8,7 +8,7 @@ import type { Filter } from '../components/filters.tsx'
 import { ListView } from '../components/list-view.tsx'
 import { Moment } from '../components/moment.tsx'
 import { Page } from '../components/page.tsx'
-import { linkOf } from '../links.ts'
+import { linkOf, linkTo } from '../links.ts'
 import { visibleText } from '../visible-text.ts'
 import { wordsOf } from '../words.ts'
 
@@ -23,11 +23,18 @@ const filters: readonly Filter[] = [
   { kind: 'flag', name: 'buyer_views', label: 'Include views of buyers' },
 ]
 
+/** The answers about a sale, by the names of their buttons. */
+const answerNames = new Map([
+  ['takings delivered', 'Already delivered'],
+  ['takings delivered --undo', 'Answer undone'],
+  ['findings dismiss --refunded', 'Already refunded'],
+])
+
 const columns: readonly Column<Act>[] = [
   { head: 'Time', cell: (act) => <Moment at={act.acted_at} show="clock" /> },
   { head: 'User', cell: (act) => visibleText(act.actor) },
-  { head: 'Action', cell: (act) => wordsOf(act.act) },
-  { head: 'Target', cell: (act) => <Target of={act.target} /> },
+  { head: 'Action', cell: (act) => answerNames.get(act.act) ?? wordsOf(act.act) },
+  { head: 'Target', cell: (act) => <Target of={act} /> },
   {
     head: 'Reason',
     wide: true,
@@ -35,10 +42,10 @@ const columns: readonly Column<Act>[] = [
   },
 ]
 
-/** `order:42` as a link to the order. */
-function Target({ of }: { of: string }): ReactNode {
-  const colon = of.indexOf(':')
-  const to = colon < 1 ? null : linkOf(of.slice(0, colon), of.slice(colon + 1))
+/** `order:42` as a link to the order. An answer has the provider's id of its sale, which only a search resolves. */
+function Target({ of: { act, target: of } }: { of: Act }): ReactNode {
+  const [, kind = '', id = ''] = /^(\w+):(.*)$/s.exec(of) ?? []
+  const to = answerNames.has(act) ? linkTo('search', {}, { q: id }) : linkOf(kind, id)
   const text = <span className="id-text">{visibleText(of)}</span>
   return to === null ? text : <Link to={to}>{text}</Link>
 }

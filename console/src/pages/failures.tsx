@@ -1,5 +1,6 @@
 /** Dead and retrying events grouped by error, with one action to replay them. */
 import { useState, type ReactNode } from 'react'
+import { Link } from 'wouter'
 import type { ItemOf } from '../api.ts'
 import { Acts } from '../components/acts.tsx'
 import { ConfirmDialog } from '../components/confirm-dialog.tsx'
@@ -34,6 +35,10 @@ const columns: readonly Column<Group>[] = [
   },
   { head: 'Dead', align: 'end', cell: (group) => <Count of={group.dead} /> },
   { head: 'Retrying', align: 'end', cell: (group) => <Count of={group.retrying} /> },
+  {
+    head: 'Buyers',
+    cell: ({ error }) => <Link to={linkTo('unserved', {}, { error })}>Who is waiting</Link>,
+  },
   { head: 'Oldest', align: 'end', cell: (group) => <Moment at={group.first_received_at} /> },
 ]
 

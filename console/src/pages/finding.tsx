@@ -20,9 +20,12 @@ import { linkOf, linkTo } from '../links.ts'
 import type { PageProps } from './types.ts'
 import { useGet } from '../use-api.ts'
 import { visibleText } from '../visible-text.ts'
-import { sentence } from '../words.ts'
+import { adviceText, sentence } from '../words.ts'
+import { ReplayDialog } from './event/acts.tsx'
 import { FindingActs } from './finding/acts.tsx'
-import { actedEvent, handlerAnswer, saleAnswers } from './payments/answer.tsx'
+import { actedEvent, handlerAnswer, hookAnswer, saleAnswers } from './payments/answer.tsx'
+import { refundedAct } from './unserved/refunded.tsx'
+import { Reminder } from './unserved/remind.tsx'
 
 type Record = Answer<'GET /findings/{finding_id}'>
 
@@ -40,7 +43,13 @@ export function FindingPage({ params }: PageProps): ReactNode {
       }
       lead={<Id of={id} label="problem id" />}
       actions={
-        read.data !== undefined && <FindingActs {...read.data} answers={answersOf(read.data)} />
+        read.data !== undefined && (
+          <FindingActs
+            {...read.data}
+            answers={answersOf(read.data)}
+            needsDate={read.data.needs_date !== null}
+          />
+        )
       }
     >
       <Read of={read}>{(data) => <FindingBody record={data} />}</Read>
@@ -48,8 +57,25 @@ export function FindingPage({ params }: PageProps): ReactNode {
   )
 }
 
-function answersOf({ unserved, handler_fails: handlerFails, event }: Record): Act[] {
-  return handlerFails && event ? [handlerAnswer(actedEvent(event.id))] : saleAnswers(unserved)
+/** A hold has its own "Already delivered", and records a refund by itself. */
+function answersOf({
+  finding,
+  unserved,
+  handler_fails: handlerFails,
+  hook_fails: hookFails,
+  event,
+}: Record): Act[] {
+  if (finding.kind === 'payment_held') return []
+  const acted = event && actedEvent(event.id)
+  const acts = handlerFails && acted ? [handlerAnswer(acted)] : saleAnswers(unserved)
+  if (hookFails && acted) acts.push(hookAnswer(acted))
+  if (unserved[0] !== undefined) acts.push(refundedAct(finding.finding_id, unserved[0]))
+  if (acted && finding.kind === 'dead_event' && finding.state !== 'closed')
+    acts.push({
+      name: 'Replay',
+      open: (close) => <ReplayDialog event={acted} order={finding.order_id} close={close} />,
+    })
+  return acts
 }
 
 function isOpenNote({ kind, state }: Record['finding']): boolean {
@@ -165,6 +191,21 @@ function Due({ finding, summary }: Record): ReactNode {
         {visibleText(summary.action)}
       </Banner>
     )
+  if (
+    state === 'dismissed' &&
+    finding.dismissed_until !== null &&
+    !isSettled(finding.dismissed_until)
+  )
+    return (
+      <Banner tone="calm">
+        {happened}
+        <strong>Dismissed</strong>
+        {because !== null && `: ${visibleText(because)}`}
+        <p>
+          <Reminder at={finding.dismissed_until} />
+        </p>
+      </Banner>
+    )
   if (state === 'closed' || state === 'dismissed') {
     return (
       <div className="banner" data-tone="good">
@@ -188,7 +229,7 @@ function Due({ finding, summary }: Record): ReactNode {
       <Icon name={overdue ? 'alert' : 'clock'} />
       <div className="banner-text">
         {happened}
-        {state !== 'repairing' && <p>What to do: {visibleText(summary.action)}</p>}
+        {state !== 'repairing' && <p>What to do: {adviceText(summary.action)}</p>}
         {state === 'repairing' ? 'Repaired, awaiting verification.' : 'Needs attention.'}{' '}
         {overdue ? 'It was due' : 'It is due'} <Moment at={due} show="both" />.
       </div>

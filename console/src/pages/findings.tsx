@@ -1,6 +1,7 @@
 /** Findings: where both sides differ, since when, and who answers for it until when. */
 import type { ReactNode } from 'react'
 import { Link } from 'wouter'
+import { isSettled } from '../../../src/base/core/finding-states.ts'
 import { noteKinds } from '../api.generated.ts'
 import type { ItemOf } from '../api.ts'
 import { Id } from '../components/copy-button.tsx'
@@ -15,6 +16,7 @@ import { linkTo } from '../links.ts'
 import { useGet } from '../use-api.ts'
 import { visibleText } from '../visible-text.ts'
 import { Verdict } from './overview/verdict.tsx'
+import { Reminder } from './unserved/remind.tsx'
 
 type Finding = ItemOf<'GET /findings'>
 
@@ -25,8 +27,8 @@ const filters: readonly Filter[] = [
     label: 'State',
     choices: ['unfinished', 'open', 'repairing', 'dismissed', 'closed'],
   },
-  { kind: 'choice', name: 'class', label: 'Class', choices: ['contradiction', 'lag'] },
-  { kind: 'text', name: 'kind', label: 'Kind', hint: 'paid_twice' },
+  { kind: 'choice', name: 'class', label: 'Type', choices: ['contradiction', 'lag'] },
+  { kind: 'text', name: 'kind', label: 'Kind' },
   { kind: 'text', name: 'owner', label: 'Owner' },
   { kind: 'text', name: 'order_id', label: 'Order' },
   { kind: 'text', name: 'account', label: 'Account' },
@@ -69,7 +71,6 @@ const columns: readonly Column<Finding>[] = [
   },
   { head: 'Account', spare: true, cell: (finding) => visibleText(finding.account ?? '') },
   { head: 'Owner', cell: (finding) => visibleText(finding.owner) },
-  { head: 'Seen', align: 'end', spare: true, cell: (finding) => `${finding.times_seen} ×` },
   { head: 'Since', align: 'end', cell: (finding) => <Moment at={finding.first_seen_at} /> },
   {
     head: 'Due',
@@ -77,6 +78,8 @@ const columns: readonly Column<Finding>[] = [
     cell: (finding) =>
       finding.overdue ? (
         <Tag tone="bad">overdue</Tag>
+      ) : finding.state === 'dismissed' && !isSettled(finding.dismissed_until) ? (
+        <Reminder at={finding.dismissed_until} />
       ) : (
         <Moment
           at={
@@ -98,7 +101,10 @@ function Causes(): ReactNode {
 /** The page. */
 export function FindingsPage(): ReactNode {
   return (
-    <Page title="Problems">
+    <Page
+      title="Problems"
+      lead="The summary counts a failing sale once. The table has a row for each of its events and checks."
+    >
       <Causes />
       <ListView
         route="GET /findings"

@@ -22,6 +22,8 @@ import { OpenThings, Refused } from './order/open.tsx'
 import { OrderRequests } from './order/requests.tsx'
 import { OrderTimeline } from './order/timeline.tsx'
 import { OrderRows } from './order/rows.tsx'
+import { AnsweredBanner, UnservedBanner } from './unserved/banners.tsx'
+import { SaleDialogs } from './unserved/buttons.tsx'
 import type { OrderRecord } from './types.ts'
 import { ProviderLink } from '../components/provider-link.tsx'
 import { Banner } from '../components/banner.tsx'
@@ -42,10 +44,20 @@ export function OrderPage({ params }: PageProps): ReactNode {
       heading={sold ? visibleText(sold) : idLine}
       lead={sold ? idLine : undefined}
       actions={record && <OrderActs record={record} />}
-      facts={order !== null && <StateBadge state={order.state} tone={orderTone(order)} />}
+      facts={
+        record?.unserved ? (
+          <StateBadge state="not served" tone="bad" />
+        ) : (
+          order !== null && <StateBadge state={order.state} tone={orderTone(order)} />
+        )
+      }
     >
       <Read of={read} lines={8}>
-        {(record) => <OrderBody id={id} record={record} />}
+        {(record) => (
+          <SaleDialogs>
+            <OrderBody id={id} record={record} />
+          </SaleDialogs>
+        )}
       </Read>
     </Page>
   )
@@ -57,15 +69,15 @@ function kindOf({ order, app_order: own }: OrderRecord): string {
   return order.workflow === 'grant' ? 'Grant' : `Order of workflow ${visibleText(order.workflow)}`
 }
 
-function soldOf({ summary, app_order: own }: OrderRecord): string {
+function soldOf({ summary, unserved, app_order: own }: OrderRecord): string {
   const names = summary.items.map(({ description, quantity }) =>
     quantity > 1 ? `${description} × ${quantity}` : description,
   )
-  return own?.row?.description ?? [...new Set(names)].join(' + ')
+  return own?.row?.description ?? ([...new Set(names)].join(' + ') || (unserved?.product ?? ''))
 }
 
 function OrderBody({ id, record }: { id: string; record: OrderRecord }): ReactNode {
-  const { open, refused, app_order: own } = record
+  const { open, unserved, app_order: own } = record
   const [isDetailed, setDetailed] = useState(false)
   return (
     <>
@@ -79,21 +91,14 @@ function OrderBody({ id, record }: { id: string; record: OrderRecord }): ReactNo
             <Link to={linkTo('subject', { subject: id })}>Open the customer</Link>
           </Banner>
         ))}
-      {own && own.problems.length > 0 && (
-        <Banner tone="bad">
-          {own.problems.map((problem) => (
-            <p key={problem}>{visibleText(problem)}</p>
-          ))}
-        </Banner>
-      )}
+      <SaleBanner record={record} />
       <DisputeDeadline record={record} />
       {needsReason(record) && <Why record={record} />}
       <OrderSummary record={record} />
-      {open.length > 0 && <OpenThings record={record} />}
+      {!unserved && open.length > 0 && <OpenThings record={record} />}
       {own && <OrderRequests of={own} />}
       <Operations operations={record.operations} />
-      <OrderTimeline record={record} />
-      {refused.length > 0 && <Refused refused={refused} />}
+      {!unserved && <History record={record} />}
       <details
         className="customer-details"
         onToggle={(event) => setDetailed(event.currentTarget.open)}
@@ -101,6 +106,40 @@ function OrderBody({ id, record }: { id: string; record: OrderRecord }): ReactNo
         <summary>Details: ids, states and evidence</summary>
         {isDetailed && <Details id={id} record={record} />}
       </details>
+    </>
+  )
+}
+
+function SaleBanner({ record }: { record: OrderRecord }): ReactNode {
+  const { unserved, open, order_id: id, delivered_by_hand: answer } = record
+  const problems = record.app_order?.problems ?? []
+  const lines = problems.map((problem) => <p key={problem}>{visibleText(problem)}</p>)
+  if (unserved) {
+    const isHeld = unserved.cause === 'held'
+    return (
+      <UnservedBanner sale={unserved} reasons={isHeld ? problems.slice(0, 1) : []}>
+        {lines.slice(isHeld ? 1 : 0)}
+        {open.length > 0 ? (
+          <OpenThings record={record} />
+        ) : (
+          <p>{visibleText(unserved.error ?? '')}</p>
+        )}
+      </UnservedBanner>
+    )
+  }
+  return (
+    <>
+      {answer && <AnsweredBanner answer={answer} order={id} />}
+      {problems.length > 0 && <Banner tone="bad">{lines}</Banner>}
+    </>
+  )
+}
+
+function History({ record }: { record: OrderRecord }): ReactNode {
+  return (
+    <>
+      <OrderTimeline record={record} />
+      {record.refused.length > 0 && <Refused refused={record.refused} />}
     </>
   )
 }
@@ -116,20 +155,23 @@ function Details({ id, record }: { id: string; record: OrderRecord }): ReactNode
           {!own && <OrderGraph id={id} />}
         </div>
       )}
+      {record.unserved && <History record={record} />}
       <OrderRows record={record} />
       {answers.length > 0 && <Answers answers={answers} />}
     </>
   )
 }
 
-function isServed({ order, app_order: own }: OrderRecord): boolean {
+function isServed({ order, unserved, app_order: own }: OrderRecord): boolean {
+  if (unserved) return false
   return own ? order?.state === 'paid' : order?.entitles === true
 }
 
 /** Whether the summary leaves open why the buyer has nothing. */
 function needsReason(record: OrderRecord): boolean {
   const isRefundedSale = kindOf(record) === 'Payment' && record.order?.state === 'refunded'
-  return !record.app_order && !isServed(record) && !isRefundedSale
+  const hasBanner = record.unserved !== undefined || record.delivered_by_hand !== undefined
+  return !hasBanner && !record.app_order && !isServed(record) && !isRefundedSale
 }
 
 /** Why it is in its state, in one sentence. */

@@ -46,6 +46,7 @@ const tones: Readonly<Record<Line['outcome'], Tone>> = {
 
 /** At a provider, "declined" means that the card failed, whereas this buyer has paid. */
 function outcomeText(outcome: string): string {
+  if (outcome === 'returned') return 'money returned'
   if (outcome === 'reported') return 'with a problem'
   return outcome === 'declined' ? 'paid, but skipped' : wordsOf(outcome)
 }
@@ -214,7 +215,7 @@ export function PaymentsPage(): ReactNode {
         columns={mayOffer ? [...columns, actionColumn] : columns}
         filters={filters}
         query={kind === undefined ? {} : { kind }}
-        exported="takings"
+        exported="takings/purchases"
         keyOf={(line) => `${line.namespace} ${line.id}`}
         linkOf={({ order_id: id }) => id && linkTo('order', { order_id: id })}
         empty={

@@ -52,12 +52,12 @@ export function SalesPage(): ReactNode {
           <>
             <ExportLink
               list="payments"
-              query={{ paid_from: period.from, paid_to: period.to }}
+              query={{ paid_from: period.from, paid_to: period.to, applied: true }}
               label="payments.csv"
             />
             <ExportLink
               list="refunds"
-              query={{ refunded_from: period.from, refunded_to: period.to }}
+              query={{ refunded_from: period.from, refunded_to: period.to, reversed: false }}
               label="refunds.csv"
             />
             {(sellsAccess || Boolean(standing.data?.credits.length)) &&

@@ -7,7 +7,7 @@ import { Loading, Page } from '../components/page.tsx'
 import { ProblemBanner } from '../components/problem.tsx'
 import { Tag } from '../components/state-badge.tsx'
 import { shortId } from '../figures.ts'
-import { linkOf } from '../links.ts'
+import { linkOf, linkTo } from '../links.ts'
 import { go, useUrlQuery } from '../location.ts'
 import { useSession } from '../session.tsx'
 import { useGet } from '../use-api.ts'
@@ -24,6 +24,12 @@ export function SearchPage(): ReactNode {
     { query: { q: asked } },
     { enabled: asked !== '', refresh: false },
   )
+  // A buyer quotes an order as "#1216" or "order 1216", but an order's number can have that form too.
+  const bare = /^(?:order +#?|#)(\S+)$/i.exec(asked)?.[1]
+  const isUnknown = found.data?.items.length === 0 && !found.isPlaceholderData
+  useEffect(() => {
+    if (isUnknown && bare !== undefined) go(linkTo('search', {}, { q: bare }), { replace: true })
+  }, [isUnknown, bare])
   const hits = found.data?.items ?? []
   // A guest has no page worth seeing, only orders.
   const { unused_pages: unused } = useSession()

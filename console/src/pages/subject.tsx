@@ -25,6 +25,7 @@ import { Activity, Subscriptions } from './subject/activity.tsx'
 import { CustomerEvents } from './subject/events.tsx'
 import { Problems } from './subject/problems.tsx'
 import { TopUps } from './subject/top-ups.tsx'
+import { SaleDialogs } from './unserved/buttons.tsx'
 import { Usage } from './subject/usage.tsx'
 
 type Record = Answer<'GET /subjects/{subject}'>
@@ -61,7 +62,13 @@ export function SubjectPage({ params }: PageProps): ReactNode {
         )
       }
     >
-      <Read of={read}>{(data) => <SubjectBody customer={data} />}</Read>
+      <Read of={read}>
+        {(data) => (
+          <SaleDialogs>
+            <SubjectBody customer={data} />
+          </SaleDialogs>
+        )}
+      </Read>
     </Page>
   )
 }
@@ -74,7 +81,9 @@ function SubjectBody({ customer }: { customer: Customer }): ReactNode {
     return (
       <>
         {customer.indexing && <IndexingBanner />}
-        {customer.problems.length > 0 && <Problems customer={customer} />}
+        {customer.problems.length + customer.unserved.length > 0 && (
+          <Problems customer={customer} />
+        )}
         <CustomerEvents events={customer.recent_events} />
       </>
     )

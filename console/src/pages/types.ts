@@ -1,6 +1,6 @@
 /** Types that pages share with their parts. */
 import { type PathParams } from '../paths.ts'
-import type { Answer } from '../api.ts'
+import type { Answer, ItemOf } from '../api.ts'
 
 /** What every page is given. */
 export interface PageProps {
@@ -10,6 +10,9 @@ export interface PageProps {
 
 /** An order with all that belongs to it. */
 export type OrderRecord = Answer<'GET /orders/{order_id}'>
+
+/** A paid sale that is not served. */
+export type UnservedSale = ItemOf<'GET /unserved'>
 
 /** An event with all that belongs to it. */
 export type EventRecord = Answer<'GET /events/{source}/{event_id}'>

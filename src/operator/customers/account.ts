@@ -9,6 +9,7 @@ import { mergedSubjectsSql, subscriptionsOf } from '../../billing/rules/overview
 import { memoSql } from '../../billing/rules/subscription/memo.ts'
 import type { ResolvedConfig } from '../../library/config/options.ts'
 import type { Database } from '../../base/postgres/executor.ts'
+import { presentSubject } from '../../base/postgres/present-subject.ts'
 import { count, digits, flag, text, time, type View } from '../shared/columns.ts'
 import { readSavedCard, savedCardView } from './top-ups.ts'
 
@@ -87,6 +88,7 @@ export async function readAccount(
     creditBalances(db.schema, db, subject),
     historyOf(db.schema, db, { subject, limit: 100 }),
   ])
+  const takeBacks = await takeBackReasons(db, subject, entries)
   return {
     is_free: account.free,
     status: account.status,
@@ -106,11 +108,32 @@ export async function readAccount(
     }),
     history: entries.map(({ order, ...entry }) => ({
       ...entry,
+      ...(entry.kind === 'spend' &&
+        takeBacks.has(`${entry.credit} ${entry.key}`) && {
+          kind: 'revoke',
+          reason: takeBacks.get(`${entry.credit} ${entry.key}`) ?? null,
+        }),
       amount: String(entry.amount),
       order_id: order,
       sale: sales.get(order ?? '') ?? null,
     })),
   }
+}
+
+/** Credits that were taken back by hand are stored as a spend with an audit entry. The keys are `CREDIT KEY`. */
+async function takeBackReasons(
+  db: Database,
+  subject: string,
+  entries: readonly { readonly key: string | null }[],
+): Promise<Map<string, string>> {
+  const keys = entries.flatMap(({ key }) => (key?.startsWith('taken-back:') ? key : []))
+  if (keys.length === 0) return new Map()
+  const rows = await db.query<Record<'credit' | 'key' | 'reason', string>>({
+    text: `select credit, key, reason from ${db.schema}credit_history
+      where subject = ${presentSubject(db.schema, '$1::text')} and key = any ($2::text[]) and kind = 'spend' and reason is not null`,
+    values: [subject, keys],
+  })
+  return new Map(rows.map(({ credit, key, reason }) => [`${credit} ${key}`, reason]))
 }
 
 /** What each of the subject's sales billed, by order. */

@@ -30,6 +30,8 @@ export const customerProblem = z.strictObject({
   unserved: z.array(text).optional(),
   /** With `unserved`, the open finding that a dismissal would put off. */
   finding_id: text.optional(),
+  /** The id of the unserved sale whose banner includes it. */
+  sale_id: text.optional(),
   /** The title and the advice of its cause. Absent for what has not failed, such as a waiting event. */
   title: text.optional(),
   advice: text.optional(),
@@ -40,6 +42,7 @@ type Diagnosis = Pick<CustomerProblem, 'cause' | 'fix' | 'customer_id'>
 type Found = CustomerProblem & {
   readonly problem: Problem | null
   readonly findingId?: string | null
+  readonly eventKey?: string
 }
 
 /** Reads the problems, findings first. Those of the unserved `sales` count even if they are put off. */
@@ -56,15 +59,22 @@ export async function customerProblems(
     operations(db, match),
   ])
   return Promise.all(
-    found.flat().map(async ({ problem, findingId, ...each }) => {
+    found.flat().map(async ({ problem, findingId, eventKey, ...each }) => {
       // One link serves every sale that waits for it.
       const unserved = ordersIn(
         sales.filter(
           ({ id, cause }) => id === each.order_id || (cause === 'no_user' && each.fix === 'link'),
         ),
       )
+      const sale = sales.find(
+        ({ id, problems, events }) =>
+          problems.includes(findingId ?? '') ||
+          (eventKey !== undefined && (events.includes(eventKey) || id === each.order_id)),
+      )
+      const saleId = sale?.id ?? (each.fix === 'link' ? unserved[0] : undefined)
       return {
         ...each,
+        ...(saleId !== undefined && { sale_id: saleId }),
         ...(unserved.length > 0 && { unserved, ...(findingId && { finding_id: findingId }) }),
         ...(problem && (await wordsOf(problem))),
       }
@@ -118,6 +128,7 @@ interface EventRow extends Record<
   string | null
 > {
   readonly id: string
+  readonly event_key: string
   readonly event_type: string
   readonly error_code: FailureCode | null
   readonly state: string
@@ -135,7 +146,7 @@ async function events(db: Database, { orderIds, eventKeys }: CustomerMatch): Pro
           and not exists (select from decided o where o.order_id = d.order_id and o.kind not in ('skipped', 'opened', 'deferred', 'dead'))
         order by order_id, decision_id desc)
       select concat_ws(':', v.provider, v.provider_account, v.environment) || '/' || v.event_id as id,
-        v.event_type, v.state, v.order_id, v.waits_for, skipped.reason as skipped,
+        k.event_key::text, v.event_type, v.state, v.order_id, v.waits_for, skipped.reason as skipped,
         case when v.state = 'dead' or ${hasFailedSql('v.attempts', 'v.last_error', 'c.error_code')} then v.last_error end as last_error,
         ${codeSql('v.last_error', 'c.error_code')} as error_code,
         ${eventFailureSql(s, 'k.event_key')} as failure,
@@ -156,6 +167,7 @@ async function events(db: Database, { orderIds, eventKeys }: CustomerMatch): Pro
     kind: 'event',
     id: row.id,
     findingId: row.finding_id,
+    eventKey: row.event_key,
     order_id: row.order_id ?? row.failure?.order ?? null,
     ...diagnoseEvent(row),
     problem: problemOf(row),

@@ -4,6 +4,7 @@ import { allowedActions } from '../../library/config/operator-actions.ts'
 import { findSubject } from '../explain/find-subject.ts'
 import { eventHits, searchHit } from '../explain/search.ts'
 import { describeOrders } from '../orders/bought.ts'
+import { handDeliveryView, readHandDeliveries } from '../orders/hand-delivery.ts'
 import { flag, text } from '../shared/columns.ts'
 import { idText, subjectParams } from '../shared/inputs.ts'
 import { readRoute, type ApiRoute } from '../shared/route.ts'
@@ -42,6 +43,7 @@ const answer = z.strictObject({
   operator_actions: z.array(operatorAction),
   /** The customer's paid sales that are not served, also those whose problems are put off. */
   unserved: z.array(unservedSaleView),
+  delivered_by_hand: z.array(handDeliveryView.extend({ order_id: text })),
   problems: z.array(customerProblem),
   ...activityView.shape,
   /** `items` is what a payment of `orders` was for, as far as the reader may see it. */
@@ -93,11 +95,16 @@ export const customerRoutes: readonly ApiRoute[] = [
     handle: async (context, { params: { subject: id } }) => {
       const { db, parts } = context
       const match = await findCustomer(db, id, await findSubject(db, id))
-      const { subjects, orderIds, eventKeys } = match
+      const { orderIds, eventKeys } = match
       const sales = await unservedSales(db, {
         ...match,
-        subjects: subjects.length > 0 ? subjects : [id],
+        subjects: match.subjects.length > 0 ? match.subjects : [id],
       })
+      // A new buyer is known only from the sale that fails.
+      const subjects =
+        match.subjects.length > 0
+          ? match.subjects
+          : [...new Set(sales.flatMap(({ subject }) => subject ?? []))]
       if (subjects.length + orderIds.length + eventKeys.length + sales.length === 0)
         throw notFound('no customer matches: search by email address, user id or provider id')
       const only = subjects.length === 1 ? subjects[0] : undefined
@@ -125,6 +132,7 @@ export const customerRoutes: readonly ApiRoute[] = [
         usage: only === undefined || account === null ? [] : await readUsagePeriods(db, only),
         operator_actions: allowedActions(parts),
         unserved: await describeUnserved(db, parts.config.orders, sales, context.identity),
+        delivered_by_hand: await readHandDeliveries(db, orderIds),
         problems,
         ...activity,
         payments: activity.payments.map((each) => ({

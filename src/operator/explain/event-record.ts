@@ -1,6 +1,7 @@
 /** The page of one event. Its body is read only through `read_payload`, which is audited. */
 import { codeSql, type FailureCode } from '../../base/core/failure-codes.ts'
 import { z } from 'zod'
+import { sideHookFails } from '../unserved/side-hook.ts'
 import { failingEventProblem, type Problem } from '../../monitoring/health/causes/problem-words.ts'
 import { hasFailedSql, eventCodeSql } from '../../monitoring/health/stored-errors.ts'
 import type { Database } from '../../base/postgres/executor.ts'
@@ -61,6 +62,8 @@ export const eventDetail = recordView
     retrying: z.strictObject({ title: text, advice: text, order_id: text.nullable() }).nullable(),
     /** Whether its handler has failed, so that an operator can answer that its work was done by hand. */
     handler_fails: flag,
+    /** The same for a hook that serves no sale, such as `refunded`. */
+    hook_fails: flag,
     deliveries: z.array(deliveryView),
     waits: z.array(waitView),
     operations: z.array(operationDetail),
@@ -115,6 +118,7 @@ export async function eventRecord(
     ),
     retrying: await readRetrying(db, event, wordsOf),
     handler_fails: await handlerFails(db, key),
+    hook_fails: await sideHookFails(db, key),
     decisions: own.decisions,
     findings,
     looks: own.looks,

@@ -14,6 +14,7 @@ import { repairsAbout, repairView, runsAt } from '../findings/reconciliation.ts'
 import { actView } from '../ledger/views.ts'
 import { flag, text, type View } from '../shared/columns.ts'
 import { eventReference, reference, type Reference } from '../shared/reference.ts'
+import { sideHookFails } from '../unserved/side-hook.ts'
 import { actsAbout } from './order-record.ts'
 import { timelineEntry } from './timeline-entry.ts'
 import { timelineOf } from './timeline.ts'
@@ -41,6 +42,8 @@ export const findingDetail = z.strictObject({
   needs_date: text.nullable(),
   /** Whether it is about a handler that has failed. */
   handler_fails: flag,
+  /** The same for a hook that serves no sale, such as `refunded`. */
+  hook_fails: flag,
 })
 
 export async function findingStory(
@@ -86,6 +89,7 @@ export async function findingStory(
     unserved,
     needs_date: (await unfinishedOf(db, live)).get(id)?.advice ?? null,
     handler_fails: finding.kind === 'dead_event' && (await handlerFails(db, finding.event_key)),
+    hook_fails: finding.kind === 'dead_event' && (await sideHookFails(db, finding.event_key)),
     allowed: allowedIn(finding),
   }
 }

@@ -7,6 +7,7 @@ import { findingsAbout, findingView, isSeenByPasses } from '../findings/findings
 import { repairsAbout, repairView, runsAt, runView } from '../findings/reconciliation.ts'
 import { paidAtSql } from '../ledger/products.ts'
 import {
+  actNameSql,
   actView,
   decisionView,
   effectView,
@@ -217,9 +218,9 @@ export async function actsAbout(
 ): Promise<View<typeof recordedAct>[]> {
   if (targets.length === 0) return []
   return queryView(db, recordedAct, {
-    text: `select act, target, reason, actor, acted_at,
+    text: `select ${actNameSql('a')} as act, target, reason, actor, acted_at,
         case when details ? 'digest' then (details - 'digest')::text end as request
-      from ${db.schema}operator_acts where target = any ($1::text[]) order by act_id`,
+      from ${db.schema}operator_acts a where target = any ($1::text[]) order by act_id`,
     values: [targets],
   })
 }

@@ -31,6 +31,7 @@ export const findingList = defineList({
   },
   item: findingView,
   shown: {
+    isExported: true,
     shape: { payment: purchaseView.shape.line },
     async read({ db, parts, identity }, items) {
       const ids = items.flatMap((each) => each.order_id ?? [])

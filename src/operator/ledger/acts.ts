@@ -11,6 +11,7 @@ import { flagFilter, period, textFilter } from '../shared/inputs.ts'
 import { defineList, type ListRequest } from '../shared/list.ts'
 import { cursorForms, readCursor, writeCursor, type Page } from '../shared/pager.ts'
 import { queryTexts } from '../shared/row-values.ts'
+import { actNameSql } from './views.ts'
 
 const listedAct = z.strictObject({
   act_id: text,
@@ -108,11 +109,13 @@ function actsStatement(s: string): string {
     `(select ${number} as stream, l.position, l.act, l.target, l.reason, l.actor, l.database_role, l.acted_at,
         row_number() over (order by ${order}) as place, min(l.acted_at) over (order by ${order}) as merged_at
       from (select c.* from (${inner}) c where ${rest('acted_at')} order by ${order} limit $10) l)`
-  const acts = `select a.act_id, a.act_id::text as position, a.act, a.target as raw_target,
+  const acts = `select a.act_id, a.act_id::text as position, ${actNameSql('a')} as act, a.target as raw_target,
       coalesce(case when a.target like 'event:%' and a.target ~ '^event:[0-9]{1,18}$'
         then ${event} substr(a.target, 7)::bigint) end, a.target) as target,
       a.reason, a.actor, a.database_role, a.acted_at
-    from ${s}operator_acts a where $1::text is null or a.act_id < $1::text::bigint`
+    from ${s}operator_acts a where ($1::text is null or a.act_id < $1::text::bigint)
+      -- A repair is listed from its own table.
+      and (a.act <> 'repair apply' or a.act = $6)`
   const bodies = `select r.read_id, r.read_id::text as position, case when r.evidence_id is null then 'read_payload' else 'read_evidence' end as act,
       'event:' || r.event_key as raw_target, coalesce(${event} r.event_key), 'event:' || r.event_key) as target,
       r.reason, r.actor, r.database_role, r.read_at as acted_at

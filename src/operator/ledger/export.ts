@@ -157,6 +157,7 @@ const conditions: Readonly<Record<string, string>> = {
   customer: 'customer = ?',
   order_id: 'order_id = ?',
   applied: 'applied = ?::boolean',
+  reversed: 'reversed = ?::boolean',
   subject: 'starts_with(subject, ?)',
   entitlement: 'entitlement = ?',
   in_force: '(in_force or not ?::boolean)',

@@ -66,7 +66,7 @@ export const orderList = defineList({
       indexed: during('t.opened_at', filter),
       scanned: {
         't.workflow = ?': filter.workflow,
-        't.state = ?': filter.state,
+        'lower(t.state) = lower(?)': filter.state,
         [`(?::boolean or not (t.workflow = 'grant' or t.workflow like 'billing-%-subscription'
           or t.workflow like 'billing-%' and t.state in ('foreign', 'receipt')))`]: filter.all,
         [`? in (select t.provider_account union all select n.provider_account from ${s}ledger_payments p

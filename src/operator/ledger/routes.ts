@@ -7,7 +7,7 @@ import { cached } from '../shared/cached.ts'
 import { digits, flag, text } from '../shared/columns.ts'
 import { configuredWorkflow } from '../shared/config.ts'
 import { csvDownload } from '../shared/csv.ts'
-import { idText, period, textFilter, timeFilter } from '../shared/inputs.ts'
+import { flagFilter, idText, period, textFilter, timeFilter } from '../shared/inputs.ts'
 import { readRoute, type ApiRoute } from '../shared/route.ts'
 import { isEstimated } from '../shared/sampled.ts'
 import { actList } from './acts.ts'
@@ -34,7 +34,7 @@ const workflowsAnswer = z.strictObject({
 
 const exportFilters: Partial<Record<ExportName, z.ZodRawShape>> = {
   payments: { ...paymentFilters, paid_from: timeFilter, paid_to: timeFilter },
-  refunds: { refunded_from: timeFilter, refunded_to: timeFilter },
+  refunds: { refunded_from: timeFilter, refunded_to: timeFilter, reversed: flagFilter },
   entitlements: entitlementFilters,
 }
 

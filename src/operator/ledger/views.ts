@@ -103,3 +103,10 @@ export const actView = z.strictObject({
   acted_at: time,
 })
 export type ActView = View<typeof actView>
+
+/** SQL for the name of this row of `operator_acts`. Three different answers about a sale are stored under one name. */
+export function actNameSql(row: string): string {
+  return `case when ${row}.act <> 'takings delivered' then ${row}.act
+    when ${row}.details -> 'undo' = 'true' then 'takings delivered --undo'
+    when ${row}.details -> 'refunded' = 'true' then 'findings dismiss --refunded' else ${row}.act end`
+}

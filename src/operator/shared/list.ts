@@ -1,5 +1,6 @@
 /** The two routes of a list: its pages, and all its rows as CSV. */
 import { z } from 'zod'
+import { formatMoney } from '../../base/core/money.ts'
 import type { HookledgerParts } from '../../wiring.ts'
 import type { Database, Row } from '../../base/postgres/executor.ts'
 import { text, type View } from './columns.ts'
@@ -31,8 +32,10 @@ interface List<Filters extends z.ZodRawShape, Item extends z.ZodObject> {
   readonly item: Item
   /** Omits the CSV route, because a finance export with more columns has its path. */
   readonly hasOwnExport?: boolean
-  /** Fields that only a page has. An export would pay for them on every row. */
+  /** Fields that cost a lookup for each row. */
   readonly shown?: {
+    /** Set for a list that stays short. Otherwise only its pages have them. */
+    readonly isExported?: boolean
     readonly shape: z.ZodRawShape
     read(context: ApiContext, items: readonly NoInfer<View<Item>>[]): Promise<readonly Row[]>
   }
@@ -44,18 +47,36 @@ interface List<Filters extends z.ZodRawShape, Item extends z.ZodObject> {
   ): Promise<Page<NoInfer<View<Item>>>>
 }
 
+/** A spreadsheet's reader would take the minor units of `amount` for major ones. */
+function withDecimal(row: Row): Row {
+  const [amount, currency] = [row['amount'], row['amount_currency'] ?? row['currency']]
+  if (typeof amount !== 'string' || typeof currency !== 'string') return row
+  return { ...row, amount_decimal: formatMoney({ amount: BigInt(amount), currency }).split(' ')[0] }
+}
+
 export function defineList<Filters extends z.ZodRawShape, Item extends z.ZodObject>(
   list: List<Filters, Item>,
 ): ApiRoute[] {
   const { name, summary, item } = list
   const filters: z.ZodRawShape = list.filters
+  const hasAmount = 'amount' in item.shape
+  const exported = list.shown?.isExported ? list.shown.shape : {}
+  const columns = [
+    ...Object.keys({ ...item.shape, ...exported }),
+    ...(hasAmount ? ['amount_decimal'] : []),
+  ]
   const page = ({ db, parts, identity }: ApiContext, query: object): Promise<Page<Row>> =>
     list.page(db, query as ListRequest<Filters>, parts, identity) as Promise<Page<Row>>
+  async function withShown(context: ApiContext, items: readonly Row[]): Promise<Row[]> {
+    const more = await list.shown?.read(context, items as View<Item>[])
+    return items.map((each, at) => ({ ...each, ...more?.[at] }))
+  }
   async function* allPages(context: ApiContext, query: object): AsyncGenerator<readonly Row[]> {
     let cursor: string | undefined
     do {
       const { items, next } = await page(context, { ...query, limit: 500, cursor })
-      yield items
+      const rows = list.shown?.isExported ? await withShown(context, items) : items
+      yield hasAmount ? rows.map(withDecimal) : rows
       cursor = next ?? undefined
     } while (cursor !== undefined)
   }
@@ -69,8 +90,7 @@ export function defineList<Filters extends z.ZodRawShape, Item extends z.ZodObje
       },
       async handle(context, { query }) {
         const { items, next } = await page(context, query)
-        const more = await list.shown?.read(context, items as View<Item>[])
-        return { items: items.map((each, at) => ({ ...each, ...more?.[at] })), next }
+        return { items: await withShown(context, items), next }
       },
     }),
     readRoute({
@@ -79,8 +99,8 @@ export function defineList<Filters extends z.ZodRawShape, Item extends z.ZodObje
       answers: 'text/csv',
       shape: { query: z.strictObject(filters), answer: text },
       handle: (context, { query }) =>
-        csvDownload(name, (write) =>
-          writeCsv(Object.keys(item.shape), allPages(context, query), write),
+        csvDownload(name.replace('/', '-'), (write) =>
+          writeCsv(columns, allPages(context, query), write),
         ),
     }),
   ].slice(0, list.hasOwnExport ? 1 : 2)

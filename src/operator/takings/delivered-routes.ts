@@ -3,6 +3,7 @@ import { z } from 'zod'
 import { readEvents } from '../../monitoring/manual-deliveries/sale-events.ts'
 import { reportsPayment, saleOfEvent } from '../../monitoring/manual-deliveries/trace.ts'
 import { requireEvent } from '../events/event-named.ts'
+import { answeredOrders } from '../orders/hand-delivery.ts'
 import { flag, text } from '../shared/columns.ts'
 import { eventParams, idText, reasonBody, reasonText } from '../shared/inputs.ts'
 import { actionRoute, defineRoute, readRoute, type ApiRoute } from '../shared/route.ts'
@@ -25,8 +26,19 @@ export const deliveredRoutes: readonly ApiRoute[] = [
   readRoute({
     path: '/takings/delivered',
     summary: 'List the newest 100 sales that were delivered by hand.',
-    shape: { answer: z.strictObject({ sales: z.array(deliveredSale) }) },
-    handle: async ({ db }) => ({ sales: await listDelivered(db, 100) }),
+    shape: {
+      answer: z.strictObject({
+        sales: z.array(deliveredSale.extend({ order_id: text.nullable() })),
+      }),
+    },
+    async handle({ db }) {
+      const sales = await listDelivered(db, 100)
+      const orders = await answeredOrders(
+        db,
+        sales.map(({ sale }) => sale),
+      )
+      return { sales: sales.map((each) => ({ ...each, order_id: orders.get(each.sale) ?? null })) }
+    },
   }),
   actionRoute({
     path: '/takings/delivered',

@@ -32,7 +32,6 @@ export const takingsRoutes: readonly ApiRoute[] = [
     summary: "List the same lines with each order's buyer and product.",
     filters: lineFilters,
     item: takingsLine.extend(purchaseView.shape),
-    hasOwnExport: true,
     async page(db, request, parts, identity) {
       const { items, next } = await listLines(db, request, maySeeItems(identity))
       const ids = items.flatMap((line) => line.order_id ?? [])

@@ -127,8 +127,11 @@ it('sums the applied payments and the unreversed refunds of the exports', async 
     select source_id, 'pi_rejected', order_id, 1, currency, false, decision_id from ledger_payments limit 1`)
   const api = await startApi(store.hookledger)
   const { from, to, days } = await api.get('/sales')
-  const exported = async (name: string) =>
-    parse(await api.get(`/export/${name}.csv`, { from, to }), { columns: true, bom: true })
+  const exported = async (name: string, query = {}) =>
+    parse(await api.get(`/export/${name}.csv`, { from, to, ...query }), {
+      columns: true,
+      bom: true,
+    })
   const [payments, refunds] = [await exported('payments'), await exported('refunds')]
   expect(Object.keys(payments[0]).slice(10, 12)).toEqual(['product', 'paid_at'])
   expect([payments.length, refunds.length]).toEqual([5, 2])
@@ -144,6 +147,9 @@ it('sums the applied payments and the unreversed refunds of the exports', async 
     { product: 'pack', refunds: '300' },
   ])
   expect(refunds.filter((row) => row.reversed === 'false')).toMatchObject([{ amount: '300' }])
+  // The report's own files leave out what it does not count.
+  expect(await exported('payments', { applied: 'true' })).toHaveLength(4)
+  expect(await exported('refunds', { reversed: 'false' })).toMatchObject([{ amount: '300' }])
   const yesterday = new Date(Date.now() - day * 1000).toISOString()
   const products = async (query) =>
     (await api.get('/sales', query)).days.flatMap((row) => (row.payments > 0 ? [row.product] : []))

@@ -72,12 +72,10 @@ describe('an export', () => {
         limit: '200',
       })
       const [head = [], ...rows] = rowsOf(answer.text)
-      // These two are looked up for each page, so an export of any length does not have them.
-      const onPagesOnly = { orders: 'address', findings: 'payment' }[list]
+      // An address is looked up for each page, so an export of any length does not have it.
+      const names = Object.keys(items[0] ?? {}).filter((name) => name !== 'address')
       expect(head.sort()).toEqual(
-        Object.keys(items[0] ?? {})
-          .filter((name) => name !== onPagesOnly)
-          .sort(),
+        [...names, ...(list === 'orders' ? ['amount_decimal'] : [])].sort(),
       )
       expect(rows).toHaveLength(items.length)
     },

@@ -6,7 +6,7 @@ import { PaymentLine } from '../../components/payment-line.tsx'
 import { RevealDialog } from '../../components/reveal-dialog.tsx'
 import { useMay } from '../../session.tsx'
 import { useAct } from '../../use-api.ts'
-import { handlerAnswer } from '../payments/answer.tsx'
+import { handlerAnswer, hookAnswer } from '../payments/answer.tsx'
 import type { EventRecord } from '../types.ts'
 import { RedecideDialog } from './redecide.tsx'
 import type { ActedEvent } from '../types.ts'
@@ -37,6 +37,7 @@ export function EventActs({ record }: { record: EventRecord }): ReactNode {
             open: (close) => <RedecideDialog event={event} close={close} />,
           },
         mayOperate && record.handler_fails && handlerAnswer(event),
+        mayOperate && record.hook_fails && hookAnswer(event),
         mayOperate &&
           head.has_body &&
           event.state !== 'processed' && {

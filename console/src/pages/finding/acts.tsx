@@ -5,6 +5,7 @@ import { ConfirmDialog } from '../../components/confirm-dialog.tsx'
 import { Field } from '../../components/field.tsx'
 import { useMay } from '../../session.tsx'
 import { useAct } from '../../use-api.ts'
+import { remindAct } from '../unserved/remind.tsx'
 import { DismissDialog } from './dismiss.tsx'
 import { RepairDialog } from './repair.tsx'
 
@@ -14,6 +15,7 @@ export interface ActedFinding {
   readonly kind: string
   readonly state: string
   readonly owner: string
+  readonly order_id: string | null
 }
 
 type Open = 'repair' | 'assign' | 'dismiss'
@@ -23,12 +25,15 @@ export function FindingActs({
   finding,
   allowed,
   answers,
+  needsDate,
 }: {
   finding: ActedFinding
   /** What its state permits. */
   allowed: readonly Open[]
   /** The buttons for a sale or a handler's work that was done by hand. */
   answers: readonly Act[]
+  /** It cannot be settled, because only a fact ends it. */
+  needsDate: boolean
 }): ReactNode {
   const mayOperate = useMay('operate')
   const can = (act: Open): boolean => mayOperate && allowed.includes(act)
@@ -47,10 +52,12 @@ export function FindingActs({
           name: 'Assign',
           open: (close) => <AssignDialog finding={finding} close={close} />,
         },
-        can('dismiss') && {
-          name: 'Dismiss',
-          open: (close) => <DismissDialog finding={finding} close={close} />,
-        },
+        can('dismiss') && needsDate && remindAct(finding.finding_id, finding.order_id),
+        can('dismiss') &&
+          !needsDate && {
+            name: 'Dismiss',
+            open: (close) => <DismissDialog finding={finding} close={close} />,
+          },
         ...(mayOperate ? answers : []),
         ofHold('Already delivered', 'delivered'),
         ofHold('Deliver now', 'accept'),

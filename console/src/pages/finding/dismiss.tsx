@@ -13,10 +13,9 @@ import { countOf } from '../../figures.ts'
 import { linkTo } from '../../links.ts'
 import { useAct, useGet } from '../../use-api.ts'
 import { visibleText } from '../../visible-text.ts'
+import { inDays, Period, reminderText } from '../unserved/remind.tsx'
 
 type Releases = Answer<'GET /findings/{finding_id}'>['releases']
-
-const periods = [1, 7, 30, 90]
 
 /** Each payment's line takes a request, so further sales are listed by their id. */
 const mostNamed = 30
@@ -39,17 +38,9 @@ export function DismissDialog({
   const releases = read.data?.releases ?? []
   const order = read.data?.finding.order_id
   const isCondition = conditionKinds.includes(kind)
-  // Settling does not stop an unserved sale, so that is offered only once its money has gone back.
-  const [sale, otherSale] = read.data?.unserved ?? []
-  const question = useGet(
-    'GET /takings/question',
-    { query: { sale: sale ?? '' } },
-    { enabled: sale !== undefined && otherSale === undefined, refresh: false },
-  )
-  const refunded = question.data?.refunded === true
-  const maySettle = read.data !== undefined && !isCondition && (sale === undefined || refunded)
-  const [chosen, setSettles] = useState<boolean>()
-  const settles = maySettle && (chosen ?? sale === undefined)
+  const maySettle = read.data !== undefined && !isCondition
+  const [chosen, setSettles] = useState(true)
+  const settles = maySettle && chosen
   const [days, setDays] = useState(7)
   return (
     <ConfirmDialog
@@ -60,12 +51,13 @@ export function DismissDialog({
       ready={read.data !== undefined && read.error === null}
       close={close}
       act={async ({ reason }) => {
-        const until = new Date(Date.now() + days * 86_400_000).toISOString()
+        const until = inDays(days)
         const { outcome } = await dismiss.mutateAsync({
           params,
-          body: settles ? { reason, ...(refunded && { refunded }) } : { reason, until },
+          body: settles ? { reason } : { reason, until },
         })
-        return settles ? 'Settled' : outcome === 'unchanged' ? 'Nothing has changed' : 'Dismissed'
+        if (settles) return 'Settled'
+        return outcome === 'unchanged' ? 'Nothing has changed' : `Dismissed. ${reminderText(until)}`
       }}
     >
       <ProblemBanner problem={read.error} />
@@ -80,9 +72,7 @@ export function DismissDialog({
             checked={settles}
             choose={() => setSettles(true)}
           >
-            {refunded
-              ? 'The sale was refunded in full, so nothing delivers it.'
-              : settledText(kind)}
+            {settledText(kind)}
           </Choice>
         )}
         {!isDismissalFinal(kind) && kind !== 'database_went_back' && (
@@ -93,30 +83,16 @@ export function DismissDialog({
             choose={() => setSettles(false)}
           >
             {isCondition && 'This problem can last or return, so it needs a date. '}
-            {sale !== undefined &&
-              'The sale is still delivered once the cause is fixed. If you have served its buyer, choose Already delivered instead. '}
             It reopens after this period, or sooner if its evidence changes.
-            <Period days={days} choose={(each) => (setDays(each), setSettles(false))} />
+            <Period
+              periods={[1, 7, 30, 90]}
+              days={days}
+              choose={(each) => (setDays(each), setSettles(false))}
+            />
           </Choice>
         )}
       </fieldset>
     </ConfirmDialog>
-  )
-}
-
-function Period({ days, choose }: { days: number; choose(days: number): void }): ReactNode {
-  return (
-    <select
-      aria-label="Period"
-      value={days}
-      onChange={({ target }) => choose(Number(target.value))}
-    >
-      {periods.map((each) => (
-        <option key={each} value={each}>
-          In {countOf(each, 'day')}
-        </option>
-      ))}
-    </select>
   )
 }
 

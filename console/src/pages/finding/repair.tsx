@@ -104,7 +104,11 @@ function PlannedRepair({
   const { plan, confirm } = planned
   return (
     <ConfirmDialog
-      title={plan === null ? 'Already resolved' : 'Preview of the repair'}
+      title={
+        plan === null
+          ? 'Already resolved'
+          : (deliveryLabel(plan.choice ?? '') ?? 'Preview of the repair')
+      }
       verb={plan === null ? 'Close the problem' : 'Apply'}
       typed={quick ? undefined : confirm}
       wide={plan !== null}

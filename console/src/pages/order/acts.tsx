@@ -1,17 +1,13 @@
 /** What can be done with an order itself: end what was given away, and look at what its provider answered. */
 import type { ReactNode } from 'react'
-import { Link } from 'wouter'
 import { Acts } from '../../components/acts.tsx'
 import { ConfirmDialog } from '../../components/confirm-dialog.tsx'
 import { Moment } from '../../components/moment.tsx'
 import { Rows } from '../../components/rows.tsx'
 import { RevealDialog } from '../../components/reveal-dialog.tsx'
-import { linkTo } from '../../links.ts'
 import { useMay } from '../../session.tsx'
 import { useAct } from '../../use-api.ts'
 import { visibleText } from '../../visible-text.ts'
-import { DismissDialog } from '../finding/dismiss.tsx'
-import { saleAnswers } from '../payments/answer.tsx'
 import type { OrderRecord } from '../types.ts'
 import { refundActs } from './requests.tsx'
 import { ResendDialog } from './resend.tsx'
@@ -19,50 +15,34 @@ import { RefundDialog } from '../subject/money-actions.tsx'
 
 /** The buttons of a sale, and of a grant that holds. */
 export function OrderActs({ record }: { record: OrderRecord }): ReactNode {
-  const { order_id: id, order, open, summary, payments, app_order: own } = record
+  const { order_id: id, order, summary, payments, app_order: own } = record
   if (!useMay('operate')) return null
   const paid = payments.find(({ applied }) => applied)
-  const problem = record.findings.find(({ state }) => state === 'open')
-  // A refund is the last resort for a held sale, so it must not be the only button.
-  const hold = order?.state === 'held' && open.find(({ about }) => about?.kind === 'finding')?.about
   return (
-    <>
-      {hold && (
-        <Link className="button primary" to={linkTo('finding', { finding_id: hold.id })}>
-          Resolve the hold
-        </Link>
-      )}
-      <Acts
-        of={[
-          ...(record.unserved ? saleAnswers([id]) : []),
-          record.unserved !== undefined &&
-            problem !== undefined && {
-              name: 'Remind me',
-              open: (close) => <DismissDialog finding={problem} close={close} />,
-            },
-          own?.can_resend === true && {
-            name: 'Send again',
-            open: (close) => <ResendDialog id={id} close={close} />,
+    <Acts
+      of={[
+        own?.can_resend === true && {
+          name: 'Send again',
+          open: (close) => <ResendDialog id={id} close={close} />,
+        },
+        ...(own && order !== null ? refundActs(id, own) : []),
+        summary.can_refund &&
+          paid !== undefined && {
+            name: 'Refund',
+            open: (close) => (
+              <RefundDialog
+                payment={{ ...paid, order_id: id, product: null, imported: summary.imported }}
+                close={close}
+              />
+            ),
           },
-          ...(own && order !== null ? refundActs(id, own) : []),
-          summary.can_refund &&
-            paid !== undefined && {
-              name: 'Refund',
-              open: (close) => (
-                <RefundDialog
-                  payment={{ ...paid, order_id: id, product: null, imported: summary.imported }}
-                  close={close}
-                />
-              ),
-            },
-          order?.workflow === 'grant' &&
-            order.entitles && {
-              name: 'End the grant',
-              open: (close) => <EndDialog id={id} close={close} />,
-            },
-        ]}
-      />
-    </>
+        order?.workflow === 'grant' &&
+          order.entitles && {
+            name: 'End the grant',
+            open: (close) => <EndDialog id={id} close={close} />,
+          },
+      ]}
+    />
   )
 }
 

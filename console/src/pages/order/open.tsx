@@ -6,6 +6,7 @@ import { Section } from '../../components/page.tsx'
 import { StateBadge } from '../../components/state-badge.tsx'
 import { linkOf, linkTo } from '../../links.ts'
 import { visibleText } from '../../visible-text.ts'
+import { adviceText } from '../../words.ts'
 import type { OrderRecord } from '../types.ts'
 
 /** What asks for a person comes first, as the API sorts it. */
@@ -35,7 +36,7 @@ export function OpenThings({ record: { open, findings } }: { record: OrderRecord
                   {asks ? 'due' : 'next'} <Moment at={at} />
                 </span>
               )}
-              {problem && <p className="advice">What to do: {visibleText(problem.advice)}</p>}
+              {problem && <p className="advice">What to do: {adviceText(problem.advice)}</p>}
             </li>
           )
         })}

@@ -39,8 +39,9 @@ export function OrderSummary({ record }: { record: OrderRecord }): ReactNode {
   )
 }
 
-function purchaseFacts({ summary, order_id: id, app_order: own }: OrderRecord): Fact[] {
-  const { customer, email, items } = summary
+function purchaseFacts({ summary, unserved, order_id: id, app_order: own }: OrderRecord): Fact[] {
+  const { email, items } = summary
+  const customer = summary.customer ?? unserved?.subject ?? null
   const buyer = customer === null ? email : buyerText(customer)
   return [
     [
@@ -59,14 +60,14 @@ function purchaseFacts({ summary, order_id: id, app_order: own }: OrderRecord): 
           `${quantity > 0 ? `${quantity} × ` : ''}${description}${total ? `, ${total}` : ''}`,
         ),
       ) ??
-        ifKnown(own?.row?.description) ??
+        ifKnown(own?.row?.description ?? unserved?.product) ??
         (own?.from_sale && 'Shown to operators, unless the buyer was erased'),
     ],
     ['Invoice', ifKnown(summary.invoice_number)],
   ]
 }
 
-function moneyFacts({ summary, order, payments, app_order: own }: OrderRecord): Fact[] {
+function moneyFacts({ summary, order, payments, unserved, app_order: own }: OrderRecord): Fact[] {
   const paid = payments.filter(({ applied }) => applied)
   return [
     [
@@ -78,7 +79,8 @@ function moneyFacts({ summary, order, payments, app_order: own }: OrderRecord): 
             <Moment at={each.paid_at} show="clock" />
           </div>
         </>
-      )),
+      )) ??
+        (unserved && <Money key="paid" {...unserved} />),
     ],
     [
       'Expected',
@@ -96,12 +98,7 @@ function moneyFacts({ summary, order, payments, app_order: own }: OrderRecord): 
   ]
 }
 
-function deliveryFacts({
-  summary,
-  entitlements,
-  app_order: own,
-  delivered_by_hand: byHand,
-}: OrderRecord): Fact[] {
+function deliveryFacts({ summary, entitlements, app_order: own, unserved }: OrderRecord): Fact[] {
   const { subscription, credits, imported } = summary
   const access = lines(entitlements, ({ entitlement, quantity, active, valid_until: until }) => (
     <>
@@ -126,8 +123,7 @@ function deliveryFacts({
       <Link to={linkTo('order', { order_id: subscription })}>Through its subscription</Link>
     )
   return [
-    ['Fulfilled', own && (own.fulfilled ? 'Yes' : 'No')],
-    ['By hand', ifKnown(byHand?.text)],
+    ['Fulfilled', own && (own.fulfilled && !unserved ? 'Yes' : 'No')],
     ['Access', access ?? otherwise],
     ['Credits granted', lines(credits, visibleText)],
     ['Imported', imported ? 'Yes, without credits for the time before the import' : undefined],

@@ -6,8 +6,10 @@ import { Moment } from '../../components/moment.tsx'
 import { Amounts } from '../../components/money.tsx'
 import { usePaymentLine } from '../../components/payment-line.tsx'
 import { shortCount, shortId } from '../../figures.ts'
-import { linkOf } from '../../links.ts'
+import { linkOf, linkTo } from '../../links.ts'
+import { useGet } from '../../use-api.ts'
 import { visibleText } from '../../visible-text.ts'
+import { adviceText } from '../../words.ts'
 import type { Overview } from '../types.ts'
 
 type Cause = Overview['causes'][number]
@@ -18,10 +20,27 @@ function pageOf({ kind, id, count, link }: Cause): string | null {
   return count === 1 && kind !== 'event' ? (first ?? link) : (link ?? first)
 }
 
+/** If a failure keeps buyers waiting, it leads to them. */
+function useBuyersPage({ code, order_id: order }: Cause): string | null {
+  const enabled = code === 'hook_fails' && order !== null
+  const { data } = useGet(
+    'GET /unserved',
+    { query: { order_id: order ?? '' } },
+    { enabled, refresh: 30 },
+  )
+  const error = enabled && data?.items[0]?.error
+  return error ? linkTo('unserved', {}, { error }) : null
+}
+
 export function CauseRow({ cause, isFirst }: { cause: Cause; isFirst: boolean }): ReactNode {
   const [isOpen, setOpen] = useState(false)
   const toggle = { 'aria-expanded': isOpen, onClick: () => setOpen(!isOpen) }
-  const [title, to] = [visibleText(cause.title), pageOf(cause)]
+  const to = useBuyersPage(cause) ?? pageOf(cause)
+  // Only a developer knows the hook's name, so that opens with the advice.
+  const isHook = cause.code === 'hook_fails'
+  const title = visibleText(
+    isHook ? cause.title.replace(/^.* fails/s, 'The app fails') : cause.title,
+  )
   const verb = cause.code === 'buyers_skipped' ? 'Answer' : 'Review'
   const button = `button small cause-button${isFirst ? ' primary' : ''}`
   // Several failed events can belong to one order, and the title counts the orders.
@@ -48,9 +67,9 @@ export function CauseRow({ cause, isFirst }: { cause: Cause; isFirst: boolean })
         </Link>
       )}
       <div className="cause-advice" hidden={!isOpen}>
-        <p>{visibleText(cause.reason)}</p>
+        <p>{visibleText(isHook ? `${cause.title}. ${cause.reason}` : cause.reason)}</p>
         <p>
-          <strong>Next step:</strong> {visibleText(cause.action)}
+          <strong>Next step:</strong> {adviceText(cause.action)}
         </p>
         {cause.since !== null && (
           <p className="muted">

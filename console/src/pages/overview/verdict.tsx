@@ -4,8 +4,8 @@ import { Link } from 'wouter'
 import { Icon } from '../../components/icons.tsx'
 import { Moment } from '../../components/moment.tsx'
 import { usePaymentLine } from '../../components/payment-line.tsx'
-import { groupedText, shortId } from '../../figures.ts'
-import { linkOf } from '../../links.ts'
+import { countOf, groupedText, shortId } from '../../figures.ts'
+import { linkOf, linkTo } from '../../links.ts'
 import { visibleText } from '../../visible-text.ts'
 import type { Overview } from '../types.ts'
 import { CauseRow } from './cause-row.tsx'
@@ -17,6 +17,7 @@ export function Verdict({ overview }: { overview: Overview }): ReactNode {
     ({ code }) =>
       code === 'never_reconciled' || code === 'never_checked' || code === 'not_recovered',
   )
+  const others = unserved.items.filter(({ cause }) => cause === null)
   const isWell = summary.tone === 'good' || summary.tone === 'calm'
   return (
     <section
@@ -29,18 +30,25 @@ export function Verdict({ overview }: { overview: Overview }): ReactNode {
           <Icon name={isWell ? 'check' : 'alert'} />
         </span>
         <p className="verdict-answer">{visibleText(summary.headline)}</p>
-        {unserved.items.length > 0 && (
+        {unserved.sale_count > 0 && (
+          <Link className="button small" to={linkTo('unserved')}>
+            Who is waiting: {countOf(unserved.sale_count, 'sale')}
+          </Link>
+        )}
+        {others.length > 0 && (
           <button
             type="button"
             className="button plain small"
             aria-expanded={isListed}
             onClick={() => setListed(!isListed)}
           >
-            Who is waiting <Icon name="right" />
+            Other delays <Icon name="right" />
           </button>
         )}
       </div>
-      {isListed && unserved.items.length > 0 && <Unserved of={unserved} />}
+      {isListed && others.length > 0 && (
+        <Others items={others} count={unserved.count - unserved.sale_count} />
+      )}
       {causes.length > 0 && (
         <ol aria-label="Causes, most urgent first">
           {causes.map((cause, index) => (
@@ -61,14 +69,19 @@ export function Verdict({ overview }: { overview: Overview }): ReactNode {
   )
 }
 
-function Unserved({ of: { items, count } }: { of: Overview['unserved'] }): ReactNode {
+/** What else can keep a customer waiting, such as a backlog or an unsent email. */
+function Others({ items, count }: Pick<Overview['unserved'], 'items' | 'count'>): ReactNode {
   return (
-    <ul className="rows unserved" aria-label="Not served">
+    <ul className="rows unserved" aria-label="Other delays">
       {items.map((each) => (
         <Waiting key={`${each.about.kind} ${each.about.id}`} of={each} />
       ))}
       {count > items.length && (
-        <li className="muted">and {groupedText(count - items.length)} more</li>
+        <li className="muted">
+          and {groupedText(count - items.length)} more, under{' '}
+          <Link to={linkTo('findings', {}, { state: 'unfinished' })}>problems</Link> and{' '}
+          <Link to={linkTo('events')}>events</Link>
+        </li>
       )}
     </ul>
   )

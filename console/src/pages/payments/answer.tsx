@@ -29,6 +29,41 @@ export function handlerAnswer(event: ActedEvent): Act {
   return { name, open: (close) => <HandlerDialog event={event} close={close} /> }
 }
 
+/** For a failing hook that serves no sale, such as `refunded`. */
+export function hookAnswer(event: ActedEvent): Act {
+  return { name: 'Done by hand', open: (close) => <HookDialog event={event} close={close} /> }
+}
+
+function HookDialog({
+  event: { source, event_id },
+  close,
+}: {
+  event: ActedEvent
+  close(): void
+}): ReactNode {
+  const answer = useAct('POST /events/{source}/{event_id}/delivered')
+  return (
+    <ConfirmDialog
+      title="Done by hand"
+      verb="Confirm"
+      close={close}
+      act={async ({ reason }) => {
+        const { changed } = await answer.mutateAsync({
+          params: { source, event_id },
+          body: { reason },
+        })
+        return changed ? 'Your answer is stored.' : 'Nothing has changed.'
+      }}
+    >
+      <p>
+        Confirm this only if you have done by hand what the app’s failing code should have done.
+        That code is skipped once. The event is still recorded, and changes credits and access as
+        usual.
+      </p>
+    </ConfirmDialog>
+  )
+}
+
 function SaleDialog({ sale, close }: { sale: string; close(): void }): ReactNode {
   const answer = useAct('POST /takings/delivered')
   const { fields, choices } = useAnswerForm(sale)

@@ -4,6 +4,7 @@ import { Acts } from '../../components/acts.tsx'
 import { ConfirmDialog } from '../../components/confirm-dialog.tsx'
 import { Moment } from '../../components/moment.tsx'
 import { Money } from '../../components/money.tsx'
+import { PaymentLine } from '../../components/payment-line.tsx'
 import { ProviderLink } from '../../components/provider-link.tsx'
 import { countOf } from '../../figures.ts'
 import { useMay } from '../../session.tsx'
@@ -93,12 +94,15 @@ export function UndoDelivered(): ReactNode {
   const { data } = useGet('GET /takings/delivered', {})
   const sales = data?.sales.map(({ sale }) => sale) ?? []
   if (!useMay('operate') || sales.length === 0) return null
-  const describe = (sale: string): ReactNode => (
-    <>
-      Marked{' '}
-      <Moment at={data?.sales.find((each) => each.sale === sale)?.marked_at ?? null} show="both" />
-    </>
-  )
+  const describe = (sale: string): ReactNode => {
+    const answer = data?.sales.find((each) => each.sale === sale)
+    return (
+      <>
+        Marked <Moment at={answer?.marked_at} show="both" />
+        {answer?.order_id && <PaymentLine order={answer.order_id} />}
+      </>
+    )
+  }
   const open = (close: () => void): ReactNode => (
     <DeliveredDialog sales={sales} describe={describe} undo close={close} />
   )

@@ -142,6 +142,8 @@ function PaymentStatus({ payment, customer }: { payment: Payment; customer: Cust
       <StateBadge quiet state={order.state === 'lost' ? 'charged back' : 'disputed'} tone="bad" />
     )
   const refunded = refundedOf(payment, customer)
+  if (customer.unserved.some(({ id }) => id === payment.order_id))
+    return <StateBadge quiet state="paid, not served" tone="bad" />
   if (refunded === 0n) return <StateBadge quiet state="paid" tone="good" />
   const part =
     refunded < BigInt(payment.amount) ? `${amountText(String(refunded), payment.currency)} ` : ''
@@ -155,6 +157,12 @@ const productColumn: Column<Payment> = {
       {visibleText(product ?? items ?? `Order ${shortId(order_id)}`)}
     </Link>
   ),
+}
+
+function noPaymentsText({ problems, unserved }: Customer): string {
+  if (problems.some(({ fix }) => fix === 'link'))
+    return 'The payment appears here once the customer is linked.'
+  return unserved.length > 0 ? 'The payment above appears here once it is recorded.' : 'None.'
 }
 
 /** The tables. */
@@ -194,11 +202,7 @@ export function Activity({ customer }: { customer: Customer }): ReactNode {
     <>
       <Rows
         title="Payments"
-        none={
-          customer.problems.some(({ fix }) => fix === 'link')
-            ? 'The payment appears here once the customer is linked.'
-            : 'None.'
-        }
+        none={noPaymentsText(customer)}
         aside={
           payments.some(({ imported }) => imported) && (
             <span className="muted">

@@ -11,6 +11,7 @@ import type { Problem } from '../../problem.ts'
 import { useAct } from '../../use-api.ts'
 import { visibleText } from '../../visible-text.ts'
 import type { Account, Plan } from '../types.ts'
+import { useUnrelated } from './unrelated.tsx'
 
 /** The preview of `input`, requested once typing pauses. That of an earlier input is never shown. */
 function usePreview<Name extends PostName>(
@@ -51,6 +52,7 @@ export function TakeBackDialog({
   const [typed, setTyped] = useState('')
   // One dialog is one take-back, also if a response is lost and the button is pressed again.
   const [key] = useState(() => crypto.randomUUID())
+  const { question, isReady, send } = useUnrelated('take')
   const amount = /^[1-9]\d{0,14}$/.test(typed.trim()) ? Number(typed) : 0
   const { data, error = null } = usePreview(
     'POST /credits/take-back/preview',
@@ -61,11 +63,13 @@ export function TakeBackDialog({
       title="Take credits back"
       verb="Take back"
       dangerous
-      ready={data !== undefined}
+      ready={data !== undefined && isReady}
       close={close}
       act={async ({ reason }) => {
         const body = { subject, credit, amount, key, reason }
-        const { balance, replayed } = await take.mutateAsync({ body })
+        const { balance, replayed } = await send((answer) =>
+          take.mutateAsync({ body: { ...body, ...answer } }),
+        )
         return `${replayed ? 'Already taken' : 'Credits taken'} back. The balance is ${groupedText(balance)}.`
       }}
     >
@@ -86,6 +90,7 @@ export function TakeBackDialog({
           ? amount === 0 && `Enter a whole number of ${visibleText(credit)}.`
           : `${visibleText(subject)} loses ${groupedText(String(amount))} ${visibleText(credit)} and keeps ${groupedText(data.balance)}. Nothing is refunded.`}
       </p>
+      {question}
     </ConfirmDialog>
   )
 }

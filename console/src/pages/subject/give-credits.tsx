@@ -6,6 +6,7 @@ import { groupedText } from '../../figures.ts'
 import { useAct } from '../../use-api.ts'
 import { visibleText } from '../../visible-text.ts'
 import type { Account } from '../types.ts'
+import { useUnrelated } from './unrelated.tsx'
 
 /** The dialog. */
 export function GiveCreditsDialog({
@@ -22,6 +23,7 @@ export function GiveCreditsDialog({
   const [typed, setTyped] = useState('')
   // One dialog is one grant, also if a response is lost and the button is pressed again.
   const [key] = useState(() => crypto.randomUUID())
+  const { question, isReady, send } = useUnrelated('give')
   const amount = typed.trim()
   const isValid = /^[1-9]\d{0,14}$/.test(amount)
   const before = balances.find((each) => each.credit === credit)?.balance ?? '0'
@@ -29,11 +31,13 @@ export function GiveCreditsDialog({
     <ConfirmDialog
       title="Give credits"
       verb="Give credits"
-      ready={isValid}
+      ready={isValid && isReady}
       close={close}
       act={async ({ reason }) => {
         const body = { subject, credit, amount: Number(amount), key, reason }
-        const { balance, replayed } = await give.mutateAsync({ body })
+        const { balance, replayed } = await send((answer) =>
+          give.mutateAsync({ body: { ...body, ...answer } }),
+        )
         return `${replayed ? 'Already given' : 'Credits given'}. The balance is ${groupedText(balance)}.`
       }}
     >
@@ -53,6 +57,7 @@ export function GiveCreditsDialog({
           ? `${visibleText(subject)} gets ${groupedText(amount)} ${visibleText(credit)} that never expire. The balance goes from ${groupedText(before)} to ${groupedText(String(BigInt(before) + BigInt(amount)))}.`
           : `Enter a whole number of ${visibleText(credit)}. The balance is ${groupedText(before)}.`}
       </p>
+      {question}
     </ConfirmDialog>
   )
 }

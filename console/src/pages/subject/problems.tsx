@@ -7,20 +7,65 @@ import { PaymentLine } from '../../components/payment-line.tsx'
 import { linkOf, linkTo } from '../../links.ts'
 import { useMay, useSession } from '../../session.tsx'
 import { visibleText } from '../../visible-text.ts'
-import { wordsOf } from '../../words.ts'
+import { adviceText, wordsOf } from '../../words.ts'
 import { ReplayDialog } from '../event/acts.tsx'
 import { RedecideDialog } from '../event/redecide.tsx'
-import { DismissDialog } from '../finding/dismiss.tsx'
 import { RepairDialog } from '../finding/repair.tsx'
 import { RetryDialog } from '../operation/acts.tsx'
-import { actedEvent, saleAnswers } from '../payments/answer.tsx'
+import { actedEvent } from '../payments/answer.tsx'
 import type { Customer } from '../types.ts'
+import { AnsweredBanner, UnservedBanner } from '../unserved/banners.tsx'
 import { LinkDialog } from './acts.tsx'
 
 type Problem = Customer['problems'][number]
 
-/** One banner per problem. Without any, explains why a paying customer has no access. */
+/** One banner for each sale that is unserved or was answered, and one for each other problem. */
 export function Problems({ customer }: { customer: Customer }): ReactNode {
+  return (
+    <>
+      {customer.unserved.map((sale) => {
+        const own = customer.problems.filter(({ sale_id: id }) => id === sale.id)
+        const hold = own.find(({ id }) => sale.cause === 'held' && id === sale.finding_id)
+        return (
+          <UnservedBanner key={sale.id} sale={sale} reasons={hold ? [hold.cause] : []}>
+            {own.length === 0 && <p>{visibleText(sale.error ?? '')}</p>}
+            {own.map((problem) => (
+              <div key={problem.id}>
+                <Words of={problem} />
+              </div>
+            ))}
+          </UnservedBanner>
+        )
+      })}
+      {customer.delivered_by_hand.map((answer) => (
+        <AnsweredBanner key={answer.order_id} answer={answer} order={answer.order_id} />
+      ))}
+      <OtherProblems customer={customer} />
+    </>
+  )
+}
+
+function Words({ of: problem }: { of: Problem }): ReactNode {
+  return (
+    <>
+      {problem.title === undefined ? (
+        <strong>{visibleText(problem.cause)}</strong>
+      ) : (
+        <>
+          <strong>{visibleText(problem.title)}.</strong> {visibleText(problem.cause)}
+        </>
+      )}{' '}
+      <Link to={linkOf(problem.kind, problem.id) ?? ''}>Details</Link>
+      {problem.order_id !== null && problem.sale_id === undefined && (
+        <PaymentLine order={problem.order_id} />
+      )}
+      {problem.advice !== undefined && <p>What to do: {adviceText(problem.advice)}</p>}
+    </>
+  )
+}
+
+/** Without any problem, it explains why a paying customer has no access. */
+function OtherProblems({ customer }: { customer: Customer }): ReactNode {
   const mayOperate = useMay('operate')
   const subject = customer.access?.present
   const hasAccess = !useSession().unused_pages.includes('grant')
@@ -29,7 +74,10 @@ export function Problems({ customer }: { customer: Customer }): ReactNode {
       Grant access
     </Link>
   )
-  if (customer.problems.length === 0) {
+  if (
+    customer.problems.length + customer.unserved.length + customer.delivered_by_hand.length ===
+    0
+  ) {
     const cause = noAccessCause(customer)
     return (
       hasAccess &&
@@ -40,43 +88,22 @@ export function Problems({ customer }: { customer: Customer }): ReactNode {
       )
     )
   }
-  return customer.problems.map((problem) => {
-    const act = actionOf(problem, customer)
-    const acts = [...answersOf(problem), ...(act === null ? [] : [{ ...act, primary: true }])]
-    const action = acts.length === 0 ? problem.fix === 'grant' && grant : <Acts of={acts} />
-    return (
-      <Banner
-        key={problem.id}
-        tone={problem.fix === null ? 'warn' : 'bad'}
-        action={mayOperate && action}
-      >
-        {problem.title === undefined ? (
-          <strong>{visibleText(problem.cause)}</strong>
-        ) : (
-          <>
-            <strong>{visibleText(problem.title)}.</strong> {visibleText(problem.cause)}
-          </>
-        )}{' '}
-        <Link to={linkOf(problem.kind, problem.id) ?? ''}>Details</Link>
-        {problem.order_id !== null && <PaymentLine order={problem.order_id} />}
-        {problem.advice !== undefined && <p>What to do: {visibleText(problem.advice)}</p>}
-      </Banner>
-    )
-  })
-}
-
-/** The two answers for a paid sale that is not served. An event that is still retried has no problem to put off yet. */
-function answersOf({ unserved = [], finding_id }: Problem): Act[] {
-  const remind: Act[] =
-    unserved.length === 0 || finding_id === undefined
-      ? []
-      : [
-          {
-            name: 'Remind me',
-            open: (close) => <DismissDialog finding={{ finding_id, kind: '' }} close={close} />,
-          },
-        ]
-  return [...saleAnswers(unserved), ...remind]
+  return customer.problems
+    .filter(({ sale_id: sale }) => sale === undefined)
+    .map((problem) => {
+      const act = actionOf(problem, customer)
+      const action =
+        act === null ? problem.fix === 'grant' && grant : <Acts of={[{ ...act, primary: true }]} />
+      return (
+        <Banner
+          key={problem.id}
+          tone={problem.fix === null ? 'warn' : 'bad'}
+          action={mayOperate && action}
+        >
+          <Words of={problem} />
+        </Banner>
+      )
+    })
 }
 
 function noAccessCause({
