@@ -38,15 +38,17 @@ function dueSql(s: string): string {
 
 /**
  * Whether the operation `o` would deliver what has been refunded, disputed or reversed. One whose order has left its
- * `while_states` is not held, because the dispatcher cancels it.
+ * `while_states` is not held, because the dispatcher cancels it. A sale of billing can still be `paid` during a refund or
+ * a dispute, so there the recorded events count too.
  */
 function isHeldSql(s: string): string {
   const event = `coalesce((select event_key from ${s}operation_events where operation_id = o.operation_id),
     (select event_key from ${s}ledger_decisions where decision_id = o.decision_id))`
   const state = `(select state from ${s}orders where order_id = o.order_id)`
+  const isReturned = `${state} in ('refunded', 'disputed', 'lost') or ${s}is_payment_returned(${event}, o.order_id)`
   return `case when ${state} <> all (o.while_states) then false
-    when o.while_states = '{paid,disputed}' or o.effect_type = 'hook' and o.effect_reference ~ '^paid(:|$)'
-      then ${state} in ('refunded', 'disputed', 'lost') or ${s}is_payment_returned(${event}, o.order_id)
+    when o.while_states = '{paid,disputed}' then ${isReturned}
+    when o.effect_type = 'hook' and o.effect_reference ~ '^paid(:|$)' then ${isReturned} or ${s}is_payment_returned(${event}, null)
     when o.effect_type is null then ${s}is_payment_returned(${event}, null)
     else exists (select from ${s}fulfillment_effects e
       where (e.order_id, e.effect_type, e.effect_reference) = (o.order_id, o.effect_type || ':reversed', o.effect_reference)) end is true`

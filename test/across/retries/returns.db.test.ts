@@ -2,11 +2,11 @@
 // @module-tag isolated
 // @module-tag core
 /** A retry delivers nothing once a full refund or a dispute of its payment is stored. */
-import { handle } from 'hookledger'
+import * as hookledger from 'hookledger'
 import { describe, expect, it } from 'vitest'
 import { partsOf } from '../../../src/hookledger.ts'
 import { replayEvent, replayKeys } from '../../../src/recovery/repair/replay/replay.ts'
-import { kinds } from './config.ts'
+import { kinds, shopOptions } from './config.ts'
 import { hour, minute, useShop } from './shop.ts'
 
 const open = useShop()
@@ -96,7 +96,9 @@ describe.each(['handler', 'fulfill', 'inTransaction'])('%s', (kind) => {
 
 it("stops an invoice's handler, although only another event names its payment", async () => {
   const serve = ({ db }) => db.query(`insert into shop.served values ('paid')`)
-  const shop = await open('handler', { handlers: [handle('stripe', 'invoice.paid', serve)] })
+  const shop = await open('handler', {
+    handlers: [hookledger.handle('stripe', 'invoice.paid', serve)],
+  })
   await shop.break()
   shop.stripe.createPrice({ id: 'price_club', unitAmount: 900, interval: 'month' })
   const customer = shop.stripe.createCustomer({}).id
@@ -108,6 +110,22 @@ it("stops an invoice's handler, although only another event names its payment", 
   await shop.repair()
   await shop.wait(hour, 20 * minute)
   expect([await shop.served(), await shop.problems()]).toEqual([[], ['dead_event']])
+})
+
+it('does not call afterCommit during a dispute that keeps the access', async () => {
+  const shop = await open('afterCommit')
+  const { billing } = shopOptions(hookledger, shop)
+  shop.options = { billing: { ...billing, openDispute: 'keep' } }
+  shop.app = shop.instance()
+  const { paymentIntent } = await shop.failSale()
+  shop.stripe.openDispute({ paymentIntent })
+  await shop.deliver()
+  await shop.repair()
+  await shop.wait(2 * hour, hour)
+  expect([await shop.column('select state from orders'), await shop.served()]).toEqual([
+    ['paid'],
+    [],
+  ])
 })
 
 it('lets only a replay by id run the handler of a refunded payment', async () => {
