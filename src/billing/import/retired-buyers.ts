@@ -11,11 +11,26 @@ import type { OrderLedger } from '../../engine/workflow/order.ts'
 import { billingOf, type BillingParts } from '../calls/sellers.ts'
 import { accountOfSale, readClock } from '../checks/money/read.ts'
 import { sumEntitlements, type Catalogue } from '../rules/catalogue.ts'
+import type { SyncProblem } from '../rules/routing.ts'
 import { entitlementsOfSale, recordOf } from '../rules/sale/record.ts'
 import { isRetiredSql } from '../rules/subscription/left-behind.ts'
 import { memoSql, type Memo } from '../rules/subscription/memo.ts'
+import type { CommandOptions } from './commands.ts'
 import { compareEntitlements, type Restatement } from './sale-changes.ts'
-import type { SyncOptions, SyncReport } from './sync.ts'
+
+interface Options extends CommandOptions {
+  readonly problem?: SyncProblem | undefined
+  readonly lower?: boolean | undefined
+}
+
+type Change = Readonly<{ order: string; subject: string | null; change: string }>
+
+/** The parts of the sync's report that this adds to. */
+interface Report {
+  checked: number
+  readonly changes: Change[]
+  readonly not_lowered: Change[]
+}
 
 interface Planned extends Restatement {
   readonly order: OrderLedger
@@ -27,8 +42,8 @@ interface Planned extends Restatement {
 /** Each page commits by itself, and a repeat continues. */
 export async function syncRetiredBuyers(
   parts: BillingParts,
-  { apply: by, problem, lower }: SyncOptions,
-  report: SyncReport,
+  { apply: by, problem, lower }: Options,
+  report: Report,
 ): Promise<void> {
   if ((problem ?? 'entitlement_missing') !== 'entitlement_missing') return
   const db = parts.database()
