@@ -108,7 +108,7 @@ it('agrees on who is waiting before and after each button', { timeout: 600_000 }
   const [ada, bob, cyd, dan, , , cart, otherCart] = [...billed, ...carts].map(saleOf)
 
   await agree(10, ada, true)
-  expect(await rowOf(ada).innerText()).toMatch(/ada[^]+10\.00\sUSD[^]+failed to deliver/)
+  expect(await rowOf(ada).innerText()).toMatch(/ada\s+pack\s+10\.00\sUSD[^]+failed to deliver/)
   expect(await barriersOf(page)).toEqual([])
   const folder = process.env['HOOKLEDGER_SCREENSHOTS']
   if (folder) await page.screenshot({ path: `${folder}/unserved.png`, fullPage: true })

@@ -45,8 +45,9 @@ export async function readPurchases(
   // A sale whose hook fails has no order yet. An order of the app's own workflow is known by that workflow's name.
   const rows = await db.query<Stored>({
     text: `select id, coalesce(t.workflow, $2) = $2 as is_own, ${ownerSql(s, 't.order_id')} as owner,
-        case when t.workflow like 'billing-%-subscription' then ${planSql(s, 't.order_id')}
-          when t.workflow like 'billing-%' then ${soldSql(s, 't.order_id')} else nullif(t.workflow, $2) end as product,
+        coalesce(case when t.workflow like 'billing-%-subscription' then ${planSql(s, 't.order_id')}
+          when t.workflow like 'billing-%' then ${soldSql(s, 't.order_id')} else nullif(t.workflow, $2) end,
+          (select min(product) from ${s}event_failures where order_id = id)) as product,
         coalesce((select json_agg(json_build_object('amount', p.amount::text, 'currency', p.currency) order by p.recorded_at)
           from ${s}ledger_payments p where p.order_id = t.order_id and p.amount is not null), f.paid) as paid,
         to_char(coalesce((select min(${paidAtSql(s)}) from ${s}ledger_payments p where p.order_id = t.order_id), t.opened_at, f.received_at)
@@ -68,7 +69,7 @@ export async function readPurchases(
     const owner = row?.owner ?? null
     const buyer = sale?.email ?? owner
     const address = sale?.email ?? addresses[owners.indexOf(owner ?? '')] ?? null
-    const product = (sale ?? row)?.product ?? null
+    const product = sale?.product ?? row?.product ?? null
     const paid = row?.paid?.map((each) => formatMoney({ ...each, amount: BigInt(each.amount) }))
     const parts = [
       address ?? buyer?.replace(/^erased:.*/s, 'Erased buyer'),

@@ -48,7 +48,7 @@ it.each(['rows', 'sales', 'billing', 'handlers'])(
     expect(rows[0].actions).toEqual(expect.arrayContaining(['delivered', 'remind', 'replay']))
     expect(rows[0].problems.toSorted()).toEqual(problems)
     if (kind !== 'handlers') expect(rows[0]).toMatchObject({ amount: '4900', currency: 'USD' })
-    if (kind === 'billing') expect(rows[0].subject).toBe('ada')
+    if (kind === 'billing') expect(rows[0]).toMatchObject({ subject: 'ada', product: 'book' })
     await fix(shop)
     expect(await agreed(shop)).toEqual([])
   },

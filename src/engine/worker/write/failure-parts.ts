@@ -7,7 +7,16 @@ import { errorGroupSql, isOwnedSql } from '../../inbox/event-failures.ts'
 import type { FunctionFailure, Retried, Settled } from '../shared/batch-data.ts'
 
 /** A later attempt can fail before it has found these out. */
-const kept = ['order_id', 'workflow', 'subject', 'parent_id', 'payment_id', 'amount', 'currency']
+const kept = [
+  'order_id',
+  'workflow',
+  'subject',
+  'parent_id',
+  'payment_id',
+  'amount',
+  'currency',
+  'product',
+]
 const replaced = ['hook', 'effect_type', 'effect_reference']
 /** The events that report an object's state, which a later one replaces. */
 const changeTypes = 'subscription|[._/]updated?$'
@@ -48,7 +57,7 @@ export function failuresPart(
         case when not may_heal or :2::bigint = 0 then null when ${isOwnedSql('n')} then 'infinity'
           else coalesce((select first_at from ${s}event_failures where event_key = n.event_key), now()) + :2::bigint * interval '1 millisecond' end
       from jsonb_to_recordset(:1::text::jsonb) as n(event_key bigint, order_id text, workflow text, subject text, parent_id text, payment_id text,
-        amount bigint, currency text, hook text, effect_type text, effect_reference text, error text, may_heal boolean, is_locked boolean, is_returned boolean)
+        amount bigint, currency text, product text, hook text, effect_type text, effect_reference text, error text, may_heal boolean, is_locked boolean, is_returned boolean)
       order by event_key
       on conflict (event_key) do update set ${kept.map((each) => `${each} = coalesce(excluded.${each}, f.${each})`).join(', ')},
         ${replaced.map((each) => `${each} = excluded.${each}`).join(', ')},
@@ -70,10 +79,20 @@ function columnsOf({ row, undone, subject, hook, effect }: Settled | Retried): o
     payment_id: undone?.payment?.id,
     amount: undone?.payment?.amount.toString(),
     currency: undone?.payment?.currency,
+    product: productOf(undone),
     hook,
     effect_type: effect?.type,
     effect_reference: effect?.reference,
   }
+}
+
+/** The catalogue's names of what a sale of billing would have granted, such as `pack + pro`. */
+function productOf(undone: FunctionFailure['undone']): string | undefined {
+  if (!undone?.workflow?.startsWith('billing-')) return undefined
+  const items = undone.effects?.filter(({ type }) => type === 'item') ?? []
+  return (
+    [...new Set(items.map(({ data }) => String(data['product'])))].sort().join(' + ') || undefined
+  )
 }
 
 /** The order of the subscription that a sale of billing belongs to. */

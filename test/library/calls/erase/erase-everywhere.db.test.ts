@@ -205,8 +205,8 @@ const byTable: Readonly<Record<string, readonly string[]>> = {
   // the name of a function of the configuration
   inbox_dead: ['hook'],
   inbox_delayed: ['hook'],
-  // the same, and the ids of a sale and its effects
-  event_failures: ['hook', 'parent_id', 'sale_ids', 'done_effects'],
+  // the same, a product of the catalogue, and the ids of a sale and its effects
+  event_failures: ['hook', 'product', 'parent_id', 'sale_ids', 'done_effects'],
   // two hashes
   command_events: ['catalogue'],
   // one of the reasons for which requests are refused
