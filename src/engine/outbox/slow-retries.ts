@@ -4,7 +4,7 @@
  */
 import type { Database, Executor } from '../../base/postgres/executor.ts'
 import type { Job } from '../../base/runtime/jobs.ts'
-import { isRestoreOpenSql } from '../maintenance/restore-open.ts'
+import { isRestoreOpenSql } from '../ledger/restore-open.ts'
 
 /** An operation's last call is the first one after it has become this old, so it outlasts an outage of three days. */
 export const slowCallsMs: number = 73 * 3_600_000

@@ -2,6 +2,7 @@
 // @module-tag isolated
 /** How often the owner hears of one problem, and that a restart is none. */
 import { text } from 'node:stream/consumers'
+import { PermanentError } from 'hookledger'
 import { expect, it, onTestFinished } from 'vitest'
 import { serveLocally } from '../../../src/testing/simulators/local-server.ts'
 import { useSite } from './site.ts'
@@ -21,7 +22,7 @@ it("announces a failed renewal once, and another order's failure again", async (
   const notifications = { slack: served.url, allow: ['127.0.0.1'] }
   const site = await open('cron', { shop: 'billing', options: { notifications } })
   await site.sell(true, { mode: 'subscription', lines: [{ price: 'price_club' }] })
-  site.broken.fulfill = ({ db }) => db.query('insert into shop.carts (id) values (null)')
+  site.broken.fulfill = () => Promise.reject(new PermanentError('refused'))
   site.stripe.renewSubscription(site.stripe.all('subscription')[0].id, { early: true })
   await site.deliver()
   for (const minutes of [6, 90, 240, 1440]) await site.keepRunning(minutes)

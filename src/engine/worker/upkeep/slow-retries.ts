@@ -8,7 +8,7 @@ import type { Database } from '../../../base/postgres/executor.ts'
 import type { Job } from '../../../base/runtime/jobs.ts'
 import { isFinishedSql, isOwnedSql, isRetriedWhenDeadSql } from '../../inbox/event-failures.ts'
 import { storedPriority } from '../../inbox/wake-parts.ts'
-import { isRestoreOpenSql } from '../../maintenance/restore-open.ts'
+import { isRestoreOpenSql } from '../../ledger/restore-open.ts'
 import type { RestoreGuard } from '../claim/restore-check.ts'
 import { slowRetryMark } from '../shared/batch-data.ts'
 
