@@ -14,7 +14,7 @@ import { findDelivery } from './find-delivery.ts'
 import { answerHandlers, eventContext, isServedByHandler, withHandler } from './handler-answers.ts'
 import { askAbout, featureOf } from './question.ts'
 import { handlerNotes } from './still-handled.ts'
-import { unmarkedRow } from '../../orders/rules/decide/unmarked-row.ts'
+import { unmarkedRow } from '../../orders/rules/finding-kinds.ts'
 
 export interface AnswerChoices {
   readonly undo?: boolean | undefined

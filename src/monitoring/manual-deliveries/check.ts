@@ -32,6 +32,7 @@ import {
 import { reopenOwed } from './reopen.ts'
 import { eventsNaming, fetchIds, linkedIds, reportsPayment } from './trace.ts'
 import { closeAnswered } from './unhandled.ts'
+import { replayServed } from './served-events.ts'
 
 function unmatched(db: Database): Promise<RecordedDelivery[]> {
   return recordedDeliveries(db.schema, db, 'bool_or(is_unmatched)', [])
@@ -90,6 +91,7 @@ export async function checkDeliveries(
   const isWatching = (await unmatched(db)).length > 0
   await closeAnswered(db.schema, db, isWatching)
   await reopenOwed(db)
+  await replayServed(deps)
   const watched = isWatching ? await unmatched(db) : []
   // An id of unknown origin is stored in several scopes.
   for (const [sale, answer] of Map.groupBy(watched, (each) => each.sale)) {

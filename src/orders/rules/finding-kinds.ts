@@ -14,11 +14,13 @@ import {
 } from '../../engine/workflow/kinds/kind.ts'
 import { refundKinds } from '../../engine/workflow/kinds/refunds.ts'
 import { isHeldFor } from './held-reasons.ts'
-import { unmarkedRow } from './decide/unmarked-row.ts'
 
 /** What to do about a paid row that has no recorded payment. */
 export const externalRowAdvice =
   'If it was settled without Hookledger, have orders.rows return the state external for it, or run hookledger rescan for all such rows.'
+
+/** The reason of a `row_differs` that `decide/unmarked-row.ts` describes. */
+export const unmarkedRow = 'it was delivered by hand, but its row is still open'
 
 export type FindingKind =
   | GenericKind

@@ -62,7 +62,8 @@ import { withoutDismissed } from './dismissals.ts'
 import { recordIfLate, recordIfLowered } from './after-fulfillment.ts'
 import { awaitCheckout, followHandDelivery } from './by-hand.ts'
 import { sum } from '../facts/amounts.ts'
-import { awaitsRow, endsUnmarked, unmarkedRow, wasMarked } from './unmarked-row.ts'
+import { awaitsRow, endsUnmarked, wasMarked } from './unmarked-row.ts'
+import { unmarkedRow } from '../finding-kinds.ts'
 
 export interface OrderInput extends DecideInput {
   /** Undefined in memory, where there are no rows. */

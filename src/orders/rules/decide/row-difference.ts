@@ -17,7 +17,8 @@ import {
   rowStates,
 } from './state.ts'
 import { sum } from '../facts/amounts.ts'
-import { isUnmarked, unmarkedRow } from './unmarked-row.ts'
+import { isUnmarked } from './unmarked-row.ts'
+import { unmarkedRow } from '../finding-kinds.ts'
 
 /** After this time, a refund that is still pending no longer explains a closed row. */
 const pendingRefundMs = 14 * 86_400_000

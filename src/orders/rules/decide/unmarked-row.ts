@@ -7,9 +7,6 @@ import type { OrderState } from '../options/options.ts'
 import type { AppRow } from '../rows/app-rows.ts'
 import { derivedHash } from '../sales/row.ts'
 
-/** The reason of its `row_differs`. */
-export const unmarkedRow = 'it was delivered by hand, but its row is still open'
-
 /** Whether this decision leaves `changed` out. Money that goes back later is reported all the same. */
 export function awaitsRow(facts: OrderFacts, row: AppRow | undefined, state: OrderState): boolean {
   if (!facts.fulfillment?.byHand || row?.state !== 'open' || row.hash === derivedHash) return false
