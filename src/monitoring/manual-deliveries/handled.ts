@@ -25,7 +25,11 @@ export async function wasHandled(
     text: `select where exists (select from ${s}ledger_decisions where event_key = any ($1::bigint[]) and final and kind = 'handled')
       and not exists (select from ${s}findings where kind = 'sale_unhandled' and (state <> 'closed' or closed_because = $3)
         and evidence ->> 'sale' = any ($2::text[]))`,
-    values: [events.map(({ key }) => key), [bareIdOf(scope, sale) ?? sale, ...objects], deliveredByHand],
+    values: [
+      events.map(({ key }) => key),
+      [bareIdOf(scope, sale) ?? sale, ...objects],
+      deliveredByHand,
+    ],
   })
   return handled.length > 0
 }

@@ -49,6 +49,13 @@ export async function skipFailingHook(
       )
     const details = { order, effect: `${type}:${reference}` }
     await recordAction(s, tx, { action: 'events done', target: `event:${key}`, by, details })
-    return requeueEvents(db, tx, events, by)
+    const queued = await requeueEvents(db, tx, events, by)
+    // A replay resets the attempts, and a worker looks for skipped hooks only if an event has failed or has this mark.
+    await tx.query({
+      text: `update ${s}inbox_ready set overdue = true where event_key in (
+        select event_key from ${s}inbox_ready where event_key = any ($1::bigint[]) order by 1 for update skip locked)`,
+      values: [queued],
+    })
+    return queued
   })
 }

@@ -55,7 +55,9 @@ it('names the sales that a dismissal releases, and asks a person first', async (
   const plan = await api.post('/bulk', { ...bulk, filter: { kind: 'database_went_back' } })
   expect(plan.details.releases).toEqual([eve])
   // The holds cannot be settled, and the restore alone would release them.
-  await expect(api.post('/bulk', { ...bulk, bulk_id: crypto.randomUUID(), filter: {} })).rejects.toThrow('unserved sales')
+  await expect(
+    api.post('/bulk', { ...bulk, bulk_id: crypto.randomUUID(), filter: {} }),
+  ).rejects.toThrow('unserved sales')
 
   const line = `problems dismiss ${id} --until 30d --reason moved`
   const keyboard = Object.assign(new PassThrough(), { isTTY: true })

@@ -131,7 +131,8 @@ it('skips a hook whose event is still between its first attempts', async () => {
   await shop.deliver()
   shop.stripe.refund({ paymentIntent })
   await shop.deliver()
-  const [{ page }] = await shop.rows(`select concat_ws(':', provider, provider_account, environment) || '/' || event_id as page
+  const [{ page }] =
+    await shop.rows(`select concat_ws(':', provider, provider_account, environment) || '/' || event_id as page
     from hookledger.inbox_delayed join hookledger.inbox_events using (event_key) join hookledger.sources using (source_id)`)
   await (await shop.api()).post(`/events/${page}/delivered`, { reason })
   expect(await shop.money()).toEqual({ stripe: { refunded: 1000 } })
@@ -147,7 +148,10 @@ it('ends the other problems of a sale that one replayed event has served', async
   await shop.cli(`replay ${dead[0].evidence.event}`)
   await shop.pass(11 * minute)
   await shop.work()
-  expect([await shop.money(), await alarms(shop)]).toEqual([{ ada: { served: 1, tokens: 500 } }, []])
+  expect([await shop.money(), await alarms(shop)]).toEqual([
+    { ada: { served: 1, tokens: 500 } },
+    [],
+  ])
 })
 
 it('skips and counts the problems of a sale when it settles others in bulk', async () => {
@@ -157,5 +161,8 @@ it('skips and counts the problems of a sale when it settles others in bulk', asy
   await shop.rows(`insert into hookledger.findings (finding_id, class, kind, severity, owner, due_at, evidence)
     values (gen_random_uuid(), 'contradiction', 'contradicted', 'high', 'ada', now(), '{}')`)
   const bulk = { bulk_id: crypto.randomUUID(), act: 'dismiss', reason, filter: {}, details: {} }
-  expect(await (await shop.api()).post('/bulk', bulk)).toMatchObject({ count: 1, details: { skipped_unserved: 1 } })
+  expect(await (await shop.api()).post('/bulk', bulk)).toMatchObject({
+    count: 1,
+    details: { skipped_unserved: 1 },
+  })
 })
