@@ -69,9 +69,15 @@ it('names the sales that a dismissal releases, and asks a person first', async (
   for (const spy of [stdin, screen]) spy.mockRestore()
   expect(asked).toMatch(RegExp(`releases 1 held sale[^]+${eve}[^]+Dismiss it\\?`))
   expect(declined.stderr).toContain('nothing was changed')
+  for (const script of [line, `${line} --json`])
+    expect((await shop.cli(script, { mayFail: true })).code).toBe(2)
+  const dismiss = (confirm) =>
+    api.ask('POST', `/findings/${id}/dismiss`, { body: { reason: 'moved', confirm } })
+  for (const confirm of [undefined, '2'])
+    expect((await dismiss(confirm)).code).toBe('HKL_API_CONFIRM')
   expect(await shop.findings('database_went_back')).toHaveLength(1)
 
-  const { code, stdout } = await shop.cli(line)
+  const { code, stdout } = await shop.cli(`${line} --yes`)
   expect([code, stdout]).toEqual([0, expect.stringMatching(`releases 1 held sale[^]+${eve}`)])
   await shop.pass(11 * minute)
   expect(await shop.money()).toEqual({ ada: once, bob: once, eve: { served: 2 } })

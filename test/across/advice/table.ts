@@ -52,7 +52,7 @@ class Problem {
   dismiss(id = this.id) {
     this.says(/dismiss/i)
     const until = /dismiss[^.]* as settled/i.test(this.advice) ? '' : ' --until 7d'
-    return this.shop.cli(`problems dismiss ${id} --reason advised${until}`)
+    return this.shop.cli(`problems dismiss ${id} --reason advised --yes${until}`)
   }
 
   async repair(choice = '') {

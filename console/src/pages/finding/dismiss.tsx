@@ -50,11 +50,11 @@ export function DismissDialog({
       typed={releases.length > 0 ? String(releases.length) : undefined}
       ready={read.data !== undefined && read.error === null}
       close={close}
-      act={async ({ reason }) => {
+      act={async ({ reason, confirm }) => {
         const until = inDays(days)
         const { outcome } = await dismiss.mutateAsync({
           params,
-          body: settles ? { reason } : { reason, until },
+          body: { reason, confirm, ...(!settles && { until }) },
         })
         if (settles) return 'Settled'
         return outcome === 'unchanged' ? 'Nothing has changed' : `Dismissed. ${reminderText(until)}`

@@ -168,7 +168,7 @@ export class Shop {
   /** Where the advice says to settle, an owner may still give a date, as earlier releases required. */
   dismiss({ id, action = '' }, isDated = this.drawn.datesDismissals) {
     const until = action.includes('as settled') && !isDated ? '' : ' --until 3650d'
-    return this.run(`problems dismiss ${id}${until} --reason settled`)
+    return this.run(`problems dismiss ${id}${until} --reason settled --yes`)
   }
 
   failIfBroken() {
