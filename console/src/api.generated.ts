@@ -1195,6 +1195,7 @@ interface Requests {
     body: {
       until?: string
       refunded?: boolean
+      confirm?: string
       reason: string
     }
   }
