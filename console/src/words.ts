@@ -86,11 +86,11 @@ export function sentence(name: string): string {
   return text.slice(0, 1).toUpperCase() + text.slice(1)
 }
 
-/** Advice without the command line's names for two buttons. A repair can refund only if the workflow has a way to. */
+/** Advice without the command line's names for two buttons. */
 export function adviceText(advice: string): string {
-  const text = advice.replace(/(?<=Deliver now|Already delivered) \((?:accept|delivered)\)/g, '')
-  const refund = ' If the repair offers no refund, make it in the provider’s dashboard.'
-  return visibleText(text.includes('repair to refund') ? text + refund : text)
+  return visibleText(
+    advice.replace(/(?<=Deliver now|Already delivered) \((?:accept|delivered)\)/g, ''),
+  )
 }
 
 /** A subject that is an email address is shown as that address. */

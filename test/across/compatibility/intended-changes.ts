@@ -42,6 +42,8 @@ export const changedResults: RegExp[] = [
   /^graph \.output\[[12]\]\.version: /,
   // The sync therefore fetches subscriptions. It lists the purchase that it would have lowered in `not_lowered`.
   /^billing sync \.output\[0\]\.changes\[0\]\.(order|subject|change): /,
+  // The advice for a rejected payment says where to refund it if no repair can.
+  /Plan a repair to refund the payment or to accept it.* became .*Plan a repair to refund/,
   // A problem has its advice only as `advice`.
   /\.evidence\.fix: .* became undefined$/,
   /^GET \/api\/export\/findings\.csv\S* \S+ evidence: "\{\\"fix\\":/,

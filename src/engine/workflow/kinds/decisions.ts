@@ -20,6 +20,9 @@ type DecisionKind =
   | 'unknown_status'
   | 'unknown_price'
 
+/** A repair can refund only if the workflow has a way to. */
+const refundElsewhere = 'If the repair offers no refund, make it in the provider’s dashboard.'
+
 export const decisionKinds: KindTable<DecisionKind> = {
   paid_twice: {
     ...contradiction('high'),
@@ -35,7 +38,7 @@ export const decisionKinds: KindTable<DecisionKind> = {
     meaning: 'The payment is too small. Nothing was granted.',
     cause: 'Payment rejected: {paid} paid, {expected} expected.',
     plainCause: 'The payment is too small.',
-    advice: 'Plan a repair to refund the payment or to accept it.',
+    advice: `Plan a repair to refund the payment or to accept it. ${refundElsewhere}`,
     repairs: { plain: null, others: ['accept', 'refund', 'target', 'keep'] },
     remedy: 'accept',
     unserved: 'paid less than expected: nothing was granted',
@@ -56,8 +59,7 @@ export const decisionKinds: KindTable<DecisionKind> = {
     meaning: 'The currency is wrong. Nothing was granted.',
     cause: 'Payment rejected: {paid} paid, {expected} expected.',
     plainCause: 'The payment is in another currency than the order.',
-    advice:
-      'Plan a repair to refund the payment or to accept it, and have a developer check the checkout.',
+    advice: `Plan a repair to refund the payment or to accept it, and have a developer check the checkout. ${refundElsewhere}`,
     repairs: { plain: null, others: ['accept', 'refund', 'target', 'keep'] },
     remedy: 'accept',
     unserved: 'paid in another currency: nothing was granted',
@@ -68,8 +70,7 @@ export const decisionKinds: KindTable<DecisionKind> = {
     meaning: '`accepts` rejected the payment. Nothing was granted.',
     cause: 'Payment rejected: {paid} paid, which is not an accepted price.',
     plainCause: 'The workflow’s accepts rejected the payment, as for an unknown price.',
-    advice:
-      'Plan a repair to refund the payment or to accept it, and have a developer check the price list.',
+    advice: `Plan a repair to refund the payment or to accept it, and have a developer check the price list. ${refundElsewhere}`,
     repairs: { plain: null, others: ['accept', 'refund', 'target', 'keep'] },
     remedy: 'accept',
     unserved: 'payment rejected by the workflow',
