@@ -19,7 +19,7 @@ it('says which dismissal it means, also in the advice that a check has stored', 
     for (const evidence of [{}, { fix: 'correct it, and dismiss this finding' }]) {
       const meant = isCondition
         ? /^dismiss (this with a date|with --until)/i
-        : /^dismiss .*settled/i
+        : /^dismiss (.*settled|PROBLEM --done)/i
       for (const [said] of advice(kind, evidence).matchAll(/\bdismiss\b[^.]*/gi))
         expect(said, kind).toMatch(meant)
     }
