@@ -25,8 +25,10 @@ async function play(seller, ids, bodies) {
   const open = await shop.rows(
     `select event_type, state, last_error from webhook_inbox where state not in ('processed', 'ignored')`,
   )
+  // Billing adds events of its own, such as to fetch a subscription whose first payment has a refund.
   const explained = await shop.rows(
-    `select distinct event_key from ledger_decisions where reason <> '' or order_id is not null`,
+    `select distinct event_key from ledger_decisions where (reason <> '' or order_id is not null)
+      and event_key not in (select event_key from webhook_inbox where event_id like 'object:subscription:returned-by:%')`,
   )
   const story = await shop.rows(
     'select event_type, state, last_error, waits_for from webhook_inbox',
