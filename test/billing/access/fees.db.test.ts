@@ -1,4 +1,5 @@
 /** A one-time line that only its product's id matches with a subscribed plan. */
+import Stripe from 'stripe'
 import { expect, test } from 'vitest'
 import { syncBilling } from '../../../src/billing/import/sync.ts'
 import { useStore } from '../store.ts'
@@ -45,6 +46,27 @@ test('a setup fee grants nothing, and a pack beside it does', async () => {
   expect(await store.holdings()).toEqual({ tokens: 1500 })
   expect(await store.findings()).toEqual(['unlisted_fee'])
   expect(await store.failedChecks()).toEqual([])
+})
+
+test('fees with inline prices are asked about once for their product', async () => {
+  const store = await shop()
+  const { hostname: host, port } = new URL(store.url)
+  const api = new Stripe('sk_test_store', { host, port, protocol: 'http' })
+  for (const subject of ['ada', 'bob']) {
+    const fee = { product: 'prod_plan', currency: 'usd', unit_amount: 500 }
+    const { id } = await api.checkout.sessions.create({
+      mode: 'subscription',
+      success_url: 'https://shop.example/thanks',
+      line_items: [
+        { price: 'price_month', quantity: 1 },
+        { price_data: fee, quantity: 1 },
+      ],
+      subscription_data: { metadata: { hookledger: `app:${subject}` } },
+    })
+    store.stripe.completeSession(id)
+  }
+  expect(await store.settled()).toEqual({ pro: 1, tokens: 1000 })
+  expect(await store.findings()).toEqual(['unlisted_fee'])
 })
 
 test('the same price grants if it is bought alone', async () => {

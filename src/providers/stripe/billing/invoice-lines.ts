@@ -60,8 +60,15 @@ export function readInvoiceLine(
   }
   if (unlisted('', typeOf(line), lineTypes).length > 0)
     return { ...common, quantity, recurring: true, share: null }
-  if (!isRecurring(line, price))
-    return { ...common, quantity: isCreditLine(line) ? 0 : quantity, recurring: false, share: 1 }
+  if (!isRecurring(line, price)) {
+    // Stripe archives an inline price at once, so such a fee has a new price for each subscriber.
+    const isInlineFee = price['active'] === false && subscription['id'] !== undefined
+    return {
+      ...common,
+      ...{ quantity: isCreditLine(line) ? 0 : quantity, recurring: false, share: 1 },
+      ...(isInlineFee && { hasCustomPrice: true }),
+    }
+  }
 
   const period = required(recordIn(line, 'period'), 'period')
   const billed = Math.abs(Number(common.amount)) / (Number(common.unitAmount) * quantity)
