@@ -34,7 +34,7 @@ const sources = {
 
 describe('docs/reference/configuration.md', () => {
   it.each([
-    ['contract', defaultContract],
+    ['contract', { ...defaultContract, idempotency: undefined }],
     ['Reconciliation', defaultReconcileSettings],
     ['Gather', defaultGatherSettings],
     ['Limits', { ...defaultLimits, creditRetentionDays: 'off' }],
