@@ -1,8 +1,10 @@
 // @module-tag slow
 /** Rows that were paid before the first start. */
 import { describe, expect, it } from 'vitest'
+import { tag } from '../providers/shared/payments/account.ts'
+import { price, stripeAccount } from '../providers/shared/payments/stripe-account.ts'
 import { paid, refund, useOwnShop } from './own-scene.ts'
-import { Provider } from './own-shop.ts'
+import { Provider, rowsQuery } from './own-shop.ts'
 import { openWith, providers } from './requests/scene.ts'
 
 const openShop = useOwnShop()
@@ -55,6 +57,55 @@ describe.each(Object.entries(providers))('on %s', (_, create) => {
     const { account, payment, settle } = await open({ cents: 1000 })
     account.refund(payment, 1000)
     expect(await settle()).toEqual([expect.stringMatching(/contradicted$/), 'paid'])
+  })
+})
+
+describe('with Stripe', () => {
+  /** `sell` runs before the first start, and returns the payment that is refunded afterwards. */
+  async function afterRefund(sell, orders = {}, reason = undefined) {
+    const account = await stripeAccount()
+    const paymentIntent = sell(account)
+    account.webhooks.length = 0
+    const shop = await openWith(openShop, { pay: account }, { before, orders })
+    account.double.refund({ paymentIntent, reason })
+    await shop.deliverAll()
+    expect((await shop.send()).failures).toBeUndefined()
+    return [await shop.summary(), await statusIn(shop), shop.parcels]
+  }
+  const checkout =
+    (fields) =>
+    ({ double }) =>
+      double.completeSession(double.createSession({ ...price, ...fields }).id).payment_intent
+  const idOf = ({ metadata }) => metadata.order_id ?? metadata.client_reference_id
+
+  it.each([
+    { metadata: tag },
+    { metadata: { order_id: '1' } },
+    { clientReferenceId: '1', paymentIntentMetadata: { campaign: 'spring' } },
+  ])('finds the row that only the Checkout Session names, by %j', async (fields) => {
+    expect(await afterRefund(checkout(fields), { idOf })).toEqual(['refunded', 'returned', []])
+  })
+
+  it.each([{}, { metadata: { hookledger_order: 'other:1', order_id: '1' } }])(
+    'leaves the row alone after the refund of a session with %j',
+    async (fields) => {
+      expect(await afterRefund(checkout(fields), { idOf })).toEqual(['', 'paid', []])
+    },
+  )
+
+  it('keeps the row of a buyer who had paid twice, and opens a problem', async () => {
+    const twice = (account) => (account.start(), account.start())
+    expect(await afterRefund(twice, {}, 'duplicate')).toEqual([
+      expect.stringMatching(/contradicted$/),
+      'paid',
+      [],
+    ])
+  })
+
+  it('follows a row whose created_at is later than its payment', async () => {
+    const rows = rowsQuery.replace('select id,', `select id, now() + '1 hour' as created_at,`)
+    const sell = (account) => account.start()
+    expect(await afterRefund(sell, { rows })).toEqual(['refunded', 'returned', []])
   })
 })
 

@@ -3,6 +3,7 @@
  * `rules/decide/earlier-payments.ts` then records it. A shop that had no paid rows fetches nothing.
  */
 import { deadlines } from '../../base/core/deadlines.ts'
+import { RetryAfter } from '../../base/core/errors.ts'
 import type { Database } from '../../base/postgres/executor.ts'
 import { storedValues } from '../../base/postgres/stored-values.ts'
 import { inSnapshot } from '../../base/postgres/transactions.ts'
@@ -17,6 +18,7 @@ import { capturedName, namedOrder } from '../rules/route/find-order.ts'
 import { fetchStored } from '../rules/route/former-names.ts'
 import { commandEvent } from '../rules/route/read-report.ts'
 import { bucketMask } from '../rules/rows/app-rows.ts'
+import { fetchSale } from '../rules/sales/fetch.ts'
 import { readStartMs } from './first-start.ts'
 
 interface Wait extends StoredSource {
@@ -54,8 +56,14 @@ export function earlierReturnsJob(db: Database, orders: OrdersSetup): Job {
           if (performance.now() > until) break
           const id = `${wait.sourceId} ${wait.payment}`
           if (isReturn(orders, wait) && !fetched.has(id)) {
-            added += await follow(db, orders, wait)
             fetched.add(id)
+            try {
+              added += await follow(db, orders, wait)
+            } catch (error) {
+              // The payment's checkout may still appear, so the position stays before it.
+              if (error instanceof RetryAfter) continue
+              throw error
+            }
           }
           if (wait.isPassed && passed.length === index) passed.push(wait.key)
         }
@@ -73,21 +81,30 @@ function isReturn({ sources, nameOf }: OrdersSetup, wait: Wait): boolean {
   return !returns || returns.types.includes(wait.type) || !types.includes(wait.type)
 }
 
-/** Returns how many events it has stored. @throws RecordsError if a later fetch may succeed */
+/** Returns how many events it has stored. @throws RecordsError or RetryAfter if a later fetch may succeed */
 async function follow(db: Database, orders: OrdersSetup, wait: Wait): Promise<number> {
   const name = orders.nameOf(wait)
   const account = otherAccount(orders.sources, { ...wait, name })
   const signal = AbortSignal.timeout(deadlines.blockingRead)
+  // One unreadable payment, or one merchant's revoked key, must not hold up the others.
+  const unlessUnreadable = (error: unknown): null => {
+    const trouble = error instanceof RecordsError && error.trouble
+    if (trouble === 'garbage' || (trouble === 'refused' && account !== undefined)) return null
+    throw error
+  }
   const payment = await fetchStored(orders, wait, wait.payment, signal, account).catch(
-    (error: unknown) => {
-      // One unreadable payment, or one merchant's revoked key, must not hold up the others.
-      const trouble = error instanceof RecordsError && error.trouble
-      if (trouble === 'garbage' || (trouble === 'refused' && account !== undefined)) return null
-      throw error
-    },
+    unlessUnreadable,
   )
   if (!payment || !isReturnedFromBefore(payment, await readStartMs(db))) return 0
-  const order = namedOrder(orders, payment, name, account)
+  let order = namedOrder(orders, payment, name, account)
+  if (order === undefined) {
+    // Stripe does not copy a checkout's metadata to its payment.
+    const wanted = { source: name, account, id: payment.id }
+    const sale = await fetchSale(orders, wanted, signal).catch(unlessUnreadable)
+    if (sale === null || typeof sale === 'string') return 0
+    const metadata = { ...sale.metadata, ...payment.metadata }
+    order = namedOrder(orders, { ...payment, metadata }, name, account)
+  }
   if (!order) return 0
   const rows = await inSnapshot(db, (tx) => orders.rows.read(tx, [order]))
   if (rows.get(order)?.wasPaidEarlier !== true) return 0

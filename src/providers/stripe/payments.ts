@@ -279,7 +279,8 @@ function returnsOf({
       const operationId = metadataIn(refund)[operationMetadata]
       const createdAt = dateOfSeconds(refund['created'])
       const canceled = refund['status'] === 'canceled' && { canceled: true }
-      return { id, amount: money, status, operationId, createdAt, ...canceled }
+      const duplicate = refund['reason'] === 'duplicate' && { duplicate: true }
+      return { id, amount: money, status, operationId, createdAt, ...canceled, ...duplicate }
     }),
     disputes: facts.disputes?.flatMap(({ id, status, money, dueMs }) => {
       const due = dueMs !== undefined && { dueAt: new Date(dueMs) }

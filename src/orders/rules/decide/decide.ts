@@ -21,7 +21,6 @@ import { hasReturns, type Command, type Report } from '../route/read-report.ts'
 import {
   addEarlierFulfillment,
   isEarlierReturn,
-  isWhole,
   refusePart,
   skipEarlier,
 } from './earlier-payments.ts'
@@ -107,7 +106,8 @@ export function decideOrder(input: OrderInput, report: Report, setup: OrdersSetu
     )
   const hadPayments = facts.payments.length > 0
   const isEarlier = row && payment && isEarlierReturn(facts, context, payment)
-  if (isEarlier && !isWhole(row, payment)) return refusePart(payment)
+  const refusal = isEarlier && refusePart(row, payment)
+  if (refusal) return refusal
   if (!isEarlier && !hadPayments && command === undefined && facts.last('sale') === undefined) {
     if (isFromBefore(input, report, facts)) return skipEarlier(context, payment)
     if (row === undefined && ageMs < rowWaitMs)

@@ -32,16 +32,21 @@ export function isReturnedFromBefore(payment: ProviderPayment, startedMs: number
   return hasReturns(payment) && Number(payment.paidAt ?? payment.createdAt) < startedMs
 }
 
-export function isWhole(row: AppRow, { amount }: ProviderPayment): boolean {
-  if (flawOf(row) !== null || amount?.currency !== row.currency) return false
-  return amount.amount >= (totalOf(row) ?? 0n)
+/** The refund of a deposit or of a second payment does not show that the buyer has all their money back. */
+export function refusePart(row: AppRow, payment: ProviderPayment): Decision | undefined {
+  const isDuplicate = payment.refunds?.some((refund) => refund.duplicate)
+  if (!isDuplicate && isWhole(row, payment)) return undefined
+  const why = isDuplicate
+    ? 'is refunded as a duplicate'
+    : "is refunded or disputed, but it does not cover the row's total"
+  return contradict(
+    `payment ${payment.id} from before the first start ${why}, so the order's other payments are unknown: update the row yourself`,
+  )
 }
 
-/** The refund of a part, such as a deposit, does not show that the buyer has all their money back. */
-export function refusePart({ id }: ProviderPayment): Decision {
-  return contradict(
-    `payment ${id} from before the first start is refunded or disputed, but it does not cover the row's total, so the order's other payments are unknown: update the row yourself`,
-  )
+function isWhole(row: AppRow, { amount }: ProviderPayment): boolean {
+  if (flawOf(row) !== null || amount?.currency !== row.currency) return false
+  return amount.amount >= (totalOf(row) ?? 0n)
 }
 
 /** Call it after the payment is recorded. What the previous code has accepted is no overpayment. */

@@ -66,6 +66,8 @@ export interface ProviderRefund {
   readonly createdAt?: Date | undefined
   /** True if the provider took the money back because of a dispute, and reports that as a refund. */
   readonly reversal?: boolean | undefined
+  /** True if the seller has given as its reason that the buyer paid twice. */
+  readonly duplicate?: boolean | undefined
 }
 
 /** One dispute or chargeback of a payment. */

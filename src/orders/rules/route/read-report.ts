@@ -166,6 +166,7 @@ export function checkedPayment(given: ProviderPayment): ProviderPayment {
       createdAt: dateOf('refunds.createdAt', each.createdAt),
       canceled: each.canceled === true || undefined,
       reversal: each.reversal === true || undefined,
+      duplicate: each.duplicate === true || undefined,
     })),
     disputes: (disputes ?? []).map((each) => ({
       id: keyText(each.id, "dispute's id"),
