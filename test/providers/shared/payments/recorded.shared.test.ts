@@ -110,7 +110,7 @@ async function startApp() {
 
 it('fulfills and refunds rows from recorded Stripe objects', async () => {
   const { rows, deliver, doctor } = await startApp()
-  expect(await doctor()).toMatch(/payment_intent.succeeded.*warning other: events are identified/s)
+  expect(await doctor()).toMatch(/^no problems found.*payment_intent.succeeded/s)
   const events = [
     ...namesIn('recorded-lives').flatMap(eventsOfLife),
     ...namesIn('payloads/stripe').map((name) => read(`payloads/stripe/${name}`)),
