@@ -350,6 +350,7 @@ interface Requests {
       to?: string
       paid_from?: string
       paid_to?: string
+      recorded?: 'true' | 'false'
       customer?: string
     }
     body: undefined
@@ -369,6 +370,7 @@ interface Requests {
       refunded_from?: string
       refunded_to?: string
       reversed?: 'true' | 'false'
+      recorded?: 'true' | 'false'
       from?: string
       to?: string
       customer?: string

@@ -163,6 +163,9 @@ const conditions: Readonly<Record<string, string>> = {
   in_force: '(in_force or not ?::boolean)',
 }
 
+/** The lists whose `from` and `to` select by the day of the payment or refund, unless `recorded` is true. */
+export const bookedDates: Partial<Record<ExportName, string>> = { payments: 'paid_', refunds: 'refunded_' }
+
 const pageRows = 500
 const statementMs = 600_000
 
@@ -178,9 +181,12 @@ export async function exportCsv(
   const buyers = items && (await logBuyers(db, reader))
   const { columns, rows, order } = definitions(db.schema, { items, buyers })[name]
   const values: Value[] = []
-  const where = Object.entries(conditions)
-    .filter(([key]) => filter[key] !== undefined)
-    .map(([key, sql]) => sql.replaceAll('?', () => `$${values.push(filter[key] as Value)}`))
+  const date = filter['recorded'] === true ? '' : (bookedDates[name] ?? '')
+  const where = Object.entries(filter).flatMap(([key, value]) => {
+    const sql = conditions[key === 'from' || key === 'to' ? date + key : key]
+    if (sql === undefined || value === undefined) return []
+    return sql.replaceAll('?', () => `$${values.push(value as Value)}`)
+  })
   return db.transaction(
     async (tx) => {
       await tx.query({

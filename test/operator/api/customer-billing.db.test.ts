@@ -165,6 +165,9 @@ it('sums the applied payments and the unreversed refunds of the exports', async 
       { columns: true, bom: true },
     ),
   ).toHaveLength(3)
+  const untilYesterday = { to: yesterday, applied: 'true' }
+  expect(await exported('payments', untilYesterday)).toHaveLength(3)
+  expect(await exported('payments', { ...untilYesterday, recorded: 'true' })).toEqual([])
   expect((await api.get('/sales', { to: from })).days).toEqual([])
   expect((await api.ask('GET', '/sales', { query: { from: to, to } })).status).toBe(400)
 })

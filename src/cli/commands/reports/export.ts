@@ -2,7 +2,7 @@
 import { once, EventEmitter } from 'node:events'
 import type { CommandDef } from 'citty'
 import { requireKnown } from '../../../base/core/config-problem.ts'
-import { exportCsv, exportNames, type ExportName } from '../../../operator/ledger/export.ts'
+import { bookedDates, exportCsv, exportNames, type ExportName } from '../../../operator/ledger/export.ts'
 import { requireSubject } from '../../../operator/customers/find-customer.ts'
 import { actorOf } from '../../actor.ts'
 import { flag, option, positional } from '../../args.ts'
@@ -12,7 +12,6 @@ import { withDatabase } from '../../project.ts'
 import { timeRange } from '../../time-option.ts'
 
 const incomplete = 'the export is incomplete: discard the output and run it again'
-const bookedDates: Readonly<Record<string, string>> = { payments: 'paid_', refunds: 'refunded_' }
 
 /** The command. */
 export const exportCommand: CommandDef = command(
@@ -29,8 +28,8 @@ export const exportCommand: CommandDef = command(
     requireKnown('export', args.list, exportNames)
     if (out.json) throw usageError('export writes CSV only: remove --json')
     const { since, until } = timeRange(args)
-    const date = args.recorded ? '' : (bookedDates[args.list] ?? '')
-    if (args.booked && date === '')
+    const { booked, recorded } = args
+    if (booked && (recorded || !(args.list in bookedDates)))
       throw usageError('--booked is only for payments and refunds, and excludes --recorded')
     const stream = world.stdout instanceof EventEmitter ? world.stdout : null
     // Other commands treat a closed pipe as success.
@@ -41,11 +40,7 @@ export const exportCommand: CommandDef = command(
     return withDatabase(world, args.config, async (db) => {
       const customer =
         args.customer === undefined ? undefined : await requireSubject(db, args.customer)
-      const filter = {
-        [`${date}from`]: since?.toISOString(),
-        [`${date}to`]: until?.toISOString(),
-        customer,
-      }
+      const filter = { from: since?.toISOString(), to: until?.toISOString(), recorded, customer }
       stream?.prependOnceListener('error', abort)
       try {
         const write = async (text: string): Promise<void> => {
