@@ -28,7 +28,7 @@ export async function refusedSettings(db: Database, config: SafetyConfig): Promi
  */
 export async function requireMigratable(db: Database, config: SafetyConfig): Promise<void> {
   if (await isUpgrade(db)) refuseUnsafe(await refusedSettings(db, config))
-  else if ((await schemaVersion(db)) === 0) refuseUnsafe(await databaseRefusals(db, config))
+  else refuseUnsafe(await databaseRefusals(db, config))
 }
 
 async function isUpgrade(db: Database): Promise<boolean> {

@@ -103,6 +103,19 @@ it("refuses a test schema in production's database, but not in a copy of it", as
   await start()
 })
 
+it('restarts beside a live schema that appeared later, and stops the next deploy', async () => {
+  const { pool, cli, start } = await open(createHookledgerDatabase)
+  await start()
+  await migrate(createDatabase(pool, 'live'), { environment: 'live', ...limits })
+  await start({ environment: 'live', schema: 'live' })
+  await pool.query('update hookledger.workflow_versions set stamp = null')
+  const log = { debug() {}, info() {}, warn: vi.fn(), error() {} }
+  await start({ log })
+  const refusal = expect.stringContaining("shares production's database")
+  expect(log.warn).toHaveBeenCalledWith({}, refusal)
+  expect(await cli('migrate', `environment: 'test'`)).toMatchObject({ code: 2, stderr: refusal })
+})
+
 it('stops a first migration at an inline table until the configuration says whose it is', async () => {
   const { pool, db, cli } = await open()
   await pool.query(createTableSql('public.seen_webhooks'))

@@ -249,13 +249,14 @@ export class Registration {
   }
 
   async #requireHealthy(): Promise<string[]> {
-    const { config, database, guards } = this.#parts
+    const { config, database, guards, signals } = this.#parts
     const { acceptDurability, environment } = config
     const { lockTimeoutMs } = config.limits
     this.#requireUsable()
     const options = { acceptDurability, environment, lockTimeoutMs, guards }
     const advice = await requireHealthy(database(), options)
-    refuseUnsafe(await databaseRefusals(database(), config))
+    const warn = (message: string): void => signals.emit('config.warned', { message })
+    refuseUnsafe(await databaseRefusals(database(), config, warn))
     return advice
   }
 }

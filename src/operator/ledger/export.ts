@@ -164,7 +164,10 @@ const conditions: Readonly<Record<string, string>> = {
 }
 
 /** The lists whose `from` and `to` select by the day of the payment or refund, unless `recorded` is true. */
-export const bookedDates: Partial<Record<ExportName, string>> = { payments: 'paid_', refunds: 'refunded_' }
+export const bookedDates: Partial<Record<ExportName, string>> = {
+  payments: 'paid_',
+  refunds: 'refunded_',
+}
 
 const pageRows = 500
 const statementMs = 600_000

@@ -34,7 +34,12 @@ const workflowsAnswer = z.strictObject({
 
 const exportFilters: Partial<Record<ExportName, z.ZodRawShape>> = {
   payments: { ...paymentFilters, paid_from: timeFilter, paid_to: timeFilter, recorded: flagFilter },
-  refunds: { refunded_from: timeFilter, refunded_to: timeFilter, reversed: flagFilter, recorded: flagFilter },
+  refunds: {
+    refunded_from: timeFilter,
+    refunded_to: timeFilter,
+    reversed: flagFilter,
+    recorded: flagFilter,
+  },
   entitlements: entitlementFilters,
 }
 

@@ -2,7 +2,12 @@
 import { once, EventEmitter } from 'node:events'
 import type { CommandDef } from 'citty'
 import { requireKnown } from '../../../base/core/config-problem.ts'
-import { bookedDates, exportCsv, exportNames, type ExportName } from '../../../operator/ledger/export.ts'
+import {
+  bookedDates,
+  exportCsv,
+  exportNames,
+  type ExportName,
+} from '../../../operator/ledger/export.ts'
 import { requireSubject } from '../../../operator/customers/find-customer.ts'
 import { actorOf } from '../../actor.ts'
 import { flag, option, positional } from '../../args.ts'
