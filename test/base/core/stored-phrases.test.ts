@@ -16,6 +16,7 @@ it('leaves no search for our own wording in the code', () => {
     .flatMap((path) => [...read(path).matchAll(search)].map(([, words]) => words))
   // These come from pg_dump, Polar, Prisma and server-only, which give no code.
   expect(found.sort()).toEqual([
+    ' credited units',
     '-- PostgreSQL database dump',
     'Remaining time on ',
     'Remaining time on %',

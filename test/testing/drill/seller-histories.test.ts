@@ -20,5 +20,6 @@ it('plans API failures only for histories that call the API', async () => {
     'billing-lemonsqueezy-sale pack-refunded',
     'billing-paddle-sale pack-dispute-lost',
     'billing-paddle-sale pack-refunded',
+    'billing-polar-sale pack-dispute-lost',
   ])
 })

@@ -19,7 +19,7 @@ async function drill(flags: string[]) {
 
 test('a catalogue on Paddle, Polar and Lemon Squeezy passes in memory', async () => {
   const report = await drill(['--only', 'pure'])
-  expect([report.faults, report.go, report.in_memory['io']]).toEqual([[], true, 26])
+  expect([report.faults, report.go, report.in_memory['io']]).toEqual([[], true, 27])
 })
 
 test.each(['paddle', 'polar', 'lemonsqueezy'])(
