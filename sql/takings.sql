@@ -317,6 +317,9 @@ cross join lateral (select
     when o.feature = 'orders' and o.state = 'disputed' and not d.is_served and l.kind in ('payment', 'sale') and (
       select bool_and(e.data ->> 'status' = 'open') from /* schema */fulfillment_effects e
       where e.order_id = o.order_id and e.effect_type = 'dispute') then 'waiting'
+    -- So does that of a sale which billing has withheld at a retry.
+    when o.feature = 'billing' and (o.state = 'disputed' or h.is_disputed) and l.kind in ('payment', 'sale') and exists (
+      select from /* schema */fulfillment_effects e where (e.order_id, e.effect_type, e.effect_reference) = (o.order_id, 'sync', 'returned')) then 'waiting'
     -- Only a row is paid in installments. An order that a sale created has all its money from the start.
     when o.state = 'partly_paid' and (l.kind = 'sale' or l.kind = 'payment' and p.amount = l.amount)
       and (c.is_rows or v.accepted is null) and (

@@ -15,6 +15,7 @@ import { billingOrderId, workflowName, type OrderKind, type SyncProblem } from '
 import { recordOf, type SaleRecord } from '../rules/sale/record.ts'
 import { isBilledDeliveredSql } from '../../engine/ledger/hand-deliveries.ts'
 import { Ledger } from '../../engine/ledger/ledger.ts'
+import { hasWithheldEffect } from '../../engine/workflow/define/built-in.ts'
 import type { OrderLedger } from '../../engine/workflow/order.ts'
 import type { MadeEvent } from '../../engine/workflow/provider-reads/records.ts'
 import { askerOf, beginCommand, commandEvent, finish, retryWaiting, submit } from './commands.ts'
@@ -300,6 +301,9 @@ function plan(
   const record = recordOf(order)
   // Its price has joined the catalogue only after `orders` took it, so a grant would be a second delivery.
   if (record === undefined || (isServedByOrders && record.items.length === 0)) return undefined
+  // A retry has withheld it, and billing grants it by itself if the dispute is won or the refund fails.
+  if (hasWithheldEffect(order.effects) && record.items.length === 0 && order.state !== 'paid')
+    return undefined
   if (!lowers && wouldEnd(catalogue, order, record)) return undefined
   const grantsCredits = credits !== ''
   const changesOf = (each: SaleRecord): string[] =>

@@ -56,7 +56,14 @@ export async function settleRefunded(
   }
   for (const sale of handled) {
     const events = await refundedEvents(parts, sale)
-    steps.push(() => answerHandlers(parts, events, by))
+    steps.push(async () => {
+      // A worker watches such a payment, and reopens the problem if the refund fails.
+      await db.query({
+        text: `update ${db.schema}event_failures set is_returned = true where event_key = any ($1::bigint[])`,
+        values: [events.map(({ key }) => key)],
+      })
+      await answerHandlers(parts, events, by, `refund:${sale.id}`)
+    })
   }
   for (const step of steps) await step()
 }

@@ -4,6 +4,7 @@
  *
  * This only queues an event. `../decide/retry-guards.ts` then keeps it from delivering what has been refunded.
  */
+import { isSettledEventSql, reopenDueSql } from '../../../base/core/finding-states.ts'
 import type { Database } from '../../../base/postgres/executor.ts'
 import type { Job } from '../../../base/runtime/jobs.ts'
 import { isFinishedSql, isOwnedSql, isRetriedWhenDeadSql } from '../../inbox/event-failures.ts'
@@ -88,6 +89,25 @@ function sendSql(s: string): string {
     from taken order by event_key on conflict (event_key) do nothing returning 1`
 }
 
+/**
+ * Looks again at the payments of stopped handlers. If one is kept after all and no retry follows, its problem is announced
+ * again. That includes a problem that was settled because of the refund, but only a replay then runs the handler.
+ */
+function recheckSql(s: string, rows: string): string {
+  const isSettled = isSettledEventSql(s, 'x.event_key')
+  const answer = `(select details ->> 'answer' from ${s}operator_acts
+    where target = 'finding:' || f.finding_id and act = 'findings dismiss' order by act_id desc limit 1)`
+  const reason = 'its refund has failed or its dispute was won, and its handler has not run'
+  return `with checked as (
+      update ${s}event_failures x set is_returned = ${s}is_payment_returned(event_key, null) is not false, tried_at = now(),
+        retry_until = case when ${isSettled} then now() - interval '1 hour' else retry_until end
+      where event_key = any (array(select event_key ${rows} order by tried_at limit 50 for update skip locked))
+      returning event_key, is_returned, retry_until)
+    ${reopenDueSql(s)}, evidence = evidence - 'cause_code' - 'retried' || jsonb_build_object('reason', '${reason}')
+    where kind = 'dead_event' and state <> 'closed' and coalesce(${answer}, 'refund:event:') like 'refund:event:%'
+      and event_key = any (array(select event_key from checked where not is_returned and (retry_until > now()) is not true))`
+}
+
 export function slowRetryJobs({ db, restore }: SlowRetryContext): Job[] {
   const s = db.schema
   const keysOf = async (text: string, ...values: string[][]): Promise<string[]> =>
@@ -116,10 +136,7 @@ export function slowRetryJobs({ db, restore }: SlowRetryContext): Job[] {
       phase: 'periodic',
       condition: `exists (select ${returnedRows})`,
       async turn() {
-        await db.query({
-          text: `update ${s}event_failures set is_returned = ${s}is_payment_returned(event_key, null) is not false, tried_at = now()
-            where event_key = any (array(select event_key ${returnedRows} order by tried_at limit 50 for update skip locked))`,
-        })
+        await db.query({ text: recheckSql(s, returnedRows) })
         return false
       },
     },

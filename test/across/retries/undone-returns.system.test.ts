@@ -1,0 +1,84 @@
+// @module-tag isolated
+/** A sale that a retry has withheld raises no false alarm, and is not forgotten if its money is kept after all. */
+import { beforeAll, expect, it } from 'vitest'
+import { loadRelease } from '../lives/owner/release.ts'
+import { day, hour, minute, useShop } from './shop.ts'
+
+const open = useShop()
+let release
+beforeAll(async () => void (release = await loadRelease()), 600_000)
+
+async function command(shop, line) {
+  const ran = await release.run(shop.instance(release), line)
+  expect(ran).toMatchObject({ code: 0 })
+  return ran.stdout
+}
+
+async function dismiss(shop, flags) {
+  const [id] = await shop.column(`select finding_id from findings where kind = 'dead_event'`)
+  await command(shop, `problems dismiss ${id} ${flags}--reason refunded`)
+}
+
+it.each([
+  ['a plain dismissal', '', true],
+  ['--refunded', '--refunded ', true],
+  ['--done', '--done ', false],
+])('knows after %s whether a failed refund leaves a buyer unserved', async (_, flags, isOwed) => {
+  const shop = await open('handler')
+  const { id, paymentIntent } = await shop.failSale()
+  const refund = shop.stripe.refund({ paymentIntent })
+  await shop.deliver()
+  await shop.repair()
+  if (flags !== '--refunded ') await shop.wait(10 * minute, 5 * minute)
+  await dismiss(shop, flags)
+  await shop.wait(2 * hour, 2 * hour)
+  expect(await shop.problems()).toEqual([])
+
+  shop.stripe.failRefund(refund.id)
+  await shop.deliver()
+  await shop.wait(4 * hour, 2 * hour)
+  expect([await shop.served(), await shop.problems()]).toEqual([[], isOwed ? ['dead_event'] : []])
+  expect((await command(shop, 'payments unserved')).includes(id)).toBe(isOwed)
+  if (!isOwed) return
+  const [key] = await shop.column('select event_key from inbox_dead')
+  await command(shop, `replay event:${key} --reason owed`)
+  await shop.cron()
+  expect([await shop.served(), await shop.problems()]).toEqual([['paid'], []])
+})
+
+it('says that a handler is due if its dispute is won after the retries have ended', async () => {
+  const shop = await open('handler')
+  const { paymentIntent } = await shop.failSale()
+  const dispute = shop.stripe.openDispute({ paymentIntent })
+  await shop.deliver()
+  await shop.repair()
+  await shop.wait(4 * day, day)
+  shop.stripe.closeDispute(dispute.id, 'won')
+  await shop.deliver()
+  await shop.wait(2 * hour, 2 * hour)
+  expect(await shop.column(`select evidence ->> 'reason' from findings where state = 'open'`)).toEqual([
+    expect.stringContaining('its dispute was won'),
+  ])
+})
+
+it('neither reports nor syncs a withheld sale during its dispute', async () => {
+  const shop = await open('inTransaction', { reconcile: {} })
+  await command(shop, 'reconcile')
+  const { paymentIntent } = await shop.failSale()
+  const dispute = shop.stripe.openDispute({ paymentIntent })
+  await shop.deliver()
+  await shop.repair()
+  for (let runs = 0; runs < 2; runs++) {
+    await shop.wait(2 * hour, hour)
+    await command(shop, 'reconcile')
+  }
+  expect.soft(await shop.problems()).toEqual([])
+  await command(shop, 'billing sync --apply --reason catalogue')
+  await shop.cron()
+  expect(await shop.served()).toEqual([])
+
+  shop.stripe.closeDispute(dispute.id, 'won')
+  await shop.deliver()
+  await shop.wait(10 * minute, 5 * minute)
+  expect([await shop.served(), await shop.credits()]).toEqual([['paid'], 500])
+}, 120_000)
