@@ -128,6 +128,18 @@ it('does not call afterCommit during a dispute that keeps the access', async () 
   ])
 })
 
+it('stops a replay by id at a refund that has not stopped the handler before', async () => {
+  const shop = await open('handler')
+  const { paymentIntent } = await shop.failSale()
+  shop.stripe.refund({ paymentIntent })
+  await shop.receive()
+  await shop.repair()
+  const [id] = await shop.column(`select event_id from webhook_inbox where state = 'dead'`)
+  await replayEvent(partsOf(shop.app).database(), { id }, { reason: 'fixed', actor: 'ada' })
+  await shop.cron()
+  expect([await shop.served(), await shop.problems()]).toEqual([[], ['dead_event']])
+})
+
 it('lets only a replay by id run the handler of a refunded payment', async () => {
   const shop = await open('handler')
   const { paymentIntent } = await shop.failSale()

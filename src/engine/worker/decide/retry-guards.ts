@@ -27,7 +27,7 @@ const stopReasons = {
 
 /**
  * A redelivery and a replay reset the attempts, and count as retries only while the event has slow retries. A replay by
- * id ends those, so an operator can still run such a handler.
+ * id of a stopped event ends those, so an operator can still run its handler.
  */
 export async function stoppedHandlers(
   s: string,

@@ -97,10 +97,10 @@ export async function replayKeys(
     })
     const kept = locked.filter((row) => row.has_body).map((row) => row.event_key)
     if (kept.length > 0) await moveToReady(db, tx, from, kept, by)
-    // The operator insists on these, so a refund must not stop their handlers.
+    // The operator overrules a refund that has stopped a handler. They may not know of one that has not stopped it yet.
     if (kept.length > 0 && withSettled)
       await tx.query({
-        text: `update ${s}event_failures set retry_until = null, is_returned = false where event_key = any ($1::bigint[])`,
+        text: `update ${s}event_failures set retry_until = null, is_returned = false where event_key = any ($1::bigint[]) and is_returned`,
         values: [kept],
       })
     return {
