@@ -26,6 +26,7 @@ import {
 } from './ledger.ts'
 import { eventsNaming, linkedIds } from './trace.ts'
 import { closeAnswered, reopenUnanswered } from './unhandled.ts'
+import { deadCallAdvice } from './unsent-calls.ts'
 import { followAnswer, followUndo, type Answer } from './answer-steps.ts'
 import { recount } from '../payments/recount.ts'
 import { findDelivery, wasServedByHandler } from './find-delivery.ts'
@@ -54,7 +55,7 @@ export async function markDelivered(
     if (why)
       throw new HookledgerError(
         'HKL_TAKINGS_INVALID',
-        `${id} cannot be marked as delivered, because ${why}: nothing was changed`,
+        `${id} cannot be marked as delivered, because ${why}: nothing was changed${await deadCallAdvice(parts.config, db, found.deliveries)}`,
       )
     if (isUnknown && !acceptsUnknown)
       throw new HookledgerError(

@@ -54,6 +54,18 @@ describe.each(['current', 'last'])('an answer of the %s release', (version) => {
   })
 })
 
+it.each(['outbox', 'afterCommit'])(
+  'names the dead call of %s in a refused answer',
+  async (kind) => {
+    const shop = await open(kind)
+    const { id } = await shop.failSale()
+    const { stderr } = await command(shop, 'current', `payments delivered ${id}`)
+    const [, advised] = /"hookledger (outbox discard .*?)"/.exec(stderr)
+    expect(await command(shop, 'current', advised)).toMatchObject({ code: 0 })
+    await expectNeverServed(shop)
+  },
+)
+
 it('stops all events of a sale of which 0.12.0 has settled one', async () => {
   const shop = await open('inTransaction')
   await shop.failSale()

@@ -56,9 +56,9 @@ it('says that a handler is due if its dispute is won after the retries have ende
   shop.stripe.closeDispute(dispute.id, 'won')
   await shop.deliver()
   await shop.wait(2 * hour, 2 * hour)
-  expect(await shop.column(`select evidence ->> 'reason' from findings where state = 'open'`)).toEqual([
-    expect.stringContaining('its dispute was won'),
-  ])
+  expect(
+    await shop.column(`select evidence ->> 'reason' from findings where state = 'open'`),
+  ).toEqual([expect.stringContaining('its dispute was won')])
 })
 
 it('neither reports nor syncs a withheld sale during its dispute', async () => {

@@ -1,0 +1,31 @@
+/** A sale counts as delivered once its code has committed, although the call that serves its buyer may still be retried. */
+import type { Database } from '../../base/postgres/executor.ts'
+import type { HandDelivery } from '../../engine/ledger/hand-deliveries.ts'
+import type { TakingsConfig } from '../payments/coverage.ts'
+import { eventsNaming } from './trace.ts'
+
+/** Sentences for the refusal of an answer, whose owner may be about to do a dead call's work. Empty if there is none. */
+export async function deadCallAdvice(
+  config: TakingsConfig,
+  db: Database,
+  deliveries: readonly HandDelivery[],
+): Promise<string> {
+  const s = db.schema
+  const keys: string[] = []
+  for (const each of deliveries)
+    for (const { key, isOwn } of await eventsNaming(config, db, each)) if (isOwn) keys.push(key)
+  const orders = deliveries.flatMap(({ scope, sale, objects }) =>
+    [sale, ...objects].flatMap((id) => [id, `${scope}:sale:${id}`]),
+  )
+  const calls = await db.query<{ id: string }>({
+    text: `select operation_id::text as id from ${s}outbox_operations o where state = 'dead' and (order_id = any ($1::text[])
+      or exists (select from ${s}operation_events e where e.operation_id = o.operation_id and e.event_key = any ($2::bigint[]))) order by sequence`,
+    values: [orders, keys],
+  })
+  return calls
+    .map(
+      ({ id }) =>
+        `. Its call ${id} has failed, and may still be retried. If you have done that work, run "hookledger outbox discard ${id} --reason TEXT"`,
+    )
+    .join('')
+}
