@@ -13,7 +13,7 @@ beforeAll(async () => void (bench = await createBench({ sources: {} })))
 afterAll(() => bench.close())
 
 /** The first of two sales gets `giveBack` between its two attempts. Returns how many buyers are served. */
-async function served(provider, feature, giveBack) {
+async function served(provider, feature, giveBack, afterwards?) {
   await emptyTables(bench.pool)
   await bench.rows('delete from workflow_versions')
   const till = await tills[provider]()
@@ -55,10 +55,12 @@ async function served(provider, feature, giveBack) {
   await deliver()
   const [sale] = [sell(), sell()]
   await deliver()
-  giveBack(till.account, sale)
+  const given = giveBack(till.account, sale)
   await deliver()
   isBroken = false
   await bench.rows('update inbox_delayed set due_at = now()')
+  await deliver()
+  afterwards?.(till.account, sale, given)
   await deliver()
   return count
 }
@@ -87,4 +89,16 @@ describe.each([
   it.runIf(/paddle|mollie|paypal/.test(provider))('serves one after a lost dispute', async () => {
     expect(await served(provider, feature, (account, id) => account.dispute(id, 'lost'))).toBe(1)
   })
+})
+
+it('serves a withheld sale on Polar when its pending refund fails', async () => {
+  const request = (account, id) => account.requestRefund(id, 1000)
+  const fail = (account, _, refund) => account.failRefund(refund)
+  expect(await served('polar', 'billing', request)).toBe(1)
+  expect(await served('polar', 'billing', request, fail)).toBe(2)
+})
+
+it('serves a withheld sale on Paddle when its chargeback is reversed', async () => {
+  const dispute = (outcome) => (account, id) => account.dispute(id, outcome)
+  expect(await served('paddle', 'billing', dispute('lost'), dispute('won'))).toBe(2)
 })
