@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { listen } from '../../across/cases/case-stripe.ts'
 import { barriersOf, overhangOf } from '../../support/barriers.ts'
 import { launchBrowser } from '../../support/browser.ts'
-import { installPacked, pinned } from '../../support/packed.ts'
+import { installPacked, pinned, root } from '../../support/packed.ts'
 import { offers, products, useShop } from './shop.ts'
 
 const open = useShop()
@@ -94,6 +94,7 @@ async function serve(options = {}, billing = {}) {
 
 it('writes files that compile, never overwrites one, and needs a client of under 5 KB', async () => {
   const compilerOptions = {
+    strict: true,
     noUncheckedIndexedAccess: true,
     noEmit: true,
     skipLibCheck: true,
