@@ -68,7 +68,8 @@ export function cannotStart(
   since: number | null = null,
   errorCode: string = /HKL_\w+(?=\)$)/.exec(error)?.[0] ?? classIn(error) ?? '',
 ): FoundCause {
-  return quoting(error, {
+  // The list of unsafe settings has several lines, and a cause has one.
+  return quoting(error.replaceAll('\n', ' '), {
     code: 'cannot_start',
     title: 'Nothing is processed',
     reason: `The startup check of ${optionIn(error) ?? 'the configuration'} fails.`,
