@@ -4,6 +4,7 @@ import { describe, expect, test } from 'vitest'
 import { importBilling } from '../../src/billing/import/import.ts'
 import { syncBilling } from '../../src/billing/import/sync.ts'
 import { customerProblems } from '../../src/operator/customers/problems.ts'
+import { presentWordsOf } from '../../src/operator/findings/present-words.ts'
 import { findCustomer } from '../../src/operator/customers/find-customer.ts'
 import { license } from './app-workflows.ts'
 import { products, useStore, withFields, type Store } from './store.ts'
@@ -107,9 +108,9 @@ describe('the invoice that Checkout creates', () => {
     expect(await syncBilling(store.parts, {})).toMatchObject({ changes: [] })
     expect(await everFound(store)).toEqual([])
     const { db } = store.bench
-    expect(await customerProblems(db, await findCustomer(db, 'buyer@example.com', null))).toEqual(
-      [],
-    )
+    const customer = await findCustomer(db, 'buyer@example.com', null)
+    const wordsOf = presentWordsOf(db, store.parts.config)
+    expect(await customerProblems(db, customer, [], wordsOf)).toEqual([])
     store.stripe.refund(sale)
     expect(await store.settled()).toEqual({})
     expect(store.hooks.map(({ hook }) => hook)).toEqual(['paid', 'refunded'])

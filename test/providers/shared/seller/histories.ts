@@ -10,7 +10,7 @@ export function catalogue(ids) {
   })
   return {
     products: {
-      small: product('small', { amount: 100, trial: 7 }),
+      small: product('small', { amount: 100, trial: { perUnit: 7 } }),
       large: product('large', 600),
       annual: product('annual', 9000),
       pack: product('pack', 400),
