@@ -303,7 +303,11 @@ it('throws for bad input before anything is recorded, and names the field', asyn
     ['checkout', { ...sale, params: { line_items: [{ price: 'price_gold' }] } }, 'line_items'],
   ])
     await expect(
-      billing[call]({ subject, key: 'k', ...request }),
+      billing[call]({
+        ...(call !== 'refund' && { subject }),
+        ...(call !== 'checkout' && { key: 'k' }),
+        ...request,
+      }),
       JSON.stringify(request),
     ).rejects.toThrow(field)
   expect(await store.column(`select 1 from outbox_operations`)).toEqual([])

@@ -70,9 +70,10 @@ it.concurrent.for(Object.keys(releases))(
     await hookledger.start()
     await deliver(checkoutSessionCompleted({ order: 'deferred' }))
     await deliver(checkoutSessionCompleted({ order: 'done' }))
-    await expect
-      .poll(() => states('webhook_inbox'), { interval: 200 })
-      .toEqual(['ignored', 'processed'])
+    const unfinished = `select to_jsonb(e) from hookledger.webhook_inbox e where state not in ('ignored', 'processed')
+      union all select to_jsonb(f) from hookledger.fetches f`
+    await expect.poll(() => column(unfinished), { interval: 200 }).toEqual([])
+    expect(await states('webhook_inbox')).toEqual(['ignored', 'processed'])
     await expect.poll(() => states('outbox'), { interval: 200 }).toEqual(['dead', 'sent'])
     expect(await column('select id from handled order by 1')).toEqual(
       ['dead', 'delayed', 'done', 'in_flight'].map((state) => `cus_${state}`),

@@ -78,7 +78,8 @@ export function testFilesOf(version) {
     await run(upgraded, 'migrate')
     await reconcile(upgraded, '--unserved')
     const after = await findings(`state = 'dismissed'`)
-    expect(after.map((row) => row.evidence)).toEqual(dismissed.map((row) => row.evidence))
+    // The evidence can gain the code of its cause.
+    expect(after.map((row) => row.evidence)).toMatchObject(dismissed.map((row) => row.evidence))
     const seenAgain = after.filter((row, index) => row.times_seen > dismissed[index].times_seen)
     expect(seenAgain.map((row) => row.kind).join()).toBe(
       'amount_differs,endpoint_unfit,paid_here,tampered,tampered',
