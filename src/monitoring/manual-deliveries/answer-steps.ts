@@ -10,7 +10,7 @@ import {
   type HandDelivery,
 } from '../../engine/ledger/hand-deliveries.ts'
 import type { AnswerParts } from './answer-parts.ts'
-import { answersAbout } from './ledger.ts'
+import { answersAbout, ordersOf } from './ledger.ts'
 import {
   eventsOfSales,
   requeueEvents,
@@ -20,6 +20,7 @@ import {
 } from './sale-events.ts'
 import { eventContext, isServedByHandler, tooLate } from './handler-answers.ts'
 import { closeSql } from '../../base/core/finding-states.ts'
+import { unmarkedRow } from '../../orders/rules/finding-kinds.ts'
 
 export interface Answer {
   /** The numbers of "Give the rest", or null for "I give all of it myself". Default: the stored choice, or else null. */
@@ -99,6 +100,15 @@ async function closeUnknownPrices(
   })
 }
 
+/** The decision that takes the delivery back can fail, and the problem would go on asking for the row to be marked. */
+async function closeUnmarkedRows(s: string, tx: Executor, delivery: HandDelivery): Promise<void> {
+  const orders = await ordersOf(s, tx, [delivery])
+  await tx.query({
+    text: `${closeSql(s)} where order_id = any ($1::text[]) and kind || '' = 'row_differs' and state <> 'closed' and evidence ->> 'reason' = $2`,
+    values: [orders.map(({ id }) => id), unmarkedRow],
+  })
+}
+
 /** An event that a dismissal has settled stays so, and so does one whose sale has another answer. */
 export async function followUndo(
   parts: AnswerParts,
@@ -121,8 +131,10 @@ export async function followUndo(
       if (parts.config.billing) await queueReviews(s, tx, await recordedSales(s, tx, removed))
       const keys: string[] = []
       for (const each of removed)
-        if ((await answersAbout(s, tx, [each])).length === 0)
+        if ((await answersAbout(s, tx, [each])).length === 0) {
           keys.push(...(await requeueEvents(ctx.db, tx, stopped.get(each) ?? [], by)))
+          await closeUnmarkedRows(s, tx, each)
+        }
       return keys
     },
     requireStopped() {},

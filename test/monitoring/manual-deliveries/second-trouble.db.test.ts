@@ -232,6 +232,8 @@ it.each([false, true])('reports an undo that still fails (then served: %s)', asy
   expect([code, stdout]).toEqual([0, expect.stringContaining('no longer marked')])
   const [, explain] = /not done yet.*"hookledger (explain .+?)".*replay --failed/.exec(stderr)
   expect((await shop.cli(explain)).stdout).toContain('a bad deploy')
+  await shop.pass(11 * minute)
+  expect(await shop.findings('row_differs')).toEqual([])
   const [problem] = await shop.findings()
   expect((await (await shop.api()).get(`/findings/${problem.id}`)).unserved).toHaveLength(1)
   if (isServed) {

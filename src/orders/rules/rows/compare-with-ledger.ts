@@ -12,6 +12,8 @@ import { balanceOf, moneyKinds, problemsOf, keptProblems } from '../decide/state
 import { refusalOf, rowDifference } from '../decide/row-difference.ts'
 import { expiryWarning } from '../decide/changes-without-event.ts'
 import { rowOf } from '../sales/row.ts'
+import { unmarkedRow } from '../finding-kinds.ts'
+import { isFinishedSql } from '../../../engine/inbox/event-failures.ts'
 
 export interface InspectedOrder {
   readonly id: string
@@ -59,7 +61,10 @@ export async function inspectOrders(
       rowDifference(facts, row, Date.now()) ??
       expiryWarning(facts, row, Date.now()) ??
       (await canceledWork(db, tx, id, facts))
-    const isWorking = seen !== null && (await awaitsOperations(db, tx, id, facts))
+    const isWorking =
+      seen === unmarkedRow
+        ? await isUndoFailing(db, tx, id)
+        : seen !== null && (await awaitsOperations(db, tx, id, facts))
     const awaitsPayment = row?.state === 'open' && underWay(facts).length === 0
     const approved = awaitsPayment && balanceOf(facts, row) > 0n ? approvals(facts) : []
     const overdue = approved.filter(({ approvedMs }) => Date.now() - approvedMs >= approvalMs)
@@ -96,6 +101,16 @@ export function stillHolds(kind: string, inspected: InspectedOrder | undefined):
   // Until the order is decided again, a row that has become usable has fulfilled nothing.
   if (facts.lastChange?.state === 'held' && keptProblems(facts, row).length === 0) return true
   return problemsOf(facts, row).some((each) => each.kind === kind)
+}
+
+/** The order still shows a delivery by hand that the owner has taken back, so nobody must mark its row. */
+async function isUndoFailing({ schema: s }: Database, tx: Executor, id: string): Promise<boolean> {
+  const failing = await tx.query({
+    text: `select from ${s}event_failures f join ${s}inbox_events e using (event_key)
+      where f.order_id = $1 and starts_with(e.event_id, 'undelivered:') and not ${isFinishedSql(s, 'f.event_key')} limit 1`,
+    values: [id],
+  })
+  return failing.length > 0
 }
 
 /** Whether the hooks left the row unpaid, and an operation of `fulfill` may still mark it. */
