@@ -30,6 +30,13 @@ const libraryStatuses: Readonly<Partial<Record<ErrorCode, number>>> = {
   HKL_BILLING_BUSY: 503,
 }
 
+/** Buyers cause these on any good day, and the code says all, so they are not logged. */
+const ordinaryCodes: readonly ErrorCode[] = [
+  'HKL_BILLING_SUBSCRIBED',
+  'HKL_BILLING_NO_CUSTOMER',
+  'HKL_BILLING_PROMOTION_CODE',
+]
+
 /** Withholds every `detail`, and adds its `exponent` to every currency. */
 export function respond(
   body: unknown,
@@ -59,6 +66,6 @@ export function respondToError(error: unknown, log: (error: unknown) => void): R
   const status = error instanceof WrongContentType ? 415 : ownStatuses[code]
   if (status !== undefined)
     return respond({ code, message }, status, status === 429 ? { 'retry-after': '60' } : {})
-  log(error)
+  if (!ordinaryCodes.includes(code)) log(error)
   return respond({ code }, libraryStatuses[code] ?? 500)
 }
