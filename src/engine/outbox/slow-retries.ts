@@ -36,12 +36,26 @@ function dueSql(s: string): string {
       and not exists (select from ${s}outbox_operations other where other.destination = o.destination and other.next_attempt_at <= now() offset 0))`
 }
 
+/** Those of these operations that would deliver what has been refunded or disputed. */
+export async function returnedOperations(
+  s: string,
+  tx: Executor,
+  operationIds: readonly string[],
+): Promise<ReadonlySet<string>> {
+  if (operationIds.length === 0) return new Set()
+  const rows = await tx.query<{ id: string }>({
+    text: `select operation_id::text as id from ${s}outbox_operations o where operation_id = any ($1::uuid[]) and ${isReturnedSql(s)}`,
+    values: [[...operationIds]],
+  })
+  return new Set(rows.map(({ id }) => id))
+}
+
 /**
- * Whether the operation `o` would deliver what has been refunded, disputed or reversed. One whose order has left its
+ * Whether the operation `o` would deliver what has been refunded or disputed. One whose order has left its
  * `while_states` is not held, because the dispatcher cancels it. A sale of billing can still be `paid` during a refund or
  * a dispute, so there the recorded events count too.
  */
-function isHeldSql(s: string): string {
+function isReturnedSql(s: string): string {
   const event = `coalesce((select event_key from ${s}operation_events where operation_id = o.operation_id),
     (select event_key from ${s}ledger_decisions where decision_id = o.decision_id))`
   const state = `(select state from ${s}orders where order_id = o.order_id)`
@@ -49,9 +63,15 @@ function isHeldSql(s: string): string {
   return `case when ${state} <> all (o.while_states) then false
     when o.while_states = '{paid,disputed}' then ${isReturned}
     when o.effect_type = 'hook' and o.effect_reference ~ '^paid(:|$)' then ${isReturned} or ${s}is_payment_returned(${event}, null)
-    when o.effect_type is null then ${s}is_payment_returned(${event}, null)
-    else exists (select from ${s}fulfillment_effects e
-      where (e.order_id, e.effect_type, e.effect_reference) = (o.order_id, o.effect_type || ':reversed', o.effect_reference)) end is true`
+    when strpos(o.destination, ':') = 0 and (o.order_id is null
+      or exists (select from ${s}ledger_decisions where event_key = ${event} and final and kind = 'handled')) then ${s}is_payment_returned(${event}, null) end is true`
+}
+
+/** A dead operation also stays dead if its workflow has reversed its effect since. */
+function isHeldSql(s: string): string {
+  return `(${isReturnedSql(s)} or (select state from ${s}orders where order_id = o.order_id) <> all (o.while_states) is not true
+    and exists (select from ${s}fulfillment_effects e
+      where (e.order_id, e.effect_type, e.effect_reference) = (o.order_id, o.effect_type || ':reversed', o.effect_reference)))`
 }
 
 /** `requireSameDatabase` records a restore that nobody has noticed yet. */

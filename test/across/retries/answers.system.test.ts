@@ -149,3 +149,27 @@ it.each(Object.keys(flags))('lets 0.12.0 finish a slow retry of %s', async (kind
   await shop.wait(hour, hour)
   expect([await shop.served(), await shop.problems()]).toEqual([['paid'], []])
 })
+
+it('lets reconciliation serve a withheld sale whose dispute 0.12.0 has recorded as won', async () => {
+  const shop = await open('inTransaction')
+  const { paymentIntent } = await shop.failSale()
+  const { id } = shop.stripe.openDispute({ paymentIntent })
+  await shop.deliver()
+  await shop.repair()
+  await shop.wait(10 * minute, 5 * minute)
+  shop.stripe.closeDispute(id, 'won')
+  await shop.receive()
+  await shop.cron(shop.instance(releases.last))
+  expect([await shop.column('select state from orders'), await shop.served()]).toEqual([
+    ['paid'],
+    [],
+  ])
+
+  shop.options = { reconcile: { callsPerSecond: 10_000 } }
+  shop.app = shop.instance()
+  for (const hours of [1, 3, 25, 3]) {
+    await shop.pass(hours * hour)
+    await shop.app.runOnce({ budgetMs: 120_000 })
+  }
+  expect([await shop.served(), await shop.problems()]).toEqual([['paid'], []])
+})

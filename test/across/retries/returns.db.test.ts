@@ -156,3 +156,37 @@ it('lets only a replay by id run the handler of a refunded payment', async () =>
   await shop.cron()
   expect(await shop.served()).toEqual(['paid'])
 })
+
+it.each(['outbox', 'afterCommit'])('stops the pending retries of %s at a refund', async (kind) => {
+  const shop = await open(kind)
+  await shop.break()
+  const [first, second] = [shop.buy(), shop.buy(), shop.buy()]
+  await shop.deliver()
+  await shop.wait(2 * minute)
+  const { id } = shop.stripe.refund({ paymentIntent: first.paymentIntent })
+  shop.stripe.refund({ paymentIntent: second.paymentIntent })
+  await shop.receive()
+  await shop.repair()
+  await shop.wait(5 * minute)
+  expect([await deliveries(shop), await shop.problems()]).toEqual([1, ['operation_dead']])
+
+  shop.stripe.failRefund(id)
+  await shop.deliver()
+  await shop.wait(2 * hour, hour)
+  expect(await deliveries(shop)).toBe(2)
+})
+
+it.each(['handler', 'inTransaction'])('guards a replay of %s before it is dead', async (kind) => {
+  const shop = await open(kind)
+  await shop.break()
+  const { paymentIntent } = shop.buy()
+  await shop.deliver()
+  shop.stripe.refund({ paymentIntent })
+  await shop.receive()
+  await shop.repair()
+  const keys = await shop.column('select event_key from inbox_delayed')
+  const by = { reason: 'fixed', actor: 'ada' }
+  const { replayed } = await replayKeys(partsOf(shop.app).database(), 'delayed', keys, by)
+  await shop.cron()
+  expect([replayed.length, await deliveries(shop)]).toEqual([1, 0])
+})

@@ -7,6 +7,7 @@ import type { DispatchContext } from '../dispatch/dispatch-context.ts'
 import { traitsOf } from '../dispatch/dispatch-context.ts'
 import { planOf, type OperationStanding } from './next-step.ts'
 import { heldMs } from '../dispatch/due.ts'
+import { returnedOperations } from '../slow-retries.ts'
 
 /** An operation that is due. */
 export interface Candidate {
@@ -95,11 +96,16 @@ export interface SortedCandidates {
   readonly newWindows: readonly Candidate[]
   readonly lookups: readonly Candidate[]
   readonly outlived: readonly Outlived[]
+  /** Retries that would deliver what has been refunded or disputed. */
+  readonly returned: readonly Candidate[]
   readonly postponed: readonly Postponed[]
 }
 
 /** The net under operations that wait for an earlier one: its end makes them due at once. */
 const blockedMs = 30_000
+
+/** A call that fails in passing is simply repeated, as if it had been sent just before the refund. */
+const uncheckedMs = 60_000
 
 /** Sorts what is due; locks the orders of those that make sense only in some states of them. */
 export async function sortCandidates(
@@ -114,7 +120,15 @@ export async function sortCandidates(
   const postponed: Postponed[] = []
   const traits = traitsOf(ctx.destination)
   const orders = await lockOrders(ctx.db.schema, tx, due)
+  const retries = due.filter(
+    ({ attempts, ageMs, standing, blocked }) =>
+      attempts > 0 && ageMs > uncheckedMs && !standing.uncertain && !blocked,
+  )
+  const ids = retries.map(({ operationId }) => operationId)
+  const returnedIds = await returnedOperations(ctx.db.schema, tx, ids)
+  const returned = due.filter(({ operationId }) => returnedIds.has(operationId))
   for (const candidate of due) {
+    if (returnedIds.has(candidate.operationId)) continue
     const { standing, orderId, whileStates } = candidate
     if (candidate.blocked) {
       postponed.push({ candidate, nextInMs: blockedMs, reason: null })
@@ -141,7 +155,7 @@ export async function sortCandidates(
       if (plan.newWindow) newWindows.push(candidate)
     }
   }
-  return { calls, newWindows, lookups, outlived, postponed }
+  return { calls, newWindows, lookups, outlived, returned, postponed }
 }
 
 interface OrderRow {

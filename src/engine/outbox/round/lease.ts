@@ -7,6 +7,7 @@ import { codeSql, storedCodeSql } from '../../../base/core/failure-codes.ts'
 import type { Executor, Value } from '../../../base/postgres/executor.ts'
 import { storable } from '../../../base/postgres/storable-text.ts'
 import { runParts, type WritePart } from '../../../base/postgres/write-parts.ts'
+import { scheduleCalls } from '../slow-retries.ts'
 import type { Candidate, Outlived, Postponed, SortedCandidates } from './candidates.ts'
 import { figuresUpdate, figuresValues, type FiguresAfter } from './destination-row.ts'
 import type { DispatchContext, LeasedOperation } from '../dispatch/dispatch-context.ts'
@@ -111,8 +112,9 @@ async function writeLeases(
 export async function writeUncalled(
   ctx: DispatchContext,
   tx: Executor,
-  { outlived, postponed }: SortedCandidates,
+  { outlived, returned, postponed }: SortedCandidates,
 ): Promise<void> {
+  await stopReturned(ctx, tx, returned)
   if (outlived.length === 0 && postponed.length === 0) return
   const asked = postponed.filter((each) => each.nextInMs === null)
   const found: OperationFinding[] = asked.map(({ candidate, reason }) => {
@@ -128,6 +130,38 @@ export async function writeUncalled(
     ...canceledParts(ctx, outlived),
     ...findingParts(ctx, found, settled),
   ])
+}
+
+/** They become dead, and are looked at again in an hour, because a refund can fail and a dispute can be won. */
+async function stopReturned(
+  ctx: DispatchContext,
+  tx: Executor,
+  returned: readonly Candidate[],
+): Promise<void> {
+  if (returned.length === 0) return
+  const s = ctx.db.schema
+  const found = returned.map(({ operationId, orderId, attempts }): OperationFinding => {
+    const figures = {
+      operation: operationId,
+      destination: ctx.name,
+      attempts,
+      cause_code: 'returned',
+    }
+    return { kind: 'operation_dead', operationId, orderId, figures }
+  })
+  const stopped = {
+    name: 'stopped',
+    sql: `stopped as (update ${s}outbox_operations set state = 'dead', next_attempt_at = null, flagged = true,
+        last_error = :2::text, error_code = ${storedCodeSql("'returned'", ':2::text')}
+      where operation_id = any (:1::uuid[]) returning 1)`,
+    values: [found.map(({ operationId }) => operationId), 'its payment was refunded or disputed'],
+  }
+  await runParts(tx, [stopped, ...findingParts(ctx, found, [])])
+  await scheduleCalls(
+    s,
+    tx,
+    found.map(({ operationId }) => ({ operationId, inMs: 3_600_000 })),
+  )
 }
 
 function postponedParts(s: string, postponed: readonly Postponed[]): WritePart[] {

@@ -68,10 +68,12 @@ export const operationKinds: KindTable<OperationKind> = {
     isCondition: true,
     meaning: 'An operation was rejected, or has failed every attempt.',
     cause: 'A message or request could not be sent.',
-    advice: ({ retried }) =>
-      retried === true
-        ? 'Retries continue for three days, and this closes when one succeeds. To be faster, open the operation and retry it, as with hookledger outbox retry. If you do its work by hand, resolve or discard it first.'
-        : 'Open the operation and retry, resolve or discard it, as with hookledger outbox retry.',
+    advice: ({ retried, cause_code: code }) =>
+      code === 'returned'
+        ? returnedCallAdvice
+        : retried === true
+          ? 'Retries continue for three days, and this closes when one succeeds. To be faster, open the operation and retry it, as with hookledger outbox retry. If you do its work by hand, resolve or discard it first.'
+          : 'Open the operation and retry, resolve or discard it, as with hookledger outbox retry.',
     unserved: 'its outbox operation could not be sent',
     isUnservedDespiteAccess: true,
   },
@@ -238,6 +240,9 @@ const stoppedAdvice: Partial<Record<FailureCode, string>> = {
   overtaken:
     'A later event about the same object has succeeded, so a retry could overwrite newer data. Do by hand what is still missing, and dismiss this.',
 }
+
+export const returnedCallAdvice =
+  'It is not sent unless, within three days, the refund fails or you win the dispute. If the buyer is owed nothing, discard it, as with hookledger outbox discard.'
 
 export const retriesContinue =
   'Retries continue for three days, or for orders and billing until they succeed, and this closes when one does.'

@@ -1,4 +1,5 @@
 /** Emails, messages and requests that their destination does not take. */
+import { returnedCallAdvice } from '../../../engine/workflow/kinds/operation.ts'
 import type { CallFailure, StoredError } from '../../../base/core/failure-codes.ts'
 import { hookDestinationName } from '../../../billing/rules/hooks.ts'
 import { callFailureOf } from '../stored-errors.ts'
@@ -100,6 +101,14 @@ function failedWords(
   const things = isEmail
     ? plural(count, 'email')
     : `${plural(count, isProvider(name) ? 'request' : 'message')} to ${name}`
+  if (stored.errorCode === 'returned')
+    return {
+      code: 'destination_fails',
+      name,
+      title: `${things} ${count === 1 ? 'is' : 'are'} withheld`,
+      reason: 'The payment was refunded or disputed before a call succeeded.',
+      action: returnedCallAdvice,
+    }
   const retry = `run hookledger outbox retry --destination ${name} --now --reason fixed`
   const next = [
     unknown > 0 &&

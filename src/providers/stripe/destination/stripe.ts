@@ -59,6 +59,8 @@ const maker = 'stripeCalls()'
  *   calls.
  * - 409, 5xx, a lost connection and an invalid response are uncertain.
  *
+ * A dead call is not retried slowly, because it may move money that an operator has moved by hand since.
+ *
  * Stripe replays a key's first response for 24 hours, even a 500. After 22 hours, Hookledger
  * searches for `metadata.hookledger_operation` instead, and uses a new key only if the complete
  * list lacks the object. For objects that lists can omit, such as customers, products, prices,
@@ -110,7 +112,6 @@ function destinationOf(options: StripeCallsOptions): Destination<StripeCall> {
   return Object.freeze<Destination<StripeCall>>({
     kind: 'stripe',
     contract: resolved.contract,
-    outlastsOutage: options.contract?.maxAttempts === undefined,
     encode({ body, operationId }) {
       const apiVersion = given ?? sdkVersion() ?? null
       const bytes = writeStripeCall(body, { operationId, account, apiVersion })

@@ -124,10 +124,12 @@ export async function moveToReady(
 ): Promise<void> {
   const s = db.schema
   const kept = from === 'deferred' || from === 'delayed'
+  // Without its attempts, only this mark tells the worker to check for a refund.
+  const hasFailed = from === 'delayed' ? ' or attempts > 0 and deadline_at is null' : ''
   await tx.query({
     text: `with taken as (
         delete from ${s}${replayableTables[from]} where event_key = any ($1::bigint[])
-        returning event_key, received_on, ${kept ? 'deadline_at, waits_for, overdue' : `null::timestamptz as deadline_at, null::text as waits_for, ${from === 'dead'} as overdue`}),
+        returning event_key, received_on, ${kept ? `deadline_at, waits_for, overdue${hasFailed} as overdue` : `null::timestamptz as deadline_at, null::text as waits_for, ${from === 'dead'} as overdue`}),
       unwaited as (delete from ${s}inbox_waits w using taken t where w.event_key = t.event_key),
       readied as (
         insert into ${s}inbox_ready (event_key, received_on, attempts, deadline_at, waits_for, overdue)
