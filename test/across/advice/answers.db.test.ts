@@ -75,6 +75,8 @@ row('delivery_unmatched', 'keep the answer for a checkout that can be traced aga
   app: { kind: 'rows' },
   async cause(shop) {
     const { fault, events } = await answerBlindly(shop, 'id')
+    // Only the payment of an open row is due, and so waits for the checkout to be traced.
+    await shop.rows(`update shop.carts set state = 'open'`)
     await shop.deliver(events.filter(({ type }) => type === 'payment_intent.succeeded'))
     return fault
   },
@@ -83,6 +85,7 @@ row('delivery_unmatched', 'keep the answer for a checkout that can be traced aga
     problem.says(/^Run hookledger reconcile\. If this stays open/)
     await problem.run(/^reconcile/)
     expect(await findProblem(shop, 'delivery_unmatched')).toBeUndefined()
+    await shop.markRow('ada')
   },
   money: { ada: once },
 })
