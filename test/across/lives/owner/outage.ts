@@ -1,20 +1,22 @@
 /** A bad deploy fails every sale. The owner serves one buyer by hand, corrects the code, and replays as advised. */
+import { hour } from '../books.ts'
 import { demand } from '../oracle/history.ts'
 
 /**
  * @param step `lost` keeps the served buyer's webhooks back, and `again` sends them once the code is corrected. With
  *   `retried`, no event dies. `dismissal` tries to settle the served buyer's dead events, or postpones the next buyer's.
  *   With `settlesFirst`, a script tries that before the answer. With `mistake`, the owner also answers for the next
- *   buyer, and takes that back.
+ *   buyer, and takes that back. With `hours`, the outage lasts that long under the default limits, and nobody replays.
  */
 export async function outage(shop, step) {
-  const { who = 0, lost, again, retried, dismissal, settlesFirst, mistake } = step
+  const { who = 0, lost, again, retried, dismissal, settlesFirst, mistake, hours } = step
   // A lost webhook of an earlier sale is recovered before the outage.
   await shop.wait({ hours: 1 })
-  shop.badDeploy = { limits: retried ? {} : { maxAttempts: 1 } }
+  shop.badDeploy = { limits: retried || hours ? {} : { maxAttempts: 1 } }
   await shop.deploy()
   const served = await failSale(shop, { lost })
   const webhooks = shop.lastWebhooks
+  if (hours) await failAllAttempts(shop)
   await shop.serveByHand(served)
   served.isHandledByHand = shop.drawn.hasHandler
   const ids = shop.idsToAnswer(served)
@@ -39,20 +41,41 @@ export async function outage(shop, step) {
     await dismissDead(shop, ' --until 30d')
     waiting.push(await failSale(shop))
   }
+  if (hours) {
+    // Their signatures do not outlast the outage.
+    if (again) await shop.post(webhooks)
+    await failAllAttempts(shop)
+    for (let part = 0; part < 4; part++) await waitBroken(shop, hours / 4)
+  }
   const problem = (await shop.problems()).find(({ kind }) => kind === 'hook_fails')
   demand(problem || retried, 'no problem reports the dead events')
   shop.badDeploy = undefined
   await shop.deploy()
-  if (again) await shop.post(webhooks)
-  await replay(shop, problem)
+  if (again && !hours) await shop.post(webhooks)
+  if (!hours) await replay(shop, problem)
   await shop.wait({ hours: 1 })
   await shop.count()
   for (const { ids: sale, received } of waiting)
-    demand(received.length > 0, 'the replay leaves a buyer unserved', sale)
+    demand(received.length > 0, 'the end of the outage leaves a buyer unserved', sale)
 }
 
 /** Only a replay by id runs a handler that an answer has skipped. */
 const settledEvents = `select evidence ->> 'event' as event from hookledger.findings where kind = 'dead_event' and state = 'dismissed'`
+
+async function failAllAttempts(shop) {
+  for (let attempt = 1; attempt < 10; attempt++) {
+    await shop.pass(1000 * 2 ** attempt)
+    await shop.work()
+  }
+}
+
+/** Reconciliation rightly reports that the events which it has recovered fail too. */
+async function waitBroken(shop, hours) {
+  await shop.pass(hours * hour)
+  const { failures = [] } = await shop.app.runOnce({ budgetMs: 120_000 })
+  const others = failures.filter((each) => !each.includes('a bad deploy'))
+  demand(others.length === 0, 'the cron route fails', others)
+}
 
 async function failSale(shop, step = {}) {
   await shop.buy(step)

@@ -66,5 +66,7 @@ export function generate(family, seed) {
     if (step.do === 'outage') Object.assign(step, maybe('settlesFirst', 0.3), maybe('mistake', 0.4))
   if (kind === 'billing' && shop.provider === 'stripe')
     Object.assign(shop, maybe('hasHandler', 0.5))
+  for (const step of steps)
+    if (step.do === 'outage' && random() < 0.5) step.hours = pick([0.5, 3, 48])
   return { kind, shop, steps }
 }
