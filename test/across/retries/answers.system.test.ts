@@ -18,7 +18,9 @@ const flags = { handler: '', fulfill: '', inTransaction: ' --myself' }
 
 async function settleOne(shop, version) {
   const [id] = await shop.column(`select finding_id from findings where kind = 'dead_event'`)
-  return command(shop, version, `problems dismiss ${id} --reason served`)
+  // Only 0.12.0 lets a bare dismissal settle a sale.
+  const flag = version === 'current' ? ' --done' : ''
+  return command(shop, version, `problems dismiss ${id}${flag} --reason served`)
 }
 
 async function expectNeverServed(shop) {
@@ -86,7 +88,9 @@ it('skips an event whose settlement has yet to commit', async () => {
   await holder.query('begin; lock table operator_acts in share mode')
   const settling = settleOne(shop, 'current')
   await until(
-    () => shop.column('select 1 from pg_locks where not granted'),
+    () =>
+      shop.column(`select 1 from pg_locks where not granted and relation = 'operator_acts'::regclass
+      and database = (select oid from pg_database where datname = current_database())`),
     (waits) => waits.length > 0,
   )
   const isQueued = await shop.queueRetries()

@@ -46,9 +46,17 @@ export const known = {
     { provider: 'lemon', from: 'stored' },
     'outage',
   ),
-  'a handler heals after 30 minutes': life('handlers', { from: 'stored' }, { do: 'outage', hours: 0.5 }),
+  'a handler heals after 30 minutes': life(
+    'handlers',
+    { from: 'stored' },
+    { do: 'outage', hours: 0.5 },
+  ),
   'rows heal after 3 hours': life('rows', {}, { do: 'outage', hours: 3, mistake: true }),
-  'billing heals after 2 days': life('billing', { givesRest: true }, { do: 'outage', hours: 48, again: true }),
+  'billing heals after 2 days': life(
+    'billing',
+    { givesRest: true },
+    { do: 'outage', hours: 48, again: true },
+  ),
   'a held payment is postponed': life('rows', {}, 'underpay', { do: 'attend', postpones: true }),
   'a mistyped id matches nothing': life('sales', {}, 'mistype'),
   'a mistyped id is the next sale of billing': life(
