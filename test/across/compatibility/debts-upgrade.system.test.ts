@@ -67,7 +67,7 @@ it('serves a declined sale, and follows a failed refund and a retry in parts', a
   expect(await column(openFindings)).toEqual(['refund_failed', 'request_failed'])
   expect(await column(outcomes)).toEqual(['declined', 'reported', 'reported'])
 
-  await runCliIn(current, ['takings', 'confirm', '--all', ...config], env(book, film))
+  await runCliIn(current, ['payments', 'confirm', '--all', ...config], env(book, film))
   const app = startRemoteApp(current, env(book, film))
   stripe.refund({ paymentIntent: failed.payment_intent, amount: 900 })
   await work(app)

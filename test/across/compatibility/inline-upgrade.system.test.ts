@@ -1,7 +1,9 @@
 /** The table of inline handlers belongs to the app, so no migration can change its columns or its keys. */
 import { expect, it, onTestFinished } from 'vitest'
+import { createDatabase } from '../../../src/base/postgres/connection/pool.ts'
+import { migrate } from '../../../src/base/postgres/schema/migrate.ts'
 import { createTestDatabase } from '../../support/test-database.ts'
-import { checkOutRelease, current, runIn, runShopCli } from './released.ts'
+import { checkOutRelease, current, runIn } from './released.ts'
 
 it.each([
   ['0.9.0', 'inline'],
@@ -29,7 +31,7 @@ it.each([
   await expect(run(released, 'dies', 'evt_killed')).rejects.toMatchObject({ signal: 'SIGKILL' })
   expect(await credited()).toEqual(['evt_done'])
 
-  if (mode === 'stored') await runShopCli(current, database.url, 'migrate')
+  if (mode === 'stored') await migrate(createDatabase(pool, 'hookledger'), { environment: 'test' })
   const all = ['evt_done', 'evt_failed', 'evt_killed']
   expect(await run(current, mode, ...all)).toBe('200 200 200 ')
   expect(await credited()).toEqual(all)

@@ -133,9 +133,9 @@ function findingAdvice(stored: StoredError): string {
 function byHandAdvice(hasOrder: boolean, hook: string | null): string {
   const record = 'hookledger payments delivered SALE'
   if (hook?.startsWith(`${phrases.handlerOf} `))
-    return `If you have done the handler's work by hand, first run ${record} --handler. If its event is not about a payment, run hookledger problems dismiss PROBLEM --done instead.`
+    return `If you have done the handler's work by hand, first run ${record} --handler. If its event is not about a payment, the command is hookledger problems dismiss PROBLEM --done.`
   return hasOrder
-    ? `If you have served a buyer by hand, record that first with ${record}. For the work of a hook such as refunded, run hookledger problems dismiss PROBLEM --done instead.`
+    ? `If you have served a buyer by hand, record that first with ${record}. For the work of a hook such as refunded, the command is hookledger problems dismiss PROBLEM --done.`
     : `If you have served a buyer by hand, first dismiss the problem of its event as settled. For a sale of orders or billing, run ${record} instead.`
 }
 
