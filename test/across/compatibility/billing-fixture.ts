@@ -3,7 +3,7 @@ import { createStripeDouble, serveStripeDouble } from 'hookledger/testing'
 import { expect } from 'vitest'
 import { createTestDatabase } from '../../support/test-database.ts'
 import { secret } from './app.ts'
-import { checkOutRelease, runCliIn, startIn } from './released.ts'
+import { checkOutRelease, outliveHeartbeats, runCliIn, startIn } from './released.ts'
 
 export const config = ['--config', 'test/across/compatibility/billing.config.js']
 
@@ -86,7 +86,6 @@ export async function createBillingFixture() {
   await runCliIn(release.released, ['migrate', ...config], envOf(database))
   const pool = database.pool()
   await pool.query('create table public.hooks (phase text, hook text, subject text, key text)')
-  await pool.end()
 
   await step('settle', finishedHistory(shop))
   const unfinished = unfinishedHistory(shop)
@@ -97,6 +96,9 @@ export async function createBillingFixture() {
   const died = await step('interrupt', unfinished).catch((error) => error)
   expect(died.signal, died.message).toBe('SIGKILL')
   outage.remove()
+  // Once for all copies, so that they agree.
+  await outliveHeartbeats(pool)
+  await pool.end()
   const close = async () => {
     await served.close()
     await database.drop()

@@ -44,6 +44,12 @@ export const changedResults: RegExp[] = [
   /^billing sync \.output\[0\]\.changes\[0\]\.(order|subject|change): /,
   // The advice for a rejected payment says where to refund it if no repair can.
   /Plan a repair to refund the payment or to accept it.* became .*Plan a repair to refund/,
+  /^GET \/api\/overview \.output\.todo\[\d+\]\.text: "Unknown price /,
+  // Unserved sales are the rows of one list, and come first. It also has the sale that names no user.
+  /^GET \/api\/orders\/\S+ \.output\.unserved: true became \{/,
+  /^GET \/api\/overview \.output\.unserved\.(count|orders|events|items\[[0-4]\]\.\S+): /,
+  // A dismissal that needed a note is now refused.
+  /^GET \/api\/bulk\/\S+ \.output\.notes: \[\] became undefined$/,
   // A problem has its advice only as `advice`.
   /\.evidence\.fix: .* became undefined$/,
   /^GET \/api\/export\/findings\.csv\S* \S+ evidence: "\{\\"fix\\":/,

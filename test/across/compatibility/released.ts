@@ -108,7 +108,7 @@ export const runShopCli = (directory, url, ...args) =>
   })
 
 /** A killed process of a release before 0.12.0 makes `migrate` refuse for 30 seconds. This skips them. */
-async function outliveHeartbeats(pool: pg.Pool) {
+export async function outliveHeartbeats(pool: pg.Pool) {
   await pool.query(`do $$ begin
     update hookledger.processes set seen_at = now() - interval '31 seconds'
     where seen_at > now() - interval '30 seconds' and version ~ '^0[.]([0-9]|1[01])[.]';
