@@ -41,8 +41,8 @@ it('advises the replay of a dead event until its sale is answered', async () => 
   const { title, advice, finding_id: id } = finding
   expect(await problems()).toMatchObject([{ title, advice, fix: 'replay' }])
   expect(await explain()).toContain(title)
-  const { unserved: sales } = await api.get(`/findings/${id}`)
-  await api.post('/takings/delivered', { sales, reason: 'served by hand' })
+  const { event } = await api.get(`/findings/${id}`)
+  await api.post(`/events/${event.id}/delivered`, { reason: 'served by hand' })
   expect(await problems()).toEqual([])
   expect(await explain()).not.toContain('replay')
 })
