@@ -81,6 +81,14 @@ export function mergedSubjectsSql(s: string, subject: string): string {
   return `array(select ${present} union all select g.from_subject from ${s}subject_merges g where g.into_subject = ${present})`
 }
 
+/** SQL for a table's rows of an array of subjects. With `= any`, a plan that dates from a small table scans all of it. */
+export function rowsOfSubjectsSql(s: string, table: string, subjects: string): string {
+  return `(select t.* from unnest(${subjects}) k(subject), lateral (select * from ${s}${table} where subject = k.subject offset 0) t)`
+}
+
+const ownOrdersSql = (s: string): string =>
+  rowsOfSubjectsSql(s, 'orders', mergedSubjectsSql(s, '$1::text'))
+
 type Subscribed = BillingOverview['subscriptions'][number]
 type Purchase = BillingOverview['purchases'][number]
 
@@ -97,11 +105,12 @@ export async function subscriptionsOf(
         l.memo ->> 'periodEnd' as "periodEnd", l.memo ->> 'endsAt' as "endsAt",
         case when l.memo #>> '{scheduled,at}' > coalesce(l.memo ->> 'periodStart', '') and p.state <> 'ended'
           then l.memo -> 'scheduled' end as scheduled
-      from ${s}orders o cross join lateral (select ${memoSql(s, 'o.order_id')} as memo offset 0) l
+      from ${ownOrdersSql(s)} o cross join lateral (select ${memoSql(s, 'o.order_id')} as memo offset 0) l
       cross join lateral (select ${presentStateSql(s, 'o.state', 'l.memo')} as state) p
-      where o.subject = any (${mergedSubjectsSql(s, '$1::text')}) and o.workflow like 'billing-%-subscription'
+      where o.workflow like 'billing-%-subscription'
       order by o.opened_at desc, o.order_id`,
     values: [subject],
+    repeated: true,
   })
   const named = (some: readonly MemoItem[]): Subscribed['items'] =>
     some.map(({ product, quantity, price: id = '' }) => ({
@@ -185,10 +194,12 @@ async function salesOf(
         (select coalesce(jsonb_agg(i.data - 'lots' order by i.effect_reference), '[]')
           from ${s}fulfillment_effects i where i.order_id = o.order_id and i.effect_type = 'item' and i.data ? 'line' and not i.data ? 'isSupplement') as sold,
         e.data -> 'lines' as lines, e.amount::float8 as amount, e.currency, e.data ->> 'paidAt' as "paidAt"
-      from ${s}orders o join ${s}fulfillment_effects e on e.order_id = o.order_id and e.effect_type = 'sale'
-      where o.subject = any (${mergedSubjectsSql(s, '$1::text')}) and o.workflow like 'billing-%-sale' and e.data ? 'lines'
+      from ${ownOrdersSql(s)} o,
+        lateral (select * from ${s}fulfillment_effects where order_id = o.order_id and effect_type = 'sale' offset 0) e
+      where o.workflow like 'billing-%-sale' and e.data ? 'lines'
       order by "paidAt" desc, o.opened_at desc, o.order_id`,
     values: [subject],
+    repeated: true,
   })
   const withLine = (isRecurring: boolean): Purchase[] =>
     rows

@@ -37,6 +37,7 @@ export async function topUpsOf(s: string, q: Queryable, subject: string): Promis
         bought_this_month as "boughtThisMonth", state, stop_reason as reason
       from ${s}top_ups where subject = ${presentSubject(s, '$1::text')} order by credit`,
     values: [subject],
+    repeated: true,
   })
   return rows.map(({ reason, addOns, ...rule }) => ({
     ...rule,

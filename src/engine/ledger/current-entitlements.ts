@@ -19,6 +19,7 @@ export async function currentEntitlements(
     text: `select entitlement, quantity, valid_until from ${db.schema}current_entitlements
       where subject = ${presentSubject(db.schema, '$1::text')} order by entitlement`,
     values: [subject],
+    repeated: true,
   })
   return rows.map(entitlementOf)
 }

@@ -3,7 +3,7 @@ import { presentSubject } from '../../../base/postgres/present-subject.ts'
 import type { Queryable } from '../credits/call.ts'
 import { isoTimeSql } from '../credits/reads.ts'
 import type { SubscriptionStatus } from '../facts.ts'
-import { mergedSubjectsSql } from '../overview.ts'
+import { mergedSubjectsSql, rowsOfSubjectsSql } from '../overview.ts'
 import { memoSql, presentStateSql, type Memo } from '../subscription/memo.ts'
 import { startingOrdersSql } from '../subscription/starting.ts'
 import type { Usage } from '../usage/counting.ts'
@@ -68,10 +68,10 @@ export async function readStored(
   const [row] = await q.query<{ account: string }>({
     text: `with me as materialized (select ${mergedSubjectsSql(s, '$1::text')} as subjects),
       links as (select l.source_id, l.customer_id, n.provider
-        from me, ${s}customer_links l join ${s}sources n using (source_id)
-        where l.subject = any (me.subjects) and not starts_with(l.customer_id, n.provider || ':')),
-      own as (select o.order_id, o.state, o.opened_at from me, ${s}orders o
-        where o.subject = any (me.subjects) and (o.workflow like 'billing-%-subscription' or o.state = 'disputed')
+        from me, lateral ${rowsOfSubjectsSql(s, 'customer_links', 'me.subjects')} l join ${s}sources n using (source_id)
+        where not starts_with(l.customer_id, n.provider || ':')),
+      own as (select o.order_id, o.state, o.opened_at from me, lateral ${rowsOfSubjectsSql(s, 'orders', 'me.subjects')} o
+        where o.workflow like 'billing-%-subscription' or o.state = 'disputed'
         union ${startingOrdersSql(s, 'links')})
       select json_build_object(
         'now', ${isoTimeSql(`${s}billing_time()`)},
@@ -79,8 +79,8 @@ export async function readStored(
         'disputed', array(select (select e.data ->> 'subscription' from ${s}fulfillment_effects e
           where e.order_id = o.order_id and e.effect_type = 'sale' limit 1) from own o where o.state = 'disputed'),
         'linked', array(select provider from links),
-        'grant', (select json_build_object('until', ${lastEnd}) from me, ${s}entitlements e
-          where e.subject = any (me.subjects) and e.active and coalesce(e.valid_until, 'infinity') > ${s}billing_time()
+        'grant', (select json_build_object('until', ${lastEnd}) from me, lateral ${rowsOfSubjectsSql(s, 'entitlements', 'me.subjects')} e
+          where e.active and coalesce(e.valid_until, 'infinity') > ${s}billing_time()
             and e.order_id not in (select order_id from own where state <> 'disputed') having count(*) > 0),
         'frozen', (select coalesce(json_object_agg(t.credit, t.frozen), '{}') from ${s}credit_accounts a,
             lateral (select * from ${s}credit_totals t where t.account_id = a.account_id offset 0) t
@@ -91,6 +91,7 @@ export async function readStored(
           from json_array_elements_text($2::text::json) m(name), ${s}read_usage($1::text, m.name) u)
       )::text as account`,
     values: [subject, JSON.stringify(meters)],
+    repeated: true,
   })
   return JSON.parse((row as { account: string }).account) as StoredAccount
 }

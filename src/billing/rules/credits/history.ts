@@ -57,6 +57,7 @@ export async function historyOf(
         ...start.split('.'),
         `${limit + 1}`,
       ],
+      repeated: true,
     })
     rows.push(...span.filter(({ kind }) => kind !== null))
     start = span.find(({ kind }) => kind === null)?.cursor

@@ -1,4 +1,5 @@
 /** Reads a subject's credits as plain JSON. A merged subject reads as the one it became. */
+import type { Statement } from '../../../base/postgres/executor.ts'
 import { presentSubject } from '../../../base/postgres/present-subject.ts'
 import type { Queryable } from './call.ts'
 import { checkedName } from './input.ts'
@@ -58,6 +59,7 @@ export async function creditBalance(
       checkedName(credit, 'credit'),
       ...(allowance === undefined ? [] : [allowance]),
     ],
+    repeated: true,
   })
   return Number(row?.balance)
 }
@@ -70,7 +72,7 @@ export function creditBalances(
 ): Promise<CreditBalance[]> {
   const text = `select credit, balance, frozen, upcoming, held from ${schema}credit_balances
     where subject = ${presentSubject(schema, '$1::text')} order by credit`
-  return jsonRows(q, text, subject)
+  return jsonRows(q, { text, repeated: true }, subject)
 }
 
 /** The subject's entries, newest first: all of them, or a page before an `entry_id`. */
@@ -85,7 +87,7 @@ export function creditHistory(
     from ${schema}credit_history h
     where subject = ${presentSubject(schema, '$1::text')} and ($2::text is null or h.entry_id < $2::text::bigint)
     order by h.entry_id + 0 desc limit $3::text::bigint`
-  return jsonRows(q, text, subject, [page.before ?? null, page.limit?.toString() ?? null])
+  return jsonRows(q, { text }, subject, [page.before ?? null, page.limit?.toString() ?? null])
 }
 
 /** SQL for a time as ISO 8601 text. An infinite time becomes null. */
@@ -96,13 +98,14 @@ export function isoTimeSql(time: string): string {
 /** Rows travel as JSON text, because drivers parse bigint and timestamps differently. */
 async function jsonRows<R>(
   q: Queryable,
-  text: string,
+  { text, repeated = false }: Pick<Statement, 'text' | 'repeated'>,
   subject: string,
   more: readonly (string | null)[] = [],
 ): Promise<R[]> {
   const rows = await q.query<{ line: string }>({
     text: `select to_json(r)::text as line from (${text}) r`,
     values: [checkedName(subject, 'subject'), ...more],
+    repeated,
   })
   return rows.map(({ line }) => JSON.parse(line) as R)
 }

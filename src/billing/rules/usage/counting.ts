@@ -100,6 +100,7 @@ export async function readUsage(
         (extract(epoch from ends_at) * 1000)::text as ends
       from ${schema}read_usage($1::text, $2::text)`,
     values: [subject, meter],
+    repeated: true,
   })
   if (row === undefined) throw new Error('the database client returned no row for usage')
   return {

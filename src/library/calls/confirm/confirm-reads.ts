@@ -42,6 +42,7 @@ export async function readOrderFor(
       left join ${s}entitlements t on t.order_id = o.order_id and ${subjectAsAsked(s, 't.subject', '$2::text')} = $2
       where o.order_id = $1 order by t.entitlement`,
     values: [order, subject],
+    repeated: true,
   })
   const [first] = rows
   if (first === undefined) return null
