@@ -99,7 +99,8 @@ export interface Billing<
   /**
    * Fulfills a checkout from the success page, without waiting for the webhook.
    *
-   * The `outcome` is `decided`, `pending`, or `unknown` for another subject's checkout.
+   * The `outcome` is `decided`, `pending`, or `unknown` for another subject's checkout. On Stripe and Paddle, a
+   * one-time purchase that is already served costs no request, and has its recorded state, such as `refunded`.
    */
   confirm(request: CheckoutConfirmation): Promise<Confirmation>
   /**

@@ -22,15 +22,20 @@ export async function catalogueProblems(
     try {
       for (const seller of sellersOf(config, source)) {
         const { call, adapter, provider } = seller
+        const listed = [...products.keys()]
+        const checks = await call(
+          async (api) => (await adapter.readCatalogue?.(api, listed)) ?? adapter,
+          Math.min(10_000 * listed.length, 120_000),
+        )
         for (const [id, { name, credits }] of products) {
           const at = `billing.products.${name}`
           const [monthly] =
             Object.entries(credits).find(([, rule]) => typeof rule === 'object' && rule.every) ?? []
-          if (!(await call((api) => adapter.knows(api, id), 10_000)))
+          if (!(await call((api) => checks.knows(api, id), 10_000)))
             problems.push(
               `${at}.ids.${source}: ${provider} has no "${id}"; check the id and the API key's mode`,
             )
-          else if (monthly && (await call(async (api) => adapter.isOneTime?.(api, id), 10_000)))
+          else if (monthly && (await call(async (api) => checks.isOneTime?.(api, id), 10_000)))
             problems.push(
               `${at}.credits.${monthly}.every: "${id}" is a one-time price, so it grants these credits only once; remove every, or sell a recurring price`,
             )
@@ -42,7 +47,7 @@ export async function catalogueProblems(
         const firstIds = [...products].flatMap(([id, { ids }]) =>
           ids.get(source)?.[0] === id ? id : [],
         )
-        const remarks = await call(async (api) => adapter.checkSetup?.(api, firstIds), 120_000)
+        const remarks = await call(async (api) => checks.checkSetup?.(api, firstIds), 120_000)
         for (const { id = '', text, isProblem } of remarks ?? []) {
           const product = products.get(id)
           const place = product

@@ -171,6 +171,10 @@ export interface SetupRemark {
   /** Whether `doctor` fails. Otherwise it prints a note. */
   readonly isProblem?: boolean | undefined
 }
+
+/** What `doctor` asks about the ids of a catalogue. */
+export type CatalogueChecks<Api> = Pick<BillingAdapter<Api>, 'knows' | 'isOneTime' | 'checkSetup'>
+
 /** A new purchase or subscription, the return of a lapsed or canceled one, a routine renewal, or anything else. */
 export type EventKind = 'start' | 'recovery' | 'renewal' | 'change'
 
@@ -198,6 +202,8 @@ export interface BillingAdapter<Api = unknown> {
   upgradedBy?(params: CheckoutInput['params']): string | undefined
   /** Null if the provider has no such checkout. */
   findCheckout(api: Api, id: string): Promise<CheckoutResult | null>
+  /** The `record` of a one-time sale that has its checkout's id. `confirm` does not fetch such a sale once it is served. */
+  readonly checkoutRecord?: string | undefined
   portal(
     api: Api,
     input: {
@@ -221,6 +227,8 @@ export interface BillingAdapter<Api = unknown> {
   activeIds?(api: Api): Promise<readonly string[]>
   /** For `doctor` and reconciliation. `firstIds` are the ids that `checkout` sells, one per product. */
   checkSetup?(api: Api, firstIds: readonly string[]): Promise<readonly SetupRemark[]>
+  /** For `doctor`: reads these ids in few requests, and returns the checks that answer from what it has read. */
+  readCatalogue?(api: Api, ids: readonly string[]): Promise<CatalogueChecks<Api>>
   /** For `change`, `cancel`, `resume`, `refund` and `prices`. */
   readonly actions?: BillingActions<Api> | undefined
   /** For `invoices`. Without it, the stored sales are the invoices. */

@@ -99,6 +99,7 @@ export const paddleBilling: BillingAdapter<RestApi> = {
   actions: paddleActions,
   outlook: paddleOutlook,
   checkout,
+  checkoutRecord: 'transaction',
   async findCheckout(api, id) {
     const found = await find(api, 'transactions', id)
     if (found === undefined) return null

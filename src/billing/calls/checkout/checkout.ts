@@ -23,6 +23,7 @@ import { linkCustomer } from '../../../library/calls/subjects/subjects.ts'
 import { invalid, unsupported } from '../action-operations.ts'
 import { checkoutAddOns, requireQuantity, type AddOns, type Offer } from '../add-ons.ts'
 import { checkEligibility, type Eligibility } from './eligibility.ts'
+import { readServedCheckout } from './served-checkout.ts'
 import { checkFields } from '../request-fields.ts'
 import { billingOf, checkedSubject, ownSellerFirst, sellersOf } from '../sellers.ts'
 import type { BillingParts, Seller } from '../sellers.ts'
@@ -343,8 +344,11 @@ export async function confirmCheckout(
 ): Promise<Confirmation> {
   const subject = checkedSubject(request?.subject)
   const id = checkedName(request.id, 'checkout id', 'HKL_CONFIRM_INVALID')
+  const sellers = sellersOf(parts.config, request.source)
+  const served = await readServedCheckout(parts, sellers, { id, subject })
+  if (served !== null) return served
   let outcome: 'unknown' | 'pending' = 'unknown'
-  for (const seller of sellersOf(parts.config, request.source)) {
+  for (const seller of sellers) {
     const found = await seller
       .call((api) => seller.adapter.findCheckout(api, id), deadlines.confirm)
       .catch(({ message }: Error) => {

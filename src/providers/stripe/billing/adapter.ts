@@ -14,14 +14,8 @@ import { subscriptionEvents } from './subscriptions.ts'
 import { stripeUsage } from './usage.ts'
 import { readInBulk } from './bulk.ts'
 import { followDefaultCard } from './renewal-card.ts'
-import {
-  activeIds,
-  checkSetup,
-  createCheckout,
-  createEmbeddedCheckout,
-  findCheckout,
-  findPriceOrProduct,
-} from './checkout.ts'
+import { activeIds, fetchingChecks, readCatalogue } from './catalogue.ts'
+import { createCheckout, createEmbeddedCheckout, findCheckout } from './checkout.ts'
 import { stripePurchases } from './card-invoices.ts'
 
 /** The adapter of every Stripe source. */
@@ -47,6 +41,7 @@ export const stripeBilling: BillingAdapter<Stripe> = {
   checkout: createCheckout,
   embeddedCheckout: createEmbeddedCheckout,
   findCheckout,
+  checkoutRecord: 'checkout.session',
   portalParams: ['flow_data', 'locale', 'on_behalf_of'],
   async portal(api, { customer, returnUrl, configuration, flow, subscription, params }) {
     // A key that may only open the portal must still be able to.
@@ -67,13 +62,9 @@ export const stripeBilling: BillingAdapter<Stripe> = {
     })
     return { url }
   },
-  knows: async (api, id) => (await findPriceOrProduct(api, id)) !== null,
-  async isOneTime(api, id) {
-    const found = await findPriceOrProduct(api, id)
-    return found?.object === 'price' && !found.recurring
-  },
+  ...fetchingChecks,
+  readCatalogue,
   activeIds,
-  checkSetup,
   actions: stripeActions,
   statements: stripeStatements,
   outlook: stripeOutlook,

@@ -5,7 +5,6 @@ import type {
   CheckoutInput,
   CheckoutResult,
   EmbeddedCheckout,
-  SetupRemark,
 } from '../../../billing/rules/adapter.ts'
 import { HookledgerError } from '../../../base/core/errors.ts'
 import { fingerprint } from '../../../base/core/fingerprint.ts'
@@ -230,53 +229,6 @@ export async function priceToSell(api: Stripe, id: string): Promise<Stripe.Price
   throw invalid(
     `Stripe product "${id}" has no default price: set one, or list a price first in ids`,
   )
-}
-
-/** What Stripe would refuse at the first checkout or portal session. */
-export async function checkSetup(api: Stripe, firstIds: readonly string[]): Promise<SetupRemark[]> {
-  const remarks: SetupRemark[] = []
-  for (const id of firstIds) {
-    const found = await findPriceOrProduct(api, id)
-    if (found?.object === 'price' && found.active) {
-      // A key that may not read products can still sell.
-      const product = await api.products.retrieve(idOf(found.product) ?? '').catch(unlessForbidden)
-      const text = `the product of the price "${id}" is archived, so checkout fails; unarchive it, or list the product id first if it is no longer sold`
-      if (product?.active === false) remarks.push({ id, isProblem: true, text })
-    }
-    if (found?.active !== false) continue
-    const fix = 'list an active price first, or the product id if it is no longer sold'
-    remarks.push(
-      found.object === 'price'
-        ? { id, isProblem: true, text: `the price "${id}" is archived, so checkout fails; ${fix}` }
-        : { id, text: `the product "${id}" is archived, so checkout cannot sell it` },
-    )
-  }
-  // A key that only reads is enough for an app that never opens the portal.
-  const portals = await api.billingPortal.configurations
-    .list({ is_default: true, limit: 1 })
-    .catch(() => undefined)
-  if (portals?.data.length === 0)
-    remarks.push({
-      text: 'billing.portal fails until the customer portal settings are saved in the Stripe Dashboard, separately for test and live mode',
-    })
-  return remarks
-}
-
-/** The ids, lookup keys and products of the newest 300 prices that can be bought. */
-export async function activeIds(api: Stripe): Promise<string[]> {
-  const list = (expand: string[]): Promise<Stripe.Price[]> =>
-    api.prices.list({ active: true, limit: 100, expand }).autoPagingToArray({ limit: 300 })
-  // A key that may not read products still shows which prices are archived.
-  const prices = (await list(['data.product']).catch(unlessForbidden)) ?? (await list([]))
-  return prices.flatMap(({ id, lookup_key: key, product }) =>
-    typeof product === 'string' || ('active' in product && product.active)
-      ? [id, key ?? id, idOf(product) ?? id]
-      : [],
-  )
-}
-
-function unlessForbidden(error: Stripe.errors.StripeError): undefined {
-  if (error.statusCode !== 403 && error.statusCode !== 404) throw error
 }
 
 /** Resolves a catalogue id as a lookup key, then a price, then a product. */
