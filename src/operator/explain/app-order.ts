@@ -80,16 +80,36 @@ const leads: Readonly<Record<string, string>> = {
   credit_unreturned: 'The refund may be incomplete',
 }
 
+/** `readAppOrder` for each of these ids, from one snapshot of their rows. */
+export async function readAppOrders(
+  db: Database,
+  orders: ResolvedOrders | null,
+  ids: readonly string[],
+  reader?: Identity,
+): Promise<(AppOrderView | undefined)[]> {
+  if (orders === null || ids.length === 0) return []
+  // After an error each order is read alone, so that only those which cause it report it.
+  const all = await inSnapshot(db, (tx) => inspectOrders(db, tx, orders.rows, ids)).catch(
+    () => undefined,
+  )
+  if (all !== undefined)
+    return Promise.all(ids.map((id) => readAppOrder(db, orders, id, reader, all)))
+  const views: (AppOrderView | undefined)[] = []
+  for (const id of ids) views.push(await readAppOrder(db, orders, id, reader))
+  return views
+}
+
 /** Undefined if the id is neither a row's nor that of an order of `orders`. Without a `reader`, it has no sale. */
 export async function readAppOrder(
   db: Database,
   orders: ResolvedOrders | null,
   id: string,
   reader?: Identity,
+  inspected?: readonly InspectedOrder[],
 ): Promise<AppOrderView | undefined> {
   if (orders === null) return undefined
   const isFailing = (await failedEvents(db, id)).length > 0
-  const found = await readRowAndLedger(db, orders, id, isFailing)
+  const found = await readRowAndLedger(db, orders, id, isFailing, inspected)
   if (found === undefined) return undefined
   const { can_resend: isServed, ...view } = found
   const canResend = isServed && orders.options.resend && !(await isErased(db.schema, db, id))
@@ -110,9 +130,12 @@ async function readRowAndLedger(
   orders: ResolvedOrders,
   id: string,
   isFailing: boolean,
+  inspected: readonly InspectedOrder[] | undefined,
 ): Promise<AppOrderView | undefined> {
   try {
-    const [found] = await inSnapshot(db, (tx) => inspectOrders(db, tx, orders.rows, [id]))
+    const all =
+      inspected ?? (await inSnapshot(db, (tx) => inspectOrders(db, tx, orders.rows, [id])))
+    const found = all.find((each) => each.id === id)
     return found === undefined || ((found.order ?? found.row) === undefined && !isFailing)
       ? undefined
       : { ...viewOf(found), ...requestsSide(orders, found.facts) }

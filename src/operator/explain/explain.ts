@@ -5,7 +5,7 @@
 import type { Catalogue } from '../../billing/rules/catalogue.ts'
 import { holdingsOf } from '../../billing/rules/credits/access.ts'
 import { creditBalances, creditHistory } from '../../billing/rules/credits/reads.ts'
-import { subscriptionsOf, type BillingOverview } from '../../billing/rules/overview.ts'
+import { subscriptionsOf } from '../../billing/rules/overview.ts'
 import type { Identity } from '../../library/config/console-options.ts'
 import type { ResolvedOrders } from '../../library/config/orders.ts'
 import type { Database } from '../../base/postgres/executor.ts'
@@ -19,19 +19,20 @@ import {
 } from '../customers/find-customer.ts'
 import { presentWordsOf, withPresentWords, type WordsOf } from '../findings/present-words.ts'
 import { customerProblems } from '../customers/problems.ts'
-import { readSavedCard, type SavedCardView } from '../customers/top-ups.ts'
+import { readSavedCard } from '../customers/top-ups.ts'
 import { readUsagePeriods } from '../customers/usage.ts'
 import { findFindings, operationOf } from '../findings/findings.ts'
 import { readHandDelivery, type HandDeliveryView } from '../orders/hand-delivery.ts'
 import { noneInSequence, shownOperations, type Sequenced } from '../outbox/operations.ts'
 import { takingsStory, type TakingsStory } from '../takings/lines.ts'
-import { readAppOrder, type AppOrderView } from './app-order.ts'
+import { readAppOrder, readAppOrders, type AppOrderView } from './app-order.ts'
 import { findSubject, type Subject } from './find-subject.ts'
 import { readRecord, type OrderRecord } from './order-record.ts'
 import { invoicedOrders } from './search.ts'
 import type { TimelineEntry } from './timeline-entry.ts'
 import { timelineOf } from './timeline.ts'
 import { untaggedEvents } from './untagged.ts'
+import { batchedReads } from '../shared/batched-reads.ts'
 import { queryTexts } from '../shared/row-values.ts'
 import { unservedSales } from '../../monitoring/manual-deliveries/unserved.ts'
 import { describeUnserved } from '../unserved/sales.ts'
@@ -69,52 +70,34 @@ export async function explain(
   const orders = asked.order_ids.length === 0 ? [null] : asked.order_ids
   const operations = await operationsOf(db, asked)
   const queued = customer === undefined ? [] : await queuedWithoutOrder(db, customer)
-  const records: ExplainedRecord[] = []
-  for (const [index, orderId] of orders.entries()) {
-    const eventKeys = index === 0 ? asked.event_keys : []
-    const ids = index === 0 ? [...operations, ...queued] : operations
-    const stored = await readRecord(db, orderId, eventKeys, ids, sequenced)
-    const findings = stored.findings.map((each) => withPresentWords(db, wordsOf, each))
-    const record = { ...stored, findings: await Promise.all(findings) }
-    const row = orderId === null ? undefined : await readAppOrder(db, own, orderId, reader)
-    const byHand = orderId === null ? undefined : await readHandDelivery(db, orderId)
-    records.push({
-      ...record,
-      ...(row && { app_order: row }),
-      ...(byHand && { delivered_by_hand: byHand }),
-      timeline: timelineOf(record),
-    })
-  }
-  const credits = []
-  const history = []
-  const free = []
-  const cards: SavedCardView[] = []
-  const usage = []
-  const subscriptions = new Map<string, BillingOverview['subscriptions'][number]>()
+  const reads = batchedReads(db)
+  const rows = await readAppOrders(reads, own, asked.order_ids, reader)
+  const records = await Promise.all(
+    orders.map(async (orderId, index): Promise<ExplainedRecord> => {
+      const eventKeys = index === 0 ? asked.event_keys : []
+      const ids = index === 0 ? [...operations, ...queued] : operations
+      const stored = await readRecord(reads, orderId, eventKeys, ids, sequenced)
+      const findings = stored.findings.map((each) => withPresentWords(reads, wordsOf, each))
+      const record = { ...stored, findings: await Promise.all(findings) }
+      const row = rows[index]
+      const byHand = orderId === null ? undefined : await readHandDelivery(reads, orderId)
+      return {
+        ...record,
+        ...(row && { app_order: row }),
+        ...(byHand && { delivered_by_hand: byHand }),
+        timeline: timelineOf(record),
+      }
+    }),
+  )
   const owners = records.flatMap(({ order }) => order?.subject ?? [])
-  for (const subject of new Set([...(customer?.subjects ?? []), ...owners])) {
-    for (const balance of await creditBalances(db.schema, db, subject))
-      credits.push({ subject, ...balance })
-    const entries = await creditHistory(db.schema, db, subject, { limit: creditEntryLimit })
-    history.push(...entries.reverse().map((entry) => ({ subject, ...entry })))
-    cards.push(await readSavedCard(db, subject))
-    for (const period of await readUsagePeriods(db, subject)) usage.push({ subject, ...period })
-    if (catalogue === undefined) continue
-    for (const each of await subscriptionsOf(db.schema, db, subject, catalogue))
-      if (asked.order_ids.includes(each.order)) subscriptions.set(each.order, each)
-    if (catalogue.free === undefined) continue
-    const { isFree, due } = await holdingsOf(catalogue, db.schema, db, {
-      subject,
-      withCredits: true,
-    })
-    if (isFree)
-      free.push({
-        subject,
-        entitlements: catalogue.free.entitlements,
-        /** Allowances that the next spend grants. They are not part of `credits`. */
-        due: Object.fromEntries(due),
-      })
-  }
+  const subjects = [...new Set([...(customer?.subjects ?? []), ...owners])]
+  const accounts = await Promise.all(subjects.map((each) => readAccount(reads, each, catalogue)))
+  const subscriptions = new Map(
+    accounts
+      .flatMap((each) => each.subscriptions)
+      .filter(({ order }) => asked.order_ids.includes(order))
+      .map((each) => [each.order, each]),
+  )
   const { sales, problems } = await troubleOf(db, asked, customer, wordsOf)
   return {
     /** What was asked, and as what it was found. */
@@ -133,16 +116,44 @@ export async function explain(
     /** The subscriptions among those orders, with their items and what is scheduled. */
     subscriptions: [...subscriptions.values()],
     /** The current balances of the customer, or of the subjects of those orders. */
-    credits,
+    credits: accounts.flatMap((each) => each.credits),
     /** Those of the subjects that are on the free plan, which is configured and not stored. */
-    free_plan: free,
+    free_plan: accounts.flatMap((each) => each.free),
     /** Their latest periods of usage, newest first. */
-    usage,
+    usage: accounts.flatMap((each) => each.usage),
     /** The latest entries of each of those subjects, oldest first. */
-    credit_history: history,
-    top_ups: cards.flatMap((each) => each.top_ups),
-    card_purchases: cards.flatMap((each) => each.card_purchases),
+    credit_history: accounts.flatMap((each) => each.history),
+    top_ups: accounts.flatMap((each) => each.top_ups),
+    card_purchases: accounts.flatMap((each) => each.card_purchases),
   }
+}
+
+/** What billing has about one subject. */
+async function readAccount(db: Database, subject: string, catalogue: Catalogue | undefined) {
+  const s = db.schema
+  const named = <Row extends object>(rows: readonly Row[]) =>
+    rows.map((row) => ({ subject, ...row }))
+  const entries = await creditHistory(s, db, subject, { limit: creditEntryLimit })
+  return {
+    credits: named(await creditBalances(s, db, subject)),
+    history: named(entries.reverse()),
+    ...(await readSavedCard(db, subject)),
+    usage: named(await readUsagePeriods(db, subject)),
+    subscriptions: catalogue ? await subscriptionsOf(s, db, subject, catalogue) : [],
+    free: await freePlanOf(db, subject, catalogue),
+  }
+}
+
+async function freePlanOf(db: Database, subject: string, catalogue: Catalogue | undefined) {
+  if (catalogue?.free === undefined) return []
+  const { isFree, due } = await holdingsOf(catalogue, db.schema, db, { subject, withCredits: true })
+  const plan = {
+    subject,
+    entitlements: catalogue.free.entitlements,
+    /** Allowances that the next spend grants. They are not part of `credits`. */
+    due: Object.fromEntries(due),
+  }
+  return isFree ? [plan] : []
 }
 
 /** The paid sales among these that are not served, and a customer's problems. */

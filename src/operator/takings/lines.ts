@@ -126,7 +126,9 @@ export async function takingsStory(
   id: string,
   withItems = true,
 ): Promise<TakingsStory> {
-  const { items: lines } = await listLines(db, { id, limit: 50 }, withItems)
+  // Planning the list takes far longer than this lookup, and most searches are for something else.
+  const isListed = (await linesOfSale(db, id)).length > 0
+  const lines = isListed ? (await listLines(db, { id, limit: 50 }, withItems)).items : []
   // A declined renewal can have a finding.
   const line = lines.find(({ outcome }) => outcome === 'declined' || outcome === 'reported')
   const found = line || lines.length === 0 ? await findDeclined(db, line?.sale ?? id) : undefined
