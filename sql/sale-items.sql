@@ -157,12 +157,14 @@ $$;
 
 -- For `keepBuyers`: copies the buyers of the newest sales from their payloads, and returns the number of sales.
 -- An erasure sets `buyer` in the commit that deletes the payload, so the row's lock keeps a buyer from coming back.
+-- With `is_billed = billed`, the primary key would give the order too, and each batch would pass all earlier ones.
 create or replace function /* schema */keep_buyers(batch integer, billed boolean) returns integer
 language sql set search_path = pg_catalog, pg_temp set enable_seqscan = off set jit = off as $$
   with kept as (
     update /* schema */sale_items k set buyer = /* schema */sale_buyer(/* schema */event_sale(k.event_key))
     where k.event_key = any (array(
-      select event_key from /* schema */sale_items where is_billed = billed and buyer is null order by event_key desc limit batch for update skip locked))
+      select event_key from /* schema */sale_items where is_billed between billed and billed and buyer is null
+      order by is_billed desc, event_key desc limit batch for update skip locked))
     returning 1)
   select count(*)::integer from kept
 $$;

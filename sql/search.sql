@@ -182,7 +182,8 @@ declare
     and not exists (select from /* schema */customer_index i where i.event_key = e.event_key offset 0) order by 1 desc limit unindexed + 1);
 begin
   complete := cardinality(recent) <= unindexed;
-  with fresh as materialized (select * from /* schema */event_terms(recent)),
+  -- Each call of `event_terms` is planned for all partitions, which takes longer than the search.
+  with fresh as materialized (select * from /* schema */event_terms(recent) where recent <> '{}'),
   direct as (
     (select event_key, links from /* schema */customer_index where terms && hashes offset 0)
     union all select event_key, links from fresh where terms && hashes order by 1 desc limit 500),
@@ -240,6 +241,7 @@ language plpgsql stable security definer set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
 declare
   latest bigint;
+  received date;
   content text;
   body jsonb;
   address text;
@@ -255,10 +257,12 @@ begin
   loop
     address := (select k.buyer ->> 'email' from /* schema */sale_items k where k.event_key = latest and k.is_billed);
     if address like '%_@_%' then return left(address, 320); end if;
-    select /* schema */readable_text(coalesce(
-      (select p.body from /* schema */payloads p where p.event_key = e.event_key and p.received_on = (e.received_at at time zone 'UTC')::date),
-      (select h.body from /* schema */payloads_held h where h.event_key = e.event_key))) into content
-    from /* schema */inbox_events e where e.event_key = latest;
+    -- With the day in a variable, the next statement opens one partition instead of all.
+    received := (select (e.received_at at time zone 'UTC')::date from /* schema */inbox_events e where e.event_key = latest);
+    continue when received is null;
+    content := /* schema */readable_text(coalesce(
+      (select p.body from /* schema */payloads p where p.event_key = latest and p.received_on = received),
+      (select h.body from /* schema */payloads_held h where h.event_key = latest)));
     continue when (strpos(content, '@') > 0) is not true;
     begin
       body := /* schema */readable_json(content);
