@@ -3,12 +3,18 @@ import { execFileSync } from 'node:child_process'
 import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
-import { entryPoints } from '../../scripts/entry-points.mjs'
+import { pathToFileURL } from 'node:url'
+import type * as script from '../../scripts/entry-points.mjs'
 import { commits } from '../end-to-end/releases.ts'
 import { rounded } from '../figures.ts'
 import { createBenchPool, dropSchemas } from '../server.ts'
 import { compressedBudgetKb, folderMb, routeKb } from './bundle.ts'
 import { firstWebhookApp } from './first-webhook.ts'
+
+// The benchmarks run from .build/, which has no copy of the scripts.
+const { entryPoints } = (await import(
+  pathToFileURL('scripts/entry-points.mjs').href
+)) as typeof script
 
 type Sizes = { readonly name: string; readonly headroom?: number } & Record<string, unknown>
 type Loaded = { readonly modules: number; readonly kb: number }
