@@ -11,6 +11,7 @@ import { startMeteredServer } from './busy-shop/server.ts'
 import { benchColdImport } from './cold-import.ts'
 import { benchConsole } from './console.ts'
 import { benchDispatch } from './dispatch.ts'
+import { benchEveryday } from './everyday.ts'
 import { benchHotOrder } from './hot-order.ts'
 import { benchHotSubject } from './hot-subject/hot-subject.ts'
 import { benchImportRows } from './import-rows.ts'
@@ -70,6 +71,7 @@ const benches: Readonly<Record<string, (context: BenchContext) => Promise<Report
   years: benchYears,
   'busy-shop': benchBusyShop,
   erasure: benchErasure,
+  everyday: benchEveryday,
 }
 
 /** Defaults that keep a run to about five minutes. */
@@ -92,6 +94,7 @@ const smaller: Readonly<
   takings: { records: '60000' },
   years: { records: '250000' },
   erasure: { records: '200', rounds: '3' },
+  everyday: { records: '200', rounds: '3' },
   'busy-shop': { records: '2000', rounds: '1' },
 }
 
@@ -133,7 +136,7 @@ async function main(): Promise<number> {
     workers: positive(values.workers),
     provider: values.provider,
   }
-  const server = await (run === benchBusyShop || run === benchErasure
+  const server = await ([benchBusyShop, benchErasure, benchEveryday].includes(run)
     ? startMeteredServer()
     : startBenchServer())
   try {
