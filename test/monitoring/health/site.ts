@@ -215,7 +215,7 @@ class Site {
         return busy.length === 0
       })
     const [status, doctor] = [await this.cli('status', '--check'), await this.cli('doctor')]
-    const { causes, todo, summary } = await this.overview()
+    const { causes, todo, summary, unserved } = await this.overview()
     expect(causes[0]).toMatchObject({ code, text: expect.stringMatching(text) })
     expect(todo[0]).toMatchObject({ code, text: `${causes[0].text} ${causes[0].action}` })
     expect(summary.text).not.toContain('Every paid customer is served')
@@ -223,8 +223,11 @@ class Site {
     const { title, reason, action, count, id } = causes[0]
     // The verdict about the setup comes first, unless a lock keeps doctor from checking it.
     const blocked = !/^the setup /.test(doctor.stdout)
-    const [head, , ...lines] = status.stdout.split('\n')
-    expect(head).toBe(summary.headline)
+    const [head, ...parts] = status.stdout.split('\n\n')
+    const lines = parts.join('\n\n').split('\n')
+    const sales = unserved.sale_count
+    const waiting = expect.stringMatching(`^${sales} paid sales? (is|are) not served: `)
+    expect(head.split('\n')).toEqual([summary.headline, ...(sales > 0 ? [waiting] : [])])
     for (const shown of [
       lines,
       doctor.stdout
