@@ -213,11 +213,11 @@ it('gives one verdict in status and the overview while a first retry is due', as
     fulfill: () => Promise.reject(new Error('once')),
     options: { limits: { firstRetryMs: 600_000 } },
   })
-  await site.sell()
+  const { id } = await site.sell()
   await site.pass(2)
   const { summary, unserved } = await site.overview()
   expect(summary.text).toBe('Some paid customers may still be waiting.')
-  expect(unserved.items[0]).toMatchObject({ about: { kind: 'event' } })
+  expect(unserved.items).toMatchObject([{ about: { kind: 'order', id }, cause: 'failing' }])
   expect((await site.cli('status')).stdout).toContain(summary.text)
 })
 
