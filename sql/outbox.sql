@@ -68,7 +68,7 @@ declare
   leased integer := 0;
 begin
   perform set_config('lock_timeout', lock_ms::text, true);
-  select d.under_way, d.failures, d.closed_until into figures
+  select d.under_way, d.failures, d.closed_until, d.blocked_until into figures
   from /* schema */outbox_destinations d where d.destination = to_destination for no key update;
   if not found or figures.failures <> 0 or figures.closed_until is not null then
     return query select 'slow', null::text, null::text, null::text, null::text, null::text, null::bytea;
@@ -99,6 +99,7 @@ begin
     from (
       select o.operation_id, o.next_attempt_at,
         o.state = 'pending' and o.attempts = 0 and o.first_attempt_at is null and o.while_states is null and not o.flagged
+          and (o.created_at < figures.blocked_until) is not true
           and not (in_sequence and o.order_id is not null and coalesce((
             select true from /* schema */outbox_operations e
             where e.order_id = o.order_id and e.destination = o.destination and e.sequence < o.sequence
@@ -173,6 +174,14 @@ create or replace function /* schema */hold_paused() returns trigger
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
   new.closed_until := '9999-01-01T00:00:00Z';
+  return new;
+end $$;
+
+-- An operation that is older than `blocked_until` has waited for an outage, so even its first call checks for a refund.
+create or replace function /* schema */note_blocked() returns trigger
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  new.blocked_until := case when new.closed_until is null then now() else 'infinity' end;
   return new;
 end $$;
 

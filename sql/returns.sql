@@ -78,17 +78,78 @@ begin
       if not found and status = 'paid' then
         return query select 'paid', o ->> 'id', null, replace(o #>> '{amount,value}', '.', '')::numeric, false;
       end if;
-    else
-      -- No adapter knows these providers' amounts, so every refund counts as a whole one, and an operator decides.
-      payment := coalesce(content ->> 'originalReference', content ->> 'pspReference', content #>> '{payload,payment,entity,id}',
-        content #>> '{links,payment}', content #>> '{event,transaction_id}', o ->> 'transaction_reference', o #>> '{transaction,reference}',
-        o #>> '{refund,payment_id}', o #>> '{dispute,disputed_payment,payment_id}', o #>> '{payment,id}');
-      if event_type ~* 'refund|dispute|charged?_?back' then
-        return query select 'total', coalesce(payment, o ->> 'payment_id', o ->> 'order_id', content ->> 'payment_id', content ->> 'order_id', o ->> 'id', content ->> 'id'),
-          null, null::numeric, false;
-      else
-        return query select 'paid', coalesce(payment, o ->> 'reference', o ->> 'id', content ->> 'id'), null, null::numeric, false;
+    when 'adyen' then
+      payment := coalesce(nullif(content ->> 'originalReference', ''), content ->> 'pspReference');
+      amount := (content #>> '{amount,value}')::numeric;
+      if event_type in ('REFUND', 'CANCEL_OR_REFUND') then
+        return query select 'refund', payment, content ->> 'pspReference', case when event_type = 'REFUND' then amount end, content ->> 'success' = 'false';
+      elsif content ->> 'success' is distinct from 'true' then
+        return;
+      elsif event_type in ('AUTHORISATION', 'CAPTURE') then
+        return query select 'paid', payment, null, amount, false;
+      elsif event_type in ('REFUND_FAILED', 'REFUNDED_REVERSED') then
+        return query select 'refund', payment, content ->> 'pspReference', amount, true;
+      elsif event_type ~ 'CHARGEBACK|ARBITRATION_(WON|LOST)$' then
+        -- A reversed chargeback can still be lost, so that verdict counts as another dispute.
+        return query select 'dispute', payment, case when event_type ~ '^SECOND_|_LOST$' then 'verdict' else 'chargeback' end, null::numeric,
+          event_type ~ '_(REVERSED|WON)$';
       end if;
+    when 'square' then
+      if o #>> '{payment,status}' in ('APPROVED', 'COMPLETED') then
+        return query select 'paid', o #>> '{payment,id}', null, (o #>> '{payment,total_money,amount}')::numeric, false;
+      elsif event_type like 'refund.%' then
+        return query select 'refund', o #>> '{refund,payment_id}', o #>> '{refund,id}', (o #>> '{refund,amount_money,amount}')::numeric,
+          o #>> '{refund,status}' in ('REJECTED', 'FAILED');
+      elsif o #>> '{dispute,state}' not like 'INQUIRY%' then
+        return query select 'dispute', o #>> '{dispute,disputed_payment,payment_id}', o #>> '{dispute,id}', null::numeric, o #>> '{dispute,state}' = 'WON';
+      end if;
+    when 'razorpay' then
+      o := coalesce(content #> '{payload,refund,entity}', content #> '{payload,dispute,entity}', content #> '{payload,payment,entity}');
+      status := o ->> 'status';
+      if event_type like 'refund.%' then
+        return query select 'refund', o ->> 'payment_id', o ->> 'id', (o ->> 'amount')::numeric, status = 'failed';
+      elsif event_type like 'payment.dispute.%' and (status = 'lost' or coalesce(o ->> 'phase', '') not in ('fraud', 'retrieval')) then
+        return query select 'dispute', o ->> 'payment_id', o ->> 'id', null::numeric, status in ('won', 'closed');
+      elsif status in ('authorized', 'captured') then
+        return query select 'paid', o ->> 'id', null, (o ->> 'amount')::numeric, false;
+      end if;
+    when 'paystack' then
+      if event_type = 'charge.success' then
+        return query select 'paid', o ->> 'reference', null, (o ->> 'amount')::numeric, false;
+      elsif event_type like 'refund.%' then
+        -- A pending refund has no reference yet, so its amount stands for it until it ends.
+        return query select 'refund', o ->> 'transaction_reference', 'pending ' || (o ->> 'amount'), (o ->> 'amount')::numeric, status in ('processed', 'failed')
+          union all select 'refund', o ->> 'transaction_reference', o ->> 'refund_reference', (o ->> 'amount')::numeric, false where status = 'processed';
+      elsif event_type like 'charge.dispute.%' then
+        -- No resolution is known to mean that the money is kept, so an operator decides.
+        return query select 'dispute', o #>> '{transaction,reference}', o ->> 'id', null::numeric, false;
+      end if;
+    when 'shopify' then
+      -- Its amounts are decimals, in the buyer's currency.
+      if event_type in ('orders/create', 'orders/paid') then
+        return query select 'paid', content ->> 'id', null, coalesce(content #>> '{total_price_set,presentment_money,amount}', content ->> 'total_price')::numeric, false;
+      elsif event_type = 'refunds/create' then
+        return query select 'refund', content ->> 'order_id', t ->> 'id', (t ->> 'amount')::numeric, t ->> 'status' in ('failure', 'error')
+          from jsonb_path_query(content, '$.transactions[*] ? (@.kind == "refund")') t;
+      elsif event_type like 'disputes/%' and content ->> 'type' = 'chargeback' then
+        return query select 'dispute', content ->> 'order_id', content ->> 'id', null::numeric, content ->> 'status' in ('won', 'prevented');
+      end if;
+    when 'gocardless' then
+      -- Its events have no amounts, so a partial refund cannot be told from a full one.
+      if event_type in ('payments.confirmed', 'payments.paid_out') then
+        return query select 'paid', content #>> '{links,payment}', null, null::numeric, false;
+      elsif event_type in ('payments.charged_back', 'payments.chargeback_cancelled') then
+        return query select 'dispute', content #>> '{links,payment}', null, null::numeric, event_type like '%cancelled';
+      end if;
+    when 'revenuecat' then
+      -- A store's refund is reported as a cancellation. It counts as whole and can be reversed, like a dispute.
+      if event_type in ('INITIAL_PURCHASE', 'RENEWAL', 'NON_RENEWING_PURCHASE') then
+        return query select 'paid', content #>> '{event,transaction_id}', null, null::numeric, false;
+      elsif event_type = 'REFUND_REVERSED' or event_type = 'CANCELLATION' and content #>> '{event,cancel_reason}' = 'CUSTOMER_SUPPORT' then
+        return query select 'dispute', content #>> '{event,transaction_id}', null, null::numeric, event_type = 'REFUND_REVERSED';
+      end if;
+    else
+      return;
   end case;
 exception when data_exception or program_limit_exceeded then
   return;
@@ -144,7 +205,7 @@ begin
   if (cardinality(payments) > 0) is not true then return null; end if;
   return (with reports as materialized (
       select r.*, e.event_key, e.happened_at
-      from /* schema */related_events(key, payments, case when origin like 'mollie%' then '' else 'refund|dispute|charged?_?back|reversed|adjustment' end) e,
+      from /* schema */related_events(key, payments, case when origin like 'mollie%' then '' else 'refund|dispute|charged?_?back|reversed|adjustment|arbitration|cancellation' end) e,
         /* schema */payment_reports(origin, e.event_type, e.body) r
       where r.kind <> 'paid' and r.payment = any (payments) and (origin not like 'lemonsqueezy%' or r.id = coalesce(own.id, r.id))),
     -- A failure and a win are final, so the order of arrival does not matter.

@@ -318,8 +318,9 @@ cross join lateral (select
       select bool_and(e.data ->> 'status' = 'open') from /* schema */fulfillment_effects e
       where e.order_id = o.order_id and e.effect_type = 'dispute') then 'waiting'
     -- So does that of a sale which billing has withheld at a retry.
-    when o.feature = 'billing' and (o.state = 'disputed' or h.is_disputed) and l.kind in ('payment', 'sale') and exists (
-      select from /* schema */fulfillment_effects e where (e.order_id, e.effect_type, e.effect_reference) = (o.order_id, 'sync', 'returned')) then 'waiting'
+    when o.feature = 'billing' and l.kind in ('payment', 'sale') and exists (
+      select from /* schema */fulfillment_effects e where (e.order_id, e.effect_type, e.effect_reference) = (o.order_id, 'sync', 'returned') offset 0)
+      and (o.state = 'disputed' or (select x.is_disputed from /* schema */takings_sums x where x.source_id = l.source_id and x.payment = l.payments[1])) then 'waiting'
     -- Only a row is paid in installments. An order that a sale created has all its money from the start.
     when o.state = 'partly_paid' and (l.kind = 'sale' or l.kind = 'payment' and p.amount = l.amount)
       and (c.is_rows or v.accepted is null) and (

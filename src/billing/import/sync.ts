@@ -302,8 +302,9 @@ function plan(
   // Its price has joined the catalogue only after `orders` took it, so a grant would be a second delivery.
   if (record === undefined || (isServedByOrders && record.items.length === 0)) return undefined
   // A retry has withheld it, and billing grants it by itself if the dispute is won or the refund fails.
-  if (hasWithheldEffect(order.effects) && record.items.length === 0 && order.state !== 'paid')
-    return undefined
+  const isGoingBack =
+    order.state !== 'paid' || record.disputes.values().some(({ status }) => status === 'open')
+  if (hasWithheldEffect(order.effects) && record.items.length === 0 && isGoingBack) return undefined
   if (!lowers && wouldEnd(catalogue, order, record)) return undefined
   const grantsCredits = credits !== ''
   const changesOf = (each: SaleRecord): string[] =>

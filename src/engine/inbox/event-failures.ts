@@ -2,6 +2,9 @@
 import { isSettledEventSql } from '../../base/core/finding-states.ts'
 import { phrases } from '../../base/core/stored-phrases.ts'
 
+/** The `retry_until` of an event whose handler an operator has replayed although a refund or dispute had stopped it. */
+export const overruledSql: string = `'-infinity'`
+
 /** An error without its numbers and ids. */
 export function errorGroupSql(column: string): string {
   return `regexp_replace(left(${column}, 500), '[[:alnum:]_.+-]*[0-9@][[:alnum:]_.@-]*|[a-z]+_[a-z]*[A-Z][[:alnum:]_]*', '*', 'g')`

@@ -45,6 +45,8 @@ export interface Change {
   readonly to: ActReport['to']
   readonly newGeneration?: boolean
   readonly receipt?: Receipt
+  /** Has the dispatcher check again for a refund or dispute that has stopped the operation. */
+  readonly rechecks?: boolean
 }
 
 /** `decide` returns null for a repeat that changes nothing. */
@@ -161,7 +163,7 @@ async function writeChange(
   change: Change,
 ): Promise<void> {
   const s = ctx.db.schema
-  const { to, newGeneration = false, receipt = null } = change
+  const { to, newGeneration = false, receipt = null, rechecks = false } = change
   const newWindow = to === 'pending'
   const ends = to === 'sent' || to === 'discarded'
   await tx.query({
@@ -170,6 +172,7 @@ async function writeChange(
         receipt = coalesce($4::text::jsonb, receipt),
         uncertain_since = case when $2 = 'uncertain' then uncertain_since end,
         first_attempt_at = case when $5::boolean then null else first_attempt_at end,
+        error_code = case when $7::boolean and error_code like 'returned:%' then null else error_code end,
         key_generation = key_generation + $6::integer, lease = null, leased_until = null, leased_by = null
       where operation_id = $1::uuid`,
     values: [
@@ -179,6 +182,7 @@ async function writeChange(
       receipt === null ? null : receiptJson(receipt),
       newWindow,
       newGeneration ? 1 : 0,
+      rechecks,
     ],
   })
   if (standing.state === 'sending') {

@@ -12,6 +12,8 @@ export type { OutboxParts }
 interface RetryOptions {
   /** Does nothing if the operation is uncertain and already due, as after a double click. */
   readonly skipRepeat?: boolean
+  /** Sends it although a refund or dispute has stopped it. Set it only if the operator has named this operation. */
+  readonly overrules?: boolean
 }
 
 /** What a person found out about an operation. */
@@ -48,8 +50,8 @@ export interface OutboxActs {
 /** The acts, each recorded with reason and actor in the commit of what it changes. */
 export function outboxActs(parts: OutboxParts): OutboxActs {
   return {
-    retry: (id, by, { skipRepeat = false } = {}) =>
-      act(parts, id, 'outbox retry', by, (standing) => retried(parts, standing, skipRepeat)),
+    retry: (id, by, options = {}) =>
+      act(parts, id, 'outbox retry', by, (standing) => retried(parts, standing, options)),
     resolve(id, resolution, by) {
       const decide = (standing: Standing): Change => {
         const { contract } = configured(parts, standing)
@@ -63,12 +65,12 @@ export function outboxActs(parts: OutboxParts): OutboxActs {
   }
 }
 
-function retried(parts: OutboxParts, standing: Standing, skipRepeat: boolean): Change | null {
+function retried(parts: OutboxParts, standing: Standing, options: RetryOptions): Change | null {
   const { state, key_generation: generation, key_age_ms: keyAgeMs } = standing
   const traits = traitsOf(configured(parts, standing))
-  if (skipRepeat && state === 'uncertain' && standing.is_due === true) return null
+  if (options.skipRepeat && state === 'uncertain' && standing.is_due === true) return null
   if (state === 'dead')
-    return { to: 'pending', newGeneration: needsNewKey(traits.contract) && keyAgeMs !== null }
+    return { to: 'pending', newGeneration: needsNewKey(traits.contract) && keyAgeMs !== null, rechecks: !options.overrules }
   const plan = planOf({ uncertain: true, generation, keyAgeMs, calls: 0, lookups: 0 }, traits)
   if (plan.act !== 'ask') return { to: 'uncertain' }
   throw new HookledgerError(

@@ -46,10 +46,14 @@ export async function followAnswer(
 ): Promise<Steps> {
   const ctx = await eventContext(parts)
   const s = ctx.db.schema
-  const events = await eventsOfSales(parts.config, ctx, deliveries)
-  const handled = events.filter(({ hasHandler }) => hasHandler)
-  const serving = handled.filter(
-    (each) => isServedByHandler(parts, each) && (each.hasFailed || stopsHandlers),
+  const all = await eventsOfSales(parts.config, ctx, deliveries, true)
+  const events = all.filter(({ needsReplay }) => !needsReplay)
+  const handled = all.filter(({ hasHandler }) => hasHandler)
+  // The app's own workflows do not read the answer, and an event that crashes never gets that far.
+  const serving = all.filter((each) =>
+    isServedByHandler(parts, each)
+      ? each.hasFailed || (each.hasHandler && stopsHandlers)
+      : each.needsReplay && !each.hasHandler,
   )
   const beside = handled.filter((each) => stopsHandlers && !isServedByHandler(parts, each))
   const escaped: SaleEvent[] = []
@@ -119,7 +123,7 @@ export async function followUndo(
   const s = ctx.db.schema
   const stopped = new Map<HandDelivery, SaleEvent[]>()
   for (const each of deliveries) {
-    const events = await eventsOfSales(parts.config, ctx, [each])
+    const events = await eventsOfSales(parts.config, ctx, [each], true)
     stopped.set(
       each,
       events.filter(({ settledBy }) => settledBy === 'sale'),

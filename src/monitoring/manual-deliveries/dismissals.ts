@@ -41,7 +41,6 @@ export async function unfinishedOf(
   return found
 }
 
-/** An event without an order that no handler has failed for may be one of the app's own workflows, which has no other end. */
 function adviceFor(
   problem: string,
   sales: readonly UnservedSale[],
@@ -61,7 +60,8 @@ function adviceFor(
   }
   if (work?.isOwed)
     return `Its event is not recorded yet. Correct the error, and replay the event.${work.canSkip ? ` If you have done the work of the function that fails, run ${done}.` : ''}`
-  if (work?.isHandler && sales.some((each) => orderOf(each) === null))
-    return `Its buyer has paid, and the handler has not run. If you have done its work, run ${done}. ${refunded}`
-  return undefined
+  if (!sales.some((each) => orderOf(each) === null)) return undefined
+  return work?.isHandler
+    ? `Its buyer has paid, and the handler has not run. If you have done its work, run ${done}. ${refunded}`
+    : `Its buyer has paid, and is not served. Correct the error, and replay the event. If you have served the buyer, run ${done}, or for a sale of orders or billing "hookledger payments delivered SALE". ${refunded}`
 }

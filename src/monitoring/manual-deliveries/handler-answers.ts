@@ -17,6 +17,7 @@ import {
 import { processNow } from './process-now.ts'
 import { failedWorkOf } from './failed-work.ts'
 import { skipFailingHook } from './skip-hook.ts'
+import { orderOf, unservedSales } from './unserved.ts'
 
 export async function eventContext(parts: AnswerParts): Promise<EventContext> {
   return { ...(await parts.contexts()).sweep, registry: parts.config.registry }
@@ -86,11 +87,17 @@ export async function answerEvent(
   const ctx = await eventContext(parts)
   const queued = await skipFailingHook(ctx, key, by)
   if (queued !== undefined) return processNow(parts, queued).then(() => true)
-  const events = await readEvents(ctx, [key])
-  if (
-    !events.some(({ hasHandler }) => hasHandler) &&
-    (await failedWorkOf(ctx.db, [key])).get(key)?.isOwed
-  )
+  const events = await readEvents(ctx, [key], [], true)
+  if (events.some(({ hasHandler }) => hasHandler)) return answerHandlers(parts, events, by)
+  const sales = await unservedSales(ctx.db, { eventKeys: [key] })
+  if (events.length > 0 && sales.some((sale) => orderOf(sale) === null)) {
+    if (!events.some(({ isShared }) => isShared)) return answerHandlers(parts, events, by)
+    throw new HookledgerError(
+      'HKL_TAKINGS_INVALID',
+      'another event or a reconciliation could still deliver this sale, so nothing was changed: run "hookledger payments delivered SALE"',
+    )
+  }
+  if ((await failedWorkOf(ctx.db, [key])).get(key)?.isOwed)
     throw new HookledgerError(
       'HKL_TAKINGS_INVALID',
       'no hook that can be skipped is known to fail for this event, so nothing was changed. For a sale, run "hookledger payments delivered SALE". If the event failed before the last upgrade, replay it while its hook still fails, and repeat this',

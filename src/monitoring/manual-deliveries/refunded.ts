@@ -8,7 +8,7 @@ import type { AnswerParts } from './answer-parts.ts'
 import { eventsOfSales, readEvents, requeueEvents, type SaleEvent } from './sale-events.ts'
 import { setDelivered } from './delivered.ts'
 import { findDelivery } from './find-delivery.ts'
-import { answerHandlers, eventContext, withHandler } from './handler-answers.ts'
+import { answerHandlers, eventContext } from './handler-answers.ts'
 import { decisionMs, processNow } from './process-now.ts'
 import { featureOf, refundedPayments } from './question.ts'
 import { fetchIds, saleOfEvent } from './trace.ts'
@@ -68,11 +68,13 @@ export async function settleRefunded(
   for (const step of steps) await step()
 }
 
-/** The events of a sale that only handlers serve. */
+/** The events of a sale that has no order. */
 async function refundedEvents(parts: AnswerParts, sale: UnservedSale): Promise<SaleEvent[]> {
-  const events = withHandler(await readEvents(await eventContext(parts), sale.events), 'this sale')
-  const [{ key, provider, type }] = events as [SaleEvent]
-  const id = await saleOfEvent(parts.database(), { key, provider, type })
+  const events = await readEvents(await eventContext(parts), sale.events, [], true)
+  const [first] = events
+  if (first === undefined) throw invalid('this sale no longer fails, so nothing was changed')
+  const { provider } = first
+  const id = await saleOfEvent(parts.database(), first)
   const fetched = id && (await fetchIds(parts.config, { scope: provider, sale: id, objects: [] }))
   if (fetched && fetched.isRefunded) return events
   throw invalid(

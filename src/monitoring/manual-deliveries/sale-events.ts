@@ -41,6 +41,8 @@ export interface SaleEvent {
   readonly order: string | null
   /** False if it only waits, for a worker, a fetch or its subject. */
   readonly hasFailed: boolean
+  /** It has no order, and only an operator may run it again, as after a crash. */
+  readonly needsReplay: boolean
   readonly isSettled: boolean
   readonly settledBy: SettledBy | null
   /** A handler of the app has still to run for it. */
@@ -56,36 +58,41 @@ type Stored = Omit<SaleEvent, 'source' | 'hasHandler' | 'isShared'> & {
   readonly hasHandlerRun: boolean
 }
 
-/** An event that crashes its workers is left out, because nothing may run it unasked. */
 function unfinishedSql(s: string): string {
   const ofSale = `case when workflow = '${ordersWorkflowName}' or workflow like 'billing-%-sale' then order_id end`
   const settledBy = `(select a.details ->> 'answer' from ${s}findings f join ${s}operator_acts a on a.target = 'finding:' || f.finding_id
     where t.is_settled and f.event_key = x.event_key and f.kind = 'dead_event' and a.act = 'findings dismiss' order by a.act_id desc limit 1)`
-  return `select x.event_key::text as key, x.order_id as "order", x.has_failed as "hasFailed", e.event_id as id, e.event_type as type,
+  return `select x.event_key::text as key, x.order_id as "order", x.has_failed as "hasFailed", x.needs_replay as "needsReplay", e.event_id as id, e.event_type as type,
       e.via not in ('webhook', 'app') as "isMade", n.provider, n.provider_account as account, n.environment, t.is_settled as "isSettled",
       ${settledBy} as "settledBy",
       exists (select from ${s}ledger_decisions d where d.event_key = x.event_key and not d.final and d.evidence -> 'handler' is not null) as "hasHandlerRun"
-    from (select event_key, ${ofSale} as order_id, true as has_failed from ${s}inbox_dead where rearmed_by = 'redelivery' or hook is not null
-      union all select event_key, ${ofSale}, true from ${s}inbox_delayed
+    from (select event_key, ${ofSale} as order_id, true as has_failed, rearmed_by <> 'redelivery' and hook is null as needs_replay
+        from ${s}inbox_dead where rearmed_by = 'redelivery' or hook is not null or order_id is null
+      union all select event_key, ${ofSale}, true, false from ${s}inbox_delayed
       -- An event that is being retried has left the queue that names its order.
-      union all select event_key, (select ${ofSale} from ${s}event_failures f where f.event_key = r.event_key), attempts > 0 or overdue
+      union all select event_key, (select ${ofSale} from ${s}event_failures f where f.event_key = r.event_key), attempts > 0 or overdue, false
         from ${s}inbox_ready r where event_key = any ($1::bigint[])
-      union all select event_key, null, exists (select from ${s}event_failures f where f.event_key = g.event_key)
+      union all select event_key, null, exists (select from ${s}event_failures f where f.event_key = g.event_key), false
         from ${s}inbox_gathers g where waiting and event_key = any ($1::bigint[])
-      union all select event_key, name, false from ${s}inbox_waits w where kind = 'order' and source_id = 0 and name = any ($2::text[])
+      union all select event_key, name, false, false from ${s}inbox_waits w where kind = 'order' and source_id = 0 and name = any ($2::text[])
         and name like '%:sale:%' and exists (select from ${s}inbox_deferred d where d.event_key = w.event_key)) x
     join ${s}inbox_events e using (event_key) join ${s}sources n using (source_id)
     cross join lateral (select ${isSettledEventSql(s, 'x.event_key')} as is_settled) t
     where x.event_key = any ($1::bigint[]) or x.order_id = any ($2::text[]) order by x.event_key`
 }
 
-/** Those with these keys, and those that fail or wait for these orders. */
+/**
+ * Those with these keys, and those that fail or wait for these orders. An event that may crash its workers is left out
+ * unless `withCrashed` is set, because nothing may run it unasked.
+ */
 export async function readEvents(
   { db, sources, registry }: ReadContext,
   keys: readonly string[],
   orderIds: readonly string[] = [],
+  withCrashed: boolean = false,
 ): Promise<SaleEvent[]> {
-  const rows = await db.query<Stored>({ text: unfinishedSql(db.schema), values: [keys, orderIds] })
+  const all = await db.query<Stored>({ text: unfinishedSql(db.schema), values: [keys, orderIds] })
+  const rows = all.filter(({ needsReplay }) => withCrashed || !needsReplay)
   return rows.map(({ id, isMade, hasHandlerRun, environment, ...event }) => {
     const source = sources.identify({ ...event, environment }).identity.name
     const { plain, workflows = [] } = registry.candidates(source ?? '', event.type) ?? {}
@@ -99,6 +106,7 @@ export async function eventsOfSales(
   config: TakingsConfig,
   ctx: ReadContext,
   deliveries: readonly HandDelivery[],
+  withCrashed: boolean = false,
 ): Promise<SaleEvent[]> {
   const { db } = ctx
   if (deliveries.length === 0) return []
@@ -120,7 +128,7 @@ export async function eventsOfSales(
         : [sale, ...objects].flatMap((id) => [id, `${scope}:sale:${id}`])
     orderIds.push(...ids, ...orders.map(({ id }) => id))
   }
-  return (await readEvents(ctx, keys, orderIds)).filter(({ type }) => reportsPayment(type))
+  return (await readEvents(ctx, keys, orderIds, withCrashed)).filter(({ type }) => reportsPayment(type))
 }
 
 /** An order does not know a payment whose event fails, and that payment's checkout may lack the order's tag. */
@@ -209,6 +217,8 @@ export async function settleEvents(
       from: 'open',
       until: settledUntil(),
       answer: isKept ? event.settledBy : answer,
+      // Otherwise a won dispute would reopen the problem of a dismissal, although its buyer has been served since.
+      served: isKept && !answer.startsWith('refund:') ? answer : undefined,
     })
     await tx.query({
       text: `with settled as (${dismissSql(s)},
@@ -222,7 +232,8 @@ export async function settleEvents(
 
 /** The owner's word about a handler's work replaces a settlement by a refund, because that ends if the refund fails. */
 export function needsAnswer({ isSettled, settledBy }: SaleEvent, answer: SettledBy): boolean {
-  return !isSettled || (answer === 'handler' && settledBy?.startsWith('refund:') === true)
+  const replaced = answer === 'sale' ? 'refund:event:' : 'refund:'
+  return !isSettled || (!answer.startsWith('refund:') && settledBy?.startsWith(replaced) === true)
 }
 
 interface Stopped {

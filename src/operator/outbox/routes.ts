@@ -58,7 +58,7 @@ export const outboxRoutes: readonly ApiRoute[] = [
     shape: { params: operationParams, body: reasonBody, answer: operationAct },
     handle: async ({ db, parts }, { params: { operation_id: id }, by }) => {
       const acts = await actsOver(parts, db)
-      return actAnswer(await acts.retry(id, by, { skipRepeat: true }))
+      return actAnswer(await acts.retry(id, by, { skipRepeat: true, overrules: true }))
     },
   }),
   actionRoute({

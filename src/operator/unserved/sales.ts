@@ -97,7 +97,7 @@ export async function describeUnserved(
     const customer = unlinkedCustomer({ waits_for: event?.waits_for }) ?? null
     const offered: Record<View<typeof action>, boolean> = {
       delivered: sale !== null,
-      work_done: work.get(row.events[0] ?? '')?.canSkip === true,
+      work_done: work.get(row.events[0] ?? '')?.canSkip === true || (orderOf(row) ?? sale) === null,
       refunded: sale !== null && findingId !== null,
       remind: findingId !== null,
       repair: cause === 'held',

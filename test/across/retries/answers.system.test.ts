@@ -68,6 +68,15 @@ it.each(['outbox', 'afterCommit'])(
   },
 )
 
+it('warns of a call that is still retried in a refused answer', async () => {
+  const shop = await open('afterCommit')
+  await shop.break()
+  const { id } = shop.buy()
+  await shop.deliver()
+  const { stderr } = await command(shop, 'current', `payments delivered ${id}`)
+  expect(stderr).toContain('do not do that work by hand')
+})
+
 it('stops all events of a sale of which 0.12.0 has settled one', async () => {
   const shop = await open('inTransaction')
   await shop.failSale()

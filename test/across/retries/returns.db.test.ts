@@ -190,3 +190,59 @@ it.each(['handler', 'inTransaction'])('guards a replay of %s before it is dead',
   await shop.cron()
   expect([replayed.length, await deliveries(shop)]).toEqual([1, 0])
 })
+
+it.each([
+  ['retries are off', `update event_failures set retry_until = null`],
+  ['it died under an earlier release', 'delete from event_failures'],
+])('stops a replay at a refund if %s', async (_, change) => {
+  const shop = await open('handler')
+  const { paymentIntent } = await shop.failSale()
+  await shop.pool.query(change)
+  shop.stripe.refund({ paymentIntent })
+  await shop.deliver()
+  await shop.repair()
+  const [db, by] = [partsOf(shop.app).database(), { reason: 'fixed', actor: 'ada' }]
+  const [id] = await shop.column(`select event_id from webhook_inbox where state = 'dead'`)
+  await replayEvent(db, { id }, by)
+  await shop.cron()
+  expect(await shop.served()).toEqual([])
+
+  await replayEvent(db, { id }, by)
+  await shop.cron()
+  expect(await shop.served()).toEqual(['paid'])
+})
+
+it("keeps a handler stopped after its refund's body has expired", async () => {
+  const shop = await open('handler')
+  const { paymentIntent } = await shop.failSale()
+  shop.stripe.refund({ paymentIntent })
+  await shop.deliver()
+  await shop.repair()
+  await shop.wait(10 * minute, 5 * minute)
+  const keys = await shop.column('select event_key from inbox_dead')
+  await shop.pool.query('delete from payloads where event_key <> all ($1)', [keys])
+  await replayKeys(partsOf(shop.app).database(), 'dead', keys, { reason: 'fixed', actor: 'ada' })
+  await shop.cron()
+  expect([keys.length, await shop.served()]).toEqual([1, []])
+})
+
+it.each(['outbox', 'afterCommit'])(
+  'stops a first call of %s that has waited behind the circuit breaker',
+  async (kind) => {
+    const shop = await open(kind)
+    await shop.break()
+    shop.buy()
+    await shop.deliver()
+    await shop.pool.query(
+      `update outbox_destinations set failures = 50, closed_until = now() + interval '10 minutes'`,
+    )
+    const [, { paymentIntent }] = [shop.buy(), shop.buy(), shop.buy()]
+    await shop.deliver()
+    await shop.wait(4 * minute, 2 * minute)
+    shop.stripe.refund({ paymentIntent })
+    await shop.deliver()
+    await shop.repair()
+    await shop.wait(15 * minute, 3 * minute)
+    expect([await deliveries(shop), await shop.problems()]).toEqual([3, ['operation_dead']])
+  },
+)

@@ -2,6 +2,7 @@
 /** A sale that a retry has withheld raises no false alarm, and is not forgotten if its money is kept after all. */
 import { beforeAll, expect, it } from 'vitest'
 import { loadRelease } from '../lives/owner/release.ts'
+import { shopOptions } from './config.ts'
 import { day, hour, minute, useShop } from './shop.ts'
 
 const open = useShop()
@@ -61,8 +62,45 @@ it('says that a handler is due if its dispute is won after the retries have ende
   ).toEqual([expect.stringContaining('its dispute was won')])
 })
 
-it('neither reports nor syncs a withheld sale during its dispute', async () => {
+it.each(['problems dismiss', 'payments delivered'])(
+  'keeps the answer of %s that follows a plain dismissal',
+  async (answer) => {
+    const shop = await open('handler')
+    const { id, paymentIntent } = await shop.failSale()
+    const dispute = shop.stripe.openDispute({ paymentIntent })
+    await shop.deliver()
+    await shop.wait(10 * minute, 5 * minute)
+    await dismiss(shop, '')
+    if (answer === 'problems dismiss') await dismiss(shop, '--done ')
+    else await command(shop, `payments delivered ${id}`)
+    shop.stripe.closeDispute(dispute.id, 'won')
+    await shop.deliver()
+    await shop.wait(2 * hour, 2 * hour)
+    expect(await shop.problems()).toEqual([])
+    expect(await command(shop, 'payments unserved')).not.toContain(id)
+  },
+)
+
+it('lets only a retry by id send a withheld call', async () => {
+  const shop = await open('outbox')
+  const { paymentIntent } = await shop.failSale()
+  shop.stripe.refund({ paymentIntent })
+  await shop.deliver()
+  await shop.repair()
+  const [id] = await shop.column('select operation_id from outbox_operations')
+  // The first one may come from an operator who does not know of the refund.
+  for (const target of [id, '--destination mail', id]) {
+    expect(await shop.served()).toEqual([])
+    await command(shop, `outbox retry ${target} --reason fixed`)
+    await shop.wait(2 * minute)
+  }
+  expect([await shop.served(), await shop.problems()]).toEqual([['paid'], []])
+})
+
+it.each(['suspend', 'keep'])('withholds a sale during a dispute with %s', async (openDispute) => {
   const shop = await open('inTransaction', { reconcile: {} })
+  shop.options.billing = { ...shopOptions(release, shop).billing, openDispute }
+  shop.app = shop.instance()
   await command(shop, 'reconcile')
   const { paymentIntent } = await shop.failSale()
   const dispute = shop.stripe.openDispute({ paymentIntent })

@@ -2,6 +2,7 @@
  * What is due, under the locks of its destination and of its rows: sorted by what is to be done with it.
  * Every time is the database's; a dispatcher's own clock decides nothing.
  */
+import { codeSql } from '../../../base/core/failure-codes.ts'
 import type { Executor } from '../../../base/postgres/executor.ts'
 import type { DispatchContext } from '../dispatch/dispatch-context.ts'
 import { traitsOf } from '../dispatch/dispatch-context.ts'
@@ -22,6 +23,8 @@ export interface Candidate {
   readonly recordedMs: number
   /** An earlier operation of its order is not finished, and this destination takes them in sequence. */
   readonly blocked: boolean
+  /** It has failed or waited for an outage, and has not been released from a stop by a refund since. */
+  readonly isLate: boolean
   /** When it was due, exactly as the database writes it. */
   readonly dueAt: string
   /** When its ages were read at the earliest, by `performance.now()`. */
@@ -56,6 +59,8 @@ export async function lockDue(
   const rows = await tx.query<OperationRow & Omit<Candidate, 'standing' | 'readAt'>>({
     text: `select ${operationColumns}, o.state = 'uncertain' as uncertain, o.attempts,
         o.while_states as "whileStates", o.next_attempt_at::text as "dueAt", ${blocked} as blocked,
+        (o.attempts > 0 or o.created_at < (select blocked_until from ${s}outbox_destinations where destination = $1)) is true
+          and ${codeSql('o.last_error', 'o.error_code')} is distinct from 'returned' as "isLate",
         extract(epoch from o.created_at)::double precision * 1000 as "recordedMs"
       from ${s}outbox_operations o
       where o.destination = $1 and o.next_attempt_at is not null and o.next_attempt_at <= statement_timestamp()
@@ -121,8 +126,8 @@ export async function sortCandidates(
   const traits = traitsOf(ctx.destination)
   const orders = await lockOrders(ctx.db.schema, tx, due)
   const retries = due.filter(
-    ({ attempts, ageMs, standing, blocked }) =>
-      attempts > 0 && ageMs > uncheckedMs && !standing.uncertain && !blocked,
+    ({ isLate, ageMs, standing, blocked }) =>
+      isLate && ageMs > uncheckedMs && !standing.uncertain && !blocked,
   )
   const ids = retries.map(({ operationId }) => operationId)
   const returnedIds = await returnedOperations(ctx.db.schema, tx, ids)

@@ -8,6 +8,7 @@
 import { baseProvider, traitsOf } from '../../../base/core/provider-traits.ts'
 import { phrases } from '../../../base/core/stored-phrases.ts'
 import type { Executor } from '../../../base/postgres/executor.ts'
+import { overruledSql } from '../../inbox/event-failures.ts'
 import { hasWithheldEffect } from '../../workflow/define/built-in.ts'
 import { withoutHandler, type InboxEvent } from '../../workflow/events/event.ts'
 import type { OrderLedger } from '../../workflow/order.ts'
@@ -26,8 +27,8 @@ const stopReasons = {
 }
 
 /**
- * A redelivery and a replay reset the attempts, and count as retries only while the event has slow retries. A replay by
- * id of a stopped event ends those, so an operator can still run its handler.
+ * A redelivery and a replay reset the attempts, and still count as retries. Only a replay by id of a stopped event does
+ * not, so that an operator can run its handler. An event that died under an earlier release has no row of failures.
  */
 export async function stoppedHandlers(
   s: string,
@@ -42,14 +43,17 @@ export async function stoppedHandlers(
   )
   if (events.length === 0) return new Map()
   const rows = await tx.query<{ stop: Stop | null }>({
-    text: `select case when not has_failed and not exists (select from ${s}event_failures where event_key = key and retry_until is not null) then null
-        when takes_money and ${s}is_payment_returned(key, null) then 'returned' when is_slow and ${s}is_overtaken(key) then 'overtaken' end as stop
-      from unnest($1::bigint[], $2::boolean[], $3::boolean[], $4::boolean[]) with ordinality as k(key, takes_money, is_slow, has_failed, place) order by place`,
+    text: `select case when not has_failed and (f.retry_until = ${overruledSql} or f.event_key is null and not is_plain) then null
+        when takes_money and coalesce(${s}is_payment_returned(key, null), f.is_returned) then 'returned'
+        when is_slow and ${s}is_overtaken(key) then 'overtaken' end as stop
+      from unnest($1::bigint[], $2::boolean[], $3::boolean[], $4::boolean[], $5::boolean[]) with ordinality as k(key, takes_money, is_slow, has_failed, is_plain, place)
+      left join lateral (select * from ${s}event_failures where event_key = key offset 0) f on true order by place`,
     values: [
       events.map(({ key }) => String(key)),
       events.map(({ source }) => traitsOf(baseProvider(source.provider))?.takesMoney !== false),
       events.map((event) => claimedOf(event).row.waitsFor === slowRetryMark),
       events.map((event) => hasFailed(claimedOf(event).row)),
+      events.map((event) => !companions.has(event)),
     ],
   })
   const stops = new Map(

@@ -110,6 +110,7 @@ async function countLoneCrashes(
   if (finished.length === 0) return
   const events = await readHeads(ctx, tx, finished)
   const reason = `it crashed its worker ${loneStarts} times when run in isolation`
+  const cause = 'it crashed its worker when run in isolation'
   const dead = events.map(({ event, decisionId, attempts }) => ({
     outcome: deadOutcome(event, decisionId, { reason, errorCode: 'crash' }),
     attempts,
@@ -121,7 +122,15 @@ async function countLoneCrashes(
           died as (insert into ${s}inbox_dead (event_key, received_on, reason, error_code, attempts, rearmed_by)
             select event_key, received_on, :2::text, ${storedCodeSql("'crash'", ':2::text')}, attempts, 'operator'
             from gone_suspects order by event_key returning 1)`,
-      values: [finished, 'it crashed its worker when run in isolation'],
+      values: [finished, cause],
+    },
+    {
+      // The list of unserved sales needs the ids that the event reports.
+      name: 'failures',
+      sql: `failures as (insert into ${s}event_failures (event_key, sale_ids, cause)
+        select key, coalesce(${s}ids_of_event(key), '{}'), :2::text from unnest(:1::bigint[]) key order by key
+        on conflict (event_key) do nothing returning 1)`,
+      values: [finished, cause],
     },
     stopFetchingPart(s, finished),
   ])

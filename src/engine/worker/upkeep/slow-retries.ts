@@ -95,7 +95,7 @@ function sendSql(s: string): string {
  */
 function recheckSql(s: string, rows: string): string {
   const isSettled = isSettledEventSql(s, 'x.event_key')
-  const answer = `(select details ->> 'answer' from ${s}operator_acts
+  const answer = `(select coalesce(details ->> 'answer', details ->> 'served') from ${s}operator_acts
     where target = 'finding:' || f.finding_id and act = 'findings dismiss' order by act_id desc limit 1)`
   const reason = 'its refund has failed or its dispute was won, and its handler has not run'
   return `with checked as (

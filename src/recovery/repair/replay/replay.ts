@@ -6,6 +6,7 @@
 import { HookledgerError } from '../../../base/core/errors.ts'
 import type { ActReason } from '../../../base/core/recorded-text.ts'
 import { isSettledEventSql } from '../../../base/core/finding-states.ts'
+import { overruledSql } from '../../../engine/inbox/event-failures.ts'
 import { insertActions } from '../../../engine/ledger/operator-actions.ts'
 import type { Database, Executor } from '../../../base/postgres/executor.ts'
 import { findReplayable, type RecordedDecision } from './replay-lookup.ts'
@@ -100,7 +101,7 @@ export async function replayKeys(
     // The operator overrules a refund that has stopped a handler. They may not know of one that has not stopped it yet.
     if (kept.length > 0 && withSettled)
       await tx.query({
-        text: `update ${s}event_failures set retry_until = null, is_returned = false where event_key = any ($1::bigint[]) and is_returned`,
+        text: `update ${s}event_failures set retry_until = ${overruledSql}, is_returned = false where event_key = any ($1::bigint[]) and is_returned`,
         values: [kept],
       })
     return {

@@ -1,0 +1,106 @@
+// @module-tag isolated
+/** Only a fact ends the problem of a payment whose event has neither an order nor a handler that has thrown. */
+import { beforeAll, describe, expect, it } from 'vitest'
+import { adoptDeadBatches } from '../../../src/engine/worker/upkeep/crashed-batches.ts'
+import { partsOf } from '../../../src/hookledger.ts'
+import { loadRelease } from '../lives/owner/release.ts'
+import { hour, minute, useShop } from './shop.ts'
+
+const open = useShop()
+let release
+beforeAll(async () => void (release = await loadRelease()), 600_000)
+
+/** Leaves what a worker does whose process the checkout's event has ended for the third time. */
+async function crashed(kind) {
+  const shop = await open(kind)
+  const sale = shop.buy()
+  await shop.receive(shop.events.splice(0).filter(({ type }) => type.startsWith('checkout')))
+  await shop.pool.query(`with gone as (delete from inbox_ready returning *),
+    suspects as (insert into inbox_suspects (event_key, received_on, attempts, starts, due_at) select event_key, received_on, 2, 2, now() from gone)
+    insert into inbox_batches (batch_id, event_keys, alone, worker, started_at)
+    select gen_random_uuid(), array_agg(event_key), true, 'worker:dead', now() - interval '1 minute' from gone`)
+  await adoptDeadBatches((await partsOf(shop.app).contexts()).sweep)
+  return { shop, ...sale, repair() {} }
+}
+
+async function inOwnWorkflow() {
+  let isBroken = true
+  const workflow = release
+    .defineWorkflow('sale', {
+      sources: ['stripe'],
+      opens: 'event',
+      initial: 'pending',
+      states: { pending: {}, paid: {} },
+      transitions: { pending: ['paid'] },
+      accepts: () => true,
+      effects: { mail: { apply: ({ db }) => db.query(`insert into shop.served values ('paid')`) } },
+    })
+    .on('checkout.session.completed', {
+      order({ event }) {
+        if (isBroken) throw new Error('it is broken')
+        return release.orderId(event.data.object.id)
+      },
+      decide: () => release.fulfill({ to: 'paid', effects: [{ type: 'mail' }] }),
+    })
+  const shop = await open('handler', { handlers: [], workflows: [workflow] })
+  const sale = shop.buy()
+  await shop.deliver()
+  await shop.wait(15 * minute)
+  return { shop, ...sale, repair: () => void (isBroken = false) }
+}
+
+describe.each([
+  ['a handler that crashes', () => crashed('handler'), true],
+  ['a crash in billing', () => crashed('inTransaction'), false],
+  ["the app's own workflow", inOwnWorkflow, true],
+])('%s', (_, fail, acceptsDone) => {
+  async function begin() {
+    const { shop, ...sale } = await fail()
+    const run = (line) => release.run(shop.instance(release), line)
+    const [problem] = await shop.column(`select finding_id from findings where kind = 'dead_event'`)
+    return {
+      ...sale,
+      shop,
+      run,
+      dismiss: (flags) => run(`problems dismiss ${problem} ${flags}--reason served`),
+      isListed: async () => (await run('payments unserved')).stdout.includes(sale.id),
+    }
+  }
+
+  it('refuses a dismissal, and takes an answer and its undo', async () => {
+    const { shop, id, run, dismiss, isListed, repair } = await begin()
+    expect((await dismiss('')).stderr).toContain('a dismissal cannot end this problem')
+    expect(await isListed()).toBe(true)
+    const choice = acceptsDone ? '' : ' --myself'
+    expect(await run(`payments delivered ${id}${choice}`)).toMatchObject({ code: 0 })
+    repair()
+    await shop.wait(2 * hour, hour)
+    expect([await shop.served(), await shop.problems(), await isListed()]).toEqual([[], [], false])
+
+    expect(await run(`payments delivered ${id} --undo`)).toMatchObject({ code: 0 })
+    await shop.cron()
+    expect([await shop.served(), await shop.problems()]).toEqual([['paid'], []])
+  })
+
+  it('takes --done unless billing could still deliver', async () => {
+    const { shop, dismiss, isListed, repair } = await begin()
+    expect((await dismiss('--done ')).code === 0).toBe(acceptsDone)
+    repair()
+    await shop.wait(2 * hour, hour)
+    expect([await shop.served(), await isListed()]).toEqual([[], !acceptsDone])
+  })
+
+  it('takes --refunded, until that refund fails', async () => {
+    const { shop, paymentIntent, dismiss, isListed } = await begin()
+    expect((await dismiss('--refunded ')).stderr).toContain('no full refund')
+    const refund = shop.stripe.refund({ paymentIntent })
+    await shop.receive()
+    expect(await dismiss('--refunded ')).toMatchObject({ code: 0 })
+    expect(await isListed()).toBe(false)
+    shop.stripe.failRefund(refund.id)
+    await shop.receive()
+    await shop.wait(2 * hour, 2 * hour)
+    // Billing fetches the sale for its refund's event, and then serves the buyer.
+    expect(await isListed()).toBe(!(await shop.served()).includes('paid'))
+  })
+})
