@@ -1,7 +1,11 @@
 /** Made by scripts/make-console-types.ts from the table of routes. */
 export const findingLabels = new Map([
   ["not_accepted","payment rejected"],
+  ["transition_refused","order cannot change as asked"],
+  ["name_of_other_order","payment claimed by two orders"],
+  ["workflow_differs","order id used twice"],
   ["contradicted","rejected"],
+  ["fetch_overdue","no answer from the provider"],
   ["source_silent","no recent webhooks"],
   ["endpoint_unfit","endpoint misconfigured"],
   ["database_went_back","database lost commits"],
@@ -10,9 +14,11 @@ export const findingLabels = new Map([
   ["paid_there","payment not recorded"],
   ["paid_here","payment unknown to provider"],
   ["refunded_there","refund not recorded"],
+  ["entitlement_without_state","access that its order does not give"],
   ["dispute_unseen","dispute not recorded"],
   ["tampered","changed outside Hookledger"],
   ["beyond_reach","too old to reconcile"],
+  ["effect_without_event","history deleted early"],
   ["mirror_differs","out of sync with provider"],
   ["deleted_there","deleted at provider"],
   ["refund_excess","too much refunded"],
@@ -3850,6 +3856,10 @@ interface Responses {
     answer: {
       feature: 'orders' | 'billing' | 'handlers'
       refusal: string | null
+      unsent_calls: {
+        operation_id: string
+        dead: boolean
+      }[]
       unknown: boolean
       granted: boolean
       handlers: string[]

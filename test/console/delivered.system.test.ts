@@ -1,6 +1,8 @@
 // @module-tag isolated
 /** "Already delivered" in a browser. */
+import { PermanentError } from 'hookledger'
 import { expect, it, onTestFinished } from 'vitest'
+import { products } from '../across/advice/shop.ts'
 import { useTable } from '../across/advice/table.ts'
 import {
   alarms,
@@ -11,6 +13,8 @@ import {
   openBilling,
   withHandler,
 } from '../monitoring/manual-deliveries/apps.ts'
+import { openSharedAccount } from '../monitoring/payments/shared-account.ts'
+import { mockPaddle } from '../providers/shared/seller/mocks.ts'
 import { barriersOf } from '../support/barriers.ts'
 import { openBrowser } from '../support/browser.ts'
 
@@ -88,4 +92,35 @@ it('records a refund whose hook fails, once its work is done by hand', async () 
   await confirm('hook')
   await shop.work()
   expect([await shop.money(), await alarms(shop)]).toEqual([{ stripe: { refunded: 1000 } }, []])
+})
+
+it('leads to the dead call of a sale that was granted after its page was opened', async () => {
+  const shop = await openBilling(open, { serve: broken })
+  await shop.buy('ada', 'pack')
+  await shop.deliver()
+  const { page, go, dialog, press } = await look(shop)
+  await go('/subjects/ada')
+  await page.getByLabel('Refresh interval').first().selectOption('0')
+  await shop.deploy({ billing: { products, afterCommit: { paid: () => Promise.reject(new PermanentError('refused')) } } })
+  await fix(shop)
+  await press('Already delivered')
+  await dialog.getByText('open it and discard it').waitFor()
+  await dialog.getByRole('link', { name: 'A message or request' }).click()
+  await page.getByRole('button', { name: 'Discard' }).waitFor()
+})
+
+it('asks who gives the rest of several sales of billing', async () => {
+  const site = await openSharedAccount(mockPaddle)
+  for (let sales = 0; sales < 2; sales++) await site.sell(site.seller.ids.once)
+  await site.asked()
+  const { go, dialog, press, confirm } = await look(site)
+  await go('/payments')
+  await press('Already delivered')
+  for (const sale of await dialog.getByRole('checkbox').all()) await sale.check()
+  await dialog.getByText('choose one sale at a time').waitFor()
+  await dialog.getByLabel('Reason').fill('served by hand')
+  expect(await dialog.getByRole('button', { name: 'Confirm' }).isDisabled()).toBe(true)
+  await dialog.getByLabel('I give all of it myself').check()
+  await confirm('several')
+  expect(await site.asked()).toEqual([])
 })

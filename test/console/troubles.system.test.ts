@@ -68,7 +68,7 @@ async function fill(name: string, typed?: string): Promise<Locator> {
   return dialog.locator('button[type=submit]')
 }
 
-const alert = (): Promise<string> => seen.page.getByRole('dialog').getByRole('alert').innerText()
+const alert = () => seen.page.getByRole('dialog').getByRole('alert').textContent()
 
 /** The next request of this kind is done, and its answer never arrives. */
 async function loseAnswerOf(path: string): Promise<void> {

@@ -20,7 +20,13 @@ export function ProblemBanner({
       <Icon name={isWarning ? 'clock' : 'alert'} />
       <div className="banner-text">
         <strong>{slow ? 'This took too long and was stopped. ' : headOf(problem)}</strong>
-        {problem.message} {code !== '' && <code className="muted">{code}</code>}
+        {problem.message}
+        {code !== '' && (
+          <details className="more">
+            <summary>Details</summary>
+            <code className="muted">{code}</code>
+          </details>
+        )}
       </div>
       {again !== undefined && (
         <button type="button" className="button small" onClick={again}>

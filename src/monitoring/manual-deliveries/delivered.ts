@@ -26,7 +26,7 @@ import {
 } from './ledger.ts'
 import { eventsNaming, linkedIds } from './trace.ts'
 import { closeAnswered, reopenUnanswered } from './unhandled.ts'
-import { deadCallAdvice } from './unsent-calls.ts'
+import { callAdvice, unsentCalls } from './unsent-calls.ts'
 import { followAnswer, followUndo, type Answer } from './answer-steps.ts'
 import { recount } from '../payments/recount.ts'
 import { findDelivery, wasServedByHandler } from './find-delivery.ts'
@@ -52,11 +52,13 @@ export async function markDelivered(
     const { refusal, isUnknown, ...found } = await findDelivery(parts.config, db, id)
     // An answer about a credit that a granted sale lacks leaves no rest to give.
     const why = refusal ?? (answer.given && found.wasGranted ? 'billing has granted it' : undefined)
-    if (why)
+    if (why) {
+      const calls = await unsentCalls(parts.config, db, found.deliveries)
       throw new HookledgerError(
         'HKL_TAKINGS_INVALID',
-        `${id} cannot be marked as delivered, because ${why}: nothing was changed${await deadCallAdvice(parts.config, db, found.deliveries)}`,
+        `${id} cannot be marked as delivered, because ${why}: nothing was changed${calls.map(callAdvice).join('')}`,
       )
+    }
     if (isUnknown && !acceptsUnknown)
       throw new HookledgerError(
         'HKL_NOT_FOUND',

@@ -8,12 +8,15 @@ import { eventsOfSales, needsAnswer, type SaleEvent } from './sale-events.ts'
 import { eventsNaming, fetchIds } from './trace.ts'
 import { findDelivery } from './find-delivery.ts'
 import { readContext } from './handler-answers.ts'
+import { unsentCalls, type UnsentCall } from './unsent-calls.ts'
 
 export interface DeliveryQuestion {
   /** What would deliver the sale. */
   readonly feature: 'orders' | 'billing' | 'handlers'
   /** Why the sale cannot be marked as delivered. */
   readonly refusal: string | null
+  /** Of a refused sale, the calls that may still serve its buyer. */
+  readonly unsent_calls: readonly UnsentCall[]
   /** Whether nothing knows the id, so that an answer needs `unknown`. */
   readonly unknown: boolean
   /** Whether billing has granted every line already. */
@@ -44,6 +47,7 @@ export async function askAbout(parts: AnswerParts, id: string): Promise<Delivery
   return {
     feature,
     refusal,
+    unsent_calls: refusal === null ? [] : await unsentCalls(parts.config, parts.database(), deliveries),
     unknown: isUnknown,
     granted: billed?.isGranted ?? false,
     handlers: [...new Set(due.map(({ type }) => type))],

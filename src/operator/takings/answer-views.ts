@@ -17,6 +17,7 @@ export const answerResult = z.strictObject({ sales: z.array(text), notes: z.arra
 export const deliveryQuestion = z.strictObject({
   feature: z.enum(['orders', 'billing', 'handlers']),
   refusal: text.nullable(),
+  unsent_calls: z.array(z.strictObject({ operation_id: text, dead: flag })),
   unknown: flag,
   granted: flag,
   handlers: z.array(text),

@@ -13,7 +13,7 @@ const told: Readonly<
 > = {
   inbox: { name: 'Inbox', to: linkTo('events', {}, { state: 'pending' }), dead: 'dead' },
   waiting: { name: 'Waiting', to: linkTo('events', {}, { state: 'deferred' }), dead: 'dead' },
-  gathering: { name: 'Provider fetches', to: linkTo('events'), dead: 'failing' },
+  gathering: { name: 'Asking the provider', to: linkTo('events'), dead: 'failing' },
   outbox: { name: 'Outbox', to: linkTo('outbox', {}, { state: 'unfinished' }), dead: 'dead' },
   findings: { name: 'Recorded problems', to: linkTo('findings'), dead: 'dead' },
   reconciliation: { name: 'Reconciliation', to: linkTo('reconciliation'), dead: 'failed' },

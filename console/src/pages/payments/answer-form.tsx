@@ -1,16 +1,20 @@
 /** The questions of "Already delivered" about one sale: what was done by hand, and who gives what is left. */
 import { useState, type ReactNode } from 'react'
+import { Link } from 'wouter'
 import type { Answer, Input } from '../../api.ts'
 import { Banner } from '../../components/banner.tsx'
 import { Choice } from '../../components/choice.tsx'
 import { Field } from '../../components/field.tsx'
 import { ProblemBanner } from '../../components/problem.tsx'
+import { linkTo } from '../../links.ts'
 import { useGet } from '../../use-api.ts'
 import { visibleText } from '../../visible-text.ts'
 
 type Question = Answer<'GET /takings/question'>
 type Choices = Omit<Input<'POST /takings/delivered'>['body'], 'sales' | 'reason'>
 type Done = 'handler' | 'both' | 'sale'
+
+const billingGivesNothing = 'Billing gives no credits, also in later months, and no one-time access.'
 
 export interface AnswerForm {
   readonly fields: ReactNode
@@ -42,6 +46,9 @@ export function useAnswerForm(sale: string | undefined, isOfHandler = false): An
       fields: (
         <Banner tone="warn">
           The sale cannot be marked as delivered, because {visibleText(refusal)}.
+          {question.unsent_calls.map((call) => (
+            <UnsentCall key={call.operation_id} {...call} />
+          ))}
         </Banner>
       ),
       choices: asksHandler ? { handler: true } : null,
@@ -72,6 +79,38 @@ export function useAnswerForm(sale: string | undefined, isOfHandler = false): An
   const isStated = credits.every((credit) => /^\d{1,15}$/.test(typed.get(credit) ?? ''))
   const given = Object.fromEntries(credits.map((credit) => [credit, Number(typed.get(credit))]))
   return { fields, choices: isStated ? { handler, rest: true, given } : null }
+}
+
+/** Several sales cannot state their own numbers, so billing can only leave all of them to the owner. */
+export function useFormOfSeveral(first: string | undefined): AnswerForm {
+  const read = useGet(
+    'GET /takings/question',
+    { query: { sale: first ?? '' } },
+    { enabled: first !== undefined, refresh: false },
+  )
+  const [myself, setMyself] = useState(false)
+  if (read.data === undefined) return { fields: <ProblemBanner problem={read.error} />, choices: null }
+  if (read.data.feature !== 'billing') return { fields: null, choices: {} }
+  const fields = (
+    <fieldset className="choices">
+      <legend>Who gives what is left?</legend>
+      <Choice group="gives" name="I give all of it myself" checked={myself} choose={() => setMyself(true)}>
+        {billingGivesNothing} To have billing give the rest, choose one sale at a time.
+      </Choice>
+    </fieldset>
+  )
+  return { fields, choices: myself ? { myself } : null }
+}
+
+function UnsentCall({ operation_id, dead }: Question['unsent_calls'][number]): ReactNode {
+  return (
+    <p>
+      <Link to={linkTo('operation', { operation_id })}>A message or request of this sale</Link>{' '}
+      {dead
+        ? 'has failed, and may still be retried. If you have done that work, open it and discard it.'
+        : 'will still be sent, so do not do that work by hand.'}
+    </p>
+  )
 }
 
 function WhatWasDone(props: {
@@ -143,7 +182,7 @@ function WhoGives(props: {
           checked={!props.givesRest}
           choose={() => props.setGivesRest(false)}
         >
-          Billing gives no credits, also in later months, and no one-time access.
+          {billingGivesNothing}
         </Choice>
       </fieldset>
     </>

@@ -10,7 +10,7 @@ import { countOf } from '../../figures.ts'
 import { useMay } from '../../session.tsx'
 import { useAct, useGet } from '../../use-api.ts'
 import { visibleText } from '../../visible-text.ts'
-import { useAnswerForm } from './answer-form.tsx'
+import { useAnswerForm, useFormOfSeveral } from './answer-form.tsx'
 
 /** The owner ticks each sale, because the list may have grown while they served the buyers. */
 function DeliveredDialog(props: {
@@ -23,8 +23,10 @@ function DeliveredDialog(props: {
   const answer = useAct('POST /takings/delivered')
   const [shown] = useState(props.sales)
   const [sales, setSales] = useState(shown.length === 1 ? [...shown] : [])
-  // Only one sale at a time can have numbers of its own.
-  const { fields, choices } = useAnswerForm(!undo && sales.length === 1 ? sales[0] : undefined)
+  const areSeveral = !undo && sales.length > 1
+  const ofOne = useAnswerForm(undo || areSeveral ? undefined : sales[0])
+  const ofSeveral = useFormOfSeveral(areSeveral ? sales[0] : undefined)
+  const { fields, choices } = areSeveral ? ofSeveral : ofOne
   const act = async ({ reason }: { reason: string }): Promise<string> => {
     const changed = await answer.mutateAsync({ body: { ...choices, sales, undo, reason } })
     const done = `${countOf(changed.sales.length, 'sale')} ${undo ? 'taken back' : 'marked as delivered'}.`

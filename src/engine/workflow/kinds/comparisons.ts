@@ -72,6 +72,7 @@ export const comparisonKinds: KindTable<ComparisonKind> = {
   },
   entitlement_without_state: {
     ...contradiction('high'),
+    label: 'access that its order does not give',
     meaning: 'An entitlement is active in a non-entitling state.',
     cause: 'The customer has access that the order does not give.',
     advice: 'Find out who changed it, and plan a repair.',
@@ -105,6 +106,7 @@ export const comparisonKinds: KindTable<ComparisonKind> = {
   },
   effect_without_event: {
     ...contradiction('medium'),
+    label: 'history deleted early',
     meaning: "An effect's decision or event was deleted early.",
     cause: 'The event or decision behind a fulfillment was deleted early.',
     advice: 'Have a developer find out who deleted it.',

@@ -86,6 +86,7 @@ export const decisionKinds: KindTable<DecisionKind> = {
   },
   transition_refused: {
     ...contradiction('medium'),
+    label: 'order cannot change as asked',
     meaning: 'The workflow forbids the transition. Nothing was granted.',
     cause:
       'An event asked for a change of state that the workflow forbids, so nothing was granted.',
@@ -125,6 +126,7 @@ export const decisionKinds: KindTable<DecisionKind> = {
   },
   name_of_other_order: {
     ...contradiction('high'),
+    label: 'payment claimed by two orders',
     meaning: 'A name belongs to another order. Nothing was granted.',
     cause: 'An event named a provider id that belongs to another order, so nothing was granted.',
     advice:
@@ -134,6 +136,7 @@ export const decisionKinds: KindTable<DecisionKind> = {
   },
   workflow_differs: {
     ...contradiction('high'),
+    label: 'order id used twice',
     meaning: 'The order belongs to another workflow. Nothing was granted.',
     cause: 'Two workflows use the same order id, so nothing was granted.',
     advice: 'Have a developer give them distinct ids.',

@@ -55,6 +55,7 @@ export const operationKinds: KindTable<OperationKind> = {
   fetch_overdue: {
     ...lag('high'),
     isCondition: true,
+    label: 'no answer from the provider',
     meaning:
       'A fetch was rejected, returned an unconfirmed 404, exceeded `limits.fetchedBytes` or has failed for an hour.',
     cause: (evidence) => fetchTexts[originIn(evidence)].cause,
