@@ -101,7 +101,12 @@ it('leads to the dead call of a sale that was granted after its page was opened'
   const { page, go, dialog, press } = await look(shop)
   await go('/subjects/ada')
   await page.getByLabel('Refresh interval').first().selectOption('0')
-  await shop.deploy({ billing: { products, afterCommit: { paid: () => Promise.reject(new PermanentError('refused')) } } })
+  await shop.deploy({
+    billing: {
+      products,
+      afterCommit: { paid: () => Promise.reject(new PermanentError('refused')) },
+    },
+  })
   await fix(shop)
   await press('Already delivered')
   await dialog.getByText('open it and discard it').waitFor()

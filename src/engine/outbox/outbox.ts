@@ -70,7 +70,11 @@ function retried(parts: OutboxParts, standing: Standing, options: RetryOptions):
   const traits = traitsOf(configured(parts, standing))
   if (options.skipRepeat && state === 'uncertain' && standing.is_due === true) return null
   if (state === 'dead')
-    return { to: 'pending', newGeneration: needsNewKey(traits.contract) && keyAgeMs !== null, rechecks: !options.overrules }
+    return {
+      to: 'pending',
+      newGeneration: needsNewKey(traits.contract) && keyAgeMs !== null,
+      rechecks: !options.overrules,
+    }
   const plan = planOf({ uncertain: true, generation, keyAgeMs, calls: 0, lookups: 0 }, traits)
   if (plan.act !== 'ask') return { to: 'uncertain' }
   throw new HookledgerError(

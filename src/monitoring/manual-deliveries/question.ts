@@ -47,7 +47,8 @@ export async function askAbout(parts: AnswerParts, id: string): Promise<Delivery
   return {
     feature,
     refusal,
-    unsent_calls: refusal === null ? [] : await unsentCalls(parts.config, parts.database(), deliveries),
+    unsent_calls:
+      refusal === null ? [] : await unsentCalls(parts.config, parts.database(), deliveries),
     unknown: isUnknown,
     granted: billed?.isGranted ?? false,
     handlers: [...new Set(due.map(({ type }) => type))],

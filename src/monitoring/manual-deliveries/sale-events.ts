@@ -128,7 +128,9 @@ export async function eventsOfSales(
         : [sale, ...objects].flatMap((id) => [id, `${scope}:sale:${id}`])
     orderIds.push(...ids, ...orders.map(({ id }) => id))
   }
-  return (await readEvents(ctx, keys, orderIds, withCrashed)).filter(({ type }) => reportsPayment(type))
+  return (await readEvents(ctx, keys, orderIds, withCrashed)).filter(({ type }) =>
+    reportsPayment(type),
+  )
 }
 
 /** An order does not know a payment whose event fails, and that payment's checkout may lack the order's tag. */

@@ -91,7 +91,10 @@ const cases = {
     paid: razorpay('payment.captured'),
     served: {
       'a partial refund': [razorpayRefund('R', 400, 'processed')],
-      'a failed refund': [razorpayRefund('R', 1000, 'processed'), razorpayRefund('R', 1000, 'failed')],
+      'a failed refund': [
+        razorpayRefund('R', 1000, 'processed'),
+        razorpayRefund('R', 1000, 'failed'),
+      ],
       'an inquiry': [razorpayDispute('open', 'retrieval')],
       'a won dispute': [razorpayDispute('open'), razorpayDispute('won')],
     },
@@ -103,17 +106,25 @@ const cases = {
   paystack: {
     paid: paystack('charge.success', { id: 1, reference: 'PAY', amount: 1000 }),
     served: {
-      'a partial refund': [paystackRefund('pending', '500'), paystackRefund('processed', '500', 'R')],
+      'a partial refund': [
+        paystackRefund('pending', '500'),
+        paystackRefund('processed', '500', 'R'),
+      ],
       'a failed refund': [paystackRefund('pending', '1000'), paystackRefund('failed', 1000, 'R')],
     },
     stopped: {
       'a pending refund': [paystackRefund('pending', '1000')],
       'two refunds': ['R', 'S'].map((id) => paystackRefund('processed', '500', id)),
-      'a dispute': [paystack('charge.dispute.create', { id: 2, transaction: { reference: 'PAY' } })],
+      'a dispute': [
+        paystack('charge.dispute.create', { id: 2, transaction: { reference: 'PAY' } }),
+      ],
     },
   },
   shopify: {
-    paid: ['orders/paid', { id: 7001, total_price_set: { presentment_money: { amount: '10.00' } } }],
+    paid: [
+      'orders/paid',
+      { id: 7001, total_price_set: { presentment_money: { amount: '10.00' } } },
+    ],
     served: {
       'a partial refund': [shopifyRefund(1, '4.00')],
       'a failed refund': [shopifyRefund(1, '10.00', 'failure')],
@@ -174,11 +185,15 @@ async function stateAfter(provider, paid, later) {
   }
   await deliver([paid])
   isBroken = false
-  expect(await bench.rows('update inbox_delayed set due_at = now() + interval \'1 hour\' returning 1')).toHaveLength(1)
+  expect(
+    await bench.rows("update inbox_delayed set due_at = now() + interval '1 hour' returning 1"),
+  ).toHaveLength(1)
   await deliver(later)
   await bench.rows('update inbox_delayed set due_at = now()')
   await deliver([])
-  const [{ state }] = await bench.rows('select state from webhook_inbox where event_type = $1', [paid[0]])
+  const [{ state }] = await bench.rows('select state from webhook_inbox where event_type = $1', [
+    paid[0],
+  ])
   return state
 }
 

@@ -97,26 +97,30 @@ it('lets only a retry by id send a withheld call', async () => {
   expect([await shop.served(), await shop.problems()]).toEqual([['paid'], []])
 })
 
-it.each(['suspend', 'keep'])('withholds a sale during a dispute with %s', async (openDispute) => {
-  const shop = await open('inTransaction', { reconcile: {} })
-  shop.options.billing = { ...shopOptions(release, shop).billing, openDispute }
-  shop.app = shop.instance()
-  await command(shop, 'reconcile')
-  const { paymentIntent } = await shop.failSale()
-  const dispute = shop.stripe.openDispute({ paymentIntent })
-  await shop.deliver()
-  await shop.repair()
-  for (let runs = 0; runs < 2; runs++) {
-    await shop.wait(2 * hour, hour)
+it.each(['suspend', 'keep'])(
+  'withholds a sale during a dispute with %s',
+  async (openDispute) => {
+    const shop = await open('inTransaction', { reconcile: {} })
+    shop.options.billing = { ...shopOptions(release, shop).billing, openDispute }
+    shop.app = shop.instance()
     await command(shop, 'reconcile')
-  }
-  expect.soft(await shop.problems()).toEqual([])
-  await command(shop, 'billing sync --apply --reason catalogue')
-  await shop.cron()
-  expect(await shop.served()).toEqual([])
+    const { paymentIntent } = await shop.failSale()
+    const dispute = shop.stripe.openDispute({ paymentIntent })
+    await shop.deliver()
+    await shop.repair()
+    for (let runs = 0; runs < 2; runs++) {
+      await shop.wait(2 * hour, hour)
+      await command(shop, 'reconcile')
+    }
+    expect.soft(await shop.problems()).toEqual([])
+    await command(shop, 'billing sync --apply --reason catalogue')
+    await shop.cron()
+    expect(await shop.served()).toEqual([])
 
-  shop.stripe.closeDispute(dispute.id, 'won')
-  await shop.deliver()
-  await shop.wait(10 * minute, 5 * minute)
-  expect([await shop.served(), await shop.credits()]).toEqual([['paid'], 500])
-}, 120_000)
+    shop.stripe.closeDispute(dispute.id, 'won')
+    await shop.deliver()
+    await shop.wait(10 * minute, 5 * minute)
+    expect([await shop.served(), await shop.credits()]).toEqual([['paid'], 500])
+  },
+  120_000,
+)

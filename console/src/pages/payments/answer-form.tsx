@@ -14,7 +14,8 @@ type Question = Answer<'GET /takings/question'>
 type Choices = Omit<Input<'POST /takings/delivered'>['body'], 'sales' | 'reason'>
 type Done = 'handler' | 'both' | 'sale'
 
-const billingGivesNothing = 'Billing gives no credits, also in later months, and no one-time access.'
+const billingGivesNothing =
+  'Billing gives no credits, also in later months, and no one-time access.'
 
 export interface AnswerForm {
   readonly fields: ReactNode
@@ -89,12 +90,18 @@ export function useFormOfSeveral(first: string | undefined): AnswerForm {
     { enabled: first !== undefined, refresh: false },
   )
   const [myself, setMyself] = useState(false)
-  if (read.data === undefined) return { fields: <ProblemBanner problem={read.error} />, choices: null }
+  if (read.data === undefined)
+    return { fields: <ProblemBanner problem={read.error} />, choices: null }
   if (read.data.feature !== 'billing') return { fields: null, choices: {} }
   const fields = (
     <fieldset className="choices">
       <legend>Who gives what is left?</legend>
-      <Choice group="gives" name="I give all of it myself" checked={myself} choose={() => setMyself(true)}>
+      <Choice
+        group="gives"
+        name="I give all of it myself"
+        checked={myself}
+        choose={() => setMyself(true)}
+      >
         {billingGivesNothing} To have billing give the rest, choose one sale at a time.
       </Choice>
     </fieldset>

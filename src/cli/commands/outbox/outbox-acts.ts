@@ -41,7 +41,8 @@ export const retryCommand: CommandDef = command(
     if ((id === undefined) === (destination === undefined))
       throw usageError('specify what to retry: one operation, or --destination NAME')
     if (id !== undefined && now) throw usageError('--now needs --destination NAME')
-    if (id !== undefined) return actOnOne(input, id, (acts, each, by) => acts.retry(each, by, { overrules: true }))
+    if (id !== undefined)
+      return actOnOne(input, id, (acts, each, by) => acts.retry(each, by, { overrules: true }))
     return retryAll(input, destination ?? '', now)
   },
 )
