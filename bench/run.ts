@@ -94,7 +94,7 @@ const smaller: Readonly<
   takings: { records: '60000' },
   years: { records: '250000' },
   erasure: { records: '200', rounds: '3' },
-  everyday: { records: '200', rounds: '3' },
+  everyday: { records: '100', rounds: '3' },
   'busy-shop': { records: '2000', rounds: '1' },
 }
 

@@ -35,6 +35,21 @@ it('sells to one subject through three providers, with confirmation and portal',
   expect(await shop.settle()).toEqual({ access: ['monthly', 'once'], tokens: 300 })
 })
 
+it.each([
+  ['once', 'paid', false],
+  ['monthly', 'active', true],
+])('confirms a served Paddle checkout of %s as %s', async (product, state, isFetched) => {
+  const paddle = await mockPaddle()
+  const shop = await sellerShop({ paddle })
+  const { id } = await shop.checkout('paddle', product)
+  paddle.pay(id)
+  await shop.settle()
+  const { requests } = paddle
+  expect(await shop.billing.confirm({ id, subject: 'user:42' })).toMatchObject({ state })
+  expect(paddle.requests > requests).toBe(isFetched)
+  expect(await shop.billing.confirm({ id, subject: 'user:7' })).toEqual({ outcome: 'unknown' })
+})
+
 it('fetches nothing for a Paddle or Polar purchase, unless its subject needs the email address', async () => {
   const sellers = { paddle: await mockPaddle(), polar: await mockPolar() }
   const shop = await sellerShop(sellers, ({ email }) =>
