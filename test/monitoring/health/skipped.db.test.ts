@@ -99,8 +99,12 @@ it('offers no sale again that was served by hand, unless that is taken back', as
       for (const as of answers) await post('/takings/mark', { group, as, reason: 'checked' })
       return (await post('/takings/confirm', { sales, reason: 'checked' })).results[0].result
     })
-  expect(await offerAfter('handled', 'other_app', 'unanswered')).toBe('not_offered')
-  expect(await offerAfter('unanswered', 'other_app')).toBe('not_offered')
+  const answer = (undo) =>
+    api(site, ({ post }) => post('/takings/delivered', { sales, undo, reason: 'checked' }))
+  await answer(false)
+  expect(await offerAfter('other_app', 'unanswered')).toBe('not_offered')
+  await answer(true)
+  expect(await offerAfter('other_app')).toBe('not_offered')
   expect(await offerAfter('unanswered')).toBe('fulfilled')
 })
 
