@@ -122,6 +122,17 @@ it.each([
 })
 
 describe('the rule stops', () => {
+  it('and stays stopped if release 0.12.0 stored it with empty add-ons', async () => {
+    const { store, customer, spend, set, settle, shown, statuses } = await withRule({ below: 500 })
+    await store.column(`update top_up_rules set add_ons = '{}' returning 1`)
+    store.stripe.setCard(customer, 'declines')
+    await spend(400)
+    await settle()
+    await set({ below: 500 })
+    await settle()
+    expect([statuses(), (await shown()).state]).toEqual([['void'], 'stopped'])
+  })
+
   it.each(['declines', 'authenticates'])('if the card %s, until it is renewed', async (card) => {
     const { store, customer, spend, set, settle, shown, statuses, stops } = await withRule()
     store.stripe.setCard(customer, card)
