@@ -28,6 +28,8 @@ export interface BillingSetup {
   readonly isLeftBehind?:
     | ((source: string, order: string, error: unknown) => Promise<boolean>)
     | undefined
+  /** The adapter of the catalogue's source for this account, at any provider. */
+  readonly adapterAt?: (provider: string, account: string) => BillingAdapter | undefined
   readonly sharedNames?: SharedNames | undefined
   /** True if none of the app's workflows reads these sources. */
   readonly isAlone: boolean

@@ -77,7 +77,10 @@ export function withBilling<Options extends Extended>(
   }
   const isLeftBehind = leftBehindTest(sources, selling, database)
   const version = versionOf(catalogue)
-  const common = { catalogue, version, schema, isBesideSales, inline, isLeftBehind }
+  const adapterAt: BillingSetup['adapterAt'] = (provider, account) =>
+    sellers.find((each) => each.source.provider === provider && each.account === account)?.source
+      .billing
+  const common = { catalogue, version, schema, isBesideSales, inline, isLeftBehind, adapterAt }
   const adapters = new Map(sellers.map(({ source }) => [source.provider, source.billing]))
   const providers = [...adapters].flatMap(([provider, adapter]) => {
     if (adapter === undefined) return []

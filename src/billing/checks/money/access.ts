@@ -189,7 +189,7 @@ function belowGrace({ terms, of: { memo }, bills, held, nowMs }: Facts): Figures
     sinceMs + terms.graceDays * dayMs,
     Date.parse(memo.endsAt ?? '') || Infinity,
   )
-  if (terms.graceDays === 0 || untilMs - dayMs <= nowMs) return undefined
+  if (terms.graceDays === 0 || memo.hasNoGrace || untilMs - dayMs <= nowMs) return undefined
   const units = new Map(memo.items?.map(({ product, quantity }) => [product, quantity]))
   const owed = latest([{ untilMs, entitlements: entitlementsOf(terms, units) }]).filter(
     ({ entitlement }) =>

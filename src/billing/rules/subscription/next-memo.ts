@@ -13,7 +13,10 @@ export function productKey(catalogue: Catalogue, source: string): ItemKey<Item> 
 }
 
 /** What this decision could not see stays as the previous memo has it. */
-export function nextMemo(followed: Followed, access: Pick<Memo, 'hasPaidTime' | 'returned'>): Memo {
+export function nextMemo(
+  followed: Followed,
+  access: Pick<Memo, 'hasPaidTime' | 'returned' | 'hasNoGrace'>,
+): Memo {
   const { setup, input, subscription, source } = followed
   const { catalogue, adapter, version } = setup
   const before = input.context?.memo

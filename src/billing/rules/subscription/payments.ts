@@ -41,6 +41,10 @@ export interface BoughtPeriod {
 export interface SubscriptionSale {
   readonly order: string
   readonly openedMs: number
+  /** In minor units, including what the customer's balance has paid. */
+  readonly total: number
+  /** What it added to the customer's balance. Negative if it used some. */
+  readonly balance: number
   /** Refunds and lost disputes, in minor units. */
   readonly returned: number
   /** The part of its period's money that went back, from 0 to 1. Of several lines, the least counts. Without a period, that of its total. */
@@ -204,6 +208,8 @@ function paymentsOf(
       .filter((line) => isSaleKept && isGone(line) && part.every(({ id }) => id !== line.id))
       .reduce((sum, line) => sum + (line.total ?? 0) * shareOf(line), 0)
     return {
+      total,
+      balance: sale.balance ?? 0,
       returned: Math.max(0, Number(returned) - returnedForOthers),
       returnedShare: Math.min(1, ...(shares ?? [Number(returned) / total || 0])),
       isKept: isSaleKept && part.every(isKept),

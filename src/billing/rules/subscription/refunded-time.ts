@@ -145,11 +145,16 @@ function runningOn(
   billed: PaidSubscription,
   bought: Pick<BoughtPeriod, 'lines' | 'endMs'>,
 ): PaidSubscription[] {
+  const isRunning = ({ state, memo }: PaidSubscription): boolean =>
+    state === 'paused' ? memo?.hasPaidTime === true : state === 'active' || state === 'trialing'
   return all
-    .filter(({ state, memo }) =>
-      state === 'paused' ? memo?.hasPaidTime : state === 'active' || state === 'trialing',
-    )
+    .filter((each) => isRunning(each) || isLockedOut(each))
     .filter((each) => each === billed || continues(each, billed, bought))
+}
+
+/** A mover whose free days have ended is still reported, because no new checkout opens until this subscription is canceled. */
+function isLockedOut({ state, memo, sales }: PaidSubscription): boolean {
+  return state === 'unpaid' && memo?.returned !== undefined && sales.every(({ period }) => !period)
 }
 
 /** Whether all of its money for this time went back, in a way that billing may act on. */
@@ -162,12 +167,13 @@ export function isWhollyReturned({ returnedShare, hasOwnReturn }: SubscriptionSa
  * subscription's access and its renewal.
  */
 function runsLong(
-  { memo }: PaidSubscription,
+  subscription: PaidSubscription,
   fromMs: number,
   endMs: number,
   isUrgent: boolean,
 ): boolean {
-  const times = [memo?.endsAt, memo?.returned?.at, memo?.periodEnd]
+  const { endsAt, returned, periodEnd } = subscription.memo ?? {}
+  const times = [endsAt, isLockedOut(subscription) ? undefined : returned?.at, periodEnd]
   const ends = times.map((time) => Date.parse(time ?? '') || Infinity)
   return Math.min(endMs, ...ends) - fromMs > (isUrgent ? periodSlackMs : quietMs)
 }

@@ -1,16 +1,20 @@
 /** Which subscriptions must be fetched again, because a payment that their access may rest on was returned or restored. */
 import type { Projection } from '../../../engine/workflow/define/built-in.ts'
 import { reversedSuffix } from '../../../engine/workflow/order.ts'
+import { mergedSubjectsSql } from '../overview.ts'
 import { billingOrderId, type BillingSetup } from '../routing.ts'
 import { recordOf, returnedShareOf, standingOfSale } from '../sale/record.ts'
-import { isSettledSql, memoSql } from './memo.ts'
+import { isSettledSql, memoSql, type Memo } from './memo.ts'
 
 type Change = Parameters<Projection>[1][number]
 
-/** `start` is a subscription's first decision, which cannot see the sales that were returned before it. */
+/**
+ * `start` is a subscription's first decision, which cannot see the sales that were returned before it, or a sale that
+ * the credit of such a sale may have paid. `move` is the first decision about free days.
+ */
 interface Cause {
   readonly id: string
-  readonly kind: 'start' | 'refund' | 'dispute'
+  readonly kind: 'start' | 'move' | 'refund' | 'dispute'
 }
 
 /** For each change, the id of that subscription. */
@@ -35,17 +39,51 @@ export async function returnsOfPaidTime(
   )
 }
 
+/** A subscription whose free days may rest on the sale of the change at `index`. */
+interface Mover {
+  readonly index: number
+  readonly order: string
+  readonly account: string
+  readonly sourceId: number
+}
+
+/** The subscriptions at other sources that these changes concern. */
+export async function moversOfReturns(
+  setup: BillingSetup,
+  ...[sql, changes]: Parameters<Projection>
+): Promise<Mover[]> {
+  const subjects = changes.map((change) => {
+    const { kind } = causeOf(setup, change) ?? {}
+    return kind === 'refund' || kind === 'dispute' ? change.order.subject : null
+  })
+  if (subjects.every((subject) => subject === null)) return []
+  const s = sql.schema
+  return sql.query<Mover>({
+    text: `select k.n::integer - 1 as index, o.order_id as "order", o.provider_account as account, o.source_id as "sourceId"
+      from unnest($1::text[]) with ordinality k(subject, n)
+      cross join lateral (select ${mergedSubjectsSql(s, 'k.subject')} as subjects offset 0) m
+      cross join lateral (select * from ${s}orders where subject = any (m.subjects) and workflow like 'billing-%-subscription' offset 0) o
+      cross join lateral (select ${memoSql(s, 'o.order_id')} as memo offset 0) l
+      where l.memo ? 'hasFreeDays' and (o.state in ('trialing', 'past_due') or o.state = 'active' and l.memo ? 'returned')`,
+    values: [subjects],
+  })
+}
+
 function causeOf({ provider, catalogue }: BillingSetup, change: Change): Cause | undefined {
   const {
-    outcome: { from, to, effects },
+    outcome: { from, to, effects, evidence },
     order,
   } = change
   if (order.workflow.endsWith('-subscription')) {
     const id = order.id.slice(billingOrderId(provider, 'subscription', '').length)
-    return to === 'active' && (from ?? 'pending') === 'pending' ? { id, kind: 'start' } : undefined
+    if ((from ?? 'pending') !== 'pending') return undefined
+    const hasFreeDays = to === 'trialing' && (evidence['memo'] as Memo | undefined)?.hasFreeDays
+    if (hasFreeDays) return { id, kind: 'move' }
+    return to === 'active' ? { id, kind: 'start' } : undefined
   }
   const returns = effects.filter(({ type }) => /^(?:refund|split|dispute)/.test(type))
-  const record = returns.length > 0 ? recordOf(order) : undefined
+  const isCredited = effects.some(({ type, data }) => type === 'sale' && data['balance'])
+  const record = returns.length > 0 || isCredited ? recordOf(order) : undefined
   if (record?.sale.subscription === undefined) return undefined
   const { state, returned } = standingOfSale(catalogue, record)
   const matters =
@@ -54,7 +92,7 @@ function causeOf({ provider, catalogue }: BillingSetup, change: Change): Cause |
     record.sale.lines.some(
       ({ id, recurring }) => recurring && returnedShareOf(record, returned, id) >= 1,
     )
-  if (!matters) return undefined
+  if (!matters) return isCredited ? { id: record.sale.subscription, kind: 'start' } : undefined
   return { id: record.sale.subscription, kind: state === 'lost' ? 'dispute' : 'refund' }
 }
 
@@ -65,7 +103,8 @@ function causeOf({ provider, catalogue }: BillingSetup, change: Change): Cause |
 function affectedSql(s: string): string {
   return `select k.id, k.kind from unnest($1::text[], $2::text[]) k(id, kind)
     cross join lateral (select order_id, state, subject from ${s}orders where order_id = ($3 || k.id) collate "C" offset 0) o
-    where o.state in ('active', 'past_due', 'paused', 'unpaid') and case
+    where case when k.kind = 'move' then true
+      when o.state not in ('active', 'past_due', 'paused', 'unpaid') then false
       when k.kind = 'start' then exists (
         select from (select order_id from ${s}orders where subject = o.subject offset 0) p
         cross join lateral (select from ${s}fulfillment_effects where order_id = p.order_id

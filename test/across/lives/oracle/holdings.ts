@@ -4,7 +4,7 @@ import { addMonths, billsOf, day, hour, keptShare, minute, paidUntil, sum } from
 import type { Bill, Books, Line } from '../books.ts'
 import { tokensOf, trialTokens } from '../script.ts'
 import { demand, type History } from './history.ts'
-import { accessAfterReturns } from './returned.ts'
+import { accessAfterReturns, isLastPaymentReturned } from './returned.ts'
 
 const held = (all: Readonly<Record<string, number>>) =>
   Object.fromEntries(Object.entries(all).filter(([, count]) => count > 0))
@@ -49,7 +49,8 @@ export function checkAccess(
   // A period that the unused time of an unpaid one has paid for cost the buyer nothing.
   const isUnbacked = bills.some(({ total, at }) => total < 0 && at > (owed[0]?.at ?? Infinity))
   const isPaid = !isReturned && !isUnbacked && now < paidUntil(books, running) - minute
-  if (now < graceEnd(owed[0]) - minute || isPaid)
+  const lastReturned = isLastPaymentReturned(books, running)
+  if ((lastReturned === 'no' && now < graceEnd(owed[0]) - minute) || isPaid)
     demand(hasAny, 'no access in paid time or grace', { status })
   // A bill without lines may have paid for the present period.
   const mayBePaid = bills.some(
@@ -57,7 +58,7 @@ export function checkAccess(
       keptShare(bill) > 0 &&
       (bill.lines.length === 0 || bill.lines.some(({ end }) => end + 2 * day > now)),
   )
-  if (!mayBePaid && now > graceEnd(owed.at(-1)) + 2 * hour)
+  if (!mayBePaid && (lastReturned === 'yes' || now > graceEnd(owed.at(-1)) + 2 * hour))
     demand(!hasAny, 'access without payment', has)
 }
 
