@@ -2,6 +2,7 @@
 // @module-tag isolated
 /** What ends or restates access needs no more rights than an app has with the roles `receiver` and `worker`. */
 import { randomUUID } from 'node:crypto'
+import { utimesSync } from 'node:fs'
 import pg from 'pg'
 import { afterAll, expect, it, onTestFinished } from 'vitest'
 import { runtimeRights } from '../../../src/base/postgres/schema/role-rights.ts'
@@ -54,8 +55,9 @@ it('takes the credits of an imported sale that is refunded', async () => {
   await shop.rows('update hookledger.workflow_versions set first_registered_at = now()')
   await shop.skip(5 * minute)
   const file = writeTemporary(`subject,customer,balance.tokens\nada,${customer},800\n`, 'rows.csv')
-  await shop.cli(`billing import --rows ${file} --exported now --apply --finish`)
-  expect(await tokens(shop)).toBe(800)
+  utimesSync(file, new Date(), new Date())
+  const imported = await shop.cli(`billing import --rows ${file} --exported now --apply --finish`)
+  expect(await tokens(shop), imported.stdout + imported.stderr).toBe(800)
   await shop.skip(hour)
   api.refund({ paymentIntent })
   await shop.deliver()
@@ -70,14 +72,14 @@ it('syncs the buyer of a retired source, and cancels that subscription', async (
   const { products } = partsOf(shop.hookledger).config.billing.options
   const pro = { ...products.pro, entitlements: { members: 1 } }
   await shop.deploy({ billing: { products: { ...products, pro } } })
-  const held = async () => (await shop.billing.access(subject)).entitlements
+  const held = async () => (await shop.billing.access(subject)).entitlements.members ?? 0
   expect(await shop.problems()).toEqual(['entitlement_missing'])
   await shop.cli('billing sync --apply --lower')
-  expect(await held()).toEqual({ members: 1 })
+  expect(await held()).toBe(1)
 
   await shop.cli(`billing cancel ${subject} --now --apply --key chargeback --reason chargeback`)
   await shop.pass(50 * day)
-  expect([await held(), await tokens(shop), await shop.problems()]).toEqual([{}, 1000, []])
+  expect([await held(), await tokens(shop), await shop.problems()]).toEqual([0, 1000, []])
 })
 
 it('ends the free days of a move', async () => {

@@ -7,6 +7,7 @@ export const creditReads: readonly Right[] = [
     'credit_lots',
     'credit_entries',
     'credit_holds',
+    'credit_totals',
     'credit_balances',
     'credit_history',
   ),
