@@ -29,7 +29,7 @@ export function isLastPaymentReturned(books: Books, of: Subscription): 'yes' | '
   const since = paid.slice(Math.max(0, index))
   const counts = (bill: Bill) => mayBeWhole(bill) && (isEnding(of) || bill.dispute === 'lost')
   if (!since.some(counts)) return 'no'
-  const [last] = since
+  const last = since[0]!
   return since.length === 1 && buysPeriod(last) && keptShare(last) <= 0 ? 'yes' : 'maybe'
 }
 
